@@ -61,7 +61,7 @@ def _unnamed_weights(dataset: str, all_params: Params) -> Iterator[str]:
     if architecture == "efficientnet_lite0":
         yield "efficientnet_lite0-imagenet"
     if architecture == "dinov2":
-        yield from ("dinov2-small", *([] if params.has_labels(labelled_by.source) else ["detr-resnet-50"]))
+        yield from ("dinov2-small", *([] if params.has_labels(labelled_by.source) else ["detr-resnet-50", "sam2.1-hiera-tiny"]))
     if entry.source.kind == "faceforensics" or entry.edges.backend == "face_sketch" or entry.pose.backend == "mediapipe":
         yield from (name for name in weights.table() if name.startswith("mediapipe-"))
 

@@ -23,6 +23,9 @@ NOISE = 0.1
 COVERED = 0.15
 """A stroke counts in patches of which it covers at least this share."""
 
+UNCHANGED = 0.2
+"""Where the strokes add less to each score, pixels keep their found labels, which have finer outlines than patches."""
+
 
 class Follower:
     @torch.inference_mode()
@@ -49,9 +52,10 @@ class Follower:
         alike = torch.exp((self.points @ self.points[seen].T - 1) / REACH)
         uncertainty = torch.diag(NOISE / covered[seen])
         change = torch.linalg.solve(alike[seen] + uncertainty, strokes[seen] / covered[seen, None] - shares[seen])
-        scores = (shares + alike @ change).unflatten(0, (len(found), *self.size)).movedim(-1, 1)
-        label: np.ndarray = ids[sharpened(scores, self.colours).argmax(dim=1).numpy()]
-        return np.where(is_drawn, drawn, label)
+        before, added = (one.unflatten(0, (len(found), *self.size)).movedim(-1, 1) for one in (shares, alike @ change))
+        label = ids[sharpened(before + added, self.colours).argmax(dim=1).numpy()]
+        is_changed = F.interpolate(added.amax(dim=1, keepdim=True), found.shape[1:], mode="bilinear")[:, 0].numpy() > UNCHANGED
+        return np.where(is_drawn, drawn, np.where(is_changed, label, found))
 
     def _shares(
         self, label: UInt8[np.ndarray, "n h w"], ids: UInt8[np.ndarray, " k"], where: Bool[np.ndarray, "n h w"] | bool = True

@@ -53,7 +53,8 @@ class SegmentationModel(Section):
     scale_range: Annotated[list[PositiveFloat], Field(min_length=2, max_length=2), Ascending]
     """Training images are scaled by a random factor from this range, then cropped or padded."""
     balance: Fraction
-    """How much more the pixels of rare classes count: their weight is 1 / (number of pixels of the class) ** balance."""
+    """How much more the pixels of rare classes count: their weight is 1 / (number of pixels of the class) ** balance.
+    `dinov2` takes the square root of this weight, because rare things would get too wide labels."""
     steps: Count
     batch_size: Annotated[int, Field(ge=2, le=1_000_000_000)]
     learning_rate: PositiveFloat

@@ -3,6 +3,7 @@
 import json
 from collections.abc import Sequence
 from dataclasses import dataclass
+from math import isqrt
 from pathlib import Path
 
 import numpy as np
@@ -84,12 +85,9 @@ class Segmenter:
 
     @classmethod
     def untrained(cls, architecture: str, palette: Palette, enlarge: float, device: str) -> "Segmenter":
-        """Has random weights, except in the frozen DINOv2 or EfficientNet-Lite0."""
+        """Has random weights, except in the frozen EfficientNet-Lite0."""
         network: nn.Module
-        if architecture == "dinov2":
-            head = nn.Conv2d(patches.FEATURES, len(palette.learned), 1)
-            network = nn.ModuleDict({"backbone": patches.PatchFeatures(), "classifier": head})
-        elif architecture == "efficientnet_lite0":
+        if architecture == "efficientnet_lite0":
             network = _efficientnet_lite0(len(palette.learned))
         else:
             import torchvision  # takes seconds
@@ -101,9 +99,7 @@ class Segmenter:
     @classmethod
     def linear(cls, backbone: patches.PatchFeatures, palette: Palette, layer: patches.Layer) -> "Segmenter":
         """Returns a model with a layer that `patches.fitted` has made."""
-        head = nn.Conv2d(patches.FEATURES, len(palette.learned), 1)
-        head.load_state_dict({"weight": layer.weight[..., None, None], "bias": layer.bias})
-        network = nn.ModuleDict({"backbone": backbone, "classifier": head}).requires_grad_(False)
+        network = nn.ModuleDict({"backbone": backbone, "classifier": layer}).requires_grad_(False)
         return cls(network.to(layer.weight.device), palette, "dinov2", enlarge=1.0)
 
     @classmethod
@@ -114,8 +110,13 @@ class Segmenter:
         if metadata["architecture"] == "transformers":
             pretrained = PretrainedNetwork.unpacked(path, metadata["settings"], metadata["channels"])
             return cls(pretrained.to(device).requires_grad_(False), Palette(**metadata["palette"]), "transformers", metadata["enlarge"])
-        segmenter = cls.untrained(metadata["architecture"], Palette(**metadata["palette"]), metadata["enlarge"], device)
-        segmenter._saved.load_state_dict(load_file(path))
+        weights, palette = load_file(path), Palette(**metadata["palette"])
+        if metadata["architecture"] == "dinov2":
+            side = isqrt(len(weights["bias"]) // len(palette.learned))  # 1 in older checkpoints
+            segmenter = cls.linear(patches.PatchFeatures(), palette, patches.Layer(patches.FEATURES, len(palette.learned), side).to(device))
+        else:
+            segmenter = cls.untrained(metadata["architecture"], palette, metadata["enlarge"], device)
+        segmenter._saved.load_state_dict(weights)
         segmenter.network.eval().requires_grad_(False)
         return segmenter
 
@@ -147,7 +148,7 @@ class Segmenter:
         return self.network.classifier if self.architecture == "dinov2" else self.network  # type: ignore[return-value]
 
     def logits(self, rgb: UInt8[np.ndarray, "b h w 3"], *, successive: bool = False) -> Float[Tensor, "b n h w"]:
-        """Returns float32 logits in the original size of the frames. Those of a PretrainedNetwork can be any scores.
+        """Returns float32 logits in the original size of the frames. Those of DINOv2 or a PretrainedNetwork can be any scores.
 
         `successive`: the frames follow each other in a video, so that DINOv2 need not see all.
         """
@@ -160,7 +161,7 @@ class Segmenter:
         if isinstance(self.network, PretrainedNetwork):
             return self.network(rgb).float()
         logits: Tensor = self.network.classifier(self.network.backbone(self.images(rgb))["out"])  # type: ignore[operator]
-        return logits.float()
+        return logits.float().softmax(dim=1) if self.architecture == "dinov2" else logits.float()
 
     @torch.inference_mode()
     def predict(

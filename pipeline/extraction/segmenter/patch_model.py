@@ -8,13 +8,13 @@ import numpy as np
 import torch
 from jaxtyping import Float, UInt8
 from torch import Tensor
-from torch.nn import functional as F
 
 from pipeline.errors import InputError
-from pipeline.extraction.segmenter import parts, things
+from pipeline.extraction.segmenter import clusters, parts
 from pipeline.extraction.segmenter.labelled_frames import LabelledFrame, LabelledPicture
 from pipeline.extraction.segmenter.network import Segmenter, normalised
-from pipeline.extraction.segmenter.patches import PatchFeatures, fitted
+from pipeline.extraction.segmenter.outlines import OutlineFinder, Outlines
+from pipeline.extraction.segmenter.patches import CELLS, PatchFeatures, fitted, shares_of
 from pipeline.io import arrays, manifest
 from pipeline.io.palettes import VOID, Class, Palette, colours
 from pipeline.progress import track
@@ -29,46 +29,47 @@ VIEWED_EVERY = 3
 """Every n-th of them is also seen in other views."""
 
 
-@torch.inference_mode()
 def from_labels(labelled: Sequence[LabelledFrame | LabelledPicture], palette: Palette, balance: float, device: str) -> Segmenter:
     """`balance`: see `segmentation_model.balance`."""
     backbone, features, shares = PatchFeatures().to(device), list[Tensor](), list[Tensor]()
     used = labelled[:: -(-len(labelled) // MOST_LABELLED)]
     for frame in track(used, "segmentation_model", len(used)):
         features.append(backbone(normalised(frame.rgb()[None], device))["out"][0])
-        shares.append(shares_of(frame.label(), palette, features[-1].shape[1:]).to(device))
-    return Segmenter.linear(backbone, palette, fitted(_by_patch(features), _by_patch(shares), balance))
+        shares.append(shares_of(frame.label()[None], palette.learned, _size(features[-1], CELLS))[0])
+    return Segmenter.linear(backbone, palette, fitted(features, shares, balance))
 
 
-def shares_of(label: UInt8[np.ndarray, "h w"], palette: Palette, size: Sequence[int]) -> Float[Tensor, "k rows columns"]:
-    """Returns how much of each patch has each learned class."""
-    one_hot = torch.from_numpy(label == np.array(palette.learned, np.uint8)[:, None, None]).float()
-    return F.interpolate(one_hot[None], tuple(size), mode="area")[0]
-
-
-def _by_patch(maps: Sequence[Float[Tensor, "c _ _"]]) -> Float[Tensor, "n c"]:
-    return torch.cat([one.flatten(1).T for one in maps])
-
-
-@torch.inference_mode()
 def from_frames(clips: Path, count: int, balance: float, device: str) -> Segmenter:
     """Finds about `count` parts, and the cars, people and other things that DETR knows."""
-    backbone, find_things = PatchFeatures().to(device), things.finder(device)
-    features, views, shown, found = list[Tensor](), list[parts.View](), list[np.ndarray](), list[list[things.Thing]]()
+    backbone, find_outlines = PatchFeatures().to(device), OutlineFinder(device)
+    features, views, shown, outlines = list[Tensor](), list[clusters.View](), list[np.ndarray](), list[Outlines]()
     frames = spread(clips)
     for t, (rgb, following) in enumerate(track(frames, "finding the parts of the scene", len(frames))):
         image = normalised(np.stack([rgb, following]), device)
         features.append(backbone(image[:1])["out"][0])
         if t % VIEWED_EVERY == 0:
-            views += parts.views(backbone, t, image[:1], image[1:])
-        shown.append(cv2.resize(rgb, features[-1].shape[:0:-1], interpolation=cv2.INTER_AREA))
-        found.append(find_things(rgb))
-    scene = parts.find(torch.stack(features).cpu(), views, np.stack(shown), found, count)
-    classes = zip(scene.names, colours.distinct(len(scene.names)), scene.are_things, strict=True)
-    palette = Palette("found", tuple(Class(n, name, colour, thing=thing) for n, (name, colour, thing) in enumerate(classes)), (VOID,))
-    known = torch.from_numpy(scene.part).flatten()
-    shares = F.one_hot(known + 1, len(scene.names) + 1)[:, 1:].float().to(device)
-    return Segmenter.linear(backbone, palette, fitted(_by_patch(features), shares, balance))
+            views += clusters.views(backbone, t, image[:1], image[1:])
+        size = _size(features[-1], 2 * CELLS)
+        shown.append(cv2.resize(rgb, size[::-1], interpolation=cv2.INTER_AREA))
+        outlines.append(find_outlines(rgb, size))
+    scene = parts.find(torch.stack(features).cpu(), views, np.stack(shown), outlines, count)
+    palette = _palette(scene, np.stack(shown))
+    shares = shares_of(scene.label, palette.learned, _size(features[0], CELLS))
+    mirrored = [backbone(normalised(rgb[None], device).flip(-1))["out"][0] for rgb, _ in frames]  # more examples of outlines
+    return Segmenter.linear(backbone, palette, fitted([*features, *mirrored], [*shares, *shares.flip(-1)], balance))
+
+
+def _palette(scene: parts.Found, rgb: UInt8[np.ndarray, "t h w 3"]) -> Palette:
+    """Parts have no names, so their colours say what they are: the sky is blue, and a lawn is green. Things stand out."""
+    real = [np.median(rgb[scene.label == n], axis=0) for n in range(scene.are_things.count(False))]
+    of_parts = colours.resembling(np.array(real, np.uint8))
+    classes = zip(scene.names, of_parts + colours.distinct(sum(scene.are_things), of_parts), scene.are_things, strict=True)
+    return Palette("found", tuple(Class(n, name, colour, thing=thing) for n, (name, colour, thing) in enumerate(classes)), (VOID,))
+
+
+def _size(features: Float[Tensor, "c rows columns"], side: int) -> list[int]:
+    """The height and width of a frame in which a patch has this side."""
+    return [side * count for count in features.shape[1:]]
 
 
 def spread(clips: Path, most: int = FRAMES) -> list[tuple[UInt8[np.ndarray, "h w 3"], UInt8[np.ndarray, "h w 3"]]]:

@@ -1,13 +1,15 @@
-"""A segmentation model that one can fit in a tenth of a second: a linear layer on the features of DINOv2, which is not trained.
+"""A segmentation model that one can fit in seconds: a linear layer on the features of DINOv2, which is not trained.
 
-Each patch of the frame gets a score for each class. `sharpened` then lets the outlines follow the picture.
+Each patch of the frame is divided into cells, which get a score for each class.
+`sharpened` then lets the outlines follow the picture.
 """
 
+from collections.abc import Sequence
 from math import sqrt
-from typing import NamedTuple
 
+import numpy as np
 import torch
-from jaxtyping import Float
+from jaxtyping import Float, Integer
 from torch import Tensor, nn
 from torch.nn import functional as F
 
@@ -21,8 +23,8 @@ LAYERS = (8, 11)
 
 FEATURES = len(LAYERS) * dinov2.WIDTH
 
-RIDGE = 0.1
-"""Weight of the ridge penalty, relative to the variance of a feature."""
+STEPS, BATCH_SIZE, LEARNING_RATE, WEIGHT_DECAY = 600, 512, 0.01, 1.0
+"""For fitting the layer. A batch consists of patches."""
 
 CELLS, REACH, OUTLINE = 3, 2, 3e-4
 """A patch has CELLS x CELLS cells. Outlines are found in windows that reach over REACH cells on each side: in smaller ones, labels are
@@ -60,26 +62,52 @@ def cells(height: int, width: int) -> list[int]:
     return [min(CELLS * count, side) for count, side in zip(_rows_and_columns(height, width), (height, width), strict=True)]
 
 
-class Layer(NamedTuple):
-    weight: Float[Tensor, "k c"]
-    bias: Float[Tensor, " k"]
+class Layer(nn.Conv2d):
+    """Turns the features of each patch into the logits of its `side` x `side` cells."""
+
+    def __init__(self, features: int, classes: int, side: int) -> None:
+        super().__init__(features, classes * side**2, 1)
+        self.side = side
+
+    def forward(self, input: Float[Tensor, "b c rows columns"]) -> Float[Tensor, "b k _ _"]:
+        return F.pixel_shuffle(super().forward(input), self.side)
 
 
-def fitted(features: Float[Tensor, "n c"], shares: Float[Tensor, "n k"], balance: float) -> Layer:
-    """Fits the linear layer by least squares, without steps or random numbers.
+def shares_of(label: Integer[np.ndarray, "t h w"], ids: Sequence[int], size: Sequence[int]) -> Float[Tensor, "t k rows columns"]:
+    """Divides frames into `size` rows and columns, and returns how much of each rectangle has each id."""
+    return torch.cat([F.interpolate(torch.from_numpy(label == one)[:, None].float(), tuple(size), mode="area") for one in ids], dim=1)
 
-    `shares`: how much of a patch has each class. Patches without any are ignored. `balance`: see `segmentation_model.balance`.
+
+def fitted(features: Sequence[Float[Tensor, "c _ _"]], shares: Sequence[Float[Tensor, "k _ _"]], balance: float) -> Layer:
+    """Fits the layer to some frames by logistic regression. Equal arguments give equal layers.
+
+    `shares`: how much of each cell has each class. Cells without any are ignored. `balance`: see `segmentation_model.balance`.
     """
-    pixels = shares.sum(dim=0)
-    weight = (shares * pixels.clamp(min=1e-6) ** -balance).sum(dim=1, keepdim=True)
-    weight = weight / weight.sum()
-    truth = shares / shares.sum(dim=1, keepdim=True).clamp(min=1e-6)
-    mean, truth_mean = (weight * features).sum(dim=0), (weight * truth).sum(dim=0)
-    centred = features - mean
-    covariance = (weight * centred).T @ centred
-    penalty = RIDGE * covariance.diagonal().mean() * torch.eye(len(covariance), device=covariance.device)
-    layer = torch.linalg.solve(covariance + penalty, (weight * centred).T @ (truth - truth_mean)).T
-    return Layer(layer, truth_mean - layer @ mean)
+    classes, side = len(shares[0]), shares[0].shape[1] // features[0].shape[1]
+    points = torch.cat([one.flatten(1).T for one in features])
+    truth = torch.cat([F.pixel_unshuffle(one, side).flatten(1).T for one in shares]).to(points.device)
+    known = truth.any(dim=1)
+    points, truth = points[known], truth[known].view(-1, classes, side**2)
+    mean, deviation = points.mean(dim=0), points.std(dim=0, correction=0) + 1e-3
+    weight, bias = _regression((points - mean) / deviation, truth, (truth.sum(dim=(0, 2)) + 1) ** -(balance / 2))
+    layer = Layer(len(mean), classes, side).to(points.device).requires_grad_(False)
+    layer.load_state_dict({"weight": (weight / deviation)[..., None, None], "bias": bias - weight @ (mean / deviation)})
+    return layer
+
+
+def _regression(points: Float[Tensor, "n c"], truth: Float[Tensor, "n k cells"], importance: Float[Tensor, " k"]) -> tuple[Tensor, Tensor]:
+    """Returns the weight and the bias."""
+    weight = points.new_zeros(truth[0].numel(), points.shape[1], requires_grad=True)
+    bias = points.new_zeros(len(weight), requires_grad=True)
+    optimizer = torch.optim.AdamW([weight, bias], weight_decay=WEIGHT_DECAY)
+    schedule = torch.optim.lr_scheduler.OneCycleLR(optimizer, LEARNING_RATE, total_steps=STEPS)
+    for batch in torch.randint(len(points), (STEPS, BATCH_SIZE), generator=torch.Generator().manual_seed(0)):
+        logits = F.linear(points[batch], weight, bias).view(-1, *truth.shape[1:])
+        optimizer.zero_grad()
+        F.cross_entropy(logits, truth[batch], importance).backward()  # type: ignore[no-untyped-call]
+        optimizer.step()
+        schedule.step()
+    return weight.detach(), bias.detach()
 
 
 def sharpened(scores: Float[Tensor, "b k rows columns"], image: Float[Tensor, "b 3 h w"]) -> Float[Tensor, "b k h w"]:
@@ -87,6 +115,8 @@ def sharpened(scores: Float[Tensor, "b k rows columns"], image: Float[Tensor, "b
 
     This is the fast guided filter (He and Sun 2015). `image` has colours from 0 to 1.
     """
+    if len(scores) > 1:  # one frame fits into the cache of the processor
+        return torch.cat([sharpened(*one) for one in zip(scores[:, None], image[:, None], strict=True)])
     size = cells(*image.shape[-2:])
     colours, scores = F.interpolate(image, size, mode="area"), F.interpolate(scores, size, mode="bicubic")
     mean, mean_score = _blurred(colours), _blurred(scores)
@@ -101,5 +131,6 @@ def sharpened(scores: Float[Tensor, "b k rows columns"], image: Float[Tensor, "b
 
 def _blurred(values: Float[Tensor, "b c h w"], reach: int = REACH) -> Float[Tensor, "b c h w"]:
     """Returns the mean of each window."""
+    values = values.contiguous(memory_format=torch.channels_last)  # pooling is several times as fast
     padded, side = F.pad(values, [reach] * 4, mode="replicate"), 2 * reach + 1
     return F.avg_pool2d(F.avg_pool2d(padded, (1, side), stride=1), (side, 1), stride=1)

@@ -8,15 +8,13 @@ from jaxtyping import Float32, Integer
 
 Colour = tuple[int, int, int]
 
+APART = 28
+"""Colours with this distance in CIELAB are easy to tell apart."""
+
 
 def distinct(count: int, taken: Sequence[Colour] = ()) -> list[Colour]:
     """Returns colours that people can tell apart, also from those that are `taken` and from black, which stands for "no label"."""
-    levels = np.arange(0, 256, 17)
-    candidates = np.stack(np.meshgrid(levels, levels, levels), axis=-1).reshape(-1, 3)
-    lab = as_lab(candidates)
-    chroma = np.hypot(lab[:, 1], lab[:, 2])
-    pleasant = (lab[:, 0] > 35) & (lab[:, 0] < 92) & (chroma > 15) & (chroma < 70)  # neither dark nor grey nor glaring
-    candidates, lab = candidates[pleasant], lab[pleasant]
+    candidates, lab = _pleasant()
     nearest = np.linalg.norm(lab[:, None] - as_lab(np.array([(0, 0, 0), *taken])), axis=-1).min(axis=1)
     chosen: list[Colour] = []
     for _ in range(count):
@@ -25,6 +23,28 @@ def distinct(count: int, taken: Sequence[Colour] = ()) -> list[Colour]:
         chosen.append((red, green, blue))
         nearest = np.minimum(nearest, np.linalg.norm(lab - lab[best], axis=-1))
     return chosen
+
+
+def resembling(real: Integer[np.ndarray, "n 3"]) -> list[Colour]:
+    """Returns colours that people can tell apart, and that remind them of the `real` ones. The first ones come nearest."""
+    candidates, lab = _pleasant()
+    nearest, chosen = np.full(len(lab), np.inf), list[Colour]()
+    for wanted in as_lab(real):
+        is_free = nearest >= min(APART, nearest.max())
+        best = np.where(is_free, np.linalg.norm(lab - wanted, axis=-1), np.inf).argmin()
+        chosen.append(tuple(candidates[best].tolist()))
+        nearest = np.minimum(nearest, np.linalg.norm(lab - lab[best], axis=-1))
+    return chosen
+
+
+def _pleasant() -> tuple[Integer[np.ndarray, "n 3"], Float32[np.ndarray, "n 3"]]:
+    """Returns colours that are neither dark nor grey nor glaring, in RGB and in CIELAB."""
+    levels = np.arange(0, 256, 17)
+    candidates = np.stack(np.meshgrid(levels, levels, levels), axis=-1).reshape(-1, 3)
+    lab = as_lab(candidates)
+    chroma = np.hypot(lab[:, 1], lab[:, 2])
+    pleasant = (lab[:, 0] > 35) & (lab[:, 0] < 92) & (chroma > 15) & (chroma < 70)
+    return candidates[pleasant], lab[pleasant]
 
 
 def as_lab(colours: Integer[np.ndarray, "n 3"]) -> Float32[np.ndarray, "n 3"]:

@@ -1,14 +1,13 @@
 """Parts are found in made-up features, in which the truth is known."""
 
-from dataclasses import replace
-
-import cv2
 import numpy as np
+import pytest
 import torch
 
-from pipeline.extraction.segmenter import parts
-from pipeline.extraction.segmenter.things import Thing, pixels_in_box
+from pipeline.extraction.segmenter import clusters, parts
+from pipeline.extraction.segmenter.outlines import Outlines, Thing
 from pipeline.io import dinov2
+from pipeline.io.palettes import VOID
 
 FRAMES, ROWS, COLUMNS = 6, 12, 16
 COLOURS = np.array([[90, 140, 220], [110, 110, 110], [40, 120, 40]], np.uint8)  # sky, road, trees
@@ -31,9 +30,9 @@ def scene(seed: int = 0) -> tuple[np.ndarray, torch.Tensor]:
     return truth, torch.from_numpy(features).movedim(-1, 1).float()
 
 
-def views(features: torch.Tensor) -> list[parts.View]:
+def views(features: torch.Tensor) -> list[clusters.View]:
     """The mirrored frames show the same content at other places."""
-    return [parts.View(t, slice(None), slice(None), features[t] + shift(t)) for t in range(len(features))]
+    return [clusters.View(t, slice(None), slice(None), features[t] + shift(t)) for t in range(len(features))]
 
 
 def shift(seed: int) -> torch.Tensor:
@@ -45,101 +44,69 @@ def shift(seed: int) -> torch.Tensor:
     return torch.einsum("krc,kw->wrc", amounts, where)
 
 
-def found(things: list[list[Thing]], count: int = 3) -> tuple[np.ndarray, parts.Found]:
-    truth, features = scene()
-    return truth, parts.find(features, views(features), COLOURS[truth], things, count)
+@pytest.fixture(autouse=True)
+def few_steps(monkeypatch):
+    monkeypatch.setattr("pipeline.extraction.segmenter.patches.STEPS", 60)
+
+
+def in_pixels(of_patches: np.ndarray) -> np.ndarray:
+    return of_patches.repeat(6, axis=-2).repeat(6, axis=-1)
+
+
+def rectangle(rows: slice, columns: slice = slice(None)) -> np.ndarray:
+    inside = np.zeros((ROWS, COLUMNS), bool)
+    inside[rows, columns] = True
+    return inside
+
+
+def changed(features: torch.Tensor, where: np.ndarray, seed: int) -> torch.Tensor:
+    """Gives some patches features of their own."""
+    return features + 2 * torch.from_numpy(np.random.default_rng(seed).normal(size=(dinov2.WIDTH, 1, 1)) * where).float()
+
+
+def found(features: torch.Tensor, things=(), regions=(), count: int = 3) -> parts.Found:
+    """All frames have the same things and regions."""
+    return parts.find(features, views(features), COLOURS[in_pixels(scene()[0])], [Outlines(things, regions)] * FRAMES, count)
 
 
 def test_parts_are_what_a_patch_shows_not_where_it_is():
-    truth, scene_parts = found([[] for _ in range(FRAMES)])
-    assert len(scene_parts.names) == 3
-    names = [np.bincount(truth[scene_parts.part == n]).argmax() for n in range(3)]
-    assert sorted(names) == [0, 1, 2]
-    assert (np.array(names)[scene_parts.part] == truth).mean() > 0.95
+    truth, features = scene()
+    scene_parts = found(features)
+    assert scene_parts.names == ["part 1", "part 2", "part 3"]
+    road_sky_trees = np.array([1, 0, 2])  # the largest first
+    assert (road_sky_trees[scene_parts.label] == in_pixels(truth)).mean() > 0.98
 
 
-def with_car(share: float) -> tuple[np.ndarray, torch.Tensor]:
-    """A car drives on the road, as wide as this share of the frame. Returns where it is, and the features."""
-    _, features = scene()
-    car, is_car = torch.from_numpy(np.random.default_rng(9).normal(size=dinov2.WIDTH)).float(), np.zeros((FRAMES, ROWS, COLUMNS), bool)
-    for frame in range(FRAMES):
-        is_car[frame, 12 - round(12 * share) :, frame : frame + round(COLUMNS * share)] = True
-    return is_car, torch.where(torch.from_numpy(is_car)[:, None], features + 3 * car[:, None, None], features)
+def test_things_have_their_outlines_and_the_smaller_one_is_in_front():
+    car, person, unsure = (in_pixels(rectangle(*where)) for where in (np.s_[8:11, 2:8], np.s_[6:10, 4:5], np.s_[8:10, 12:14]))
+    scene_parts = found(scene()[1], [Thing("person", 0.9, person), Thing("car", 0.9, car), Thing("car", 0.6, unsure)])
+    assert scene_parts.names[3:] == ["person", "car"]
+    assert scene_parts.are_things == [False] * 3 + [True] * 2
+    for number, pixels in ((3, person), (4, car & ~person), (VOID, unsure)):
+        assert ((scene_parts.label == number) == pixels).all()
 
 
-def boxes(is_car: np.ndarray, score: float) -> list[list[Thing]]:
-    """Each box is a patch wider than the car on all sides."""
-    found = []
-    for frame in is_car:
-        rows, columns = (np.flatnonzero(frame.any(axis=axis)) for axis in (1, 0))
-        (top, bottom), (left, right) = ((at[0] - 1, at[-1] + 2) for at in (rows, columns))
-        found.append(
-            [Thing("car", score, (left + right) / 2 / COLUMNS, (top + bottom) / 2 / ROWS, (right - left) / COLUMNS, (bottom - top) / ROWS)]
-        )
-    return found
-
-
-def test_a_thing_is_what_shows_only_in_its_boxes():
-    is_car, features = with_car(0.25)
-    things = boxes(is_car, 0.95)
-    things[0] = boxes(is_car, 0.6)[0]
-    colours = COLOURS[scene()[0]]
-    scene_parts = parts.find(features, views(features), colours, things, 3)
-    assert scene_parts.names[-1] == "car"
-    assert scene_parts.are_things == [False] * 3 + [True]
-    assert ((scene_parts.part[1:] == 3) == is_car[1:]).mean() > 0.99
-    assert ((scene_parts.part[0] == -1) == is_car[0]).mean() > 0.98  # unsure
-
-
-def test_the_outline_of_a_thing_follows_its_colours():
-    rng, (y, x) = np.random.default_rng(0), np.mgrid[:90, :160]
-    for centre, radius in ((80, 20), (150, 20), (40, 3)):  # the second one is cut off by the frame
-        ball = (y - 45) ** 2 + (x - centre) ** 2 < radius**2
-        rgb = (np.where(ball[..., None], (200, 60, 60), (60, 120, 60)) + rng.normal(0, 15, (90, 160, 3))).clip(0, 255).astype(np.uint8)
-        shown = pixels_in_box(rgb, centre / 160, 0.5, 2.4 * radius / 160, 2.4 * radius / 90)
-        shown = cv2.resize(shown.astype(np.uint8), (160, 90), interpolation=cv2.INTER_NEAREST_EXACT) > 0
-        assert (shown & ball).sum() > 0.9 * ball.sum()
-        assert (shown & ~ball).sum() < 0.1 * ball.sum()
-    assert pixels_in_box(rgb, 0.5, 0.5, 1.0, 1.0) is None
-
-
-def test_the_shadow_of_a_car_is_no_car():
-    """Only the boxes of cars show shadows, but the pixels of cars do not."""
-    is_car, features = with_car(0.3)
-    shadow, is_shadow = torch.from_numpy(np.random.default_rng(7).normal(size=dinov2.WIDTH)).float(), is_car.copy()
-    is_shadow[:, :-2] = False
-    features = torch.where(torch.from_numpy(is_shadow)[:, None], scene()[1] + 3 * shadow[:, None, None], features)
-    cars = is_car & ~is_shadow
-    things = [[replace(one, pixels=pixels) for one in found] for found, pixels in zip(boxes(is_car, 0.95), cars, strict=True)]
-    scene_parts = parts.find(features, views(features), COLOURS[scene()[0]], things, 3)
-    assert ((scene_parts.part == scene_parts.names.index("car")) == cars).mean() > 0.99
-
-
-def test_things_whose_boxes_overlap_are_told_apart():
-    """A person walks behind the car, from its top to the sky. Their box covers a part of the car."""
-    is_car, features = with_car(0.3)
-    person, is_person = torch.from_numpy(np.random.default_rng(8).normal(size=dinov2.WIDTH)).float(), np.zeros_like(is_car)
-    for frame in range(FRAMES):
-        is_person[frame, 2:8, frame + 1 : frame + 4] = True
-    features = torch.where(torch.from_numpy(is_person)[:, None], features + 3 * person[:, None, None], features)
-    for order in (1, -1):
-        people = [Thing("person", 0.95, (frame + 2.5) / COLUMNS, 6 / ROWS, 3 / COLUMNS, 8 / ROWS) for frame in range(FRAMES)]
-        things = [[*cars, one][::order] for cars, one in zip(boxes(is_car, 0.95), people, strict=True)]
-        scene_parts = parts.find(features, views(features), COLOURS[scene()[0]], things, 3)
-        for name, truth in (("car", is_car), ("person", is_person)):
-            assert ((scene_parts.part == scene_parts.names.index(name)) == truth).mean() > 0.98
+def test_no_part_surrounds_a_large_thing():
+    car, around = rectangle(*np.s_[9:, 5:10]), rectangle(*np.s_[8:, 4:11])
+    label = found(changed(scene()[1], around, 1), [Thing("car", 0.9, in_pixels(car))], count=4).label
+    assert set(label[:, in_pixels(around & ~car)].flat) <= set(label[:, in_pixels(~rectangle(*np.s_[7:, 3:12]))].flat)
 
 
 def test_a_thing_that_fills_the_frames_is_divided_into_parts():
-    truth, features = scene()
-    things = [[Thing("person", 0.99, 0.5, 0.5, 1.0, 1.0)]] * FRAMES
-    assert parts.find(features, views(features), COLOURS[truth], things, 3).names == ["part 1", "part 2", "part 3"]
+    assert found(scene()[1], [Thing("person", 0.99, in_pixels(rectangle(np.s_[:])))]).names == ["part 1", "part 2", "part 3"]
 
 
-def test_parts_without_an_outline_between_them_are_joined():
-    """The nearer half of the road has features of its own, but the same colour."""
-    truth, features = scene()
-    features[:, :, 9:] += torch.from_numpy(np.random.default_rng(5).normal(size=(dinov2.WIDTH, 1, 1))).float()
-    scene_parts = parts.find(features, views(features), COLOURS[truth], [[]] * FRAMES, 3)
-    road = scene_parts.part[truth == 1]
-    assert (road == np.bincount(road).argmax()).mean() > 0.95
+@pytest.mark.parametrize("kerb", [8, 10])
+def test_only_parts_with_an_outline_between_them_stay_apart(kerb):
+    """The ground has three stripes with features of their own. The outlines say which two belong together."""
+    features = changed(changed(scene()[1], rectangle(np.s_[8:10]), 1), rectangle(np.s_[10:]), 2)
+    regions = [in_pixels(rectangle(rows)) for rows in (np.s_[:3], np.s_[6:kerb], np.s_[kerb:])]
+    label = found(features, regions=regions, count=4).label
+    (pavement,), (road,) = (np.unique(label[:, region]) for region in regions[1:])
+    assert pavement != road
+
+
+def test_a_part_gets_the_outline_of_its_region():
+    road = in_pixels(rectangle(np.s_[6:]))
+    road[33:36, :40] = True  # half a patch higher than the features say
+    assert (found(scene()[1], regions=[road]).label[:, road] == 0).all()

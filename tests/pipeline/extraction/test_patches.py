@@ -3,32 +3,38 @@ import pytest
 import torch
 from torch.nn import functional as F
 
-from pipeline.extraction.segmenter.patches import fitted, in_patches, sharpened
+from pipeline.extraction.segmenter.network import Segmenter
+from pipeline.extraction.segmenter.patches import FEATURES, PatchFeatures, fitted, in_patches, sharpened
+from pipeline.io import palettes
 
 
-def test_the_layer_is_that_of_ridge_regression():
-    """With equal weights, centred data and a penalty, there is a closed formula."""
-    rng = np.random.default_rng(0)
-    features, kind = rng.normal(size=(200, 5)), rng.integers(0, 2, 200)
-    kind[:100], kind[100:] = 0, 1  # classes of equal size have equal weights
-    features[100:, 2] += 3
-    shares = np.eye(2)[kind]
-    layer = fitted(torch.tensor(features), torch.tensor(shares), balance=0.5)
-    centred, target = features - features.mean(axis=0), shares - shares.mean(axis=0)
-    covariance = centred.T @ centred / 200
-    expected = np.linalg.solve(covariance + 0.1 * covariance.diagonal().mean() * np.eye(5), centred.T @ target / 200)
-    np.testing.assert_allclose(layer.weight, expected.T, atol=1e-9)
-    predicted = (torch.tensor(features) @ layer.weight.T + layer.bias).argmax(dim=1)
-    assert (predicted.numpy() == kind).mean() > 0.9
+def examples(seed: int) -> tuple[torch.Tensor, torch.Tensor]:
+    """Features with unequal scales, and shares. Each of the four cells of a patch has the class 1 if its own feature is high."""
+    noise = torch.randn(4, 30, 30, generator=torch.Generator().manual_seed(seed))
+    high = F.pixel_shuffle(noise, 2) > 0
+    return 5 + noise * torch.tensor([0.1, 1, 10, 100])[:, None, None], torch.cat([~high, high]).float()
+
+
+def test_the_layer_labels_each_cell_of_new_patches():
+    (features, shares), (new, truth) = examples(0), examples(1)
+    layer = fitted([features], [shares], balance=0.5)
+    assert (layer(new[None]).argmax(dim=1) == truth[1]).float().mean() > 0.96
 
 
 def test_patches_without_a_class_do_not_count():
-    features = torch.randn(50, 4, dtype=torch.float64, generator=torch.Generator().manual_seed(0))
-    shares = torch.eye(2, dtype=torch.float64)[(features[:, 0] > 0).long()]
-    known = fitted(features[:30], shares[:30], balance=0.5)
-    shares[30:] = 0
-    for one, other in zip(fitted(features, shares, balance=0.5), known, strict=True):
-        torch.testing.assert_close(one, other)
+    features, shares = examples(0)
+    with_unknown = fitted([features, examples(1)[0]], [shares, 0 * shares], balance=0.5)
+    assert torch.equal(with_unknown.weight, fitted([features], [shares], balance=0.5).weight)
+
+
+@pytest.mark.slow
+def test_a_checkpoint_with_one_score_for_each_patch_opens(tmp_path):
+    palette = palettes.load("camvid")
+    layer = torch.nn.Conv2d(FEATURES, len(palette.learned), 1)
+    older = Segmenter(torch.nn.ModuleDict({"backbone": PatchFeatures(), "classifier": layer}), palette, "dinov2", 1.0)
+    older.save(tmp_path / "network.safetensors")
+    rgb = np.random.default_rng(0).integers(0, 255, (1, 32, 48, 3), np.uint8)
+    assert np.array_equal(Segmenter.load(tmp_path / "network.safetensors", "cpu").predict(rgb), older.predict(rgb))
 
 
 def test_outlines_follow_the_picture():

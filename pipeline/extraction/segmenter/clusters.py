@@ -1,0 +1,137 @@
+"""Groups the patches of some frames into parts: regions that look alike, and keep their features when the picture moves.
+
+1. A frame is seen in several views: the next frame, the mirrored frame, and the frame with a part cut off. Features that differ between
+   the views say where a patch is, not what it shows, and count less.
+2. Patches with similar features are a part (k-means).
+3. Parts that are taken for each other in the views are joined. Those that an outline separates, such as the road and the pavement, are
+   joined last.
+"""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+import numpy as np
+import torch
+from jaxtyping import Bool, Float, Int64
+from scipy.cluster.vq import kmeans2, vq
+from torch import Tensor
+
+from pipeline.extraction.segmenter.outlines import Outlines
+from pipeline.extraction.segmenter.patches import PatchFeatures, in_patches, shares_of
+from pipeline.io import dinov2
+
+FIRST_PARTS = 48
+"""The number of parts before some are joined."""
+
+AXES = 32
+"""The number of combinations of features that tell parts apart."""
+
+STEADINESS = 4.0
+"""How much a difference between views counts against one between patches."""
+
+CROP = 0.7
+"""Share of the height and width that is left where a part of the frame is cut off."""
+
+SEPARATION = 1.0
+"""Each outline between two parts makes them exp(SEPARATION) times less alike."""
+
+
+@dataclass(frozen=True)
+class View:
+    """Some patches of a frame, and the features of their content in another view."""
+
+    frame: int
+    rows: slice
+    columns: slice
+    features: Float[Tensor, "c rows columns"]
+
+
+def views(backbone: PatchFeatures, frame: int, image: Float[Tensor, "1 3 h w"], following: Float[Tensor, "1 3 h w"]) -> Iterator[View]:
+    """`following` is the next frame of the video."""
+    whole, image = slice(None), in_patches(image)
+    yield View(frame, whole, whole, backbone(following)["out"][0])
+    yield View(frame, whole, whole, backbone.of_patches(image.flip(-1))[0].flip(-1))
+    sides = [side // dinov2.PATCH for side in image.shape[-2:]]
+    for rows in _ends(sides[0]):
+        for columns in _ends(sides[1]):
+            top, bottom, left, right = (edge * dinov2.PATCH for one in (rows, columns) for edge in (one.start, one.stop))
+            yield View(frame, rows, columns, backbone.of_patches(image[..., top:bottom, left:right])[0])
+
+
+def _ends(side: int) -> tuple[slice, slice]:
+    length = max(1, round(CROP * side))
+    return slice(0, length), slice(side - length, side)
+
+
+def clustered(
+    features: Float[Tensor, "t c rows columns"],
+    seen: Sequence[View],
+    outlines: Sequence[Outlines],
+    background: Bool[np.ndarray, "t rows columns"],
+    count: int,
+) -> Int64[np.ndarray, "t rows columns"]:
+    """Returns the number of each patch's part, less than `count`; -1 outside of `background`."""
+    pairs = []
+    for view in seen:
+        inside = torch.from_numpy(background[view.frame, view.rows, view.columns]).flatten()
+        once, again = features[view.frame, :, view.rows, view.columns], view.features[-dinov2.WIDTH :].cpu()
+        pairs.append((_points(once)[inside], _points(again)[inside]))
+    points = _points(features.movedim(1, 0))[torch.from_numpy(background).flatten()]
+    axes = _steady_axes(points, torch.cat([a - b for a, b in pairs]))
+    part = np.full(background.shape, -1)
+    centres, part[background] = kmeans2((points @ axes).numpy(), FIRST_PARTS, minit="++", rng=0)
+    taken_for = np.zeros((FIRST_PARTS, FIRST_PARTS))
+    for pair in pairs:
+        np.add.at(taken_for, tuple(vq((one @ axes).numpy(), centres)[0] for one in pair), 1)
+    joined = _joined(taken_for + taken_for.T, *_separations(part, outlines), count)
+    part[background] = np.unique(joined[part[background]], return_inverse=True)[1]
+    return part
+
+
+def _points(features: Float[Tensor, "c ..."]) -> Float[Tensor, "n c"]:
+    return features.flatten(1).T
+
+
+def _steady_axes(points: Float[Tensor, "n c"], differences: Float[Tensor, "m c"]) -> Float[Tensor, "c axes"]:
+    """Returns the combinations of features that differ most between patches, compared with how much they differ between views."""
+    between_patches, between_views = torch.cov(points.T), differences.T @ differences / max(1, len(differences))
+    floor = between_patches.diagonal().mean() * torch.eye(len(between_patches))
+    whitened = torch.linalg.inv(torch.linalg.cholesky(STEADINESS * between_views + floor))
+    return whitened.T @ torch.linalg.eigh(whitened @ between_patches @ whitened.T).eigenvectors[:, -AXES:]
+
+
+def _separations(
+    part: Int64[np.ndarray, "t rows columns"], outlines: Sequence[Outlines]
+) -> tuple[Float[np.ndarray, "k k"], Float[np.ndarray, "k k"]]:
+    """Counts the pairs of patches of two parts in the same frame, and how often a region has only one patch of a pair."""
+    pairs, separated = np.zeros((2, FIRST_PARTS, FIRST_PARTS))
+    for frame, found in zip(part, outlines, strict=True):
+        known = frame >= 0
+        size = np.bincount(frame[known], minlength=FIRST_PARTS)
+        pairs += np.outer(size, size)
+        for region in found.regions:
+            inside = np.bincount(frame[known], covered(region, frame.shape)[known], FIRST_PARTS)
+            separated += np.outer(inside, size - inside)
+    return pairs, separated + separated.T
+
+
+def _joined(
+    taken_for: Float[np.ndarray, "k k"], pairs: Float[np.ndarray, "k k"], separated: Float[np.ndarray, "k k"], count: int
+) -> Int64[np.ndarray, " k"]:
+    """Joins the two parts that are most alike, until `count` are left. Returns the part that each belongs to."""
+    new = np.arange(len(taken_for))
+    while (left := pairs.diagonal() > 0).sum() > count:
+        seen = taken_for.sum(axis=1) + 1e-6
+        alike = (taken_for + 1e-9) / np.minimum(seen[:, None], seen) * np.exp(-SEPARATION * separated / (pairs + 1)) * np.outer(left, left)
+        np.fill_diagonal(alike, 0)
+        kept, other = np.unravel_index(alike.argmax(), alike.shape)
+        new[new == other] = kept
+        for sums in (taken_for, taken_for.T, pairs, pairs.T, separated, separated.T):
+            sums[kept] += sums[other]
+            sums[other] = 0
+    return new
+
+
+def covered(pixels: Bool[np.ndarray, "h w"], size: Sequence[int]) -> Float[np.ndarray, "rows columns"]:
+    """Returns how much of each patch the pixels cover."""
+    return shares_of(pixels[None].view(np.uint8), [1], size)[0, 0].numpy()

@@ -1,0 +1,109 @@
+"""Finds exact outlines in a picture. This takes seconds, so it is only done for a few frames, from which a faster model learns.
+
+DETR finds cars, people and 78 other kinds of things, each with a box. SAM 2 finds their outlines, and regions such as the sky or the road.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any
+
+import numpy as np
+import torch
+import torchvision
+from jaxtyping import Bool, Float, UInt8
+from safetensors.torch import load_file
+from torch import Tensor
+from torch.nn import functional as F
+
+from pipeline.extraction.segmenter.network import normalised
+from pipeline.io import weights
+
+DETR_SIDE = 480
+"""The shorter side of the frames that DETR sees."""
+
+SAM_SIDE = 512
+"""Both sides of the frames that SAM sees. It was trained with 1024, which gives nearly the same outlines, and takes four times as long."""
+
+UNSURE, SURE = 0.5, 0.8
+"""Things need the score UNSURE, and regions the score SURE."""
+
+POINTS = 5
+"""SAM looks for regions around POINTS x POINTS points."""
+
+OVERLAP = 0.5
+"""Two regions with a higher IoU are the same."""
+
+
+@dataclass(frozen=True)
+class Thing:
+    name: str
+    score: float
+    pixels: Bool[np.ndarray, "h w"]
+
+    @property
+    def is_sure(self) -> bool:
+        return self.score >= SURE
+
+
+@dataclass(frozen=True)
+class Outlines:
+    things: Sequence[Thing]
+    regions: Sequence[Bool[np.ndarray, "h w"]]
+    """Pixels that belong together, but have no name. Regions can overlap, and do not cover the picture."""
+
+
+class OutlineFinder:
+    def __init__(self, device: str) -> None:
+        from transformers import DetrConfig, DetrForObjectDetection, Sam2Config, Sam2Model  # takes seconds
+
+        self.device = device
+        self.names = torchvision.models.detection.FasterRCNN_ResNet50_FPN_Weights.COCO_V1.meta["categories"]
+        detr, sam = DetrConfig(num_labels=len(self.names), use_pretrained_backbone=False), Sam2Config()
+        sam.prompt_encoder_config.image_size = SAM_SIDE
+        sam.vision_config.backbone_feature_sizes = [[SAM_SIDE // stride] * 2 for stride in (4, 8, 16)]
+        self.detr = _trained(DetrForObjectDetection, detr, "detr-resnet-50", device)
+        self.sam = _trained(Sam2Model, sam, "sam2.1-hiera-tiny", device)
+
+    @torch.inference_mode()
+    def __call__(self, rgb: UInt8[np.ndarray, "h w 3"], size: Sequence[int]) -> Outlines:
+        """`size`: the height and width of the masks."""
+        image = normalised(rgb[None], self.device)
+        embeddings = self.sam.get_image_embeddings(_resized(image, [SAM_SIDE] * 2))
+        return Outlines(self._things(image, embeddings, size), self._regions(embeddings, size))
+
+    def _things(self, image: Float[Tensor, "1 3 h w"], embeddings: list[Tensor], size: Sequence[int]) -> list[Thing]:
+        detected = self.detr(_resized(image, [round(side * DETR_SIDE / min(image.shape[2:])) for side in image.shape[2:]]))
+        score, kind = detected.logits[0].softmax(dim=-1)[:, :-1].max(dim=-1)
+        kept = score >= UNSURE
+        if not kept.any():
+            return []
+        boxes = torchvision.ops.box_convert(detected.pred_boxes[:, kept], "cxcywh", "xyxy") * SAM_SIDE
+        found = self.sam(image_embeddings=embeddings, input_boxes=boxes, multimask_output=False)
+        return list(map(Thing, [self.names[n] for n in kind[kept]], score[kept].tolist(), _masks(found.pred_masks, size)))
+
+    def _regions(self, embeddings: list[Tensor], size: Sequence[int]) -> list[Bool[np.ndarray, "h w"]]:
+        places = (torch.arange(POINTS, device=self.device) + 0.5) * SAM_SIDE / POINTS
+        found = self.sam(image_embeddings=embeddings, input_points=torch.cartesian_prod(places, places)[None, :, None])
+        score, order = found.iou_scores.flatten().sort(descending=True)
+        regions = list[np.ndarray]()
+        for mask in _masks(found.pred_masks, size)[order[score >= SURE].tolist()]:
+            if mask.any() and all((mask & better).sum() < OVERLAP * (mask | better).sum() for better in regions):
+                regions.append(mask)
+        return regions
+
+
+def _trained(network: Any, config: Any, name: str, device: str) -> Any:
+    """`network` is a class of transformers, and `name` that of its weights."""
+    from transformers import logging
+
+    logging.set_verbosity_error()
+    logging.disable_progress_bar()
+    return network.from_pretrained(None, config=config, state_dict=load_file(weights.path_of(name)), use_kernels=False).to(device).eval()
+
+
+def _resized(image: Float[Tensor, "1 3 h w"], size: list[int]) -> Float[Tensor, "1 3 height width"]:
+    return F.interpolate(image, size, mode="bicubic", antialias=True)
+
+
+def _masks(logits: Float[Tensor, "1 prompts answers _ _"], size: Sequence[int]) -> Bool[np.ndarray, "n h w"]:
+    return (F.interpolate(logits[0], list(size), mode="bilinear").flatten(0, 1) > 0).cpu().numpy()
