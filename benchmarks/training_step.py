@@ -19,10 +19,11 @@ from torch.utils.flop_counter import flop_registry
 from benchmarks.measure import PARAMS, median_seconds, print_table
 from models.losses import GAN_LOSSES, discriminator_terms, generator_terms, perceptual_term, shrink, total
 from models.video_generator import Generated
-from pipeline import params
+from pipeline import launch, params
 from pipeline.dataset.conditioning import MapKind
 from pipeline.io import palettes
 from pipeline.params.file import load
+from pipeline.project.recipes import QUICK
 from pipeline.training import setup, trial
 from pipeline.training.batch import StepInput, frames_of, generated_frames
 from pipeline.training.devices import Devices
@@ -44,6 +45,7 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=9)
     parser.add_argument("--bfloat16", action="store_true", help="also measure it; without instructions for it, a step takes a minute")
     arguments = parser.parse_args()
+    launch.make_reproducible("cpu", torch.get_num_threads())  # as in a stage
     width, height = map(int, arguments.size.split("x"))
     maps, p = MapKind(palettes.load("sample_street"), instances=True, edges=0, pose=0), load(PARAMS).shared(params.Train)
     steps = {
@@ -52,6 +54,8 @@ def main() -> None:
         if "precision" not in changes or arguments.bfloat16
     }
     steps["as in NVIDIA's code"] = as_in_the_reference(training_step(p, maps, (width, height), "cpu"))
+    quick = params.Train(**p.model_dump() | {"earlier_phases": QUICK.train["earlier_phases"]})
+    steps["a single frame, as in most steps of --quick"] = training_step(quick, maps, (width, height), "cpu", phase=0)
     matrix = torch.ones(2048, 2048)
     seconds = median_seconds({**steps, MATRIX_PRODUCT: lambda: matrix @ matrix}, arguments.rounds)
     product = 2 * len(matrix) ** 3 / seconds.pop(MATRIX_PRODUCT)

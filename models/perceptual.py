@@ -1,10 +1,12 @@
 """Perceptual distance: compares images by the features of a pretrained network."""
 
 from collections.abc import Sequence
+from itertools import pairwise
 
 import torch
 from jaxtyping import Float
 from torch import Tensor, nn
+from torch.nn.utils.fusion import fuse_conv_bn_eval
 
 from models.blocks import checkpointed
 
@@ -77,4 +79,14 @@ def vgg19(features: nn.Sequential, *, imagenet_norm: bool = False, checkpointing
 
 def mobilenet_v2(features: nn.Sequential, *, checkpointing: bool = False) -> PerceptualNetwork:
     """Uses MobileNetV2, which is much faster than VGG19."""
+    _fold_norms(features)
     return PerceptualNetwork(features, layers=MOBILENET_V2_LAYERS, weights=None, imagenet_norm=True, checkpointing=checkpointing)
+
+
+def _fold_norms(network: nn.Module) -> None:
+    """Moves each frozen batch norm into the weights of the convolution before it, which saves time and memory."""
+    for module in list(network.modules()):
+        for (name, layer), (next_name, next_layer) in pairwise(list(module.named_children())):
+            if isinstance(layer, nn.Conv2d) and isinstance(next_layer, nn.BatchNorm2d):
+                setattr(module, name, fuse_conv_bn_eval(layer.eval(), next_layer.eval()))
+                setattr(module, next_name, nn.Identity())

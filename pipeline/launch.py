@@ -66,3 +66,4 @@ def make_reproducible(device: str, threads: int) -> None:
     # use_deterministic_algorithms does the same, but imports torch's compiler, which takes three seconds.
     # On a GPU, some operations have no deterministic version.
     torch.set_deterministic_debug_mode("error" if device == "cpu" else "default")
+    torch.utils.deterministic.fill_uninitialized_memory = False  # type: ignore[attr-defined]  # it would take a tenth of a training's time

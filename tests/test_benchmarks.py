@@ -20,7 +20,7 @@ def printed_rows(*command: str) -> list[list[str]]:
 @pytest.mark.parametrize(
     ("command", "num_rows"),
     [
-        ("training_step --size 64x32 --rounds 1 --bfloat16", 5),
+        ("training_step --size 64x32 --rounds 1 --bfloat16", 6),
         ("windows --sizes 32x16 --windows 2 --rounds 1", 1),
         ("synthesis --frames 2 --rounds 1", 1),
         ("gpu_check --small", 2),

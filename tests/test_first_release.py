@@ -108,6 +108,7 @@ def assert_close(new: Any, old: Any, name: str) -> None:
         assert new.shape == old.shape, name
         single = np.isfinite(old).sum() == 1  # in a column of losses.csv
         scale = (0.1 * np.nanmean(np.abs(old)) if single else np.nanstd(old)) + 1e-6
-        assert np.nanmean(np.abs(new - old)) < 0.02 * scale, name
+        # The gradient of the last step amplifies rounding errors: with ATEN_CPU_CAPABILITY=default, released code is off by 0.033.
+        assert np.nanmean(np.abs(new - old)) < (0.05 if name.endswith("generator_gradient") else 0.02) * scale, name
     else:
         assert new == (pytest.approx(old, rel=0.02, abs=1e-3) if isinstance(old, float) else old), name

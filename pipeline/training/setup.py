@@ -57,11 +57,12 @@ def _trainer(generator: Network, arguments: dict[str, Any], p: params.Train, map
     with torch.random.fork_rng(devices=[]):  # the discriminators' random weights must not depend on this network
         perceptual = _perceptual(p)
     discriminators = _discriminators(p, maps, perceptual)
-    # On a CPU, training takes a quarter more time with channels_last, although synthesis takes less.
+    # On a CPU, channels_last is slower for the gradients of weights and norms, so only the frozen network has it.
     layout = torch.channels_last if devices.device.type == "cuda" else torch.contiguous_format
-    for network in (generator, discriminators, perceptual):
-        if network is not None:
-            network.to(devices.device, memory_format=layout)  # type: ignore[call-overload]
+    for network in (generator, discriminators):
+        network.to(devices.device, memory_format=layout)  # type: ignore[call-overload]
+    if perceptual is not None:
+        perceptual.to(devices.device, memory_format=torch.channels_last)  # type: ignore[call-overload]
     devices.average_gradients([*generator.parameters(), *discriminators.parameters()])
     if p.compile:
         _compile(generator, discriminators, perceptual)

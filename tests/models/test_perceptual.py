@@ -26,7 +26,7 @@ def test_vgg19_features_are_those_of_torchvision(relative_error, imagenet_norm):
 
 
 def test_mobilenet_features_are_those_of_torchvision(relative_error):
-    """The norms get values that change something."""
+    """The norms are a part of the convolutions, so they need values that change something."""
     torch.manual_seed(0)
     features, frames = torchvision.models.mobilenet_v2(weights=None).features.eval(), torch.rand(2, 3, 64, 96) * 2 - 1
     for norm in (module for module in features.modules() if isinstance(module, nn.BatchNorm2d)):
@@ -39,6 +39,7 @@ def test_mobilenet_features_are_those_of_torchvision(relative_error):
             if number in MOBILENET_V2_LAYERS:
                 seen.append(layer.clone())
         ours = mobilenet_v2(features)(frames)
+    assert not any(isinstance(module, nn.BatchNorm2d) for module in features[: MOBILENET_V2_LAYERS[-1] + 1].modules())
     assert max(relative_error(a, b) for a, b in zip(ours, seen, strict=True)) < 1e-5
 
 

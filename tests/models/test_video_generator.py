@@ -130,8 +130,7 @@ def test_the_coarser_scales_generate_smaller_frames():
 def test_skips_empty_past_does_not_encode_the_past_of_a_first_frame(skips):
     generator = tiny(skips_empty_past=skips)
     maps, foreground, _ = tiny_inputs(num_frames=1)
-    before = generator(maps, foreground, None).image
     for scale in generator.scales:
         for parameter in scale.past_encoder.parameters():
-            torch.nn.init.normal_(parameter)
-    assert torch.equal(generator(maps, foreground, None).image, before) == skips
+            torch.nn.init.constant_(parameter, torch.nan)
+    assert generator(maps, foreground, None).image.isfinite().all() == skips
