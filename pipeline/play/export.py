@@ -22,7 +22,8 @@ import torch
 
 from pipeline.io import visualize
 from pipeline.play.examples import THINGS, Example
-from pipeline.play.step import Step, with_exported_norms
+from pipeline.play.onnx_graph import join_convolutions, with_exported_norms
+from pipeline.play.step import Step
 from pipeline.synthesis.looks import look_tables
 from pipeline.training.trained_generator import TrainedGenerator
 
@@ -100,3 +101,4 @@ def write_steps(generator: TrainedGenerator, inputs: dict[str, torch.Tensor], fo
             )
         assert program is not None
         program.save(folder / name)
+        join_convolutions(folder / name)

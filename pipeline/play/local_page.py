@@ -31,6 +31,7 @@ def listen(port: int | None) -> socket.socket:
 
 def serve(application: Starlette, listener: socket.socket, does: str, browser: bool) -> None:
     """Prints the address and what the page `does`, and opens it in a browser."""
+    listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)  # send the end of each frame at once
     address = f"http://{HOST}:{listener.getsockname()[1]}"
     print(f"{address} {does}. Stop with Ctrl-C.", flush=True)
     if browser:

@@ -1,6 +1,7 @@
 """Runs the exported model with numpy and onnxruntime alone: `python run_model.py` makes the frames of the example, example.npy."""
 
 import json
+import os
 import zlib
 from pathlib import Path
 from time import perf_counter
@@ -14,7 +15,9 @@ class Model:
 
     def __init__(self, folder: Path) -> None:
         options = onnxruntime.SessionOptions()
-        options.add_session_config_entry("session.intra_op.allow_spinning", "0")  # faster while other programs run
+        options.add_session_config_entry("session.force_spinning_stop", "1")  # between frames, leave the cores to other programs
+        if (cores := os.cpu_count() or 1) <= 4:  # by default, each thread is bound to a core, even if the browser is busy on it
+            options.intra_op_num_threads = cores
         self.about = json.loads((folder / "model.json").read_text())
         self.steps = [onnxruntime.InferenceSession(folder / name, options) for name in self.about["steps"]]
         self.state: dict[str, np.ndarray] = {}

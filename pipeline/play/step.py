@@ -7,10 +7,9 @@ from typing import Any
 
 import numpy as np
 import torch
-from jaxtyping import Float, UInt8
+from jaxtyping import UInt8
 from torch import Tensor, nn
 
-from models.blocks import InstanceNorm
 from models.maps import instance_edges
 from models.video_generator import State, VideoGenerator
 from pipeline.dataset.conditioning import MapKind
@@ -91,29 +90,3 @@ def _tensors(kind: MapKind, window: dict[str, Tensor], looks: Tensor | None) -> 
         ids = window["label"].long().clamp(max=kind.num_labels) * VARIANTS + window["instance"] % VARIANTS
         found["appearance"] = looks[ids].movedim(-1, 1)
     return found
-
-
-class ExportedNorm(nn.Module):
-    """Instance normalization for ONNX Runtime. Its own operator adds up all pixels in one float32 sum, which is less exact than PyTorch."""
-
-    def __init__(self, norm: InstanceNorm | nn.BatchNorm2d) -> None:
-        super().__init__()
-        self.affine = (norm.weight, norm.bias) if isinstance(norm, nn.BatchNorm2d) else None
-
-    def forward(self, x: Float[Tensor, "1 c h w"]) -> Float[Tensor, "1 c h w"]:
-        centred = x - x.mean(3, keepdim=True).mean(2, keepdim=True)
-        length = torch.linalg.vector_norm(torch.linalg.vector_norm(centred, dim=3, keepdim=True), dim=2, keepdim=True)
-        normalized = centred / (length.square() / (x.shape[2] * x.shape[3]) + 1e-5).sqrt()
-        if self.affine is None:
-            return normalized
-        scale, bias = self.affine
-        return normalized * scale[:, None, None] + bias[:, None, None]
-
-
-def with_exported_norms(network: VideoGenerator) -> VideoGenerator:
-    """Replaces the normalizations of `network`. Those of published weights use the statistics of the frame, like instance norms."""
-    for module in list(network.modules()):
-        for name, child in list(module.named_children()):
-            if isinstance(child, InstanceNorm) or (isinstance(child, nn.BatchNorm2d) and child.training):
-                setattr(module, name, ExportedNorm(child))
-    return network

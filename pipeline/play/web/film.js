@@ -1,14 +1,16 @@
 // Shows the generated video, records it and saves pictures.
 
-const WIDEST = 1024;
+const [SHOWN, SAVED] = [512, 1024]; // largest widths. Without a GPU, enlarging every frame to SAVED slows the video down.
 const FORMATS = ['video/mp4;codecs=avc1.42E01E', 'video/webm;codecs=vp9', 'video/webm'];
 
 export class Film {
   // `note` is written into the pictures themselves, so that saved ones have it, too.
   constructor(canvas, width, height, note) {
-    const scale = Math.max(1, Math.floor(WIDEST / width));
-    [canvas.width, canvas.height] = [width * scale, height * scale];
-    Object.assign(this, { canvas, note, context: canvas.getContext('2d'), small: new OffscreenCanvas(width, height) });
+    Object.assign(this, { canvas, note, small: new OffscreenCanvas(width, height), large: document.createElement('canvas'), recording: false });
+    for (const [one, widest] of [[canvas, SHOWN], [this.large, SAVED]]) {
+      const scale = Math.max(1, Math.floor(widest / width));
+      [one.width, one.height] = [width * scale, height * scale];
+    }
     this.image = new ImageData(width, height);
     this.image.data.fill(255);
     this.times = [];
@@ -20,10 +22,19 @@ export class Film {
       this.image.data[to + 1] = rgb[from + 1];
       this.image.data[to + 2] = rgb[from + 2];
     }
-    const { canvas, context, small } = this;
-    small.getContext('2d').putImageData(this.image, 0, 0);
+    this.small.getContext('2d').putImageData(this.image, 0, 0);
+    setTimeout(() => { // while the model makes the next frame
+      this.drawOn(this.canvas);
+      if (this.recording) this.drawOn(this.large);
+    });
+    this.times.push(performance.now());
+    if (this.times.length > 12) this.times.shift();
+  }
+
+  drawOn(canvas) {
+    const context = canvas.getContext('2d', { alpha: false });
     context.imageSmoothingQuality = 'high';
-    context.drawImage(small, 0, 0, canvas.width, canvas.height);
+    context.drawImage(this.small, 0, 0, canvas.width, canvas.height);
     if (this.note) {
       const size = Math.round(canvas.height / 22);
       context.font = `600 ${size}px system-ui, sans-serif`;
@@ -32,8 +43,6 @@ export class Film {
       context.fillStyle = '#fff';
       context.fillText(this.note, 0.7 * size, canvas.height - 0.55 * size);
     }
-    this.times.push(performance.now());
-    if (this.times.length > 12) this.times.shift();
   }
 
   pause() { this.times = []; }
@@ -45,15 +54,23 @@ export class Film {
 
   // Returns a function that ends the clip and saves it.
   record(name) {
+    this.recording = true;
+    this.drawOn(this.large);
     const type = FORMATS.find(one => MediaRecorder.isTypeSupported(one));
-    const recorder = new MediaRecorder(this.canvas.captureStream(), { mimeType: type, videoBitsPerSecond: 8e6 }), parts = [];
+    const recorder = new MediaRecorder(this.large.captureStream(), { mimeType: type, videoBitsPerSecond: 8e6 }), parts = [];
     recorder.ondataavailable = ({ data }) => parts.push(data);
     recorder.onstop = () => save(new Blob(parts, { type }), `${name}.${type.slice(6).split(';')[0]}`);
     recorder.start();
-    return () => recorder.stop();
+    return () => {
+      this.recording = false;
+      recorder.stop();
+    };
   }
 
-  savePicture(name) { this.canvas.toBlob(blob => save(blob, `${name}.png`)); }
+  savePicture(name) {
+    this.drawOn(this.large);
+    this.large.toBlob(blob => save(blob, `${name}.png`));
+  }
 }
 
 export function save(blob, name) {

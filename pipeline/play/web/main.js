@@ -39,7 +39,7 @@ const camera = new Camera();
 const map = $('map').getContext('2d', { willReadFrequently: true });
 [$('map').width, $('map').height] = [width, height];
 
-const now = { time: 0, driving: drawnMaps.length > 1, video: 0, look: 0, still: 0, camera: false, stopRecording: null };
+const now = { time: 0, shown: null, speedShown: -Infinity, driving: drawnMaps.length > 1, video: 0, look: 0, still: 0, camera: false, stopRecording: null };
 let wake = () => {};
 
 function changed() {
@@ -62,6 +62,7 @@ function setDriving(on) {
 
 function showMap() {
   if (paintable) map.putImageData(toImage(painting.ids, width, height, classes), 0, 0);
+  now.shown = now.time;
 }
 
 function mapsNow() {
@@ -78,10 +79,11 @@ function mapsNow() {
 async function next() {
   if (!now.camera) {
     const rgb = await model.frame(mapsNow(), now.video, now.look);
-    showMap();
+    if (now.shown !== now.time) showMap();
     if (!paintable) map.putImageData(asImage(arrays.edge?.[now.time % drawnMaps.length] ?? arrays.pose[now.time % drawnMaps.length]), 0, 0);
     return rgb;
   }
+  now.shown = null;
   if (!about.server) {
     const edge = canny(camera.picture(width, height), ...about.canny);
     map.putImageData(toImage(edge, width, height, LINES), 0, 0);
@@ -111,7 +113,10 @@ async function run() {
       await new Promise(resolve => (now.camera ? setTimeout(resolve, 100) : (wake = resolve)));
     }
     const speed = film.framesPerSecond;
-    if (speed) $('speed').textContent = `${speed < 10 ? speed.toFixed(1) : Math.round(speed)} frames per second`;
+    if (speed && started - now.speedShown > 500) { // each new text makes the browser draw more of the page
+      $('speed').textContent = `${speed < 10 ? speed.toFixed(1) : Math.round(speed)} frames per second`;
+      now.speedShown = started;
+    }
     now.still++;
     if (!now.driving && !now.camera && !now.stopRecording && now.still > SETTLED) {
       film.pause();

@@ -11,7 +11,7 @@ export function toImage(ids, width, height, classes) {
   const image = new ImageData(width, height), pixels = new Uint32Array(image.data.buffer);
   const colours = new Uint32Array(256).fill(0xff000000); // bytes in memory: red, green, blue, alpha
   for (const { id, colour: [red, green, blue] } of classes) colours[id] = 0xff000000 + (blue << 16) + (green << 8) + red;
-  ids.forEach((id, at) => (pixels[at] = colours[id]));
+  for (let at = 0; at < ids.length; at++) pixels[at] = colours[ids[at]];
   return image;
 }
 

@@ -46,7 +46,18 @@ async function post(address, body) {
 }
 
 function inPython(about) {
-  return (maps, video) => post(`frame?video=${session}-${video}`, new Blob(Object.keys(about.inputs).map(name => maps[name])));
+  return (maps, video) => post(`frame?video=${session}-${video}`, joined(Object.keys(about.inputs).map(name => maps[name])));
+}
+
+// The bytes of all arrays. A Blob would take a detour through another process of the browser.
+function joined(arrays) {
+  const bytes = new Uint8Array(arrays.reduce((sum, one) => sum + one.byteLength, 0));
+  let at = 0;
+  for (const { buffer, byteOffset, byteLength } of arrays) {
+    bytes.set(new Uint8Array(buffer, byteOffset, byteLength), at);
+    at += byteLength;
+  }
+  return bytes;
 }
 
 // Loads the page once more if this lets the model use several cores: see headers.js.

@@ -1,0 +1,68 @@
+"""Rewrites parts of a generator, so that ONNX Runtime computes the same frames more exactly or faster."""
+
+from collections import defaultdict
+from pathlib import Path
+
+import numpy as np
+from jaxtyping import Float
+from torch import Tensor, nn
+
+from models.blocks import InstanceNorm
+from models.video_generator import VideoGenerator
+
+
+class ExportedNorm(nn.Module):
+    """Instance normalization for ONNX Runtime. Its own operator adds up all pixels in one float32 sum, which is less exact than PyTorch."""
+
+    def __init__(self, norm: InstanceNorm | nn.BatchNorm2d) -> None:
+        super().__init__()
+        self.affine = (norm.weight, norm.bias) if isinstance(norm, nn.BatchNorm2d) else None
+
+    def forward(self, x: Float[Tensor, "1 c h w"]) -> Float[Tensor, "1 c h w"]:
+        centred = x - _mean(x)
+        normalized = centred * (_mean(centred * centred) + 1e-5).rsqrt()
+        if self.affine is None:
+            return normalized
+        scale, bias = self.affine
+        return normalized * scale[:, None, None] + bias[:, None, None]
+
+
+def _mean(x: Float[Tensor, "1 c h w"]) -> Float[Tensor, "1 c 1 1"]:
+    return x.mean(3, keepdim=True).mean(2, keepdim=True)
+
+
+def with_exported_norms(network: VideoGenerator) -> VideoGenerator:
+    """Replaces the normalizations of `network`. Those of published weights use the statistics of the frame, like instance norms."""
+    for module in list(network.modules()):
+        for name, child in list(module.named_children()):
+            if isinstance(child, InstanceNorm) or (isinstance(child, nn.BatchNorm2d) and child.training):
+                setattr(module, name, ExportedNorm(child))
+    return network
+
+
+def join_convolutions(path: Path) -> None:
+    """Replaces the convolutions of an ONNX file that have the same input by one.
+
+    ONNX Runtime computes 8 or 16 output channels at once. So the heads for the picture, the flow and the mask together take as long as one.
+    """
+    import onnx  # slow to import
+
+    model = onnx.load(path)
+    stored = {one.name: onnx.numpy_helper.to_array(one) for one in model.graph.initializer}
+    nodes, alike = list(model.graph.node), defaultdict(list)
+    for node in nodes:
+        if node.op_type == "Conv" and len(node.input) == 3 and all(name in stored for name in node.input[1:]):
+            alike[node.input[0], stored[node.input[1]].shape[1:], str(node.attribute)].append(node)
+    for group in (group for group in alike.values() if len(group) > 1):
+        first, name = group[0], f"{group[0].output[0]}_joined"
+        weights, biases = ([stored[node.input[n]] for node in group] for n in (1, 2))
+        stored[f"{name}_weight"], stored[f"{name}_bias"] = np.concatenate(weights), np.concatenate(biases)
+        stored[f"{name}_sizes"] = np.array([len(bias) for bias in biases], np.int64)
+        split = onnx.helper.make_node("Split", [name, f"{name}_sizes"], [node.output[0] for node in group], axis=1)
+        first.input[1:], first.output[:] = [f"{name}_weight", f"{name}_bias"], [name]
+        nodes = [node for node in nodes if node not in group[1:]]
+        nodes.insert(nodes.index(first) + 1, split)
+    used = {name for node in nodes for name in node.input}
+    constants = [onnx.numpy_helper.from_array(values, name) for name, values in stored.items() if name in used]
+    model.graph.CopyFrom(onnx.helper.make_graph(nodes, model.graph.name, model.graph.input, model.graph.output, constants))
+    onnx.save(model, path)
