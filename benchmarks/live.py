@@ -81,7 +81,7 @@ def chromium() -> Iterator[Connection]:
 
 def ask(tab: Connection, method: str, **parameters: object) -> Any:
     tab.send(json.dumps({"id": 0, "method": method, "params": parameters}))
-    return json.loads(tab.recv())["result"]
+    return json.loads(tab.recv(timeout=300))["result"]
 
 
 if __name__ == "__main__":

@@ -78,7 +78,7 @@ def vgg19(features: nn.Sequential, *, imagenet_norm: bool = False, checkpointing
 
 
 def mobilenet_v2(features: nn.Sequential, *, checkpointing: bool = False) -> PerceptualNetwork:
-    """Uses MobileNetV2, which is much faster than VGG19."""
+    """Uses MobileNetV2, which is much faster than VGG19. Changes the layers of `features`, but not their output."""
     _fold_norms(features)
     return PerceptualNetwork(features, layers=MOBILENET_V2_LAYERS, weights=None, imagenet_norm=True, checkpointing=checkpointing)
 

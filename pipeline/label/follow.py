@@ -24,7 +24,7 @@ COVERED = 0.15
 """A stroke counts in patches of which it covers at least this share."""
 
 UNCHANGED = 0.2
-"""Where the strokes add less to each score, pixels keep their found labels, which have finer outlines than patches."""
+"""Where the strokes add less than this to each score, pixels keep their found labels, which have finer outlines than patches."""
 
 
 class Follower:

@@ -51,7 +51,8 @@ def join_convolutions(path: Path) -> None:
     stored = {one.name: onnx.numpy_helper.to_array(one) for one in model.graph.initializer}
     nodes, alike = list(model.graph.node), defaultdict(list)
     for node in nodes:
-        if node.op_type == "Conv" and len(node.input) == 3 and all(name in stored for name in node.input[1:]):
+        has_groups = any(one.name == "group" and one.i > 1 for one in node.attribute)
+        if node.op_type == "Conv" and not has_groups and len(node.input) == 3 and all(name in stored for name in node.input[1:]):
             alike[node.input[0], stored[node.input[1]].shape[1:], str(node.attribute)].append(node)
     for group in (group for group in alike.values() if len(group) > 1):
         first, name = group[0], f"{group[0].output[0]}_joined"

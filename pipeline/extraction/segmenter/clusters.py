@@ -26,7 +26,7 @@ FIRST_PARTS = 48
 AXES = 32
 """The number of combinations of features that tell parts apart."""
 
-STEADINESS = 4.0
+VIEW_WEIGHT = 4.0
 """How much a difference between views counts against one between patches."""
 
 CROP = 0.7
@@ -80,10 +80,10 @@ def clustered(
     axes = _steady_axes(points, torch.cat([a - b for a, b in pairs]))
     part = np.full(background.shape, -1)
     centres, part[background] = kmeans2((points @ axes).numpy(), FIRST_PARTS, minit="++", rng=0)
-    taken_for = np.zeros((FIRST_PARTS, FIRST_PARTS))
+    confusion = np.zeros((FIRST_PARTS, FIRST_PARTS))
     for pair in pairs:
-        np.add.at(taken_for, tuple(vq((one @ axes).numpy(), centres)[0] for one in pair), 1)
-    joined = _joined(taken_for + taken_for.T, *_separations(part, outlines), count)
+        np.add.at(confusion, tuple(vq((one @ axes).numpy(), centres)[0] for one in pair), 1)
+    joined = _joined(confusion + confusion.T, *_separations(part, outlines), count)
     part[background] = np.unique(joined[part[background]], return_inverse=True)[1]
     return part
 
@@ -96,7 +96,7 @@ def _steady_axes(points: Float[Tensor, "n c"], differences: Float[Tensor, "m c"]
     """Returns the combinations of features that differ most between patches, compared with how much they differ between views."""
     between_patches, between_views = torch.cov(points.T), differences.T @ differences / max(1, len(differences))
     floor = between_patches.diagonal().mean() * torch.eye(len(between_patches))
-    whitened = torch.linalg.inv(torch.linalg.cholesky(STEADINESS * between_views + floor))
+    whitened = torch.linalg.inv(torch.linalg.cholesky(VIEW_WEIGHT * between_views + floor))
     return whitened.T @ torch.linalg.eigh(whitened @ between_patches @ whitened.T).eigenvectors[:, -AXES:]
 
 
@@ -116,17 +116,17 @@ def _separations(
 
 
 def _joined(
-    taken_for: Float[np.ndarray, "k k"], pairs: Float[np.ndarray, "k k"], separated: Float[np.ndarray, "k k"], count: int
+    confusion: Float[np.ndarray, "k k"], pairs: Float[np.ndarray, "k k"], separated: Float[np.ndarray, "k k"], count: int
 ) -> Int64[np.ndarray, " k"]:
     """Joins the two parts that are most alike, until `count` are left. Returns the part that each belongs to."""
-    new = np.arange(len(taken_for))
+    new = np.arange(len(confusion))
     while (left := pairs.diagonal() > 0).sum() > count:
-        seen = taken_for.sum(axis=1) + 1e-6
-        alike = (taken_for + 1e-9) / np.minimum(seen[:, None], seen) * np.exp(-SEPARATION * separated / (pairs + 1)) * np.outer(left, left)
+        seen = confusion.sum(axis=1) + 1e-6
+        alike = (confusion + 1e-9) / np.minimum(seen[:, None], seen) * np.exp(-SEPARATION * separated / (pairs + 1)) * np.outer(left, left)
         np.fill_diagonal(alike, 0)
         kept, other = np.unravel_index(alike.argmax(), alike.shape)
         new[new == other] = kept
-        for sums in (taken_for, taken_for.T, pairs, pairs.T, separated, separated.T):
+        for sums in (confusion, confusion.T, pairs, pairs.T, separated, separated.T):
             sums[kept] += sums[other]
             sums[other] = 0
     return new

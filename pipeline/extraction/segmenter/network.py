@@ -161,7 +161,9 @@ class Segmenter:
         if isinstance(self.network, PretrainedNetwork):
             return self.network(rgb).float()
         logits: Tensor = self.network.classifier(self.network.backbone(self.images(rgb))["out"])  # type: ignore[operator]
-        return logits.float().softmax(dim=1) if self.architecture == "dinov2" else logits.float()
+        if isinstance(layer := self.network.classifier, patches.Layer) and layer.side > 1:  # older layers give shares, not logits
+            return logits.float().softmax(dim=1)
+        return logits.float()
 
     @torch.inference_mode()
     def predict(

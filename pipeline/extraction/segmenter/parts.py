@@ -55,10 +55,10 @@ def find(
     """`outlines` are those of each frame, in the size of `rgb`."""
     kinds = _kinds(outlines)
     label = np.stack([_things(one, kinds, rgb.shape[1:3]) for one in outlines])
-    halo = np.stack([_around_large_things(one, features.shape[-2:]) for one in outlines])  # it would become a part of its own
+    halo = np.stack([_around_large_things(one, kinds, features.shape[-2:]) for one in outlines])
     background = (shares_of(label, [BACKGROUND], features.shape[-2:])[:, 0].numpy() > 0.9) & ~halo
     if background.mean() < LEAST_BACKGROUND:
-        return find(features, seen, rgb, [Outlines([], [])] * len(outlines), count)
+        return find(features, seen, rgb, [Outlines([], [])] * len(outlines), count)  # the region of the thing would join its parts
     of_patches = clustered(features[:, -dinov2.WIDTH :], seen, outlines, background, count)  # of the last layer
     of_patches[halo] = _nearest(of_patches)[halo]
     label = np.where(label == BACKGROUND, len(kinds) + _in_pixels(of_patches, features, rgb, outlines), label)
@@ -88,11 +88,11 @@ def _things(outlines: Outlines, kinds: list[str], size: tuple[int, ...]) -> UInt
     return label
 
 
-def _around_large_things(outlines: Outlines, size: Sequence[int]) -> Bool[np.ndarray, "rows columns"]:
-    """Returns the patches of large things, and their neighbours."""
+def _around_large_things(outlines: Outlines, kinds: list[str], size: Sequence[int]) -> Bool[np.ndarray, "rows columns"]:
+    """Returns the patches of large things, and their neighbours, which would become a part of their own."""
     found = np.zeros(size, bool)
     for thing in outlines.things:
-        if thing.pixels.mean() >= LARGE:
+        if thing.name in kinds and thing.pixels.mean() >= LARGE:
             found |= binary_dilation(covered(thing.pixels, size) > 0.5, np.ones((3, 3)))
     return found
 

@@ -13,6 +13,7 @@ from jaxtyping import Float, Integer
 from torch import Tensor, nn
 from torch.nn import functional as F
 
+from pipeline.errors import InputError
 from pipeline.io import dinov2
 
 PATCHES = 600
@@ -87,9 +88,11 @@ def fitted(features: Sequence[Float[Tensor, "c _ _"]], shares: Sequence[Float[Te
     points = torch.cat([one.flatten(1).T for one in features])
     truth = torch.cat([F.pixel_unshuffle(one, side).flatten(1).T for one in shares]).to(points.device)
     known = truth.any(dim=1)
+    if not known.any():
+        raise InputError("no pixel of the labelled frames has a class that can be learned: label some")
     points, truth = points[known], truth[known].view(-1, classes, side**2)
     mean, deviation = points.mean(dim=0), points.std(dim=0, correction=0) + 1e-3
-    weight, bias = _regression((points - mean) / deviation, truth, (truth.sum(dim=(0, 2)) + 1) ** -(balance / 2))
+    weight, bias = _regression(points.sub_(mean).div_(deviation), truth, (truth.sum(dim=(0, 2)) + 1) ** -(balance / 2))
     layer = Layer(len(mean), classes, side).to(points.device).requires_grad_(False)
     layer.load_state_dict({"weight": (weight / deviation)[..., None, None], "bias": bias - weight @ (mean / deviation)})
     return layer

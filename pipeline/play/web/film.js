@@ -23,10 +23,8 @@ export class Film {
       this.image.data[to + 2] = rgb[from + 2];
     }
     this.small.getContext('2d').putImageData(this.image, 0, 0);
-    setTimeout(() => { // while the model makes the next frame
-      this.drawOn(this.canvas);
-      if (this.recording) this.drawOn(this.large);
-    });
+    if (this.recording) this.drawOn(this.large);
+    setTimeout(() => this.drawOn(this.canvas)); // while the model makes the next frame
     this.times.push(performance.now());
     if (this.times.length > 12) this.times.shift();
   }

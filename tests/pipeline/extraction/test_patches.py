@@ -3,6 +3,7 @@ import pytest
 import torch
 from torch.nn import functional as F
 
+from pipeline.errors import InputError
 from pipeline.extraction.segmenter.network import Segmenter
 from pipeline.extraction.segmenter.patches import FEATURES, PatchFeatures, fitted, in_patches, sharpened
 from pipeline.io import palettes
@@ -25,6 +26,8 @@ def test_patches_without_a_class_do_not_count():
     features, shares = examples(0)
     with_unknown = fitted([features, examples(1)[0]], [shares, 0 * shares], balance=0.5)
     assert torch.equal(with_unknown.weight, fitted([features], [shares], balance=0.5).weight)
+    with pytest.raises(InputError, match="no pixel"):
+        fitted([features], [0 * shares], balance=0.5)
 
 
 @pytest.mark.slow
@@ -34,7 +37,8 @@ def test_a_checkpoint_with_one_score_for_each_patch_opens(tmp_path):
     older = Segmenter(torch.nn.ModuleDict({"backbone": PatchFeatures(), "classifier": layer}), palette, "dinov2", 1.0)
     older.save(tmp_path / "network.safetensors")
     rgb = np.random.default_rng(0).integers(0, 255, (1, 32, 48, 3), np.uint8)
-    assert np.array_equal(Segmenter.load(tmp_path / "network.safetensors", "cpu").predict(rgb), older.predict(rgb))
+    expected = sharpened(layer(older.network.backbone(older.images(rgb))["out"]), torch.from_numpy(rgb).movedim(-1, 1) / 255)
+    torch.testing.assert_close(Segmenter.load(tmp_path / "network.safetensors", "cpu").logits(rgb), expected)
 
 
 def test_outlines_follow_the_picture():
