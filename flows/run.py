@@ -41,6 +41,8 @@ def run(dataset: str, stage: str = "report", path: Path | None = None) -> int:
     status = run_to_end(command)
     page = paths.stage(dataset, stage) / "index.html"
     if status == 0 and page.is_file():
+        if stage == "report" and load(paths.PARAMS).entry(dataset).segmentation.backend:
+            print(f"\nTo draw on the labels: vid2vid play {dataset}", end="")
         print(f"\nOpen this page in a browser: {page.resolve().as_uri()}")
     return status
 

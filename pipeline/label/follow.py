@@ -23,8 +23,8 @@ NOISE = 0.1
 COVERED = 0.15
 """A stroke counts in patches of which it covers at least this share."""
 
-UNCHANGED = 0.2
-"""Where the strokes add less than this to each score, pixels keep their found labels, which have finer outlines than patches."""
+LEAST_GAIN = 0.1
+"""A pixel only changes to a class whose score the strokes have raised by this much. So other labels keep their fine outlines."""
 
 
 class Follower:
@@ -53,9 +53,9 @@ class Follower:
         uncertainty = torch.diag(NOISE / covered[seen])
         change = torch.linalg.solve(alike[seen] + uncertainty, strokes[seen] / covered[seen, None] - shares[seen])
         before, added = (one.unflatten(0, (len(found), *self.size)).movedim(-1, 1) for one in (shares, alike @ change))
-        label = ids[sharpened(before + added, self.colours).argmax(dim=1).numpy()]
-        is_changed = F.interpolate(added.amax(dim=1, keepdim=True), found.shape[1:], mode="bilinear")[:, 0].numpy() > UNCHANGED
-        return np.where(is_drawn, drawn, np.where(is_changed, label, found))
+        best = sharpened(before + added, self.colours).argmax(dim=1, keepdim=True)
+        gain = F.interpolate(added, found.shape[1:], mode="bilinear").gather(1, best)[:, 0].numpy()
+        return np.where(is_drawn, drawn, np.where(gain > LEAST_GAIN, ids[best[:, 0].numpy()], found))
 
     def _shares(
         self, label: UInt8[np.ndarray, "n h w"], ids: UInt8[np.ndarray, " k"], where: Bool[np.ndarray, "n h w"] | bool = True

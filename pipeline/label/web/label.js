@@ -37,7 +37,11 @@ function sorted() {
 
 function show() {
   const image = toImage(labels.ids, width, labels.height, [...labels.classes, noLabel]);
-  labels.ids.forEach((id, at) => id === chosen || (image.data[4 * at + 3] = FAINT));
+  labels.ids.forEach((id, at, ids) => {
+    const right = (at + 1) % width ? ids[at + 1] : id, below = (at + width) % labels.pixels < width ? id : ids[at + width];
+    if (id !== right || id !== below) image.data.fill(255, 4 * at, 4 * at + 4); // white borders, as parts have colours like the picture
+    else if (id !== chosen) image.data[4 * at + 3] = FAINT;
+  });
   views.forEach((view, n) => view.putImageData(image, 0, -n * height));
   $('undo').disabled = !labels.done.length;
   $('redo').disabled = !labels.undone.length;
@@ -65,6 +69,7 @@ function choose(id) {
   for (const row of $('classes').children) {
     const is = Number(row.dataset.id) === id;
     row.classList.toggle('chosen', is);
+    if (is && innerWidth > 760) row.scrollIntoView({ block: 'nearest' }); // in narrow windows, the list is below the pictures
     row.firstChild.setAttribute('aria-checked', is);
   }
   show();
