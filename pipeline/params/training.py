@@ -96,13 +96,15 @@ class Augmentation(Section):
     must be stored for each distance times each stride of the video discriminators."""
     drop_parts: Fraction
     """Probability of leaving out a body part, limb, hand or face of a pose."""
+    add_things: Annotated[int, Field(ge=0, le=100)] = 0
+    """Each sequence gets up to this many cars, people or other things of other frames, at random places. No effect without `instances`."""
     drop_edges: Fraction = 0.0
     """Probability of leaving out the edges inside of a class, for data sets with labels and edges. The model then also knows
     what a thing looks like that somebody has drawn with `vid2vid play`."""
 
     def off(self) -> "Augmentation":
         """Returns the settings without random changes, to compare losses. Frames keep their size and spacing."""
-        return self.model_copy(update={"flip": 0.0, "scale_range": [1.0, 1.0], "drop_parts": 0.0, "drop_edges": 0.0})
+        return self.model_copy(update={"flip": 0.0, "scale_range": [1.0, 1.0], "drop_parts": 0.0, "drop_edges": 0.0, "add_things": 0})
 
 
 class TrainingValidation(Section):

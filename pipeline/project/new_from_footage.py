@@ -152,8 +152,9 @@ def _maps(
             return {**no_labels, "pose": {"backend": "mediapipe"}, "train": train, "tables": tables}
         case "edges":
             return {**no_labels, "edges": {"backend": "canny"}}
-    # Labels alone give blurred frames, so a street also has edges. What people draw has none inside.
-    street: dict[str, dict[str, Any]] = {"edges": {"backend": "canny"}, "train": {"augmentation": {"flip": 0.5, "drop_edges": 0.3}}}
+    # Labels alone give blurred frames, so a street also has edges. What people draw has none inside, and can stand anywhere.
+    augmentation = {"flip": 0.5, "drop_edges": 0.3, "add_things": 4}
+    street: dict[str, dict[str, Any]] = {"edges": {"backend": "canny"}, "train": {"augmentation": augmentation}}
     if isinstance(source, params.Frames) and source.labels_cover == "all":
         return {"segmentation": {"backend": "given", "weights_from": name}, **street}
     if params.has_labels(source):

@@ -23,6 +23,7 @@ from pipeline.dataset.tensors import maps_as_tensors
 from pipeline.errors import InputError
 from pipeline.io import arrays
 from pipeline.io.keypoints import EARS, EYES, FACE, HEAD_PARTS, NOSE
+from pipeline.training.added_things import AddedThing, random_thing, with_things
 from pipeline.training.augmentation import (
     Transform,
     random_classes,
@@ -65,6 +66,7 @@ class Excerpt:
     """Body parts that are left out of the poses."""
     edgeless: list[int]
     """Classes that are shown without edges."""
+    added: list[AddedThing]
 
     def frames(self, positions: Iterable[int]) -> list[int]:
         """The clip's frames at these positions of the sequence."""
@@ -140,7 +142,24 @@ class Windows(Dataset[Window]):
         if step.sequence_frames == 1 and random.random() < 0.5:
             past_maps = self.past_frames
         edgeless = random_classes(random, augmentation, self.kind.num_labels)
-        return Excerpt(clip["clip"], start, spacing, past_frames, past_maps, transform, dropped, edgeless)
+        added = self._random_things(random, transform)
+        return Excerpt(clip["clip"], start, spacing, past_frames, past_maps, transform, dropped, edgeless, added)
+
+    def _random_things(self, random: np.random.Generator, transform: Transform) -> list[AddedThing]:
+        if not self.p.augmentation.add_things or not self.kind.instances:
+            return []
+        found = []
+        for number in range(random.integers(self.p.augmentation.add_things + 1)):
+            clip = self.index.iloc[int(random.integers(len(self.index)))]
+            frames = [int(clip["start"] + random.integers(clip["num_frames"]))]
+            maps = {name: transform.maps(values)[0] for name, values in self.maps.of(clip["clip"]).read(frames).items()}
+            rgb = transform.rgb(arrays.reading(self.clips / clip["clip"] / "frames.zip")["rgb"].take(frames))[0]
+            found.append(random_thing(random, {"rgb": rgb, **maps}, number))
+        return [thing for thing in found if thing]
+
+    def _rgb(self, excerpt: Excerpt, frames: list[int]) -> Tensor:
+        stored = arrays.reading(self.clips / excerpt.clip / "frames.zip")["rgb"].take(frames)
+        return torch.from_numpy(with_things(excerpt.transform.rgb(stored), "rgb", excerpt.added))
 
     def _read(self, excerpt: Excerpt, step: Step) -> Window:
         first, end = step.first_frame, step.first_frame + step.phase.window_frames
@@ -148,8 +167,7 @@ class Windows(Dataset[Window]):
         for_discriminators = min(first, 2 * max(strides, default=0))  # their groups start up to two strides earlier
         available = first + excerpt.past_frames
         before = min(max(self.past_frames, for_discriminators), available)
-        stored = arrays.reading(self.clips / excerpt.clip / "frames.zip")
-        rgb = torch.from_numpy(excerpt.transform.rgb(stored["rgb"].take(excerpt.frames(range(first - before, end)))))
+        rgb = self._rgb(excerpt, excerpt.frames(range(first - before, end)))
         return {
             "before": rgb[:before],
             "real": rgb[before:],
@@ -165,6 +183,7 @@ class Windows(Dataset[Window]):
         frames = excerpt.frames(range(step.first_frame, end))
         optical_flow = excerpt.transform.optical_flow(stored[f"optical_flow_{excerpt.spacing}"].take(frames))
         confidence = excerpt.transform.confidence(stored[f"confidence_{excerpt.spacing}"].take(frames), optical_flow)
+        optical_flow, confidence = with_things(optical_flow, "flow", excerpt.added), with_things(confidence, "confidence", excerpt.added)
         if step.starts_sequence and not excerpt.past_frames:
             confidence = np.concatenate([np.zeros_like(confidence[:1]), confidence[1:]])
         window = {"optical_flow": torch.from_numpy(optical_flow), "confidence": torch.from_numpy(confidence)}
@@ -172,6 +191,7 @@ class Windows(Dataset[Window]):
             if groups := frame_groups(step, stride):
                 frames = excerpt.frames(end + n for group in groups for n in group[1:])  # the flow leads back from these frames
                 flow = excerpt.transform.optical_flow(stored[f"optical_flow_{stride * excerpt.spacing}"].take(frames))
+                flow = with_things(flow, "flow", excerpt.added)
                 window[f"group_flow/{stride}"] = torch.from_numpy(flow.reshape(len(groups), 2, *flow.shape[1:]))
         return window
 
@@ -179,12 +199,12 @@ class Windows(Dataset[Window]):
         transform, maps = excerpt.transform, self.maps.of(excerpt.clip).read(frames, excerpt.dropped)
         for name, values in maps.items():
             is_face = name == "edge" and values.shape[-1] == FACE_CHANNELS
-            maps[name] = transform.face_sketches(values) if is_face else transform.maps(values)
+            maps[name] = with_things(transform.face_sketches(values) if is_face else transform.maps(values), name, excerpt.added)
         if excerpt.edgeless:
             maps["edge"] = without_edges(maps["edge"], maps["label"], excerpt.edgeless)
         window = maps_as_tensors(maps)
         if self.p.appearance:
-            window["seen"] = torch.from_numpy(transform.rgb(arrays.reading(self.clips / excerpt.clip / "frames.zip")["rgb"].take(frames)))
+            window["seen"] = self._rgb(excerpt, frames)
             window["instance"] = torch.from_numpy(appearance_ids(maps["label"], maps["instance"]))
         return window
 
