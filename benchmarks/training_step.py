@@ -23,7 +23,6 @@ from pipeline import launch, params
 from pipeline.dataset.conditioning import MapKind
 from pipeline.io import palettes
 from pipeline.params.file import load
-from pipeline.project.recipes import QUICK
 from pipeline.training import setup, trial
 from pipeline.training.batch import StepInput, frames_of, generated_frames
 from pipeline.training.devices import Devices
@@ -54,8 +53,8 @@ def main() -> None:
         if "precision" not in changes or arguments.bfloat16
     }
     steps["as in NVIDIA's code"] = as_in_the_reference(training_step(p, maps, (width, height), "cpu"))
-    quick = params.Train(**p.model_dump() | {"earlier_phases": QUICK.train["earlier_phases"]})
-    steps["a single frame, as in most steps of --quick"] = training_step(quick, maps, (width, height), "cpu", phase=0)
+    single = p.with_phases(lambda _: {"batch_size": 1})
+    steps["a single frame, without discriminators"] = training_step(single, maps, (width, height), "cpu", phase=0)
     matrix = torch.ones(2048, 2048)
     seconds = median_seconds({**steps, MATRIX_PRODUCT: lambda: matrix @ matrix}, arguments.rounds)
     product = 2 * len(matrix) ** 3 / seconds.pop(MATRIX_PRODUCT)

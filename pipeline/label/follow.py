@@ -11,7 +11,7 @@ from torch import Tensor
 from torch.nn import functional as F
 
 from pipeline.extraction.segmenter.network import normalised
-from pipeline.extraction.segmenter.patches import PatchFeatures, sharpened
+from pipeline.extraction.segmenter.patches import PatchFeatures, shares_of, sharpened
 from pipeline.io import dinov2
 
 REACH = 0.25
@@ -45,8 +45,8 @@ class Follower:
         if not is_drawn.any():
             return found
         ids = np.unique(np.concatenate([found[~is_drawn], drawn[is_drawn]]))
-        shares = self._shares(found, ids)
-        strokes = self._shares(np.where(is_drawn, drawn, found), ids, is_drawn)
+        shares = _points(shares_of(found, ids.tolist(), self.size))
+        strokes = _points(shares_of(np.where(is_drawn, drawn.astype(np.int16), -1), ids.tolist(), self.size))
         covered = strokes.sum(dim=1)
         seen = covered >= min(COVERED, covered.max().item())
         alike = torch.exp((self.points @ self.points[seen].T - 1) / REACH)
@@ -56,13 +56,6 @@ class Follower:
         best = sharpened(before + added, self.colours).argmax(dim=1, keepdim=True)
         gain = F.interpolate(added, found.shape[1:], mode="bilinear").gather(1, best)[:, 0].numpy()
         return np.where(is_drawn, drawn, np.where(gain > LEAST_GAIN, ids[best[:, 0].numpy()], found))
-
-    def _shares(
-        self, label: UInt8[np.ndarray, "n h w"], ids: UInt8[np.ndarray, " k"], where: Bool[np.ndarray, "n h w"] | bool = True
-    ) -> Float[Tensor, "m k"]:
-        """Returns how much of each patch has each id."""
-        one_hot = torch.from_numpy((label[:, None] == ids[:, None, None]) & np.expand_dims(where, 1 if np.ndim(where) else 0))
-        return _points(F.interpolate(one_hot.float(), tuple(self.size), mode="area"))
 
 
 def _points(maps: Float[Tensor, "n c rows columns"]) -> Float[Tensor, "m c"]:

@@ -103,7 +103,7 @@ def _steady_axes(points: Float[Tensor, "n c"], differences: Float[Tensor, "m c"]
 def _separations(
     part: Int64[np.ndarray, "t rows columns"], outlines: Sequence[Outlines]
 ) -> tuple[Float[np.ndarray, "k k"], Float[np.ndarray, "k k"]]:
-    """Counts the pairs of patches of two parts in the same frame, and how often a region has only one patch of a pair."""
+    """For each two parts, counts their pairs of patches in the same frame, and how often an outline separates such a pair."""
     pairs, separated = np.zeros((2, FIRST_PARTS, FIRST_PARTS))
     for frame, found in zip(part, outlines, strict=True):
         known = frame >= 0

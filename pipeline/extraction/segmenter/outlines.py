@@ -25,7 +25,7 @@ SAM_SIDE = 512
 """Both sides of the frames that SAM sees. It was trained with 1024, which gives nearly the same outlines, and takes four times as long."""
 
 UNSURE, SURE = 0.5, 0.8
-"""Things and regions need the score SURE. Nothing is learned from the pixels of things with a score between both."""
+"""Things and regions count if their score is at least SURE. Things with a score between UNSURE and SURE stay unlabelled."""
 
 POINTS = 5
 """SAM looks for regions around POINTS x POINTS points."""

@@ -39,7 +39,7 @@ BACKGROUND = VOID - 1
 @dataclass(frozen=True)
 class Found:
     label: UInt8[np.ndarray, "t h w"]
-    """The number of each pixel's name; VOID = unsure."""
+    """Each pixel's index in `names`; VOID = unsure."""
     names: list[str]
     are_things: list[bool]
     """Whether a name is that of things that can be counted, such as cars."""
@@ -58,7 +58,7 @@ def find(
     halo = np.stack([_around_large_things(one, kinds, features.shape[-2:]) for one in outlines])
     background = (shares_of(label, [BACKGROUND], features.shape[-2:])[:, 0].numpy() > 0.9) & ~halo
     if background.mean() < LEAST_BACKGROUND:
-        return find(features, seen, rgb, [Outlines([], [])] * len(outlines), count)  # the region of the thing would join its parts
+        return find(features, seen, rgb, [Outlines([], [])] * len(outlines), count)  # no regions either: they would merge the parts
     of_patches = clustered(features[:, -dinov2.WIDTH :], seen, outlines, background, count)  # of the last layer
     of_patches[halo] = _nearest(of_patches)[halo]
     label = np.where(label == BACKGROUND, len(kinds) + _in_pixels(of_patches, features, rgb, outlines), label)

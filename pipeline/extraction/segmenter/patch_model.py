@@ -68,7 +68,7 @@ def _palette(scene: parts.Found, rgb: UInt8[np.ndarray, "t h w 3"]) -> Palette:
 
 
 def _size(features: Float[Tensor, "c rows columns"], side: int) -> list[int]:
-    """The height and width of a frame in which a patch has this side."""
+    """Returns the height and width of a frame with `side` x `side` pixels for each patch."""
     return [side * count for count in features.shape[1:]]
 
 

@@ -89,7 +89,7 @@ def fitted(features: Sequence[Float[Tensor, "c _ _"]], shares: Sequence[Float[Te
     truth = torch.cat([F.pixel_unshuffle(one, side).flatten(1).T for one in shares]).to(points.device)
     known = truth.any(dim=1)
     if not known.any():
-        raise InputError("no pixel of the labelled frames has a class that can be learned: label some")
+        raise InputError("no pixel of the labelled frames has a class that can be learned: check the label images and their palette")
     points, truth = points[known], truth[known].view(-1, classes, side**2)
     mean, deviation = points.mean(dim=0), points.std(dim=0, correction=0) + 1e-3
     weight, bias = _regression(points.sub_(mean).div_(deviation), truth, (truth.sum(dim=(0, 2)) + 1) ** -(balance / 2))

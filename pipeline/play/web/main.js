@@ -83,14 +83,15 @@ async function next() {
     if (!paintable) map.putImageData(asImage(arrays.edge?.[now.time % drawnMaps.length] ?? arrays.pose[now.time % drawnMaps.length]), 0, 0);
     return rgb;
   }
-  now.shown = null;
   if (!about.server) {
     const edge = canny(camera.picture(width, height), ...about.canny);
     map.putImageData(toImage(edge, width, height, LINES), 0, 0);
+    now.shown = null;
     return model.frame({ edge }, now.video);
   }
   const [rgb, drawing] = await model.picture(camera.picture(), now.video);
   map.putImageData(asImage(drawing), 0, 0);
+  now.shown = null;
   return rgb;
 }
 
