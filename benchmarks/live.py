@@ -56,7 +56,7 @@ def main() -> None:
             time.sleep(1)
             speeds[address].append(ask(tab, "Runtime.evaluate", expression=DRAW, awaitPromise=True, returnByValue=True)["result"]["value"])
     rows = ([address, *(f"{statistics.median(one):.1f}" for one in zip(*found, strict=True))] for address, found in speeds.items())
-    print_table(["frames per second", "the brush never rests", "two changes a second"], rows)
+    print_table(["frames per second", "drawing continuously", "two changes a second"], rows)
 
 
 @contextmanager

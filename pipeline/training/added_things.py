@@ -22,7 +22,10 @@ class AddedThing:
 
 
 def random_thing(random: np.random.Generator, frame: dict[str, np.ndarray], number: int) -> AddedThing | None:
-    """Moves a thing of `frame` (`rgb` and maps) to a random place. Prefers large ones. None if no thing is in the frame as a whole."""
+    """Moves a thing of `frame` (`rgb` and maps) to a random place. Prefers large ones. Returns None if there is none.
+
+    Like `vid2vid play`, it leaves out things that touch the left, right or lower border.
+    """
     instance = frame["instance"]
     area = np.bincount(instance.ravel())
     area[[0, *instance[:, 0], *instance[:, -1], *instance[-1]]] = 0
