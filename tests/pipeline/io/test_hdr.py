@@ -44,11 +44,12 @@ def write(path: Path, signal: np.ndarray, curve: int, *, codec: str = "ffv1", fu
     with av.open(str(path), "w") as container:
         stream: Any = container.add_stream(codec, rate=30)
         stream.height, stream.width, stream.pix_fmt = *signal.shape[:2], "yuv444p10le"
-        stream.options = {"crf": "1"} if codec != "ffv1" else {}
+        # With B-frames, libx265 gives the only frame of a video a decoding time from uninitialized memory.
+        stream.options = {"crf": "1", "bf": "0"} if codec != "ffv1" else {}
         stream.set_display_rotation(degrees)
         for one in (stream.codec_context, frame):
             one.colorspace, one.color_primaries, one.color_trc, one.color_range = 9, 9, curve, 2 if full_range else 1
-        frame.pts = 0  # libx265 may invent one that cannot be written
+        frame.pts = 0
         container.mux([*stream.encode(frame), *stream.encode(None)])
 
 
