@@ -10,7 +10,7 @@ export function followPen({ canvas, ring, brush, began, moved, ended = () => {} 
   };
   const showRing = ({ clientX, clientY, type }) => {
     const box = canvas.getBoundingClientRect(), side = `${(brush() / canvas.width) * box.width}px`;
-    Object.assign(ring.style, { left: `${clientX - box.left}px`, top: `${clientY - box.top}px`, width: side, height: side });
+    Object.assign(ring.style, { transform: `translate(${clientX - box.left}px, ${clientY - box.top}px)`, width: side, height: side });
     ring.hidden = !brush() || type === 'pointerleave';
   };
   canvas.onpointerleave = showRing;
