@@ -2,7 +2,8 @@
 
 The table also has the rendered video, and a video in which each label has its mean colour. Distance is the mean difference of ResNet-50's
 features from the rendered video. If it is larger in the last ten frames than in the first ten, the video gets worse with time.
-Each MODEL is a folder of a trained generator, such as data/NAME/train/networks.
+Each MODEL is a folder of a trained generator, such as data/NAME/train/networks, or of an exported one. `vid2vid play` keeps its
+own, with 8-bit integers, in ~/.cache/vid2vid/weights/played/NAME.
 """
 
 import argparse
@@ -17,6 +18,7 @@ from pipeline import sample_world
 from pipeline.evaluation.evaluate import mean_colours
 from pipeline.evaluation.frame_metrics import gradient_energy, warping_error
 from pipeline.evaluation.perceptual_distance import FrameFeatures, differences, distance
+from pipeline.play.run_model import Model
 from pipeline.sample_world import RenderedFrame
 from pipeline.synthesis.pretrained import synthesize
 
@@ -38,11 +40,18 @@ def main() -> None:
     for seed in arguments.seeds:
         frames = street(seed, arguments.frames)
         labels, instances, real = (np.stack([getattr(frame, name) for frame in frames]) for name in ("label", "instance", "rgb"))
-        videos = {str(model): synthesize(model, list(labels), list(instances)) for model in arguments.models}
+        videos = {str(model): generated(model, labels, instances) for model in arguments.models}
         videos |= {"mean colour per label": colours[labels], "rendered video": real}
         rows += [{"video": name, **scores(video, real, frames, network)} for name, video in videos.items()]
     table = pd.DataFrame(rows).groupby("video", sort=False).mean()
     print_table(["video", *table.columns], ([str(name), *(f"{value:.3f}" for value in row)] for name, row in table.iterrows()))
+
+
+def generated(model: Path, labels: np.ndarray, instances: np.ndarray) -> np.ndarray:
+    if not (model / "model.json").is_file():
+        return synthesize(model, list(labels), list(instances))
+    exported = Model(model)
+    return np.stack([exported.frame(label=label, instance=ids) for label, ids in zip(labels, instances.astype(np.int32), strict=True)])
 
 
 def street(seed: int, num_frames: int) -> list[RenderedFrame]:

@@ -23,6 +23,7 @@ import torch
 from pipeline.io import visualize
 from pipeline.play.examples import THINGS, Example
 from pipeline.play.onnx_graph import join_convolutions, with_exported_norms
+from pipeline.play.quantization import quantize
 from pipeline.play.step import Step
 from pipeline.synthesis.looks import look_tables
 from pipeline.training.trained_generator import TrainedGenerator
@@ -35,10 +36,15 @@ LOOKS = 6
 """Number of looks to choose from."""
 
 
-def write(generator: TrainedGenerator, example: Example, folder: Path, about: dict[str, Any]) -> None:
-    """Writes the model and its example. `about` is added to the description."""
+def write(generator: TrainedGenerator, example: Example, folder: Path, about: dict[str, Any], *, fast: bool = False) -> None:
+    """Writes the model and its example. `about` is added to the description.
+
+    `fast`: for this computer's processor, and not for browsers. Frames look the same, but are not exactly those of PyTorch.
+    """
     arrays = describe(generator, example, folder, about)
-    write_steps(generator, {name: torch.from_numpy(values[0]) for name, values in arrays.items()}, folder)
+    write_steps(generator, {name: torch.from_numpy(values[0]) for name, values in arrays.items()}, folder, fast)
+    if fast:
+        quantize(folder)
     shutil.copyfile(Path(__file__).with_name("run_model.py"), folder / "run_model.py")
 
 
@@ -80,7 +86,7 @@ def step_files(generator: TrainedGenerator) -> list[str]:
     return ["first.onnx", *(["next.onnx"] if Step(generator, first=True).state() else [])]
 
 
-def write_steps(generator: TrainedGenerator, inputs: dict[str, torch.Tensor], folder: Path) -> None:
+def write_steps(generator: TrainedGenerator, inputs: dict[str, torch.Tensor], folder: Path, fast: bool) -> None:
     """Writes first.onnx and next.onnx. `inputs` are those of one frame, and give their shapes."""
     with torch.inference_mode():
         step = Step(generator, first=True)
@@ -88,7 +94,7 @@ def write_steps(generator: TrainedGenerator, inputs: dict[str, torch.Tensor], fo
     for name in step_files(generator):
         step = Step(generator, first=name == "first.onnx")
         given = inputs | dict(zip(step.state(), (x.clone() for x in state), strict=True))
-        step.network = with_exported_norms(copy.deepcopy(generator.network).to(memory_format=torch.contiguous_format))
+        step.network = with_exported_norms(copy.deepcopy(generator.network).to(memory_format=torch.contiguous_format), fast=fast)
         with warnings.catch_warnings(action="ignore"):  # about the exporter's own code
             program = torch.onnx.export(
                 step,

@@ -58,9 +58,9 @@ class TrainedModel:
         usual_size = (256, 256) if self.kind.edges == FACE_CHANNELS else examples.SIZE  # the clips of faces are squares
         self.size = size or (self.shared.size if self.shared else usual_size)
 
-    def write(self, folder: Path) -> None:
-        """Exports the model. `folder` must not exist yet."""
-        export.write(self.generator, self._example(), folder, self._about())
+    def write(self, folder: Path, *, fast: bool = False) -> None:
+        """Exports the model. `folder` must not exist yet. `fast`: see `export.write`."""
+        export.write(self.generator, self._example(), folder, self._about(), fast=fast)
 
     def start(self, folder: Path) -> StepByStep:
         """Returns the model as it can run before it is exported. Writes all but the exported model to `folder`."""
@@ -93,7 +93,7 @@ class TrainedModel:
         weights.writable_folder()
         folder = paths.weights() / "played" / self.name
         with outputs.replacing(folder) as unfinished:
-            self.write(unfinished)
+            self.write(unfinished, fast=True)
             (unfinished / "key").write_text(self._key())
             shutil.rmtree(folder, ignore_errors=True)
         return folder

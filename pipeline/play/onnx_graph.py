@@ -4,6 +4,7 @@ from collections import defaultdict
 from pathlib import Path
 
 import numpy as np
+import torch.nn.functional as F
 from jaxtyping import Float
 from torch import Tensor, nn
 
@@ -12,31 +13,37 @@ from models.video_generator import VideoGenerator
 
 
 class ExportedNorm(nn.Module):
-    """Instance normalization for ONNX Runtime. Its own operator adds up all pixels in one float32 sum, which is less exact than PyTorch."""
+    """Instance normalization for ONNX Runtime."""
 
-    def __init__(self, norm: InstanceNorm | nn.BatchNorm2d) -> None:
+    def __init__(self, norm: InstanceNorm | nn.BatchNorm2d, *, fast: bool) -> None:
+        """`fast`: use ONNX Runtime's own operator. It adds up all pixels in one float32 sum, which is less exact than PyTorch."""
         super().__init__()
+        self.fast = fast
         self.affine = (norm.weight, norm.bias) if isinstance(norm, nn.BatchNorm2d) else None
 
     def forward(self, x: Float[Tensor, "1 c h w"]) -> Float[Tensor, "1 c h w"]:
-        centred = x - _mean(x)
-        normalized = centred * (_mean(centred * centred) + 1e-5).rsqrt()
+        normalized = F.instance_norm(x) if self.fast else _normalized(x)
         if self.affine is None:
             return normalized
         scale, bias = self.affine
         return normalized * scale[:, None, None] + bias[:, None, None]
 
 
+def _normalized(x: Float[Tensor, "1 c h w"]) -> Float[Tensor, "1 c h w"]:
+    centred = x - _mean(x)
+    return centred * (_mean(centred * centred) + 1e-5).rsqrt()
+
+
 def _mean(x: Float[Tensor, "1 c h w"]) -> Float[Tensor, "1 c 1 1"]:
     return x.mean(3, keepdim=True).mean(2, keepdim=True)
 
 
-def with_exported_norms(network: VideoGenerator) -> VideoGenerator:
+def with_exported_norms(network: VideoGenerator, *, fast: bool) -> VideoGenerator:
     """Replaces the normalizations of `network`. Those of published weights use the statistics of the frame, like instance norms."""
     for module in list(network.modules()):
         for name, child in list(module.named_children()):
             if isinstance(child, InstanceNorm) or (isinstance(child, nn.BatchNorm2d) and child.training):
-                setattr(module, name, ExportedNorm(child))
+                setattr(module, name, ExportedNorm(child, fast=fast))
     return network
 
 

@@ -1,5 +1,6 @@
 """`vid2vid play` and `vid2vid export`."""
 
+import logging
 import os
 import re
 from multiprocessing import get_context
@@ -52,6 +53,7 @@ def _convert(player: Player, model: str, size: tuple[int, int] | None) -> None:
 
 def _export(model: str, size: tuple[int, int] | None, parent: int) -> None:
     launch.terminate_when(lambda: os.getppid() != parent)
+    logging.disable(logging.WARNING)  # ONNX Runtime's advice about quantization is not for the user
     TrainedModel(model, size).export()
 
 
