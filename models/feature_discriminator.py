@@ -12,6 +12,7 @@ from jaxtyping import Float
 from torch import Tensor, nn
 from torch.nn.utils.parametrizations import spectral_norm
 
+from models.blocks import OutputConvolution
 from models.discriminator import DiscriminatorFeatures
 from models.warp import warp
 
@@ -74,5 +75,5 @@ def _change(video: Float[Tensor, "b t c h w"], flow: Float[Tensor, "b_changes 2 
 
 def _head(inputs: int) -> nn.Sequential:
     """Spectral norm keeps the scores from changing faster than the generator can follow."""
-    layers = [nn.Conv2d(inputs, WIDTH, 3, padding=1), nn.LeakyReLU(0.2), nn.Conv2d(WIDTH, 1, 3, padding=1)]
+    layers = [nn.Conv2d(inputs, WIDTH, 3, padding=1), nn.LeakyReLU(0.2), OutputConvolution(WIDTH, 1)]
     return nn.Sequential(*(spectral_norm(layer) if isinstance(layer, nn.Conv2d) else layer for layer in layers))

@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 
 import numpy as np
 import torch
-from jaxtyping import Float, UInt8
+from jaxtyping import Bool, Float, UInt8
 from torch import Tensor
 
 from models.maps import dilate, foreground_mask, instance_edges, one_hot
@@ -43,12 +43,25 @@ def network_input(maps: Mapping[str, Tensor], kind: MapKind) -> Float[Tensor, "*
 
     Generators with an encoder also need `appearance`: the features of the instance at each pixel (t features h w).
     """
-    marked = [one_hot(maps["label"], kind.num_labels)] if "label" in maps else []
-    marked += [maps["instance_edge"].bool()] if "instance_edge" in maps else []
+    marked, drawn = _channels(maps, kind)
     parts = [torch.cat(marked, dim=-3).float()] if marked else []  # bytes are joined faster than numbers
-    parts += [maps[name] / 255 for name in ("edge", "pose") if name in maps]
+    parts += [part / 255 for part in drawn]
     parts += [maps["appearance"]] if "appearance" in maps else []
     return torch.cat(parts, dim=-3)
+
+
+def window_input(maps: Mapping[str, Tensor], kind: MapKind) -> Float[Tensor, "b t c h w"]:
+    """The values of `network_input`, with all frames of a pixel next to each other in memory, as the generator's first layer reads them."""
+    marked, drawn = _channels(maps, kind)
+    joined = torch.cat([*(part.to(torch.uint8) * 255 for part in marked), *drawn], dim=2)  # bytes are reordered faster than numbers
+    return joined.flatten(1, 2).to(torch.float32, memory_format=torch.channels_last).div_(255).view(joined.shape)
+
+
+def _channels(maps: Mapping[str, Tensor], kind: MapKind) -> tuple[list[Bool[Tensor, "*t _ h w"]], list[UInt8[Tensor, "*t _ h w"]]]:
+    """Returns the channels that mark labels and borders, and those of edges and poses."""
+    marked = [one_hot(maps["label"], kind.num_labels)] if "label" in maps else []
+    marked += [maps["instance_edge"].bool()] if "instance_edge" in maps else []
+    return marked, [maps[name] for name in ("edge", "pose") if name in maps]
 
 
 def maps_to_tensor(maps: Maps, frames: Sequence[int]) -> Float[Tensor, "t c h w"]:

@@ -13,7 +13,7 @@ from models.maps import halved
 from models.video_generator import Generated, State
 from pipeline import launch, params
 from pipeline.dataset.conditioning import MapKind
-from pipeline.dataset.tensors import foreground_of, network_input
+from pipeline.dataset.tensors import foreground_of, network_input, window_input
 from pipeline.io.arrays import CONFIDENT
 from pipeline.io.prefetch import map_ahead
 from pipeline.training.devices import Devices
@@ -72,7 +72,7 @@ class Batch:
             frames = [dict(zip(stored, frame, strict=True)) for frame in zip(*(x.unbind(dim=1) for x in stored.values()), strict=True)]
             maps = torch.stack([_halved(network_input(frame, kind), halvings) for frame in frames], dim=1)
         else:
-            maps = network_input(stored, kind)
+            maps = window_input(stored, kind)
         confidence = _halved((window["confidence"] >= CONFIDENT).float().unsqueeze(-3), halvings)
         group_flows = {int(name.split("/")[1]): flow for name, flow in window.items() if name.startswith("group_flow/")}  # by stride
         return cls(
@@ -115,6 +115,10 @@ class StepInput:
             return None
         return self.batch.before[:, -past_frames:]
 
+    def is_only_first_frame(self, past_frames: int) -> bool:
+        """Whether the step generates nothing but a frame without a past."""
+        return self.batch.real.shape[1] == 1 and self.past(past_frames) is None
+
 
 def carry(generated: Generated, carried: Carried | None, strides: Sequence[int]) -> Carried:
     """Returns what the next step needs of the frames generated so far. `strides` are those of the video discriminators."""
@@ -127,8 +131,7 @@ def carry(generated: Generated, carried: Carried | None, strides: Sequence[int])
 
 def generated_frames(step_input: StepInput, fake: Generated, p: params.Train) -> list[Float[Tensor, "b_t 3 h w"]]:
     """The generated frames. If any was blended with the warped previous frame, also all frames before blending."""
-    only_first_frame = fake.image.shape[1] == 1 and step_input.past(p.generator.past_frames) is None
-    blended = p.generator.warping and not only_first_frame
+    blended = p.generator.warping and not step_input.is_only_first_frame(p.generator.past_frames)
     return [frames_of(fake.image), frames_of(fake.raw)] if blended else [frames_of(fake.image)]
 
 

@@ -141,6 +141,9 @@ def colours_and_motion(step_input: StepInput, fake: Generated, p: params.Train) 
         reconstruction = reconstruction_term(generated_frames(step_input, fake, p), real)
     else:  # the baseline that predicts maps
         reconstruction = reconstruction_term([frames_of(fake.maps)], frames_of(batch.maps[:, -fake.maps.shape[1] :]))
+    if step_input.is_only_first_frame(p.generator.past_frames):  # nothing has moved yet
+        names = ["temporal_warp", *(["optical_flow", "flow_warp", "mask"] if p.generator.warping else [])]
+        return Losses({"reconstruction": reconstruction} | dict.fromkeys(names, reconstruction.new_zeros(())))
 
     # Before the first frame of a video, any frame will do: the confidence is 0 there.
     real_before = batch.before[:, -1:] if batch.before.shape[1] else batch.real[:, :1]

@@ -57,12 +57,9 @@ def _trainer(generator: Network, arguments: dict[str, Any], p: params.Train, map
     with torch.random.fork_rng(devices=[]):  # the discriminators' random weights must not depend on this network
         perceptual = _perceptual(p)
     discriminators = _discriminators(p, maps, perceptual)
-    # On a CPU, channels_last is slower for the gradients of weights and norms, so only the frozen network has it.
-    layout = torch.channels_last if devices.device.type == "cuda" else torch.contiguous_format
-    for network in (generator, discriminators):
-        network.to(devices.device, memory_format=layout)  # type: ignore[call-overload]
-    if perceptual is not None:
-        perceptual.to(devices.device, memory_format=torch.channels_last)  # type: ignore[call-overload]
+    for network in (generator, discriminators, perceptual):
+        if network is not None:  # in the default layout, each convolution would reorder its input and its output
+            network.to(devices.device, memory_format=torch.channels_last)  # type: ignore[call-overload]
     devices.average_gradients([*generator.parameters(), *discriminators.parameters()])
     if p.compile:
         _compile(generator, discriminators, perceptual)

@@ -41,6 +41,8 @@ class TrainingState:
                 setattr(self, name, saved[name])
             for name, part in self.stateful.items():
                 part.load_state_dict(saved["parts"][name])
+                if isinstance(part, torch.optim.Optimizer):
+                    _match_layouts(part)
             if saved["carried"]:  # the whole batch, of which each process takes its part
                 frames, *past = (x.chunk(self.devices.world_size)[self.devices.rank].to(self.devices.device) for x in saved["carried"])
                 self.carried = Carried(State(tuple(past) or None), frames)
@@ -80,3 +82,9 @@ class TrainingState:
 def mean_terms(rows: list[Row]) -> Row:
     """The mean of each term. Rows without the term are ignored."""
     return {str(name): float(mean) for name, mean in pd.DataFrame(rows).mean().items()}
+
+
+def _match_layouts(optimizer: torch.optim.Optimizer) -> None:
+    """Fused Adam needs its state in the memory layout of the weights, and does not check that. Older releases saved another layout."""
+    for weight, state in optimizer.state.items():
+        state.update({name: torch.empty_like(weight).copy_(value) for name, value in state.items() if value.shape == weight.shape})

@@ -4,7 +4,7 @@ import pytest
 import torch
 import torch.nn.functional as F
 
-from models.blocks import UpConvolution
+from models.blocks import InstanceNorm, OutputConvolution, UpConvolution
 from models.generator import Features, GeneratorScale, binary
 from models.nvidia_checkpoint import generator_weights
 from models.warp import warp
@@ -115,6 +115,15 @@ def test_one_large_kernel_gives_what_upsampling_and_a_small_one_give():
     layer, x, skip = UpConvolution(3, 2, 4), torch.randn(2, 3, 5, 7), torch.randn(2, 2, 10, 14)
     joined = torch.cat([F.interpolate(x, scale_factor=2, mode="nearest"), skip], dim=1)
     torch.testing.assert_close(layer(x, skip), F.conv2d(joined, layer.weight, layer.bias, padding=1))
+
+
+@pytest.mark.parametrize("images", [1, 2])
+def test_the_fast_layers_give_the_results_and_gradients_of_plain_ones(images):
+    layer, x = OutputConvolution(4, 2).double(), torch.randn(images, 4, 5, 7, dtype=torch.float64, requires_grad=True)
+    fast = layer(InstanceNorm()(x.contiguous(memory_format=torch.channels_last)))
+    plain = F.conv2d(F.instance_norm(x), layer.weight, layer.bias, padding=1)
+    torch.testing.assert_close(fast, plain)
+    torch.testing.assert_close(*(torch.autograd.grad(y.sin().sum(), [x, layer.weight, layer.bias]) for y in (fast, plain)))
 
 
 def test_a_binary_mask_has_the_gradient_of_the_soft_mask():

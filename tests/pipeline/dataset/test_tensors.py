@@ -5,7 +5,16 @@ import torch
 from pipeline.dataset import pose_map
 from pipeline.dataset.conditioning import MapKind, Maps
 from pipeline.dataset.pose_map import POSITION_CHANNELS
-from pipeline.dataset.tensors import foreground_of, frames_to_tensor, maps_to_picture, maps_to_tensor, tensor_to_frames
+from pipeline.dataset.tensors import (
+    foreground_of,
+    frames_to_tensor,
+    maps_as_tensors,
+    maps_to_picture,
+    maps_to_tensor,
+    network_input,
+    tensor_to_frames,
+    window_input,
+)
 from pipeline.io import arrays, palettes
 
 ARRAYS = {"segmentation": "label", "instances": "instance", "edges": "edge", "pose": "iuv"}
@@ -43,6 +52,15 @@ def test_the_channels_are_labels_instances_edges_and_poses(tmp_path):
     assert found[0, 13, 0].tolist() == pytest.approx([0.2, 0.4, 0.6, 0.8])
     assert found[0, 15, 0].tolist() == pytest.approx([0, 0.2, 0, 0])
     assert foreground_of(found[0], maps.kind).tolist() == [[[1, 1, 0, 0]]]  # cars
+
+
+def test_a_window_has_the_same_values_in_the_layout_of_the_first_layer(tmp_path):
+    maps = clip(tmp_path, segmentation=LABEL, instances=INSTANCE, edges=EDGE, pose=IUV)
+    stored = {name: torch.stack([x, x.flip(-1)]) for name, x in maps_as_tensors(maps.read([0, 0, 0])).items()}
+    stored["edge"][:, 1] //= 2
+    window = window_input(stored, maps.kind)
+    torch.testing.assert_close(window, network_input(stored, maps.kind), rtol=0, atol=0)
+    assert window.flatten(1, 2).is_contiguous(memory_format=torch.channels_last)
 
 
 def test_the_foreground_of_poses_is_the_area_around_the_body():

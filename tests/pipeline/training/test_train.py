@@ -2,6 +2,7 @@
 
 import math
 import os
+import shutil
 import signal
 import sys
 from pathlib import Path
@@ -55,6 +56,19 @@ def test_an_interrupted_training_gives_exactly_the_same_result(folder, monkeypat
         folder.train("killed", **settings)
     assert folder.saved_step("killed") == 6
     assert files(folder.train("killed", **settings)) == files(whole)
+
+
+def test_a_state_in_the_memory_layout_of_older_releases_gives_the_same_result(folder, monkeypatch):
+    with monkeypatch.context() as patched, pytest.raises(SystemExit):
+        call_in_step(3, sys.exit, patched)
+        folder.train("new layout", steps=4)
+    saved = torch.load(paths.training_state(folder.work("new layout")))
+    for name in ("generator_optimizer", "discriminator_optimizer"):
+        for state in saved["parts"][name]["state"].values():
+            state.update({key: value.contiguous() for key, value in state.items()})
+    shutil.copytree(folder.work("new layout"), folder.work("old layout"))
+    torch.save(saved, paths.training_state(folder.work("old layout")))
+    torch.testing.assert_close(*(weights(folder.train(name, steps=4)) for name in ("old layout", "new layout")), rtol=0, atol=0)
 
 
 def test_after_a_signal_the_training_finishes_its_step_and_saves(folder, monkeypatch):
