@@ -33,6 +33,7 @@ def _training(single_steps: int, sharp_steps: int, sequence_steps: int, *, learn
         "discriminators_see": "features",
         "generator": {"flow_from_maps": True},
         "weights": {"image_gan": 0.5, "temporal_warp": 10.0},
+        "save_every": 100,  # saving takes as long as a step of a single frame
     }
 
 
