@@ -44,7 +44,8 @@ class Bar(tqdm):  # type: ignore[misc]  # tqdm has no types
 
     def __init__(self, name: str, total: int, done: int = 0, unit: str = "it") -> None:
         """`done` items were finished by an earlier run; they do not count for the speed. The unit B, for bytes, is shown as kB or MB."""
-        style = {"mininterval": 0.1, "bar_format": BAR} if sys.stderr.isatty() else {"mininterval": 10, "bar_format": LINE}
+        in_log = {"mininterval": 10, "bar_format": LINE, "position": 0}  # at other positions, tqdm writes codes that move the cursor
+        style = {"mininterval": 0.1, "bar_format": BAR} if sys.stderr.isatty() else in_log
         super().__init__(desc=name, total=total, initial=done, disable=total == 0, file=STDERR, unit=unit, unit_scale=unit == "B", **style)
 
     @property

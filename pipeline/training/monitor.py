@@ -25,11 +25,11 @@ from pipeline.training import balance
 from pipeline.training.batch import Batch
 from pipeline.training.schedule import Schedule, Step
 
-LAST_STEPS = 20
-"""How many steps the speed of the training is measured on."""
+LAST_STEPS = 200
+"""How many steps the speed of the training is measured on. With fewer, the time that is left would jump."""
 
-BUSY_SHARE = 0.4
-"""Threads that compute for a smaller share of the time get a notice. Two undisturbed threads reach 0.9."""
+BUSY_SHARE, BUSY_STEPS = 0.4, 20
+"""Threads that compute for a smaller share of the time in this many steps get a notice. Two undisturbed threads reach 0.9."""
 
 MAX_FRAMES = 6
 MAX_WIDTH = 512
@@ -58,15 +58,19 @@ class Monitor:
         if on_gpu:
             note += f", {torch.cuda.max_memory_allocated() / 1e9:.1f} GB"
         self._last.append((perf_counter(), process_time(), self._work_after(step.number)))
-        (then, cpu_then, before), (now, cpu_now, left) = self._last[0], self._last[-1]
+        (then, _, before), (now, _, left) = self._last[0], self._last[-1]
         self._bar.seconds_left = left * (now - then) / (before - left) if before > left else None
-        threads = 1 if on_gpu else torch.get_num_threads()
-        if len(self._last) == LAST_STEPS and threads > 1 and cpu_now - cpu_then < (now - then) * threads * BUSY_SHARE:
+        if not on_gpu and len(self._last) >= BUSY_STEPS:
+            self._notice_waiting(torch.get_num_threads())
+        self._bar.advance(note)
+
+    def _notice_waiting(self, threads: int) -> None:
+        (then, cpu_then, _), (now, cpu_now, _) = self._last[-BUSY_STEPS], self._last[-1]
+        if threads > 1 and cpu_now - cpu_then < (now - then) * threads * BUSY_SHARE:
             progress.notice(
                 f"{self._name}: the {threads} threads wait for each other most of the time, perhaps because other programs are running. "
                 f"Fewer threads (machine.threads in {paths.PARAMS}) can be faster, but the training then begins anew."
             )
-        self._bar.advance(note)
 
     def validation(self, step: int, terms: dict[str, float]) -> None:
         self._add_scalars("validation", terms, step)

@@ -36,3 +36,9 @@ def test_the_time_that_is_left_can_be_known_better_than_from_the_speed(capsys):
         bar.advance()
         bar.refresh()
     assert "1/10" in (shown := capsys.readouterr().err) and "01:30 left" in shown
+
+
+def test_a_log_has_plain_lines_for_a_bar_within_another(capsys):
+    with progress.Bar("train@mine", 1), progress.Bar("train", 10) as inner:
+        inner.refresh()
+    assert "train: 0/10" in (log := capsys.readouterr().err) and log.replace("\n", "").isprintable()

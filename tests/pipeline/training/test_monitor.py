@@ -1,11 +1,13 @@
 from pathlib import Path
+from unittest.mock import Mock
 
 import numpy as np
+import pytest
 from PIL import Image
 from tensorboard.backend.event_processing.event_accumulator import EventAccumulator
 
-from pipeline import paths
-from pipeline.training.monitor import monitoring
+from pipeline import paths, progress
+from pipeline.training.monitor import Monitor, monitoring
 from pipeline.training.schedule import Schedule
 from tests.pipeline.dataset.mapped_clips import TRAINING
 from tests.pipeline.training.test_schedule import phase
@@ -31,3 +33,26 @@ def test_a_resumed_training_continues_the_curves(tmp_path, monkeypatch):
     assert events.Scalars("validation/reconstruction")[-1].value == 0.25
     assert events.Images("preview")[-1].step == 4
     assert np.asarray(Image.open(tmp_path / "previews" / "4.png")).tolist() == np.full((4, 6, 3), 4).tolist()
+
+
+def timed(monkeypatch: pytest.MonkeyPatch, seconds: list[float]) -> Mock:
+    """Takes the first of 1000 steps, which each need 2 seconds of two threads together. Returns the progress bar."""
+    monkeypatch.setattr("pipeline.training.monitor.perf_counter", iter(np.cumsum(seconds).tolist()).__next__)
+    monkeypatch.setattr("pipeline.training.monitor.process_time", iter(range(0, 2000, 2)).__next__)
+    monkeypatch.setattr("torch.get_num_threads", lambda: 2)
+    progress.notice.cache_clear()
+    schedule, bar = Schedule([phase(steps=1000)], max_frames=100), Mock(progress.Bar)
+    monitor = Monitor("train", bar, Mock(), lambda number: 1000 - number)
+    for number in range(1, len(seconds) + 1):
+        monitor.step(schedule[number], {})
+    return bar
+
+
+def test_a_few_slow_steps_hardly_change_the_time_that_is_left(monkeypatch, capsys):
+    assert timed(monkeypatch, [1.0] * 290 + [2.0] * 10).seconds_left == pytest.approx(700, rel=0.06)
+    assert capsys.readouterr().err == ""
+
+
+def test_threads_that_wait_for_each_other_are_noticed_within_20_steps(monkeypatch, capsys):
+    timed(monkeypatch, [1.0] * 300 + [4.0] * 20)
+    assert "Fewer threads (machine.threads in params.yaml)" in capsys.readouterr().err
