@@ -66,7 +66,7 @@ class Discriminator(nn.Module):
     def forward(self, x: Float[Tensor, "b c h w"], *, without_finest: int = 0) -> DiscriminatorFeatures:
         """`without_finest`: number of finest scales to skip, because `x` was already halved that many times."""
         networks = self.scales[without_finest:]
-        x = x.contiguous(memory_format=torch.channels_last)  # once, and not in each forward and backward pass of each scale
+        x = x.contiguous(memory_format=torch.channels_last)  # otherwise, each scale converts it again in each pass
         levels = zip(networks, pyramid(x, len(networks)), strict=True)
         return [checkpointed(network, level) if self.checkpointing else network(level) for network, level in levels]
 

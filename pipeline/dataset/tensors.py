@@ -51,7 +51,7 @@ def network_input(maps: Mapping[str, Tensor], kind: MapKind) -> Float[Tensor, "*
 
 
 def window_input(maps: Mapping[str, Tensor], kind: MapKind) -> Float[Tensor, "b t c h w"]:
-    """The values of `network_input`, with all frames of a pixel next to each other in memory, as the generator's first layer reads them."""
+    """Returns the values of `network_input`, stored in the order b h w t c. The generator can then join frames without transposing them."""
     marked, drawn = _channels(maps, kind)
     joined = torch.cat([*(part.to(torch.uint8) * 255 for part in marked), *drawn], dim=2)  # bytes are reordered faster than numbers
     return joined.flatten(1, 2).to(torch.float32, memory_format=torch.channels_last).div_(255).view(joined.shape)

@@ -25,6 +25,7 @@ from pipeline.play.examples import THINGS, Example
 from pipeline.play.onnx_graph import join_convolutions, with_exported_norms
 from pipeline.play.quantization import quantize
 from pipeline.play.step import Step
+from pipeline.progress import notice
 from pipeline.synthesis.looks import look_tables
 from pipeline.training.trained_generator import TrainedGenerator
 
@@ -44,7 +45,10 @@ def write(generator: TrainedGenerator, example: Example, folder: Path, about: di
     arrays = describe(generator, example, folder, about)
     write_steps(generator, {name: torch.from_numpy(values[0]) for name, values in arrays.items()}, folder, fast)
     if fast:
-        quantize(folder)
+        try:
+            quantize(folder)
+        except Exception as error:  # ONNX Runtime's errors have no common class
+            notice(f"the model stays in float32, which is slower, because ONNX Runtime cannot quantize it: {error}")
     shutil.copyfile(Path(__file__).with_name("run_model.py"), folder / "run_model.py")
 
 

@@ -61,6 +61,14 @@ def test_a_model_is_exported_once_and_again_after_a_training(tmp_path, monkeypat
     assert (black.status_code, black.text) == (422, "There is no face in the picture.")
 
 
+def test_a_model_that_cannot_be_quantized_is_exported_all_the_same(tmp_path, monkeypatch, started, capsys):
+    monkeypatch.setattr(export, "write_steps", lambda *_: None)  # so there is no file to quantize
+    Trained(tmp_path, {"labels"})
+    started("train", "64x32")
+    assert TrainedModel("train", (64, 32)).exported()
+    assert "the model stays in float32" in capsys.readouterr().err
+
+
 def test_wrong_arguments_are_explained(started):
     with pytest.raises(InputError, match="nothing is neither a data set nor the folder of a model"):
         started("nothing", "64x32")

@@ -23,7 +23,7 @@ def refused(tmp_path_factory) -> Path:
     """An export for which no quantization was good enough."""
     folder = tmp_path_factory.mktemp("refused") / "model"
     with pytest.MonkeyPatch.context() as patched:
-        patched.setattr(quantization, "LEAST_PSNR", 80.0)
+        patched.setattr(quantization, "MIN_PSNR", 80.0)
         TrainedModel(STREET, None).write(folder, fast=True)
     return folder
 

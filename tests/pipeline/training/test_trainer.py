@@ -10,7 +10,7 @@ from models.video_generator import Generated
 from pipeline.training import setup
 from pipeline.training.batch import StepInput, batches
 from pipeline.training.devices import Devices
-from pipeline.training.losses import generate, loss_parts
+from pipeline.training.losses import colours_and_motion, generate, loss_parts
 from tests.pipeline.training.tiny_trainings import PHASES, section
 
 
@@ -52,3 +52,15 @@ def test_one_discriminator_pass_gives_the_gradients_of_two(folder, see, monkeypa
     for ours, network in zip(computed, (generator, discriminators), strict=True):
         expected = gradients(network.parameters())
         assert (ours - expected).norm() < 1e-3 * expected.norm()
+
+
+def test_a_first_frame_has_the_same_terms_without_computing_those_of_motion(folder, monkeypatch):
+    p, devices = section(window_frames=1, sequence_frames=1, start_from_nothing=1.0), Devices("cpu")
+    step_input = StepInput(*next(batches(folder.windows(p), 1, devices)), None)
+    assert step_input.is_only_first_frame(p.generator.past_frames)
+    fake = generate(setup.vid2vid(p, folder.kind, devices).generator, step_input, p)
+    short = colours_and_motion(step_input, fake, p).generator
+    monkeypatch.setattr(StepInput, "is_only_first_frame", lambda *_: False)
+    full = colours_and_motion(step_input, fake, p).generator
+    assert list(short) == list(full)
+    torch.testing.assert_close(short, full | {"reconstruction": full["reconstruction"] / 2})  # it counts the frame before blending, too
