@@ -26,6 +26,9 @@ COVERED = 0.15
 LEAST_GAIN = 0.1
 """A pixel only changes to a class whose score the strokes have raised by this much. So other labels keep their fine outlines."""
 
+NEARBY = 0.05
+"""Where a class already has this share, it only grows into classes that a stroke crosses. Otherwise, one stroke would widen all cars."""
+
 
 class Follower:
     @torch.inference_mode()
@@ -54,8 +57,9 @@ class Follower:
         change = torch.linalg.solve(alike[seen] + uncertainty, strokes[seen] / covered[seen, None] - shares[seen])
         before, added = (one.unflatten(0, (len(found), *self.size)).movedim(-1, 1) for one in (shares, alike @ change))
         best = sharpened(before + added, self.colours).argmax(dim=1, keepdim=True)
-        gain = F.interpolate(added, found.shape[1:], mode="bilinear").gather(1, best)[:, 0].numpy()
-        return np.where(is_drawn, drawn, np.where(gain > LEAST_GAIN, ids[best[:, 0].numpy()], found))
+        nearby, gain = (F.interpolate(one, found.shape[1:], mode="bilinear").gather(1, best)[:, 0].numpy() for one in (before, added))
+        changes = (gain > LEAST_GAIN) & ((nearby < NEARBY) | np.isin(found, found[is_drawn]))
+        return np.where(is_drawn, drawn, np.where(changes, ids[best[:, 0].numpy()], found))
 
 
 def _points(maps: Float[Tensor, "n c rows columns"]) -> Float[Tensor, "m c"]:
