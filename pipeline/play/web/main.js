@@ -50,7 +50,8 @@ function changed() {
 async function waitForTheFasterModel() {
   say('First start of this model: in a minute or two, the video gets faster.');
   while ((await (await fetch('model.json')).json()).converting) await new Promise(resolve => setTimeout(resolve, 2000));
-  say('');
+  say('The model is at full speed now.');
+  setTimeout(() => $('message').textContent.includes('full speed') && say(''), 4000);
 }
 
 function setDriving(on) {
