@@ -54,7 +54,7 @@ def window_input(maps: Mapping[str, Tensor], kind: MapKind) -> Float[Tensor, "b 
     """Returns the values of `network_input`, stored in the order b h w t c. The generator can then join frames without transposing them."""
     marked, drawn = _channels(maps, kind)
     joined = torch.cat([*(part.to(torch.uint8) * 255 for part in marked), *drawn], dim=2)  # bytes are reordered faster than numbers
-    return joined.flatten(1, 2).to(torch.float32, memory_format=torch.channels_last).div_(255).view(joined.shape)
+    return joined.flatten(1, 2).to(torch.get_default_dtype(), memory_format=torch.channels_last).div_(255).view(joined.shape)
 
 
 def _channels(maps: Mapping[str, Tensor], kind: MapKind) -> tuple[list[Bool[Tensor, "*t _ h w"]], list[UInt8[Tensor, "*t _ h w"]]]:
