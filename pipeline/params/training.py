@@ -97,7 +97,7 @@ class Augmentation(Section):
     drop_parts: Fraction
     """Probability of leaving out a body part, limb, hand or face of a pose."""
     add_things: Annotated[int, Field(ge=0, le=100)] = 0
-    """Each sequence gets up to this many cars, people or other things of other frames, at random places. No effect without `instances`."""
+    """Each sequence gets up to this many of the cars, people and other things that `vid2vid play` can add. Needs `instances`."""
     drop_edges: Fraction = 0.0
     """Probability of leaving out the edges inside of a class, for data sets with labels and edges. The model then also knows
     what a thing looks like that somebody has drawn with `vid2vid play`."""
@@ -157,6 +157,8 @@ class Train(PhaseSettings):
     discriminators_ahead: CountOrZero | None = None
     """At the start of each phase, the number of steps in which discriminators learn before the generator listens to them.
     null = 15 with `features`, otherwise 0."""
+    optimizer: Literal["adam", "muon"] = "adam"
+    """For the generator. `muon` learns more in each step, with the same learning rates."""
     gan: Literal["lsgan", "hinge"]
     """The loss function for all discriminators; with `features`, it is always hinge."""
     weights: Weights

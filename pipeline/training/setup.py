@@ -21,11 +21,15 @@ from pipeline.io.weights import path_of
 from pipeline.progress import notice
 from pipeline.training.devices import Devices
 from pipeline.training.losses import FACE, IMAGE, VIDEO
+from pipeline.training.muon import Muon
 from pipeline.training.trained_generator import Network, load_generator_weights
 from pipeline.training.trainer import Trainer
 
 MOST_OF_FIRST_STEP = 0.02
 """Largest part of a moving average that may come from the first step, without a notice."""
+
+OPTIMIZERS = {"adam": torch.optim.Adam, "muon": Muon}
+BETAS = 0.5, 0.999
 
 VIDEO_CHANNELS = 3 * 3 + 2 * 2
 """A video discriminator sees three frames and the optical flow between them."""
@@ -69,13 +73,16 @@ def _trainer(generator: Network, arguments: dict[str, Any], p: params.Train, map
             f"train.ema_decay is {p.ema_decay}, too high for {steps} steps: {share:.0%} of the result will be the weights of the first step"
         )
     moving_average = get_ema_multi_avg_fn(p.ema_decay)  # type: ignore[no-untyped-call]
-    networks = {"generator": generator, "discriminator": discriminators}
+    optimizers = {
+        "generator": OPTIMIZERS[p.optimizer](generator.parameters(), betas=BETAS, fused=True),
+        "discriminator": torch.optim.Adam(discriminators.parameters(), betas=BETAS, fused=True),
+    }
     return Trainer(
         generator=generator,
         arguments=arguments,
         discriminators=discriminators,
         perceptual=perceptual,
-        optimizers={name: torch.optim.Adam(network.parameters(), betas=(0.5, 0.999), fused=True) for name, network in networks.items()},
+        optimizers=optimizers,
         scaler=GradScaler(devices.device.type, enabled=p.precision == "float16"),
         average=AveragedModel(generator, multi_avg_fn=moving_average) if p.ema_decay else None,
         kind=maps,

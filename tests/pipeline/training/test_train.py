@@ -46,10 +46,11 @@ def call_in_step(number: int, call: Any, monkeypatch: pytest.MonkeyPatch) -> Non
 
 
 @pytest.mark.slow
-def test_an_interrupted_training_gives_exactly_the_same_result(folder, monkeypatch):
+@pytest.mark.parametrize("optimizer", ["adam", "muon"])
+def test_an_interrupted_training_gives_exactly_the_same_result(folder, monkeypatch, optimizer):
     """It continues with step 7, in the middle of a sequence."""
     settings = {**PHASES, "batch_size": 2, "ema_decay": 0.5, "start_from_nothing": 0.5, "validation": VALIDATION}
-    settings |= {"checkpoints": {"every": 3, "keep": 2}}
+    settings |= {"checkpoints": {"every": 3, "keep": 2}, "optimizer": optimizer}
     whole = folder.train("whole", **settings)
     with monkeypatch.context() as patched, pytest.raises(SystemExit):
         call_in_step(8, sys.exit, patched)

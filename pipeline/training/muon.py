@@ -1,0 +1,55 @@
+"""Muon (Jordan et al. 2024) for convolutions. It learns more in a step than Adam, and a step takes a little longer.
+
+torch.optim.Muon only takes matrices, and computes in bfloat16, which is very slow on many processors.
+"""
+
+from collections.abc import Iterable
+
+import torch
+from jaxtyping import Float
+from torch import Tensor
+
+MOMENTUM = 0.9
+
+STEP_SIZE = 0.4
+"""Root mean square of an update, relative to the learning rate. It is near Adam's, so both take the same learning rates."""
+
+FEWEST_CHANNELS = 8
+"""Layers with fewer output channels make pictures, masks and optical flow. They are left to Adam."""
+
+POLYNOMIAL, ITERATIONS = (3.4445, -4.775, 2.0315), 5
+
+
+class Muon(torch.optim.Adam):
+    """Updates the inner convolutions by their orthogonalized momentum, and all other parameters as Adam does."""
+
+    def __init__(self, parameters: Iterable[Tensor], betas: tuple[float, float], fused: bool) -> None:
+        super().__init__(parameters, betas=betas, fused=fused)
+        self._step_supports_amp_scaling = False  # GradScaler must unscale the gradients, and skip steps with infinite ones
+
+    @torch.no_grad()
+    def step(self) -> None:  # type: ignore[override]
+        (group,) = self.param_groups
+        for weight in group["params"]:
+            if weight.grad is not None and weight.ndim == 4 and len(weight) >= FEWEST_CHANNELS:
+                state = self.state[weight]
+                if not state:
+                    state.update(step=torch.zeros(()), momentum=torch.zeros_like(weight))  # Adam cannot load a state without `step`
+                state["momentum"].lerp_(weight.grad, 1 - MOMENTUM)
+                ahead = weight.grad.lerp(state["momentum"], MOMENTUM).movedim(1, -1)  # Nesterov; channels_last needs no copy
+                update = orthogonalized(ahead.flatten(1))
+                weight.sub_(update.view(ahead.shape).movedim(-1, 1), alpha=group["lr"] * STEP_SIZE * max(update.shape) ** 0.5)
+                weight.grad = None  # so that Adam skips it
+        super().step()
+
+
+def orthogonalized(matrix: Float[Tensor, "rows columns"]) -> Float[Tensor, "rows columns"]:
+    """Keeps the singular vectors, and brings the singular values near 1, by Newton-Schulz iteration."""
+    a, b, c = POLYNOMIAL
+    x = matrix / (matrix.norm() + 1e-12)
+    gram, factor = x @ x.T, torch.eye(len(x), dtype=x.dtype, device=x.device)
+    for _ in range(ITERATIONS):  # on the Gram matrix, which is much smaller than `x`
+        change = torch.addmm(gram, gram, gram, beta=b, alpha=c)
+        change.diagonal().add_(a)
+        gram, factor = change @ gram @ change, change @ factor
+    return factor @ x
