@@ -2,6 +2,7 @@
 
 from dataclasses import dataclass, field
 from fractions import Fraction
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -9,11 +10,10 @@ import numpy as np
 from jaxtyping import UInt8
 
 from pipeline import paths, sample_world
-from pipeline.dataset import pose_map
+from pipeline.dataset import pose_map, things
 from pipeline.dataset.conditioning import MapKind
 from pipeline.errors import unreadable
 from pipeline.io import arrays, manifest
-from pipeline.play import things
 from pipeline.play.step import map_names
 from pipeline.synthesis.map_files import maps_of_clip
 
@@ -38,7 +38,7 @@ class Example:
     """A real frame of the training."""
     frames_per_second: float = 15.0
     things: dict[str, np.ndarray] = field(default_factory=dict)
-    """Maps with one thing in each frame, which somebody can add: see things.py."""
+    """Maps with one thing in each frame, which somebody can add: see dataset/things.py."""
 
     @property
     def size(self) -> tuple[int, int]:
@@ -67,7 +67,9 @@ def of_dataset(dataset: str, kind: MapKind) -> Example:
     maps, real = maps_of_clip(dataset, test), arrays.reading(clips / test / "frames.zip")
     read = maps.read(maps.usable_frames(len(maps))[:FRAMES] or range(1))
     still = arrays.reading(clips / train / "frames.zip")["rgb"][0]
-    added = things.of_dataset(dataset, kind.palette) if kind.palette and kind.instances else {}
+    names = [row["clip"] for row in manifest.clips(clips, "train")]
+    added = things.of_clips(clips, names, partial(maps_of_clip, dataset), kind.palette) if kind.palette and kind.instances else {}
+    added.pop("rgb", None)
     return Example({name: read[name] for name in map_names(kind)}, still, float(Fraction(real.attributes["frames_per_second"])), added)
 
 
@@ -77,7 +79,7 @@ def without_dataset(kind: MapKind, width: int, height: int) -> Example:
         frames = list(sample_world.render(city=CITY, seed=SEED, num_frames=FRAMES, width=width, height=height))
         maps = {name: np.stack([getattr(frame, name) for frame in frames]) for name in map_names(kind)}
         parts = [{name: values[t : t + 1] for name, values in maps.items()} for t in range(0, FRAMES, APART)]
-        return Example(maps, frames[0].rgb, things=things.choose(parts, kind.palette))
+        return Example(maps, frames[0].rgb, things=things.choose(parts, kind.palette, each=len(parts)))
     empty: dict[str, np.ndarray] = {}
     if kind.palette:
         empty["label"] = np.full((1, height, width), kind.palette.learned[0], np.uint8)

@@ -1,17 +1,33 @@
-"""Copy-paste augmentation: cars and people of other frames stand at random places, as after a click in `vid2vid play`.
+"""Copy-paste augmentation: the things that `vid2vid play` offers stand at random places, in random sizes.
 
-Without it, a model learns a car only together with the place where it has seen one.
+Without it, a model learns a car only together with the place where it has seen one. Because the same few things come again and again, a
+training of minutes learns their details.
 """
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
+import cv2
 import numpy as np
-from jaxtyping import Bool
+from jaxtyping import Bool, Float
+from scipy.ndimage import find_objects, gaussian_filter
 
-LEAST_PIXELS = 40
+from pipeline.training.augmentation import borders
 
 HIGHEST_ID = 2**15 - 1
 """Added things count down from this instance id, so that they differ from those of the clip."""
+
+SCALES = 0.6, 2.0
+"""Smallest and largest size, relative to the real one. The page of `vid2vid play` stays between them."""
+
+DRAWN, STRETCH = 0.2, 1.3
+"""This share of things is labelled as with a brush: by a rounded box, which is up to STRETCH times as wide or as narrow as the thing."""
+
+MOST_COVERED = 0.3
+"""No more things are added when they cover this share of the frame."""
+
+CutOut = dict[str, np.ndarray]
+"""`rgb` and the maps in the box around a thing, with zeros where it is not."""
 
 
 @dataclass(frozen=True)
@@ -19,28 +35,71 @@ class AddedThing:
     pixels: Bool[np.ndarray, "h w"]
     values: dict[str, np.ndarray | int]
     """What these pixels get, by the name of the array."""
+    opacity: Float[np.ndarray, "n 1"]
+    """How much the thing hides of each of these pixels."""
+    is_drawn: bool
 
 
-def random_thing(random: np.random.Generator, frame: dict[str, np.ndarray], number: int) -> AddedThing | None:
-    """Moves a thing of `frame` (`rgb` and maps) to a random place. Prefers large ones. Returns None if there is none.
+def cut_out(things: dict[str, np.ndarray]) -> list[CutOut]:
+    """Takes frames with one thing in each: see dataset/things.py."""
+    boxes = [find_objects((instance > 0).view(np.uint8))[0] for instance in things.get("instance", ())]
+    return [{name: frames[t][box] for name, frames in things.items()} for t, box in enumerate(boxes)]
 
-    Like `vid2vid play`, it leaves out things that touch the left, right or lower border.
-    """
-    instance = frame["instance"]
-    area = np.bincount(instance.ravel())
-    area[[0, *instance[:, 0], *instance[:, -1], *instance[-1]]] = 0
-    area[area < LEAST_PIXELS] = 0
-    if not area.any():
-        return None
-    pixels = instance == random.choice(len(area), p=area / area.sum())
-    shift = [random.integers(-at.min(), side - at.max()) for at, side in zip(pixels.nonzero(), pixels.shape, strict=True)]
-    values = {name: array[pixels] for name, array in frame.items()}
-    return AddedThing(np.roll(pixels, shift, axis=(0, 1)), {**values, "instance": HIGHEST_ID - number, "flow": 0, "confidence": 255})
+
+def random_things(random: np.random.Generator, things: Sequence[CutOut], most: int, size: tuple[int, int]) -> list[AddedThing]:
+    """Places up to `most` things in a frame of this height and width. Prefers large ones."""
+    sides = np.sqrt([thing["instance"].size for thing in things])
+    added = list[AddedThing]()
+    for number in range(random.integers(most + 1)):
+        if sum(thing.pixels.mean() for thing in added) < MOST_COVERED:
+            added.append(_placed(random, things[random.choice(len(things), p=sides / sides.sum())], number, size))
+    return added
+
+
+def _placed(random: np.random.Generator, thing: CutOut, number: int, size: tuple[int, int]) -> AddedThing:
+    is_drawn, own_size = random.random() < DRAWN, np.array(thing["instance"].shape)
+    scale = min(np.exp(random.uniform(*np.log(SCALES))), *(size / own_size))
+    stretch = STRETCH ** random.uniform(-1, 1) if is_drawn else 1
+    height, width = np.clip(np.rint(own_size * scale * (1, stretch)), 1, size).astype(int).tolist()
+    maps, opacity = _resized(thing, height, width)
+    inside = maps["instance"] > 0
+    if is_drawn:
+        inside = _rounded_box(height, width, power=random.uniform(2, 6))
+        maps["label"][:] = np.bincount(thing["label"][thing["instance"] > 0]).argmax()
+    pixels, top, left = np.zeros(size, bool), random.integers(size[0] - height + 1), random.integers(size[1] - width + 1)
+    pixels[top : top + height, left : left + width] = inside
+    values = {name: array[inside] for name, array in maps.items()}
+    return AddedThing(pixels, {**values, "instance": HIGHEST_ID - number, "flow": 0, "confidence": 255}, opacity[inside, None], is_drawn)
+
+
+def _resized(thing: CutOut, height: int, width: int) -> tuple[CutOut, Float[np.ndarray, "h w"]]:
+    """Also returns the opacity. Its outline is smooth, and a little tighter than the label, which often has some background."""
+
+    def resized(values: np.ndarray, interpolation: int) -> np.ndarray:
+        return cv2.resize(values, (width, height), interpolation=interpolation).reshape(height, width, *values.shape[2:])
+
+    inside = (thing["instance"] > 0).astype(np.float32)
+    maps = {name: resized(values, cv2.INTER_NEAREST_EXACT) for name, values in thing.items()}
+    share = resized(inside, cv2.INTER_CUBIC)[..., None].clip(0.1)  # the zeros around the thing must not darken it
+    maps["rgb"] = (resized(thing["rgb"].astype(np.float32), cv2.INTER_CUBIC) / share).clip(0, 255)
+    blurred = resized(gaussian_filter(inside, 1.0, mode="constant"), cv2.INTER_CUBIC)
+    return maps, (4 * blurred - 2).clip(0, 1)
+
+
+def _rounded_box(height: int, width: int, power: float) -> Bool[np.ndarray, "h w"]:
+    """With power 2, an ellipse."""
+    y, x = (np.abs(2 * np.arange(side) + 1 - side) / side for side in (height, width))
+    return np.asarray(y[:, None] ** power + x**power <= 1)
 
 
 def with_things(frames: np.ndarray, name: str, things: list[AddedThing]) -> np.ndarray:
     """Puts the things into all frames (t h w ...) of the array with this name. They stand still."""
     frames = frames.copy() if things else frames
     for thing in things:
-        frames[:, thing.pixels] = thing.values[name]
+        values = thing.values[name]
+        if name in ("rgb", "flow"):
+            values = thing.opacity * values + (1 - thing.opacity) * frames[:, thing.pixels]
+        frames[:, thing.pixels] = np.rint(values) if name == "rgb" else values
+        if name == "edge" and thing.is_drawn:
+            frames[:, borders(thing.pixels)] = 255
     return frames

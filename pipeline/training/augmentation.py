@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 import cv2
 import numpy as np
-from jaxtyping import Float, Integer, UInt8
+from jaxtyping import Bool, Float, Integer, UInt8
 
 from pipeline import params
 from pipeline.dataset.pose_map import LIMBS, Dropped
@@ -136,11 +136,21 @@ def without_edges(
     edges: UInt8[np.ndarray, "t h w 1"], label: UInt8[np.ndarray, "t h w"], classes: list[int]
 ) -> UInt8[np.ndarray, "t h w 1"]:
     """Replaces the edges in and at these classes by the borders of classes, as `vid2vid play` does where somebody draws."""
-    following = np.pad(label, ((0, 0), (0, 1), (0, 1)), mode="edge")
-    right, below = following[:, :-1, 1:], following[:, 1:, :-1]
-    border = np.where((label != right) | (label != below), 255, 0).astype(np.uint8)
+    right, below = _neighbours(label)
     changed = np.isin(label, classes) | np.isin(right, classes) | np.isin(below, classes)
-    return np.where(changed, border, edges[..., 0])[..., None]
+    return np.where(changed, np.uint8(255) * borders(label), edges[..., 0])[..., None]
+
+
+def borders(label: np.ndarray) -> Bool[np.ndarray, "*t h w"]:
+    """True where the pixel on the right or the one below has another label."""
+    right, below = _neighbours(label)
+    return np.asarray((label != right) | (label != below))
+
+
+def _neighbours(label: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+    """Returns the label on the right of each pixel, and the one below it."""
+    following = np.pad(label, [(0, 0)] * (label.ndim - 2) + [(0, 1)] * 2, mode="edge")
+    return following[..., :-1, 1:], following[..., 1:, :-1]
 
 
 def random_spacing(random: np.random.Generator, p: params.Augmentation, clip_frames: int, needed: int) -> int:

@@ -5,6 +5,7 @@ A window depends only on the seed and the number of the step, so a resumed train
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from pathlib import Path
 
 import numpy as np
@@ -16,6 +17,7 @@ from torch.utils.data import Dataset, default_collate
 
 from models.discriminator import temporal_groups
 from pipeline import params
+from pipeline.dataset import things
 from pipeline.dataset.conditioning import FACE_CHANNELS, Maps
 from pipeline.dataset.instance_classes import appearance_ids
 from pipeline.dataset.pose_map import LEAST_FACE_SCORE, LEAST_SCORE, Dropped
@@ -23,7 +25,7 @@ from pipeline.dataset.tensors import maps_as_tensors
 from pipeline.errors import InputError
 from pipeline.io import arrays
 from pipeline.io.keypoints import EARS, EYES, FACE, HEAD_PARTS, NOSE
-from pipeline.training.added_things import AddedThing, random_thing, with_things
+from pipeline.training.added_things import AddedThing, CutOut, cut_out, random_things, with_things
 from pipeline.training.augmentation import (
     Transform,
     random_classes,
@@ -142,20 +144,15 @@ class Windows(Dataset[Window]):
         if step.sequence_frames == 1 and random.random() < 0.5:
             past_maps = self.past_frames
         edgeless = random_classes(random, augmentation, self.kind.num_labels)
-        added = self._random_things(random, transform)
+        added = random_things(random, self._things, augmentation.add_things, transform.size) if self._things else []
         return Excerpt(clip["clip"], start, spacing, past_frames, past_maps, transform, dropped, edgeless, added)
 
-    def _random_things(self, random: np.random.Generator, transform: Transform) -> list[AddedThing]:
-        if not self.p.augmentation.add_things or not self.kind.instances:
+    @cached_property
+    def _things(self) -> list[CutOut]:
+        """The things that are added."""
+        if not (self.p.augmentation.add_things and self.kind.palette and self.kind.instances):
             return []
-        found = []
-        for number in range(random.integers(self.p.augmentation.add_things + 1)):
-            clip = self.index.iloc[int(random.integers(len(self.index)))]
-            frames = [int(clip["start"] + random.integers(clip["num_frames"]))]
-            maps = {name: transform.maps(values)[0] for name, values in self.maps.of(clip["clip"]).read(frames).items()}
-            rgb = transform.rgb(arrays.reading(self.clips / clip["clip"] / "frames.zip")["rgb"].take(frames))[0]
-            found.append(random_thing(random, {"rgb": rgb, **maps}, number))
-        return [thing for thing in found if thing]
+        return cut_out(things.of_clips(self.clips, list(self.index["clip"]), self.maps.of, self.kind.palette))
 
     def _rgb(self, excerpt: Excerpt, frames: list[int]) -> Tensor:
         stored = arrays.reading(self.clips / excerpt.clip / "frames.zip")["rgb"].take(frames)
@@ -199,9 +196,10 @@ class Windows(Dataset[Window]):
         transform, maps = excerpt.transform, self.maps.of(excerpt.clip).read(frames, excerpt.dropped)
         for name, values in maps.items():
             is_face = name == "edge" and values.shape[-1] == FACE_CHANNELS
-            maps[name] = with_things(transform.face_sketches(values) if is_face else transform.maps(values), name, excerpt.added)
+            maps[name] = transform.face_sketches(values) if is_face else transform.maps(values)
         if excerpt.edgeless:
             maps["edge"] = without_edges(maps["edge"], maps["label"], excerpt.edgeless)
+        maps = {name: with_things(values, name, excerpt.added) for name, values in maps.items()}
         window = maps_as_tensors(maps)
         if self.p.appearance:
             window["seen"] = self._rgb(excerpt, frames)

@@ -4,22 +4,39 @@ import pandas as pd
 from pipeline import params
 from pipeline.dataset.conditioning import Maps
 from pipeline.io import arrays, palettes
-from pipeline.training.added_things import random_thing
+from pipeline.training.added_things import MOST_COVERED, SCALES, cut_out, random_things, with_things
+from pipeline.training.augmentation import borders
 from pipeline.training.windows import Windows
 from tests.pipeline.dataset.mapped_clips import TRAINING
 
 CAR = 8
 
 
-def test_a_thing_is_moved_as_a_whole_unless_the_frame_cuts_it_off():
-    instance, rgb = np.zeros((30, 40), np.uint16), np.random.default_rng(0).integers(0, 255, (30, 40, 3))
-    instance[5:25, :10] = 1
-    assert random_thing(np.random.default_rng(0), {"instance": instance}, 0) is None
-    instance[10:17, 20:28] = 2
-    for seed in range(50):
-        thing = random_thing(np.random.default_rng(seed), {"instance": instance, "rgb": rgb}, 0)
-        assert [np.ptp(at) + 1 for at in thing.pixels.nonzero()] == [7, 8]
-        assert np.array_equal(thing.values["rgb"].reshape(7, 8, 3), rgb[10:17, 20:28])
+def added(height, width, most, seed):
+    """Adds a grey car of this size to a frame of 60x40 pixels."""
+    car = np.zeros((1, 40, 60), np.uint8)
+    car[:, 1 : height + 1, 2 : width + 2] = 1
+    things = cut_out({"instance": car, "label": CAR * car, "rgb": 200 * car[..., None].repeat(3, axis=-1), "edge": 0 * car[..., None]})
+    return random_things(np.random.default_rng(seed), things, most, (40, 60))
+
+
+def test_things_get_all_sizes_and_keep_their_shape_and_colour():
+    things = [thing for seed in range(100) for thing in added(10, 20, 2, seed) if not thing.is_drawn]
+    height, width = np.array([[np.ptp(at) + 1 for at in thing.pixels.nonzero()] for thing in things]).T
+    np.testing.assert_allclose([width.min() / 20, width.max() / 20], SCALES, atol=0.1)
+    np.testing.assert_allclose(height, width / 2, atol=1)
+    np.testing.assert_allclose(np.concatenate([thing.values["rgb"] for thing in things]), 200, atol=0.1)
+
+
+def test_a_drawn_thing_has_the_border_that_the_page_draws():
+    thing = next(thing for seed in range(100) for thing in added(10, 20, 1, seed) if thing.is_drawn)
+    label, edge = with_things(np.zeros((1, 40, 60)), "label", [thing]), with_things(np.zeros((1, 40, 60, 1)), "edge", [thing])
+    np.testing.assert_array_equal(edge[..., 0], 255 * borders(label))
+
+
+def test_large_things_fit_into_the_frame_and_leave_some_of_it_free():
+    for seed in range(30):
+        assert sum(thing.pixels.mean() for thing in added(38, 15, 12, seed)[:-1]) < MOST_COVERED
 
 
 def test_frames_labels_and_flow_show_the_same_added_things(tmp_path):
@@ -36,8 +53,7 @@ def test_frames_labels_and_flow_show_the_same_added_things(tmp_path):
     windows, added = Windows(tmp_path, tmp_path, Maps(tmp_path, tmp_path), index, params.Train(**settings), past_frames=2), 0
     for number in range(1, 21):
         label, rgb, flow = (windows[number][name][0, -1].numpy() for name in ("label", "real", "optical_flow"))
-        is_still = flow[..., 0] == 0
-        assert np.array_equal(label == CAR, rgb[..., 0] == 200)
-        assert np.array_equal(label == CAR, is_still | (car[0] == 1))
-        added += is_still.sum()
+        assert not rgb[label != CAR].any() and (flow[label != CAR] == 1).all()
+        np.testing.assert_allclose(rgb[car[0] == 0, 0] / 200, 1 - flow[car[0] == 0, 0], atol=0.02)  # it stands still as far as it is seen
+        added += (flow[..., 0] == 0).sum()
     assert added > 10 * 64

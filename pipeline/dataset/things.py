@@ -1,25 +1,24 @@
-"""Cars, people and other things of the training, which somebody can add to the map with a click."""
+"""Cars, people and other things of the training, which somebody can add to the map with a click. Trainings add them, too."""
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from pathlib import Path
 
 import numpy as np
 from jaxtyping import Bool
 from scipy.ndimage import binary_dilation, binary_fill_holes
 
-from pipeline import paths
 from pipeline.dataset.conditioning import Maps
-from pipeline.io import manifest
+from pipeline.io import arrays
 from pipeline.io.palettes import Palette
-from pipeline.synthesis.map_files import maps_of_clip
 
 CLIPS, FRAMES = 24, 3
 """How many training clips are searched, and how many frames of each."""
 LEAST_EXCERPTS = 8
 """If there are fewer clips, they are searched in several places."""
-EACH = 5
-"""Maximum number of things of a class."""
+EACH = 3
+"""Maximum number of things of a class. A short training learns few things better than many."""
 LEAST_PIXELS = 40
 LONGEST = 3.0
 """Longer things, such as a row of cars, are mostly several."""
@@ -38,15 +37,14 @@ class Thing:
     """The maps of its frame, with zeros around it."""
 
 
-def of_dataset(dataset: str, palette: Palette) -> dict[str, np.ndarray]:
-    """See `choose`."""
-    clips = manifest.clips(paths.stage(dataset, "clips"), "train")
-    used = _spread(len(clips), CLIPS)
+def of_clips(clips: Path, names: Sequence[str], maps_of: Callable[[str], Maps], palette: Palette) -> dict[str, np.ndarray]:
+    """Searches the clips with these names: see `choose`. The result also has their colours, `rgb`."""
+    used = [names[n] for n in _spread(len(names), CLIPS)]
     excerpts = -(-LEAST_EXCERPTS // max(1, len(used)))  # rounded up
-    return choose((part for n in used for part in _excerpts(maps_of_clip(dataset, clips[n]["clip"]), excerpts)), palette)
+    return choose((part for name in used for part in _excerpts(clips / name, maps_of(name), excerpts)), palette)
 
 
-def choose(clips: Iterable[dict[str, np.ndarray]], palette: Palette) -> dict[str, np.ndarray]:
+def choose(clips: Iterable[dict[str, np.ndarray]], palette: Palette, each: int = EACH) -> dict[str, np.ndarray]:
     """Takes maps of some frames of each clip. Returns maps with one thing in each frame.
 
     Prefers large things that no other one touches. Those of a class are from different excerpts, so they differ if the footage is long.
@@ -59,7 +57,7 @@ def choose(clips: Iterable[dict[str, np.ndarray]], palette: Palette) -> dict[str
                 largest[thing.label] = thing
         for label, thing in largest.items():
             found[label].append(thing)
-    best = [thing.maps for things in found.values() for thing in sorted(things, key=lambda thing: -thing.score)[:EACH]]
+    best = [thing.maps for things in found.values() for thing in sorted(things, key=lambda thing: -thing.score)[:each]]
     return {name: np.stack([maps[name] for maps in best]) for name in best[0]} if best else {}
 
 
@@ -95,10 +93,11 @@ def _is_whole(inside: Bool[np.ndarray, "h w"], widest: float) -> bool:
     return len(rows) >= LEAST_PIXELS and not at_border and not has_holes and bool(1 / LONGEST <= width / height <= widest)
 
 
-def _excerpts(maps: Maps, count: int) -> Iterator[dict[str, np.ndarray]]:
-    """Returns FRAMES frames of each part of a clip."""
+def _excerpts(clip: Path, maps: Maps, count: int) -> Iterator[dict[str, np.ndarray]]:
+    """Returns FRAMES frames of each part of a clip: the maps, and `rgb`."""
     usable = maps.usable_frames(len(maps))
-    found = maps.read([usable[n] for n in _spread(len(usable), count * FRAMES)]) if usable else {}
+    frames = [usable[n] for n in _spread(len(usable), count * FRAMES)]
+    found = {**maps.read(frames), "rgb": arrays.reading(clip / "frames.zip")["rgb"].take(frames)} if frames else {}
     for start in range(0, min(len(usable), count * FRAMES), FRAMES):
         yield {name: values[start : start + FRAMES] for name, values in found.items()}
 
