@@ -1,5 +1,6 @@
 // The page of `vid2vid label`.
 
+import { partNumber } from './drawing.js';
 import { Labels, NO_LABEL } from './labels.js';
 import { toImage } from './map-file.js';
 import { followPen, pixel } from './pen.js';
@@ -28,11 +29,11 @@ const views = [];
 const order = sorted().map(c => c.id);
 let chosen = order[0], asked = 0, following = null, isSaved = true;
 
-// The classes that cover most come first.
+// The same order as in `vid2vid play`.
 function sorted() {
   const pixels = new Uint32Array(256);
   for (const id of labels.found) pixels[id]++;
-  return [...labels.classes].sort((one, other) => pixels[other.id] - pixels[one.id]);
+  return [...labels.classes].sort((one, other) => partNumber(one) - partNumber(other) || pixels[other.id] - pixels[one.id]);
 }
 
 function show() {

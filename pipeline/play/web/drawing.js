@@ -40,7 +40,7 @@ export function drawWith({ canvas, ring, painting, size, hint, toolbar, palette,
     if (painting.stock.length) toolbar.firstChild.disabled = !adds;
     if (chosen.tool !== 'fill') chooseTool(adds ? draws : 'brush');
   };
-  const sorted = byFrequency(painting), chooseClass = radios(palette, sorted.map(c => [c.id, [swatch(c.colour), c.name]]), 'id', fitTool);
+  const sorted = inOrder(painting), chooseClass = radios(palette, sorted.map(c => [c.id, [swatch(c.colour), c.name]]), 'id', fitTool);
   const visible = sorted.find(c => painting.stock.some(one => one.id === c.id)) ?? sorted.find(c => c.foreground); // at once in the video
   chooseClass((visible ?? painting.classes[0]).id);
 
@@ -81,15 +81,20 @@ export function drawWith({ canvas, ring, painting, size, hint, toolbar, palette,
   };
 }
 
+// Returns 0 for classes that have a name.
+export function partNumber({ name }) {
+  return Number(/^part (\d+)$/.exec(name)?.[1] ?? 0);
+}
+
 function swatch(colour) {
   const square = document.createElement('i');
   square.style.background = `rgb(${colour})`;
   return square;
 }
 
-// The classes that cover most of the example come first.
-function byFrequency({ classes, frames }) {
+// The classes that cover most of the example come first. Parts without a name come last, by their number.
+function inOrder({ classes, frames }) {
   const pixels = new Map();
   for (const id of frames[0].ids) pixels.set(id, (pixels.get(id) ?? 0) + 1);
-  return [...classes].sort((one, other) => (pixels.get(other.id) ?? 0) - (pixels.get(one.id) ?? 0));
+  return [...classes].sort((one, other) => partNumber(one) - partNumber(other) || (pixels.get(other.id) ?? 0) - (pixels.get(one.id) ?? 0));
 }

@@ -2,7 +2,7 @@
 
 import { Camera } from './camera.js';
 import { canny } from './canny.js';
-import { drawWith } from './drawing.js';
+import { drawWith, partNumber } from './drawing.js';
 import { Film, save } from './film.js';
 import { readInstances, readMap, toFile, toImage } from './map-file.js';
 import { Model } from './model.js';
@@ -229,7 +229,7 @@ $('look').onchange = ({ target }) => {
   changed();
 };
 
-$('unnamed').hidden = !(about.own && classes.some(c => /^part \d+$/.test(c.name)));
+$('unnamed').hidden = !(about.own && classes.some(partNumber));
 $('label').textContent = `vid2vid label ${about.name}`;
 $('name').textContent = document.title = about.name;
 $('seen').hidden = !about.still;

@@ -1,25 +1,11 @@
 // The map that people draw on: a class id for each pixel, and the number of the thing that it belongs to.
 
+import { Box, boxAt, boxesOf, stockOf } from './stock.js';
+
 const FIRST_NEW_THING = 20000; // higher than the ids in examples
 const UNDO_STEPS = 60;
 const BACKGROUND = 0.1; // Areas that cover more of the map, such as the sky, cannot be moved.
 const [DRAWN, MOVED, MOVED_LINE] = [1, 2, 3]; // where the example is covered. MOVED_LINE: by an edge that has moved with its thing
-
-// The smallest box around some pixels.
-class Box {
-  constructor() { Object.assign(this, { left: Infinity, top: Infinity, right: 0, bottom: 0 }); }
-
-  add(x, y) {
-    [this.left, this.right] = [Math.min(this.left, x), Math.max(this.right, x + 1)];
-    [this.top, this.bottom] = [Math.min(this.top, y), Math.max(this.bottom, y + 1)];
-  }
-
-  // Returns the pixel that lies in this box where (x, y) lies in the other.
-  pixelLike(x, y, other) {
-    const inside = (at, start, end, from, to) => Math.floor(start + ((at - from + 0.5) / (to - from)) * (end - start));
-    return [inside(x, this.left, this.right, other.left, other.right), inside(y, this.top, this.bottom, other.top, other.bottom)];
-  }
-}
 
 export class Painting {
   // `frames` has the ids (and instances) of the example, one array for each frame, and `lines` its edges if the model needs them.
@@ -36,7 +22,8 @@ export class Painting {
     this.nextThing = FIRST_NEW_THING;
     this.things = new Set(classes.filter(c => c.thing).map(c => c.id));
     this.parts = this.findParts();
-    this.stock = this.toAdd(things);
+    this.stock = stockOf(things, frames, width, this.things);
+    this.lent = new Map(); // by their number, the things of the stock that somebody has added, and has not drawn on
   }
 
   // Classes that belong to things, such as the windows of a house: they keep the number of the thing that they are drawn on.
@@ -48,15 +35,6 @@ export class Painting {
         inside.set(id, [part + (instances[at] > 0), all + 1]);
       });
     return new Set([...inside].filter(([id, [part, all]]) => !this.things.has(id) && part > all / 2).map(([id]) => id));
-  }
-
-  // Things that can be added: their class, their box, their pixels, and the edges of their map.
-  toAdd({ label = [], instance, edge }) {
-    return label.map((ids, number) => {
-      const pixels = this.cutOut(instance[number], ids, edge?.[number]), box = new Box();
-      for (const { x, y } of pixels) box.add(x, y);
-      return { id: pixels.find(one => this.things.has(one.id)).id, box, pixels, lines: edge?.[number] };
-    });
   }
 
   // Shows frame `time` of the example wherever nobody has drawn.
@@ -130,6 +108,7 @@ export class Painting {
     this.ids[at] = id;
     if (!this.parts.has(id)) this.instances[at] = thing;
     this.drawn[at] = DRAWN;
+    this.lent.delete(thing);
   }
 
   // Draws a line with round ends.
@@ -182,7 +161,8 @@ export class Painting {
       this.close(this, gap);
       gap.forEach((there, at) => there && (this.drawn[at] = DRAWN));
     }
-    return { pixels, thing: copy && thing ? this.nextThing++ : thing, below: this.snapshot() };
+    const known = !copy && this.lent.get(thing), { middle } = pixels.reduce((box, { x, y }) => box.add(x, y), new Box());
+    return { pixels, known, middle, thing: copy && thing ? this.nextThing++ : thing, below: this.snapshot() };
   }
 
   cutOut(inside, ids, lines) {
@@ -195,15 +175,27 @@ export class Painting {
 
   // Returns another thing of class `id` each time, to be put somewhere.
   lend(id) {
-    const thing = this.nextThing++, { pixels, box } = this.like(thing, id);
-    return { pixels, middle: [(box.left + box.right - 1) / 2, (box.top + box.bottom - 1) / 2], thing, below: this.snapshot() };
+    const thing = this.nextThing++, known = this.like(thing, id);
+    this.lent.set(thing, known);
+    return { known, middle: known.box.middle, thing, below: this.snapshot() };
+  }
+
+  // Returns the pixels of a thing of the stock, stretched to this box.
+  stretched({ box: own, ids, inside, lines }, box) {
+    const pixels = [];
+    for (let y = box.top; y < box.bottom; y++)
+      for (let x = box.left; x < box.right; x++) {
+        const [column, row] = own.pixelLike(x, y, box), at = row * this.width + column;
+        if (inside[at]) pixels.push({ x, y, id: ids[at], covered: lines?.[at] ? MOVED_LINE : MOVED });
+      }
+    return pixels;
   }
 
   isAdded(at) { return this.instances[at] >= FIRST_NEW_THING; }
 
   like(thing, id) {
     const known = this.stock.filter(one => one.id === id);
-    return known[thing % known.length];
+    return known[Math.abs(thing - FIRST_NEW_THING) % known.length]; // the first one is the best
   }
 
   // Fills a gap in a map: what is left and right of it grows into it.
@@ -220,8 +212,9 @@ export class Painting {
       }
   }
 
-  // Puts a lifted thing down, `right` and `down` from where it was.
-  put({ pixels, thing, below }, right, down) {
+  // Puts a lifted thing down, `right` and `down` from where it was. One of the stock gets the size that suits its place.
+  put({ pixels, known, middle, thing, below }, right, down) {
+    if (known) [pixels, right, down] = [this.stretched(known, boxAt(known, [middle[0] + right, middle[1] + down])), 0, 0];
     Object.assign(this, { ids: below.ids.slice(), instances: below.instances.slice(), drawn: below.drawn.slice() });
     for (const { x, y, id, covered } of pixels)
       if (x + right >= 0 && x + right < this.width && y + down >= 0 && y + down < this.height) {
@@ -232,14 +225,9 @@ export class Painting {
 
   // Returns a function that gives the line at a pixel inside of a drawn thing: that of a known thing, stretched to the same size.
   details() {
-    const boxes = new Map();
+    const boxes = boxesOf(this.instances, this.width);
     const isDrawn = at => this.drawn[at] === DRAWN || this.frames !== this.example; // or from a saved map
     const known = at => isDrawn(at) && this.instances[at] && this.like(this.instances[at], this.ids[at]);
-    this.drawn.forEach((_, at) => {
-      if (!this.instances[at]) return;
-      if (!boxes.has(this.instances[at])) boxes.set(this.instances[at], new Box());
-      boxes.get(this.instances[at]).add(at % this.width, Math.floor(at / this.width));
-    });
     return at => {
       const one = known(at);
       if (!one) return 0;

@@ -17,10 +17,10 @@ from starlette.routing import Mount, Route
 from starlette.staticfiles import StaticFiles
 
 from pipeline import params
+from pipeline.dataset import things
 from pipeline.dataset.conditioning import FACE_CHANNELS
 from pipeline.io import video
 from pipeline.play import page as web
-from pipeline.play import things
 from pipeline.play.camera import edge_camera
 from pipeline.play.examples import Example
 from pipeline.play.export import write
@@ -319,6 +319,30 @@ def test_a_drawn_thing_has_the_details_of_a_known_one(chromium, street, serve):
     )
     inside = np.reshape(found, (HEIGHT, WIDTH))[12:21, 20:33]  # the last row and column are its border
     np.testing.assert_array_equal(inside, np.kron(lines[4:9, 10:17], np.ones((2, 2)))[:9, :13])
+    page.close()
+
+
+@pytest.mark.parametrize(("heights", "expected"), [((8, 6, 4), (5, 8, 12)), ((8, 4, 8), (8, 8, 8))])
+def test_an_added_thing_is_larger_in_front_if_those_of_the_video_are(chromium, street, serve, heights, expected):
+    """Cars of 8, 6 and 4 rows that end at rows 16, 12 and 8 would vanish at row 0."""
+    label = np.zeros((3, HEIGHT, WIDTH), np.uint8)
+    for frame, bottom, height in zip(label, (16, 12, 8), heights, strict=True):
+        frame[bottom - height : bottom, 10:18] = CAR
+    page = opened(chromium, serve(application(street, None)))
+    found = page.evaluate(
+        """async ([maps, classes, width, height, road, car]) => {
+            const { Painting } = await import('./painting.js');
+            const empty = { ids: Uint8Array.from(maps[0], () => road), instances: new Int32Array(width * height) };
+            const painting = new Painting(width, height, classes, [empty], null, { label: maps, instance: maps });
+            const lent = painting.lend(car);
+            return [10, 16, 24].map(y => {
+                painting.put(lent, 0, y - lent.middle[1]);
+                return Array.from(painting.ids);
+            });
+        }""",
+        [label.reshape(3, -1).tolist(), PALETTE.as_attributes()["classes"], WIDTH, HEIGHT, ROAD, CAR],
+    )
+    assert tuple((np.reshape(found, label.shape) == CAR).any(axis=2).sum(axis=1)) == expected
     page.close()
 
 
