@@ -45,6 +45,7 @@ def run(name: str, path: Path, task: Task, *, quick: bool, weights_from: str | N
     maps = _maps(task, name, source, name if pretrained else weights_from, sum(len(one.shots) for one in footage.values()), all_params)
     if pretrained:
         maps["segmentation_model"] = {"pretrained_weights": pretrained}
+        del maps["segmentation"]["options"]  # only the classes of this model
     clips, test_frames = fitting_clips(footage, recipe, all_params.shared(params.Clips))
     height, width = next(next(iter(footage.values())).frames).rgb.shape[:2]
     frame = frame_size(1.0 if task == "face" else width / height, min(recipe.pixels, width * height))
@@ -153,8 +154,8 @@ def _maps(
         case "edges":
             return {**no_labels, "edges": {"backend": "canny"}}
     # Labels alone give blurred frames, so a street also has edges. What people draw has none inside, and can stand anywhere.
-    augmentation = {"flip": 0.5, "drop_edges": 0.3, "add_things": 4}
-    street: dict[str, dict[str, Any]] = {"edges": {"backend": "canny"}, "train": {"augmentation": augmentation}}
+    augmentation = {"flip": 0.5, "drop_edges": 0.3, "add_things": 12}
+    street: dict[str, dict[str, Any]] = {"edges": {"backend": "canny"}, "train": {"optimizer": "muon", "augmentation": augmentation}}
     if isinstance(source, params.Frames) and source.labels_cover == "all":
         return {"segmentation": {"backend": "given", "weights_from": name}, **street}
     if params.has_labels(source):
@@ -168,7 +169,8 @@ def _maps(
         )
         return {**no_labels, "edges": {"backend": "canny"}}
     # DINOv2 sees about a third of the frames of a large batch.
-    return {"segmentation_model": DINOV2, "segmentation": {"weights_from": name, "batch_size": 16}, **street}
+    segmentation = {"weights_from": name, "batch_size": 16, "options": {"light_lines": True}}
+    return {"segmentation_model": DINOV2, "segmentation": segmentation, **street}
 
 
 def _check_labeller(name: str, task: Task, source: params.Videos | params.Frames, all_params: Params) -> str | None:

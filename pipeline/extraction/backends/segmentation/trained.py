@@ -7,14 +7,22 @@ import numpy as np
 from jaxtyping import UInt8
 
 from pipeline.extraction.backends.segmentation import Labels
+from pipeline.extraction.segmenter import lines
 from pipeline.extraction.segmenter.network import Segmenter
 from pipeline.io.weights import load_once
 
 
-def build(segmentation_model: Path, device: str, precision: Literal["float32", "bfloat16"] = "float32") -> Labels:
+def build(
+    segmentation_model: Path, device: str, precision: Literal["float32", "bfloat16"] = "float32", light_lines: bool = False
+) -> Labels:
+    """`light_lines`: add a class for road markings, poles and other thin, light structures, except on cars, people and other things."""
     segmenter = load_once(Segmenter.load, segmentation_model / "network.safetensors", device)
+    palette = lines.with_class(segmenter.palette) if light_lines else segmenter.palette
 
     def find(rgb: UInt8[np.ndarray, "b h w 3"]) -> UInt8[np.ndarray, "b h w"]:
-        return segmenter.predict(rgb, precision, successive=True)
+        label = segmenter.predict(rgb, precision, successive=True)
+        if light_lines:
+            label[np.stack([lines.find(frame) for frame in rgb]) & ~np.isin(label, palette.things)] = palette.classes[-1].id
+        return label
 
-    return Labels(segmenter.palette, find)
+    return Labels(palette, find)
