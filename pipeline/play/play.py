@@ -3,7 +3,8 @@
 import logging
 import os
 import re
-from multiprocessing import get_context
+import signal
+from multiprocessing import get_context, resource_tracker
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from threading import Thread
@@ -43,6 +44,8 @@ def _convert(player: Player, model: str, size: tuple[int, int] | None) -> None:
     It starts after the first frame, which would have to wait for it.
     """
     player.has_begun.wait()
+    resource_tracker.ensure_running()  # its start would unblock the signal
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGINT])  # the process inherits this, and prints no traceback after Ctrl-C
     writing = get_context("spawn").Process(target=_export, args=(model, size, os.getpid()), daemon=True)
     writing.start()
     writing.join()
@@ -51,6 +54,7 @@ def _convert(player: Player, model: str, size: tuple[int, int] | None) -> None:
         player.model = Model(exported)
 
 
+@outputs.cleaning_up()
 def _export(model: str, size: tuple[int, int] | None, parent: int) -> None:
     launch.terminate_when(lambda: os.getppid() != parent)
     logging.disable(logging.WARNING)  # ONNX Runtime's advice about quantization is not for the user
