@@ -180,13 +180,14 @@ export class Painting {
     return { known, middle: known.box.middle, thing, below: this.snapshot() };
   }
 
-  // Returns the pixels of a thing of the stock, stretched to this box.
-  stretched({ box: own, ids, inside, lines }, box) {
-    const pixels = [];
+  // Returns the pixels of a thing of the stock, stretched to this box. Added things that stand lower are nearer, and hide it.
+  stretched({ box: own, ids, inside, lines, horizon }, box) {
+    const pixels = [], added = boxesOf(this.instances, this.width, at => horizon !== null && this.isAdded(at));
+    const isHidden = (x, y) => added.get(this.instances[y * this.width + x])?.bottom > box.bottom;
     for (let y = box.top; y < box.bottom; y++)
       for (let x = box.left; x < box.right; x++) {
         const [column, row] = own.pixelLike(x, y, box), at = row * this.width + column;
-        if (inside[at]) pixels.push({ x, y, id: ids[at], covered: lines?.[at] ? MOVED_LINE : MOVED });
+        if (inside[at] && !isHidden(x, y)) pixels.push({ x, y, id: ids[at], covered: lines?.[at] ? MOVED_LINE : MOVED });
       }
     return pixels;
   }
@@ -214,8 +215,8 @@ export class Painting {
 
   // Puts a lifted thing down, `right` and `down` from where it was. One of the stock gets the size that suits its place.
   put({ pixels, known, middle, thing, below }, right, down) {
-    if (known) [pixels, right, down] = [this.stretched(known, boxAt(known, [middle[0] + right, middle[1] + down])), 0, 0];
     Object.assign(this, { ids: below.ids.slice(), instances: below.instances.slice(), drawn: below.drawn.slice() });
+    if (known) [pixels, right, down] = [this.stretched(known, boxAt(known, [middle[0] + right, middle[1] + down])), 0, 0];
     for (const { x, y, id, covered } of pixels)
       if (x + right >= 0 && x + right < this.width && y + down >= 0 && y + down < this.height) {
         const at = (y + down) * this.width + x + right;

@@ -64,7 +64,8 @@ function horizonOf(boxes) {
 
 // Returns the box of a thing of the stock that has its middle at this place.
 export function boxAt({ box, horizon }, [x, y]) {
-  const nearer = horizon !== null && box.bottom > horizon ? (y - horizon) / (box.bottom - horizon) : 1;
+  const [, own] = box.middle, below = Math.max(own - horizon, box.height); // near the horizon, the true size would change too abruptly
+  const nearer = horizon === null ? 1 : 1 + (y - own) / below;
   const scale = Math.max(SMALLEST, Math.min(LARGEST, nearer)), [width, height] = [box.width, box.height].map(side => Math.round(side * scale));
   const [left, top] = [Math.round(x - (width - 1) / 2), Math.round(y - (height - 1) / 2)];
   return Object.assign(new Box(), { left, top, right: left + width, bottom: top + height });

@@ -322,7 +322,7 @@ def test_a_drawn_thing_has_the_details_of_a_known_one(chromium, street, serve):
     page.close()
 
 
-@pytest.mark.parametrize(("heights", "expected"), [((8, 6, 4), (5, 8, 12)), ((8, 4, 8), (8, 8, 8))])
+@pytest.mark.parametrize(("heights", "expected"), [((8, 6, 4), (6, 8, 13)), ((8, 4, 8), (8, 8, 8))])
 def test_an_added_thing_is_larger_in_front_if_those_of_the_video_are(chromium, street, serve, heights, expected):
     """Cars of 8, 6 and 4 rows that end at rows 16, 12 and 8 would vanish at row 0."""
     label = np.zeros((3, HEIGHT, WIDTH), np.uint8)
@@ -335,7 +335,7 @@ def test_an_added_thing_is_larger_in_front_if_those_of_the_video_are(chromium, s
             const empty = { ids: Uint8Array.from(maps[0], () => road), instances: new Int32Array(width * height) };
             const painting = new Painting(width, height, classes, [empty], null, { label: maps, instance: maps });
             const lent = painting.lend(car);
-            return [10, 16, 24].map(y => {
+            return [8.5, 11.5, 18.5].map(y => {
                 painting.put(lent, 0, y - lent.middle[1]);
                 return Array.from(painting.ids);
             });

@@ -46,6 +46,7 @@ def test_a_model_of_the_hub_is_pinned(model, monkeypatch, capsys):
 def test_a_folder_is_named_by_its_whole_path(model):
     new_from_footage.run("drive", Path("drive.mp4"), "street", quick=True, weights_from="model")
     assert load(paths.PARAMS).entry("drive").segmentation_model.pretrained_weights == str(model)
+    assert load(paths.PARAMS).entry("drive").segmentation.options == {}
 
 
 def test_models_that_cannot_be_used_are_refused(model):
