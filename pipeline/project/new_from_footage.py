@@ -26,6 +26,7 @@ MOST_CUTS = 5
 """In footage with more cuts, no labels are looked for: each scene would get its own."""
 
 DINOV2 = {"architecture": "dinov2"}
+LIGHT_LINES = {"light_lines": True}
 
 
 def run(name: str, path: Path, task: Task, *, quick: bool, weights_from: str | None = None) -> None:
@@ -161,7 +162,8 @@ def _maps(
     if params.has_labels(source):
         return {"segmentation_model": {**DINOV2, "label_every": 1}, "segmentation": {"weights_from": weights_from or name}, **street}
     if (labeller := weights_from or _labeller(all_params) or name) != name:
-        return {"segmentation": {"weights_from": labeller}, **street}
+        lines = {"options": LIGHT_LINES} if all_params.entry(labeller).segmentation.options.get("light_lines") else {}
+        return {"segmentation": {"weights_from": labeller, **lines}, **street}
     if num_cuts > MOST_CUTS and not weights_from:
         notice(
             f"The footage shows {num_cuts + 1} scenes. Labels can only be found for a place that the camera shows for a while, "
@@ -169,7 +171,7 @@ def _maps(
         )
         return {**no_labels, "edges": {"backend": "canny"}}
     # DINOv2 sees about a third of the frames of a large batch.
-    segmentation = {"weights_from": name, "batch_size": 16, "options": {"light_lines": True}}
+    segmentation = {"weights_from": name, "batch_size": 16, "options": LIGHT_LINES}
     return {"segmentation_model": DINOV2, "segmentation": segmentation, **street}
 
 

@@ -199,7 +199,8 @@ def test_a_street_without_labels_finds_its_own(raw, images):
         "trained",
         "drive",
     )
-    assert drive.segmentation.options == {"light_lines": True}
+    new_from_footage.run("same", Path(drive.source.path), "street", quick=True, weights_from="drive")
+    assert drive.segmentation.options == load(paths.PARAMS).entry("same").segmentation.options == {"light_lines": True}
 
 
 def test_labels_are_not_looked_for_in_many_scenes(raw, capsys):
