@@ -50,7 +50,7 @@ def _convert(player: Player, model: str, size: tuple[int, int] | None) -> None:
     writing.start()
     writing.join()
     player.model.about["converting"] = False  # also if the process was killed
-    if exported := TrainedModel(model, size).exported():
+    if writing.exitcode == 0 and (exported := TrainedModel(model, size).exported()):
         player.model = Model(exported)
 
 
