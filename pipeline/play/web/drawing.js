@@ -10,6 +10,7 @@ const TOOLS = {
   copy: ['Copy', 'Drag a car, a person or another thing to put one more there.'],
 };
 const BACKGROUND = 'This is background, which cannot be moved. Drag a car, a person or another thing.';
+const NOT_WHOLE = 'The training shows none of these large and whole, so you cannot add one, and a drawn one is blurred.';
 
 // Calls `started` when a stroke begins, and `changed` after each change of the painting. Returns what is chosen.
 export function drawWith({ canvas, ring, painting, size, hint, toolbar, palette, started, changed }) {
@@ -39,6 +40,7 @@ export function drawWith({ canvas, ring, painting, size, hint, toolbar, palette,
     const adds = painting.stock.some(one => one.id === id);
     if (painting.stock.length) toolbar.firstChild.disabled = !adds;
     if (chosen.tool !== 'fill') chooseTool(adds ? draws : 'brush');
+    if (painting.lines && painting.things.has(id) && !adds) hint.textContent = NOT_WHOLE;
   };
   const sorted = inOrder(painting), chooseClass = radios(palette, sorted.map(c => [c.id, [swatch(c.colour), c.name]]), 'id', fitTool);
   const visible = sorted.find(c => painting.stock.some(one => one.id === c.id)) ?? sorted.find(c => c.foreground); // at once in the video

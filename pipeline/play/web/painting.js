@@ -1,6 +1,7 @@
 // The map that people draw on: a class id for each pixel, and the number of the thing that it belongs to.
 
-import { Box, boxAt, boxesOf, stockOf } from './stock.js';
+import { boxAt, boxesOf, stockOf } from './stock.js';
+import { textureOf } from './textures.js';
 
 const FIRST_NEW_THING = 20000; // higher than the ids in examples
 const UNDO_STEPS = 60;
@@ -23,7 +24,8 @@ export class Painting {
     this.things = new Set(classes.filter(c => c.thing).map(c => c.id));
     this.parts = this.findParts();
     this.stock = stockOf(things, frames, width, this.things);
-    this.lent = new Map(); // by their number, the things of the stock that somebody has added, and has not drawn on
+    this.textures = new Map(); // by class
+    this.fromStock = new Map(); // number -> original and middle of each thing that somebody has added, and has not drawn on
   }
 
   // Classes that belong to things, such as the windows of a house: they keep the number of the thing that they are drawn on.
@@ -50,8 +52,8 @@ export class Painting {
   }
 
   snapshot() {
-    const { ids, instances, drawn, removed, frames } = this;
-    return { ids: ids.slice(), instances: instances.slice(), drawn: drawn.slice(), removed: new Set(removed), frames };
+    const { ids, instances, drawn, removed, fromStock, frames } = this;
+    return { ids: ids.slice(), instances: instances.slice(), drawn: drawn.slice(), removed: new Set(removed), fromStock: new Map(fromStock), frames };
   }
 
   remember() {
@@ -76,7 +78,7 @@ export class Painting {
   }
 
   begin(frames) {
-    Object.assign(this, { frames, drawn: new Uint8Array(this.ids.length), removed: new Set() });
+    Object.assign(this, { frames, drawn: new Uint8Array(this.ids.length), removed: new Set(), fromStock: new Map() });
     this.show();
   }
 
@@ -108,7 +110,7 @@ export class Painting {
     this.ids[at] = id;
     if (!this.parts.has(id)) this.instances[at] = thing;
     this.drawn[at] = DRAWN;
-    this.lent.delete(thing);
+    this.fromStock.delete(thing);
   }
 
   // Draws a line with round ends.
@@ -161,8 +163,7 @@ export class Painting {
       this.close(this, gap);
       gap.forEach((there, at) => there && (this.drawn[at] = DRAWN));
     }
-    const known = !copy && this.lent.get(thing), { middle } = pixels.reduce((box, { x, y }) => box.add(x, y), new Box());
-    return { pixels, known, middle, thing: copy && thing ? this.nextThing++ : thing, below: this.snapshot() };
+    return { pixels, ...(!copy && this.fromStock.get(thing)), thing: copy && thing ? this.nextThing++ : thing, below: this.snapshot() };
   }
 
   cutOut(inside, ids, lines) {
@@ -176,7 +177,6 @@ export class Painting {
   // Returns another thing of class `id` each time, to be put somewhere.
   lend(id) {
     const thing = this.nextThing++, known = this.like(thing, id);
-    this.lent.set(thing, known);
     return { known, middle: known.box.middle, thing, below: this.snapshot() };
   }
 
@@ -216,7 +216,11 @@ export class Painting {
   // Puts a lifted thing down, `right` and `down` from where it was. One of the stock gets the size that suits its place.
   put({ pixels, known, middle, thing, below }, right, down) {
     Object.assign(this, { ids: below.ids.slice(), instances: below.instances.slice(), drawn: below.drawn.slice() });
-    if (known) [pixels, right, down] = [this.stretched(known, boxAt(known, [middle[0] + right, middle[1] + down])), 0, 0];
+    if (known) {
+      middle = [middle[0] + right, middle[1] + down];
+      this.fromStock.set(thing, { known, middle });
+      [pixels, right, down] = [this.stretched(known, boxAt(known, middle)), 0, 0];
+    }
     for (const { x, y, id, covered } of pixels)
       if (x + right >= 0 && x + right < this.width && y + down >= 0 && y + down < this.height) {
         const at = (y + down) * this.width + x + right;
@@ -224,21 +228,26 @@ export class Painting {
       }
   }
 
-  // Returns a function that gives the line at a pixel inside of a drawn thing: that of a known thing, stretched to the same size.
+  // Returns a function that gives the line at a pixel that somebody has drawn. A thing has those of a known one, stretched to its size.
   details() {
     const boxes = boxesOf(this.instances, this.width);
     const isDrawn = at => this.drawn[at] === DRAWN || this.frames !== this.example; // or from a saved map
     const known = at => isDrawn(at) && this.instances[at] && this.like(this.instances[at], this.ids[at]);
     return at => {
       const one = known(at);
-      if (!one) return 0;
+      if (!one) return isDrawn(at) && !this.instances[at] ? this.texture(this.ids[at])(at % this.width, Math.floor(at / this.width)) : 0;
       const [x, y] = one.box.pixelLike(at % this.width, Math.floor(at / this.width), boxes.get(this.instances[at]));
       return one.lines[y * this.width + x];
     };
   }
 
+  texture(id) {
+    if (!this.textures.has(id)) this.textures.set(id, textureOf(id, this.example, this.lines, this.width));
+    return this.textures.get(id);
+  }
+
   // Edges for models that need them beside labels: those of the example, and those of things that somebody has moved. What is drawn has
-  // borders, and things have details, too.
+  // borders and details.
   edges() {
     const lines = this.frames === this.example && this.lines[this.time % this.lines.length];
     const { instances } = this.frames[this.time % this.frames.length];

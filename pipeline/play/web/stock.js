@@ -5,7 +5,7 @@ const LEAST_CORRELATION = 0.7;
 const EVERY = 4; // Things are measured in every n-th frame of the example.
 
 // The smallest box around some pixels.
-export class Box {
+class Box {
   constructor() { Object.assign(this, { left: Infinity, top: Infinity, right: 0, bottom: 0 }); }
 
   get width() { return this.right - this.left; }
@@ -53,7 +53,7 @@ function groups(stock) {
   return [...new Set(stock.map(one => one.id))].map(id => [id, stock.filter(one => one.id === id)]);
 }
 
-// Things on flat ground are the taller the lower they stand. Returns the row at which they would vanish, or null if they are not.
+// Nearer things are taller. Returns the row of the horizon, or null if their height does not depend on their place.
 function horizonOf(boxes) {
   const mean = of => boxes.reduce((sum, box) => sum + of(box), 0) / boxes.length;
   const bottom = mean(box => box.bottom), height = mean(box => box.height);

@@ -2,7 +2,12 @@
 
 import json
 import mimetypes
+import os
 import shutil
+import signal
+import subprocess
+import sys
+import time
 import zlib
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -272,7 +277,7 @@ def test_edges_in_the_browser_are_those_of_opencv(chromium, outlines, serve):
 def test_what_is_drawn_has_the_edges_of_the_training_and_what_is_moved_keeps_its_own(chromium, street, serve):
     label = np.full((HEIGHT, WIDTH), ROAD, np.uint8)
     label[2:8, 3:12] = CAR
-    edge = np.random.default_rng(0).choice([0, 255], label.shape).astype(np.uint8)
+    edge = 255 * (np.random.default_rng(0).random(label.shape) < np.where(label == CAR, 0.5, 0.02)).astype(np.uint8)
     page = opened(chromium, serve(application(street, None)))
     found = page.evaluate(
         """async ([ids, edge, classes, width, height, road, car]) => {
@@ -299,6 +304,25 @@ def test_what_is_drawn_has_the_edges_of_the_training_and_what_is_moved_keeps_its
     np.testing.assert_array_equal(moved[new], edge[old])
     np.testing.assert_array_equal(copied[old], edge[old])
     assert not moved[old].any()  # the road has grown there, and has no edges that somebody has drawn
+
+
+def test_a_drawn_area_has_the_texture_of_its_class(chromium, street, serve):
+    label, lines = np.full((HEIGHT, WIDTH), SKY, np.uint8), np.zeros((HEIGHT, WIDTH), np.uint8)
+    label[20:30, 30:40], lines[20:30, 30:40] = ROAD, np.random.default_rng(0).choice([0, 255], (10, 10))
+    page = opened(chromium, serve(application(street, None)))
+    found = page.evaluate(
+        """async ([ids, lines, classes, width, height, road]) => {
+            const { Painting } = await import('./painting.js');
+            const example = { ids: Uint8Array.from(ids), instances: new Int32Array(ids.length) };
+            const painting = new Painting(width, height, classes, [example], [lines]);
+            for (let y = 0; y <= 10; y++) for (let x = 0; x <= 20; x++) painting.set(y * width + x, road, 0);
+            return Array.from(painting.edges());
+        }""",
+        [label.ravel().tolist(), lines.ravel().tolist(), PALETTE.as_attributes()["classes"], WIDTH, HEIGHT, ROAD],
+    )
+    square = lines[20:30, 30:40][::-1]
+    np.testing.assert_array_equal(np.reshape(found, label.shape)[:10, :20], np.hstack([square[:, ::-1], square]))
+    page.close()
 
 
 def test_a_drawn_thing_has_the_details_of_a_known_one(chromium, street, serve):
@@ -344,6 +368,42 @@ def test_an_added_thing_is_larger_in_front_if_those_of_the_video_are(chromium, s
     )
     assert tuple((np.reshape(found, label.shape) == CAR).any(axis=2).sum(axis=1)) == expected
     page.close()
+
+
+def test_an_added_thing_stays_behind_a_nearer_one_when_it_is_picked_up(chromium, street, serve):
+    label = np.zeros((3, HEIGHT, WIDTH), np.uint8)
+    for frame, bottom in zip(label, (16, 12, 8), strict=True):
+        frame[bottom // 2 : bottom, 10:18] = CAR
+    page = opened(chromium, serve(application(street, None)))
+    near, both, again = page.evaluate(
+        """async ([maps, classes, width, height, road, car]) => {
+            const { Painting } = await import('./painting.js');
+            const empty = { ids: Uint8Array.from(maps[0], () => road), instances: new Int32Array(width * height) };
+            const painting = new Painting(width, height, classes, [empty], null, { label: maps, instance: maps });
+            const put = (thing, down) => (painting.put(thing, 0, down), Array.from(painting.instances));
+            return [put(painting.lend(car), 0), put(painting.lend(car), 0), put(painting.lift(6 * width + 12, false), 0)];
+        }""",
+        [label.reshape(3, -1).tolist(), PALETTE.as_attributes()["classes"], WIDTH, HEIGHT, ROAD, CAR],
+    )
+    assert both.count(max(near)) == 8 * 8 and both.count(max(both)) == 2 * 8
+    assert again == both
+    page.close()
+
+
+def test_ctrl_c_during_the_conversion_prints_nothing_and_leaves_nothing(chromium, tmp_path):
+    command, environment = [sys.executable, "-m", "pipeline", "play", "--no-browser"], os.environ | {"V2V_WEIGHTS": str(tmp_path)}
+    pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE, "text": True}
+    with subprocess.Popen(command, cwd=tmp_path, env=environment, start_new_session=True, **pipes) as process:
+        try:
+            page, deadline = opened(chromium, process.stdout.readline().split()[0]), time.monotonic() + 120
+            while not any(tmp_path.glob("played/.unfinished*")):
+                assert time.monotonic() < deadline
+                time.sleep(0.1)
+            page.close()
+        finally:
+            os.killpg(process.pid, signal.SIGINT)  # as a terminal does
+        assert process.communicate(timeout=120)[1] == ""
+    assert not any(tmp_path.glob("played/*"))
 
 
 def test_an_exported_folder_runs_in_the_browser_alone(chromium, street, serve, tmp_path, monkeypatch):
