@@ -51,12 +51,12 @@ def test_an_interrupted_training_gives_exactly_the_same_result(folder, monkeypat
     """It continues with step 7, in the middle of a sequence."""
     settings = {**PHASES, "batch_size": 2, "ema_decay": 0.5, "start_from_nothing": 0.5, "validation": VALIDATION}
     settings |= {"checkpoints": {"every": 3, "keep": 2}, "optimizer": optimizer}
-    whole = folder.train("whole", **settings)
+    whole, killed = folder.train(f"whole {optimizer}", **settings), f"killed {optimizer}"
     with monkeypatch.context() as patched, pytest.raises(SystemExit):
         call_in_step(8, sys.exit, patched)
-        folder.train("killed", **settings)
-    assert folder.saved_step("killed") == 6
-    assert files(folder.train("killed", **settings)) == files(whole)
+        folder.train(killed, **settings)
+    assert folder.saved_step(killed) == 6
+    assert files(folder.train(killed, **settings)) == files(whole)
 
 
 def test_a_state_in_the_memory_layout_of_older_releases_gives_the_same_result(folder, monkeypatch):
