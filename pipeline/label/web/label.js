@@ -1,6 +1,6 @@
 // The page of `vid2vid label`.
 
-import { partNumber } from './drawing.js';
+import { inOrder } from './drawing.js';
 import { Labels, NO_LABEL } from './labels.js';
 import { toImage } from './map-file.js';
 import { followPen, pixel } from './pen.js';
@@ -26,15 +26,8 @@ const about = await (await ask('about.json')).json(), { width, height } = about;
 const noLabel = { id: NO_LABEL, name: 'no label', colour: [0, 0, 0] };
 const labels = new Labels(width, height, about.classes, new Uint8Array(await (await ask('labels')).arrayBuffer()));
 const views = [];
-const order = sorted().map(c => c.id);
+const order = inOrder(labels).map(c => c.id);
 let chosen = order[0], asked = 0, following = null, isSaved = true;
-
-// The same order as in `vid2vid play`.
-function sorted() {
-  const pixels = new Uint32Array(256);
-  for (const id of labels.found) pixels[id]++;
-  return [...labels.classes].sort((one, other) => partNumber(one) - partNumber(other) || pixels[other.id] - pixels[one.id]);
-}
 
 function show() {
   const image = toImage(labels.ids, width, labels.height, [...labels.classes, noLabel]);

@@ -95,7 +95,7 @@ function swatch(colour) {
 }
 
 // The classes that cover most of the example come first. Parts without a name come last, by their number.
-function inOrder({ classes, frames }) {
+export function inOrder({ classes, frames }) {
   const pixels = new Map();
   for (const id of frames[0].ids) pixels.set(id, (pixels.get(id) ?? 0) + 1);
   return [...classes].sort((one, other) => partNumber(one) - partNumber(other) || (pixels.get(other.id) ?? 0) - (pixels.get(one.id) ?? 0));

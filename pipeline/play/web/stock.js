@@ -40,17 +40,14 @@ export function stockOf({ label = [], instance, edge }, frames, width, countable
     const [box] = boxesOf(instance[n], width).values(), inside = instance[n];
     return { id: ids.find((id, at) => inside[at] && countable.has(id)), box, ids, inside, lines: edge?.[n] };
   });
-  for (const [id, same] of groups(stock)) {
+  for (const id of new Set(stock.map(one => one.id))) {
+    const same = stock.filter(one => one.id === id);
     const seen = frames.filter((_, t) => t % EVERY === 0).flatMap(({ ids, instances }) => [...boxesOf(instances, width, at => ids[at] === id).values()]);
     const whole = seen.filter(box => box.left > 0 && box.right < width && box.bottom < frames[0].ids.length / width);
     const horizon = horizonOf([...whole, ...same.map(one => one.box)]);
     for (const one of same) one.horizon = horizon;
   }
   return stock;
-}
-
-function groups(stock) {
-  return [...new Set(stock.map(one => one.id))].map(id => [id, stock.filter(one => one.id === id)]);
 }
 
 // Nearer things are taller. Returns the row of the horizon, or null if their height does not depend on their place.
