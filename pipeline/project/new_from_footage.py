@@ -154,7 +154,7 @@ def _maps(
             return {**no_labels, "pose": {"backend": "mediapipe"}, "train": train, "tables": tables}
         case "edges":
             return {**no_labels, "edges": {"backend": "canny"}}
-    # Labels alone give blurred frames, so a street also has edges. What people draw has none inside, and can stand anywhere.
+    # Labels alone give blurred frames, so a street also has edges. What people draw may have none, and can stand anywhere.
     augmentation = {"flip": 0.5, "drop_edges": 0.3, "add_things": 12}
     street: dict[str, dict[str, Any]] = {"edges": {"backend": "canny"}, "train": {"optimizer": "muon", "augmentation": augmentation}}
     if isinstance(source, params.Frames) and source.labels_cover == "all":

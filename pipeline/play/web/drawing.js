@@ -10,7 +10,7 @@ const TOOLS = {
   copy: ['Copy', 'Drag a car, a person or another thing to put one more there.'],
 };
 const BACKGROUND = 'This is background, which cannot be moved. Drag a car, a person or another thing.';
-const NOT_WHOLE = 'The training shows none of these large and whole, so you cannot add one, and a drawn one is blurred.';
+const NOT_WHOLE = 'Add needs one that is large and fully visible in the video. You can draw one, but it will be blurred.';
 
 // Calls `started` when a stroke begins, and `changed` after each change of the painting. Returns what is chosen.
 export function drawWith({ canvas, ring, painting, size, hint, toolbar, palette, started, changed }) {

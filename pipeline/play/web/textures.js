@@ -1,7 +1,7 @@
 // Edges for areas that somebody draws. Without any, a tree is as smooth as the sky.
 
 const LEAST_SIDE = 8;
-const LEAST_EDGES = 0.05; // A lower share of edges is no texture, but single lines, which must not be repeated.
+const LEAST_EDGES = 0.05; // With a lower share of edges, a square has only single lines, which must not be repeated.
 
 // Returns a function that gives the edge at (x, y) of an area of class `id`: a square of this class in the example, mirrored again and again.
 export function textureOf(id, frames, lines, width) {
