@@ -199,7 +199,7 @@ stages:
         - data/${key}/train/networks: {persist: true}
         - data/${key}/train/previews: {persist: true}
       plots:
-        - data/${key}/train/losses.csv: {x: step, y: image_feature_matching, title: "vid2vid: feature matching", persist: true}
+        - data/${key}/train/losses.csv: {x: step, y: generator_total, title: "total loss of the generator", persist: true}
 
   train_image_generator:
     foreach: ${datasets}

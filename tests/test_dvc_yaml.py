@@ -1,7 +1,10 @@
-"""Compares the dependencies in dvc.yaml with the signatures and imports of the stages' functions."""
+"""Compares the dependencies in dvc.yaml with the signatures and imports of the stages' functions, and its plot with a training."""
 
+import subprocess
 from pathlib import Path
+from typing import get_args
 
+import pandas as pd
 import pytest
 from ruamel.yaml import YAML
 
@@ -10,8 +13,10 @@ from pipeline.engine import preflight
 from pipeline.engine.stages import STAGES, Stage
 from pipeline.extraction import backends
 from pipeline.fingerprint import data_files, module_file, reached_modules
+from pipeline.project import create
 from tests.conftest import REPOSITORY
 from tests.pipeline.params.settings import SOURCE_KINDS
+from tests.pipeline.training.tiny_trainings import Folder
 
 MAIN, TABLES = (YAML(typ="safe", pure=True).load((REPOSITORY / file).read_text())["stages"] for file in ("dvc.yaml", "tables/dvc.yaml"))
 DVC_YAML = {**MAIN, **TABLES}
@@ -71,3 +76,18 @@ def test_params_are_the_sections_that_are_read(stage):
     if "torch" in fingerprint.library_versions(modules(stage)):
         expected |= {"machine.device", "machine.threads"} if stage.per == "dataset" else {"machine.device"}
     assert set(DVC_YAML[stage.name]["do"].get("params", [])) == expected
+
+
+@pytest.mark.parametrize("see", get_args(params.Train.model_fields["discriminators_see"].annotation))
+def test_the_plot_has_a_point_for_each_row_of_the_losses(tmp_path, see):
+    """For a column that is missing, `dvc plots show` writes an empty page. The first phase has no discriminators."""
+    first = {"steps": 1, "window_frames": 1, "sequence_frames": 1, "discriminators": False}
+    out = Folder(tmp_path).train("plotted", discriminators_see=see, earlier_phases=[first], steps=1, sequence_frames=2, log_every=1)
+    (plots,) = MAIN["train"]["do"]["plots"]
+    plot = plots[paths.losses(paths.stage(KEY, "train")).as_posix()]
+    assert len(pd.read_csv(paths.losses(out))[[plot["x"], plot["y"]]].dropna()) == 2
+
+
+def test_git_ignores_the_page_of_plots_in_a_new_project(project):
+    create.create_if_missing()
+    assert subprocess.run(["git", "check-ignore", "--quiet", "dvc_plots/index.html"]).returncode == 0
