@@ -10,6 +10,7 @@ import pytest
 
 from pipeline.__main__ import _parser
 from pipeline.dataset.conditioning import MapKind
+from pipeline.engine.stages import STAGES
 from pipeline.io import arrays, palettes, video
 from pipeline.params import yaml_file
 from pipeline.synthesis.pretrained import synthesize
@@ -39,6 +40,11 @@ def test_commands_and_their_arguments_are_known(document):
             assert _parser().parse_args(arguments).run
         elif program == "make":
             assert arguments[0] in targets
+
+
+def test_the_graph_in_the_readme_has_the_stages_of_dvc_yaml():
+    (graph,) = examples("README.md", "text")
+    assert set(re.findall(r"\w+", graph)) == set(STAGES) - {"methods", "tables"}  # these are in tables/dvc.yaml
 
 
 def test_python_examples(project):
