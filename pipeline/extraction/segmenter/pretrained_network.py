@@ -16,6 +16,9 @@ from pipeline.io.hub import OF_QUERIES, SETTINGS, architecture_of
 
 WEIGHTS = "model.safetensors"
 
+UNUSED = (".swin.layernorm.", ".fusion_stage.layers.0.residual_layer1.")
+"""Layers of Swin and DPT that do not change the scores. Many published files have no weights for them."""
+
 
 class PretrainedNetwork(nn.Module):
     """Finds some of the classes that the model knows."""
@@ -33,7 +36,8 @@ class PretrainedNetwork(nn.Module):
             only_data = {"use_safetensors": True, "trust_remote_code": False, "use_kernels": False}  # no code from the hub
             self.network, found = auto.from_pretrained(folder, dtype=torch.float32, output_loading_info=True, **only_data)
             self.processor = transformers.AutoImageProcessor.from_pretrained(folder, trust_remote_code=False)
-        if missing := found["missing_keys"] & dict(self.network.named_parameters()).keys():
+        used = {name for name, _ in self.network.named_parameters() if not any(layer in name for layer in UNUSED)}
+        if missing := found["missing_keys"] & used:
             raise InputError(f"{folder} has no weights for {min(missing)}: it has not been trained for segmentation")
         if getattr(self.processor, "do_center_crop", False):  # shrink the whole frame to this size, to label all of it
             self.processor.size, self.processor.do_center_crop = self.processor.crop_size, False

@@ -2,11 +2,13 @@
 
 import hashlib
 import json
+import socket
+import struct
 from collections.abc import Iterator
 from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
-from threading import Thread
+from threading import Event, Thread
 from urllib.parse import urlsplit
 
 import pytest
@@ -46,6 +48,15 @@ def save_mask2former(folder: Path) -> Path:
     return _save(folder, model, Mask2FormerImageProcessor(size={"shortest_edge": 64, "longest_edge": 128}))
 
 
+def save_dpt(folder: Path) -> Path:
+    from transformers import DPTConfig, DPTForSemanticSegmentation, DPTImageProcessor
+
+    torch.manual_seed(0)
+    sizes = dict.fromkeys(("hidden_size", "intermediate_size", "fusion_hidden_size"), 8) | {"neck_hidden_sizes": [8] * 4}
+    config = DPTConfig(image_size=64, num_hidden_layers=4, num_attention_heads=1, backbone_out_indices=[0, 1, 2, 3], **sizes, **_classes())
+    return _save(folder, DPTForSemanticSegmentation(config), DPTImageProcessor(size={"height": 64, "width": 64}))
+
+
 def _classes() -> dict:
     return {"id2label": dict(enumerate(NAMES)), "label2id": {name: n for n, name in enumerate(NAMES)}}
 
@@ -57,14 +68,24 @@ def _save(folder: Path, model, processor) -> Path:
 
 
 @contextmanager
-def serving(models: dict[str, Path], offered: dict[str, Path] | None = None) -> Iterator[tuple[str, list[str]]]:
-    """Serves folders as models OWNER/NAME, and those in `offered` as pull requests. Yields the address, and a list of all requests."""
-    offered, requests = offered or {}, []
+def serving(
+    models: dict[str, Path], offered: dict[str, Path] | None = None, *, silent_at: str | None = None, reset_at: str | None = None
+) -> Iterator[tuple[str, list[str]]]:
+    """Serves folders as models OWNER/NAME, and those in `offered` as pull requests. Yields the address, and a list of all requests.
+
+    Requests that contain `silent_at` get no answer for 5 seconds. For those that contain `reset_at`, the connection is reset.
+    """
+    offered, requests, stopped = offered or {}, [], Event()
 
     class Hub(BaseHTTPRequestHandler):
         def do_GET(self) -> None:
             path = urlsplit(self.path).path
-            requests.append(f"{self.command} {path}")
+            requests.append(request := f"{self.command} {path}")
+            if silent_at and silent_at in request and stopped.wait(5):
+                return
+            if reset_at and reset_at in request:
+                self.connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+                return self.connection.close()
             _, *parts = path.split("/")
             if parts[:2] == ["api", "models"] and (name := "/".join(parts[2:4])) in models:
                 return self.answer(
@@ -108,6 +129,7 @@ def serving(models: dict[str, Path], offered: dict[str, Path] | None = None) -> 
     with ThreadingHTTPServer(("127.0.0.1", 0), Hub) as server:
         Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
         yield f"http://127.0.0.1:{server.server_port}", requests
+        stopped.set()
         server.shutdown()
 
 

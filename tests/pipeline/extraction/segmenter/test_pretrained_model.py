@@ -1,9 +1,12 @@
 """Tiny SegFormer and Mask2Former models with random weights, which transformers has saved."""
 
+import re
+
 import cv2
 import numpy as np
 import pytest
 import torch
+from safetensors.torch import load_file, save_file
 
 from pipeline import params
 from pipeline.errors import InputError
@@ -14,7 +17,7 @@ from pipeline.extraction.segmenter.pretrained_network import PretrainedNetwork
 from pipeline.io import arrays, manifest, palettes
 from pipeline.params.file import load
 from tests.conftest import REPOSITORY
-from tests.pipeline.io.local_hub import NAMES, save_mask2former, save_segformer
+from tests.pipeline.io.local_hub import NAMES, save_dpt, save_mask2former, save_segformer
 
 DEFAULTS = load(REPOSITORY / "params.yaml").shared(params.SegmentationModel)
 
@@ -64,9 +67,20 @@ def test_palette_has_the_colours_of_cityscapes_and_others_that_differ():
 
 
 def test_a_model_without_trained_classes_is_refused(tmp_path):
-    from safetensors.torch import load_file, save_file
-
     file = save_segformer(tmp_path / "model") / "model.safetensors"
     save_file({name: value for name, value in load_file(file).items() if "classifier" not in name}, file, metadata={"format": "pt"})
     with pytest.raises(InputError, match=r"model has no weights for decode_head.classifier.bias: it has not been trained for segm"):
         PretrainedNetwork(file.parent)
+
+
+@pytest.mark.parametrize(
+    ("save", "unused"), [(save_mask2former, r"encoder\.(swin\.)?layernorm\."), (save_dpt, r"fusion_stage\.layers\.0\.residual_layer1\.")]
+)
+def test_layers_that_do_not_change_the_scores_may_be_missing(tmp_path, save, unused):
+    """Files of transformers 4, and the original files of DPT, lack them."""
+    file = save(tmp_path / "model") / "model.safetensors"
+    expected, tensors = PretrainedNetwork(file.parent)(frames(1)), load_file(file)
+    kept = {name: value.clone() for name, value in tensors.items() if not re.search(unused, name)}
+    assert len(kept) < len(tensors)
+    save_file(kept, file, metadata={"format": "pt"})
+    assert torch.equal(PretrainedNetwork(file.parent)(frames(1)), expected)
