@@ -9,22 +9,26 @@ from http.client import HTTPException
 from importlib import import_module
 from pathlib import Path
 
-from pipeline.errors import InputError, one_line
+from pipeline.errors import InputError, one_line, unreadable
+from pipeline.fingerprint import file_sha256
 from pipeline.io.hub import SITE
 
 TIMEOUT_SECONDS = 60
 
 
-def from_hub(url: str) -> Path:
-    """Returns the path in the hub's own cache, which keeps the file. `url`: OWNER/MODEL/resolve/COMMIT/FILE on the hub."""
+def from_hub(url: str, sha256: str) -> Path:
+    """Returns the path in the hub's own cache, which keeps the file. `url`: OWNER/MODEL/resolve/COMMIT/FILE on the hub.
+
+    That cache does not check its files. If the hash does not begin with `sha256`, the file is downloaded once more.
+    """
     from huggingface_hub import hf_hub_download  # takes a second
-    from huggingface_hub.errors import HfHubHTTPError, LocalEntryNotFoundError
 
     owner, model, _, commit, file = url.removeprefix(SITE).split("/", 4)
-    try:
-        return Path(hf_hub_download(f"{owner}/{model}", file, revision=commit)).resolve()
-    except (HfHubHTTPError, LocalEntryNotFoundError, OSError) as error:
-        raise InputError(f"{url}: {one_line(error)}") from None
+    with unreadable(f"{url}: the download failed"):
+        cached = hf_hub_download(f"{owner}/{model}", file, revision=commit)
+        if not file_sha256(Path(cached)).startswith(sha256):
+            cached = hf_hub_download(f"{owner}/{model}", file, revision=commit, force_download=True)
+    return Path(cached).resolve()
 
 
 def from_address(url: str, file: Path, sha256: str) -> None:

@@ -20,6 +20,8 @@ if TYPE_CHECKING:
     from huggingface_hub import ModelInfo
 
 SITE = "https://huggingface.co/"
+TIMEOUT_SECONDS = 20
+
 SHARED = "hf:"
 """Names of models of vid2vid begin with it, so that they are not taken for folders."""
 
@@ -59,17 +61,18 @@ def is_pinned(name: str) -> bool:
 
 def find(name: str) -> HubModel:
     """Asks the hub about OWNER/MODEL, which is its newest commit, or OWNER/MODEL@REVISION."""
-    from huggingface_hub import HfApi  # takes a second
+    from huggingface_hub import HfApi, get_session  # takes a second
     from huggingface_hub.errors import RepositoryNotFoundError, RevisionNotFoundError
 
     api, (model, _, revision) = HfApi(), name.removeprefix(SHARED).partition("@")
+    get_session().timeout = TIMEOUT_SECONDS  # for get_repo_discussions, which has no such argument and would wait forever
     with unreadable(f"{name}: the Hugging Face hub cannot be asked"):
         try:
-            info = api.model_info(model, revision=revision or None, files_metadata=True)
+            info = api.model_info(model, revision=revision or None, files_metadata=True, timeout=TIMEOUT_SECONDS)
             if not revision and not _has_weights(_files(info)):
                 offers = api.get_repo_discussions(model, author=CONVERTER, discussion_type="pull_request", discussion_status="open")
                 if offer := next(iter(offers), None):
-                    info = api.model_info(model, revision=offer.git_reference, files_metadata=True)
+                    info = api.model_info(model, revision=offer.git_reference, files_metadata=True, timeout=TIMEOUT_SECONDS)
         except (RepositoryNotFoundError, RevisionNotFoundError):
             raise InputError(f"{name}: there is no such folder, and no such model that everybody may use on the Hugging Face hub") from None
     architecture, *_ = (info.config or {}).get("architectures") or [""]

@@ -178,7 +178,7 @@ def _download(entry: KnownFile) -> None:
     _announce(entry, urlsplit(entry.url).hostname or entry.url)
     try:
         if entry.url.startswith(hub.SITE):
-            _copy(downloads.from_hub(entry.url), entry, entry.url, outputs.link_or_copy)
+            _copy(downloads.from_hub(entry.url, entry.sha256), entry, entry.url, outputs.link_or_copy)
         else:
             downloads.from_address(entry.url, entry.file, entry.sha256)
     except InputError as error:

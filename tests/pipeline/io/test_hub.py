@@ -59,6 +59,18 @@ def test_unknown_models_and_a_missing_connection_are_said(tmp_path, monkeypatch)
         hub.find("some/model")
 
 
+@pytest.mark.parametrize("silent_at", ["/api/models/", "/discussions", "/revision/refs"])
+def test_the_earlier_download_is_used_if_the_hub_does_not_answer(tmp_path, monkeypatch, capsys, silent_at):
+    old, new = write(tmp_path / "old", SEGFORMER, "pytorch_model.bin"), write(tmp_path / "new", SEGFORMER, "model.safetensors")
+    earlier = tmp_path / "weights" / f"some--model@{COMMIT}"
+    earlier.mkdir(parents=True)
+    monkeypatch.setattr(hub, "TIMEOUT_SECONDS", 0.5)
+    with local_hub.serving({"some/model": old}, {"some/model": new}, silent_at=silent_at) as (address, _):
+        local_hub.use(address, tmp_path, monkeypatch)
+        assert weights.newest_shared("hf:some/model") == earlier
+    assert "the Hugging Face hub cannot be asked (timed out)" in capsys.readouterr().err
+
+
 @pytest.mark.parametrize(
     ("config", "files", "problem"),
     [

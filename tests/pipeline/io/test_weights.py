@@ -89,18 +89,49 @@ def test_a_file_whose_makers_cannot_be_reached_comes_from_a_package(entry, serve
         entry.file.unlink()
 
 
-def test_a_file_on_the_hub_is_downloaded_when_needed(entry, project, monkeypatch, capsys):
+@pytest.fixture
+def on_hub(entry, project: Path) -> dict[str, Path]:
+    """Returns the models of a hub that has the entry `net`, but not `none`."""
     (project / "model").mkdir()
     (project / "model/model.pth").write_bytes(CONTENT)
     rows = {name: f"{SITE}maker/{name}/resolve/{COMMIT}/model.pth" for name in ("net", "none")}
     lines = [f"{name},{url},{SHA256},7,MIT,x,somebody,\n" for name, url in rows.items()]
     (project / "table.csv").write_text("name,url,sha256,bytes,licence,used_by,maker,second_url\n" + "".join(lines))
-    with local_hub.serving({"maker/net": project / "model"}) as (address, _):
+    return {"maker/net": project / "model"}
+
+
+def test_a_file_on_the_hub_is_downloaded_when_needed(on_hub, project, monkeypatch, capsys):
+    with local_hub.serving(on_hub) as (address, _):
         local_hub.use(address, project, monkeypatch)
         assert weights.path_of("net").read_bytes() == CONTENT
         with pytest.raises(InputError, match=r"^none: https://huggingface.co/maker/none/.*`vid2vid weights add none FILE`$"):
             weights.path_of("none")
     assert "downloading net by somebody from huggingface.co (0.0 MB, licence: MIT)" in capsys.readouterr().err
+
+
+def test_a_damaged_file_in_the_cache_of_the_hub_is_downloaded_again(on_hub, project, monkeypatch):
+    with local_hub.serving(on_hub) as (address, requests):
+        local_hub.use(address, project, monkeypatch)
+        weights.path_of("net").unlink()
+        weights.path_of("net").write_bytes(b"damaged")  # a hard link to the file in that cache
+        assert sum(request.startswith("GET /maker") for request in requests) == 1
+        weights.fetch(["net"])
+    assert weights.path_of("net").read_bytes() == CONTENT
+
+
+def test_a_wrong_file_on_the_hub_is_refused_after_a_second_download(on_hub, project, monkeypatch):
+    (project / "model/model.pth").write_bytes(b"others")
+    with local_hub.serving(on_hub) as (address, requests), pytest.raises(InputError, match="is not net: its sha256"):
+        local_hub.use(address, project, monkeypatch)
+        weights.fetch(["net"])
+    assert sum(request.startswith("GET /maker") for request in requests) == 2
+
+
+def test_a_reset_connection_to_the_hub_is_reported(on_hub, project, monkeypatch):
+    monkeypatch.setattr("time.sleep", lambda _: None)  # between the attempts of huggingface_hub
+    with local_hub.serving(on_hub, reset_at="GET /maker") as (address, _), pytest.raises(InputError, match=r"^net: .*reset by peer"):
+        local_hub.use(address, project, monkeypatch)
+        weights.fetch(["net"])
 
 
 def test_add_checks_the_hash(entry, project):
