@@ -5,6 +5,7 @@ example.npz              the maps with which `vid2vid play` begins
 """
 
 import json
+import re
 from fractions import Fraction
 from pathlib import Path
 
@@ -38,6 +39,7 @@ def write(dataset: str, kind: MapKind, folder: Path, licence: str | None) -> Non
     values = {
         "name": dataset,
         "licence": licence,
+        "licence_id": licence and _licence_id(licence),
         "picture": "picture.jpg" if generated.is_dir() else None,
         "maps": " and ".join(kind.names()),
         "frames": sum(row["num_frames"] for row in seen),
@@ -52,6 +54,11 @@ def write(dataset: str, kind: MapKind, folder: Path, licence: str | None) -> Non
     template = Environment(trim_blocks=True, lstrip_blocks=True, keep_trailing_newline=True, undefined=StrictUndefined)
     with outputs.replacing(folder / "README.md") as card:
         card.write_text(template.from_string(CARD.read_text(encoding="utf-8")).render(values), encoding="utf-8")
+
+
+def _licence_id(licence: str) -> str:
+    """The hub accepts only ids in lower case, such as apache-2.0. Its id for any other terms is `other`."""
+    return licence.lower() if re.fullmatch(r"[A-Za-z][A-Za-z0-9.+-]*", licence) else "other"
 
 
 def _picture(dataset: str, generated: Path) -> np.ndarray:

@@ -7,6 +7,7 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 import pytest
+from huggingface_hub import ModelCard
 from PIL import Image
 
 from pipeline import paths
@@ -47,6 +48,13 @@ def test_the_card_says_what_the_model_saw_and_may_be_used_for(shared):
     picture = np.asarray(Image.open(shared / "picture.jpg"))
     assert picture.shape == (3 * HEIGHT, 4 * WIDTH, 3)
     assert np.abs(picture[HEIGHT : 2 * HEIGHT].astype(int) - 200).max() < 60  # the generated frames
+
+
+@pytest.mark.parametrize(("licence", "on_hub"), [("Apache-2.0", "apache-2.0"), ("OpenRAIL++", "openrail++"), ("Copyright: me", "other")])
+def test_the_hub_can_read_the_licence(shared, licence, on_hub):
+    play.export("smoke", Path("licensed"), onnx=False, size=None, licence=licence)
+    card = ModelCard.load("licensed/README.md")
+    assert card.data.license == on_hub and f"| licence | {licence} |" in card.text
 
 
 def test_a_model_is_played_from_the_hub_and_later_without_it(shared, monkeypatch, capsys):
