@@ -6,8 +6,11 @@ from threading import Timer
 
 import uvicorn
 from starlette.applications import Starlette
+from starlette.datastructures import Headers
 from starlette.middleware import Middleware
 from starlette.middleware.trustedhost import TrustedHostMiddleware
+from starlette.responses import PlainTextResponse
+from starlette.types import Receive, Scope, Send
 
 from pipeline.errors import InputError
 
@@ -16,8 +19,19 @@ HOST = "127.0.0.1"
 PORT = 4210
 """If it is in use, another one is taken, unless --port names one."""
 
-GUARD = Middleware(TrustedHostMiddleware, allowed_hosts=[HOST, "localhost"])
-"""Pages of other web sites cannot reach the server under a name of their own."""
+
+class _SameOrigin(TrustedHostMiddleware):
+    """Also checks the header `Origin`, because browsers let any page send a POST request to any address."""
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        headers = Headers(raw=scope.get("headers", []))
+        if "origin" in headers and headers["origin"].partition("://")[2] != headers.get("host"):
+            return await PlainTextResponse("requests from other web sites are refused", 403)(scope, receive, send)
+        await super().__call__(scope, receive, send)
+
+
+GUARD = Middleware(_SameOrigin, allowed_hosts=[HOST, "localhost"])
+"""Refuses requests from pages of other web sites, also if they reach the server under a host name of their own."""
 
 
 def listen(port: int | None) -> socket.socket:
