@@ -39,6 +39,7 @@ class _ArraysOnly(pickle.Unpickler):
 
     def find_class(self, module: str, name: str) -> Any:
         numpy = module == "numpy" or module.startswith(("numpy.core.", "numpy._core."))
-        if (numpy and name in ("_reconstruct", "ndarray", "dtype", "scalar", "_frombuffer")) or (module, name) == ("_codecs", "encode"):
+        plain = (module, name) in (("_codecs", "encode"), ("collections", "OrderedDict"))
+        if plain or (numpy and name in ("_reconstruct", "ndarray", "dtype", "scalar", "_frombuffer")):
             return super().find_class(module, name)
         raise pickle.UnpicklingError(f"{module}.{name} is not allowed in a file of weights")

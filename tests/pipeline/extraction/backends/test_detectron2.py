@@ -3,6 +3,7 @@
 import importlib
 import pickle
 import sys
+from collections import OrderedDict
 from types import ModuleType, SimpleNamespace
 from unittest.mock import MagicMock
 
@@ -115,6 +116,13 @@ def test_published_weights_are_read(ending, tmp_path):
         torch.save({"model": published}, file)
     _detectron2.load_weights(model, file)
     assert all(torch.equal(weight, wanted[name]) for name, weight in model.state_dict().items())
+
+
+def test_weights_in_a_pickled_ordered_dict_are_loaded(tmp_path):
+    wanted, model = network(1, seed=1).state_dict(), network(1)
+    (tmp_path / "model.pkl").write_bytes(pickle.dumps({"model": OrderedDict((name, value.numpy()) for name, value in wanted.items())}))
+    _detectron2.load_weights(model, tmp_path / "model.pkl")
+    torch.testing.assert_close(model.state_dict(), wanted)
 
 
 @pytest.mark.parametrize(("depth", "problem"), [(1, "it has an unknown 1.0.weight"), (3, "it lacks 2.0.weight")])
