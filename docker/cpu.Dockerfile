@@ -5,9 +5,12 @@ FROM $BASE
 
 RUN apt-get update && apt-get install -y --no-install-recommends git && rm -rf /var/lib/apt/lists/*
 COPY requirements.txt /tmp/
+# uv wrote this complete list, and pip would refuse it for two reasons: it leaves out a second OpenCV (see pyproject.toml),
+# and it has backports-strenum, which declares Python below 3.11 but works.
 # Triton (1 GB) is only needed for torch.compile.
-RUN pip install --no-cache-dir --require-hashes -r /tmp/requirements.txt && pip uninstall --yes --quiet triton
+RUN pip install --no-cache-dir --no-deps --ignore-requires-python --require-hashes -r /tmp/requirements.txt && pip uninstall --yes --quiet triton
 COPY . /tmp/vid2vid
+RUN if ls /tmp/vid2vid/docker/wheels | grep -q ^detectron2; then pip install --no-cache-dir -r /tmp/vid2vid/docker/detectron2.txt; fi
 RUN pip install --no-cache-dir --no-deps /tmp/vid2vid $(find /tmp/vid2vid/docker/wheels -name '*.whl') && rm -r /tmp/vid2vid
 
 ARG USER_ID=1000

@@ -1,0 +1,60 @@
+"""Runs lines of the Dockerfile without Docker and without downloads."""
+
+import os
+import re
+import shlex
+import subprocess
+import sys
+from importlib.metadata import Distribution, distributions
+from pathlib import Path
+from zipfile import ZipFile
+
+import pytest
+from packaging.utils import canonicalize_name
+
+from pipeline.fingerprint import file_sha256
+from tests.conftest import REPOSITORY
+
+
+def command_with(word: str) -> str:
+    [line] = [line for line in (REPOSITORY / "docker/cpu.Dockerfile").read_text().splitlines() if line.startswith("RUN ") and word in line]
+    return line.removeprefix("RUN ")
+
+
+def empty_wheel(package: Distribution, folder: Path) -> Path:
+    """Has the version and the requirements of the installed package, but none of its code."""
+    name = f"{canonicalize_name(package.name).replace('-', '_')}-{package.version}"
+    file = folder / f"{name}-py3-none-any.whl"
+    with ZipFile(file, "w") as wheel:
+        wheel.writestr(f"{name}.dist-info/METADATA", package.read_text("METADATA"))
+        wheel.writestr(f"{name}.dist-info/WHEEL", "Wheel-Version: 1.0\nRoot-Is-Purelib: true\n")
+    return file
+
+
+@pytest.mark.slow
+def test_pip_accepts_the_requirements(tmp_path):
+    """pip downloads each wheel to check its hash, also in a dry run. So it gets empty wheels, and their hashes."""
+    requirements = (REPOSITORY / "requirements.txt").read_text()
+    for package in distributions():
+        if package.read_text("METADATA"):
+            line = rf"(?m)^({canonicalize_name(package.name)}==.*)\\$"
+            requirements = re.sub(line, rf"\1--hash=sha256:{file_sha256(empty_wheel(package, tmp_path))} \\", requirements)
+    (tmp_path / "requirements.txt").write_text(requirements)
+    install = shlex.split(command_with("requirements.txt").partition("&&")[0].replace("/tmp/", ""))
+    dry_run = ["--isolated", "--dry-run", "--ignore-installed", "--no-index", "--find-links", "."]
+    done = subprocess.run([sys.executable, "-m", *install, *dry_run], cwd=tmp_path, capture_output=True, text=True)
+    assert done.returncode == 0, done.stderr
+    assert " ptlflow-" in done.stdout.partition("Would install")[2]
+
+
+@pytest.mark.parametrize(("wheel", "needs_more"), [("detectron2-0.6-py3-none-any.whl", True), ("other-1.0-py3-none-any.whl", False)])
+def test_a_wheel_of_detectron2_comes_with_the_packages_that_it_imports(tmp_path, wheel, needs_more):
+    (tmp_path / "docker/wheels").mkdir(parents=True)
+    (tmp_path / "docker/wheels" / wheel).touch()
+    (tmp_path / "docker/detectron2.txt").symlink_to(REPOSITORY / "docker/detectron2.txt")
+    (tmp_path / "pip").write_text('#!/bin/sh\nfor last; do :; done; cat "$last"\n')  # prints the list that it is given
+    (tmp_path / "pip").chmod(0o755)
+    command, path = command_with("detectron2").replace("/tmp/vid2vid", "."), f"{tmp_path}:{os.environ['PATH']}"
+    printed = subprocess.check_output(command, shell=True, cwd=tmp_path, env={"PATH": path}, text=True)
+    installed = set(re.findall(r"(?m)^\w+", printed))
+    assert installed >= {"fvcore", "iopath", "yacs", "pycocotools", "termcolor"} if needs_more else not installed
