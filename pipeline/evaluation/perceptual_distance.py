@@ -48,7 +48,7 @@ def differences(fake: Features, real: Features) -> Float64[np.ndarray, "2 layers
 
     For the distance of a whole video, add up the results of its parts and give the sum to `distance`.
     """
-    means = [[(a - b).abs().mean(), b.abs().mean()] for a, b in zip(fake, real, strict=True)]
+    means = [[(a - b).abs().mean().item(), b.abs().mean().item()] for a, b in zip(fake, real, strict=True)]
     return np.array(means, np.float64).T
 
 
