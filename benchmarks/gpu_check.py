@@ -15,10 +15,10 @@ import torch
 from benchmarks.measure import PARAMS, median_seconds, print_table
 from benchmarks.training_step import training_step
 from models.video_generator import VideoGenerator
-from pipeline import params
+from pipeline import launch, params
 from pipeline.dataset.conditioning import MapKind
 from pipeline.dataset.tensors import tensor_to_frames
-from pipeline.errors import is_out_of_memory
+from pipeline.errors import InputError, is_out_of_memory
 from pipeline.io import palettes
 from pipeline.params import yaml_file
 from pipeline.params.file import CATALOG, Params
@@ -30,8 +30,11 @@ def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.gpu_check", description=__doc__)
     parser.add_argument("--small", action="store_true", help="try it on the CPU: the smallest size, with sides and networks divided by 16")
     small = parser.parse_args().small
-    if not small and not torch.cuda.is_available():
-        sys.exit("error: PyTorch finds no GPU")
+    if not small:
+        try:
+            launch.require_gpus(1)
+        except InputError as problem:
+            sys.exit(f"error: {problem}")
     rows = islice(measured("cpu", 16), 2) if small else measured("cuda", 1)
     print_table(["frames", "precision", "training", "memory", "synthesis", "memory"], rows)
 

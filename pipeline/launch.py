@@ -49,12 +49,35 @@ def _keep_memory() -> None:
 
 
 def require_gpus(number: int) -> None:
+    """Raises InputError unless there are this many GPUs, and torch can compute on the one of this process."""
     import torch
 
     if not torch.cuda.is_available():
         raise InputError("torch finds no GPU with a working driver: set machine.device to cpu")
     if (found := torch.cuda.device_count()) < number:
         raise InputError(f"machine.devices is {number}, but torch finds {found} GPUs")
+    gpu = int(os.environ.get("LOCAL_RANK", 0))
+    try:  # is_available() is also true for a GPU that this build of torch has no kernels for
+        torch.ones(1, device=f"cuda:{gpu}").add(1).item()
+    except RuntimeError as error:
+        raise InputError(_why_unusable(gpu, str(error).partition("\n")[0])) from None
+
+
+def _why_unusable(gpu: int, error: str) -> str:
+    import torch
+
+    if "no kernel image" not in error:
+        return f"torch cannot compute on GPU {gpu} ({error}): check it with nvidia-smi, or set machine.device to cpu"
+    major, minor = torch.cuda.get_device_capability(gpu)
+    if (major, minor) < (5, 0):
+        advice = "no supported version of torch has any, so"
+    elif (major, minor) < (7, 5):  # CUDA 13 has dropped these
+        index = "https://download.pytorch.org/whl/cu126"
+        advice = f"install its build for CUDA 12.6 (pip install --force-reinstall 'torch<2.16' torchvision --index-url {index}), or"
+    else:
+        advice = "install a build for a newer CUDA (https://pytorch.org/get-started/locally), or"
+    card = f"{torch.cuda.get_device_name(gpu)} (compute capability {major}.{minor})"
+    return f"torch {torch.__version__} has no kernels for {card}: {advice} set machine.device to cpu"
 
 
 def make_reproducible(device: str, threads: int) -> None:

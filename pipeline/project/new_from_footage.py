@@ -7,7 +7,7 @@ from math import ceil, sqrt
 from pathlib import Path
 from typing import Any
 
-from pipeline import params, paths
+from pipeline import launch, params, paths
 from pipeline.clips import raw_files
 from pipeline.clips.clips import plan_cuts
 from pipeline.clips.sources import Footage, items_of, open_item
@@ -202,7 +202,7 @@ def _labeller(all_params: Params) -> str | None:
 
 
 def use_gpu() -> None:
-    """Lets all data sets train on the GPU, if there is one."""
+    """Lets all data sets train on the GPU, if there is one that torch can use."""
     if _has_gpu():
         edit_params.edit(lambda text: edit_params.put(text, "machine", "device", "cuda"))
 
@@ -210,4 +210,10 @@ def use_gpu() -> None:
 def _has_gpu() -> bool:
     import torch  # takes seconds
 
-    return torch.cuda.is_available()
+    try:
+        launch.require_gpus(1)
+    except InputError as problem:
+        if torch.cuda.is_available():
+            notice(f"The GPU is not chosen, because {problem}")
+        return False
+    return True

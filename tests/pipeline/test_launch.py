@@ -1,6 +1,14 @@
-import pytest
+from unittest.mock import Mock
 
-from pipeline.launch import Process, this_process
+import pytest
+import torch
+
+from pipeline import paths
+from pipeline.__main__ import main
+from pipeline.errors import InputError
+from pipeline.launch import Process, require_gpus, this_process
+from pipeline.params.file import load
+from tests.conftest import PARAMS_TEXT
 
 
 @pytest.mark.parametrize(
@@ -16,3 +24,38 @@ def test_the_rank_is_read_from_the_variables_of_torchrun(variables, expected, mo
     for name, value in variables.items():
         monkeypatch.setenv(name, value)
     assert this_process() == expected
+
+
+NO_KERNELS = "CUDA error: no kernel image is available for execution on the device\nCompile with `TORCH_USE_CUDA_DSA`"
+
+
+def pretend_gpu(monkeypatch, capability, error):
+    """torch lists the GPU. Computing on it raises `error`, if there is one."""
+    monkeypatch.setattr(torch.cuda, "is_available", lambda: True)
+    monkeypatch.setattr(torch.cuda, "device_count", lambda: 1)
+    monkeypatch.setattr(torch.cuda, "get_device_name", lambda _: "Tesla")
+    monkeypatch.setattr(torch.cuda, "get_device_capability", lambda _: capability)
+    monkeypatch.setattr(torch, "ones", Mock(side_effect=error and RuntimeError(error)))
+
+
+@pytest.mark.parametrize(
+    ("capability", "error", "advice"),
+    [
+        ((7, 0), NO_KERNELS, r"no kernels for Tesla \(compute capability 7.0\).*whl/cu126"),
+        ((3, 7), NO_KERNELS, "no supported version of torch"),
+        ((13, 0), NO_KERNELS, "a newer CUDA"),
+        ((8, 0), "CUDA error: out of memory", "out of memory.*nvidia-smi"),
+    ],
+)
+def test_a_gpu_that_cannot_compute_is_refused_with_advice(capability, error, advice, monkeypatch):
+    pretend_gpu(monkeypatch, capability, error)
+    with pytest.raises(InputError, match=advice):
+        require_gpus(1)
+
+
+@pytest.mark.parametrize(("error", "device"), [(NO_KERNELS, "cpu"), (None, "cuda")])
+def test_new_chooses_only_a_gpu_that_can_compute(error, device, project, monkeypatch):
+    paths.PARAMS.write_text(PARAMS_TEXT)
+    pretend_gpu(monkeypatch, (7, 0), error)
+    main(["new", "--like", "smoke", "--name", "mine"])
+    assert load(paths.PARAMS).machine.device == device
