@@ -1,24 +1,32 @@
-"""Runs code for the device `cuda` on a machine without a GPU. Its tensors have a shape, a type and a device, but no values.
+"""Runs code for the device `cuda` on a machine without a GPU. Both classes raise an error if an operation mixes devices.
+
+The tensors of FakeGpu have a shape, a type and a device, but no values. So it can measure large networks.
 
     with FakeGpu() as gpu:
-        take_a_step()  # raises an error if an operation gets tensors on different devices
+        take_a_step()
     gpu.peak           # bytes, when the tensors on the GPU took most
     gpu.waits          # the lines where the CPU waited for a value from the GPU
 
-Use it in a process of its own: it registers a device type for good, and replaces private functions of PyTorch. Code whose shapes depend
-on values cannot run: `nonzero`, `unique`, and choosing by a mask.
+Code whose shapes depend on values cannot run on it: `nonzero`, `unique`, and choosing by a mask.
+
+CpuAsGpu computes real values on the CPU, and tracks which tensors would be on the GPU. So it can run whole stages.
+
+Use them in a process of their own: this file registers a device type for good, and replaces private functions of PyTorch.
 """
 
+import threading
 import traceback
 import weakref
 from collections import Counter
-from contextlib import ExitStack
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any, Self
 from unittest import mock
 
 import torch
 from torch._subclasses.fake_tensor import FakeTensorMode
+from torch.overrides import TorchFunctionMode
 from torch.utils import backend_registration
 from torch.utils._python_dispatch import TorchDispatchMode
 from torch.utils._pytree import tree_leaves
@@ -123,3 +131,115 @@ def _line() -> str:
     """The line of the project that runs."""
     own = [frame for frame in traceback.extract_stack() if frame.filename.startswith(REPOSITORY) and frame.filename != __file__]
     return f"{Path(own[-1].filename).relative_to(REPOSITORY)}:{own[-1].lineno}" if own else "PyTorch"
+
+
+class CpuAsGpu(TorchFunctionMode):
+    """Marks the storage of each tensor that would be on the GPU, so its views are there, too. Backward passes are not checked."""
+
+    MAY_MIX = frozenset({"copy_", "data", "_has_compatible_shallow_copy_type", "expand_as", "view_as", "reshape_as"})
+    operations = 0
+    """How many operations have read a tensor on the GPU."""
+
+    @contextmanager
+    def installed(self) -> Iterator[Self]:
+        """Also applies to threads that start from now on. Autocast uses the CPU's rules, so that bfloat16 reaches the code."""
+        autocast, in_thread = torch.autocast.__init__, threading.Thread.run
+
+        def run(thread: threading.Thread) -> None:
+            with self:
+                in_thread(thread)
+
+        answers = {"is_available": True, "device_count": 1, "is_bf16_supported": True, "is_current_stream_capturing": False}
+        cuda = {name: lambda *_, answer=answer, **__: answer for name, answer in answers.items()}
+        with (
+            mock.patch.multiple(torch.cuda, **cuda, synchronize=mock.DEFAULT, Event=mock.DEFAULT, device=mock.DEFAULT),
+            mock.patch.object(torch.autocast, "__init__", lambda own, device_type, *more, **named: autocast(own, "cpu", *more, **named)),
+            mock.patch.object(threading.Thread, "run", run),
+            self,
+        ):
+            yield self
+
+    def __torch_function__(self, function: Any, types: Any, arguments: Any = (), keywords: Any = None) -> Any:
+        name, keywords = getattr(function, "__name__", ""), dict(keywords or {})
+        if name in ("__get__", "__set__"):
+            name = getattr(function.__self__, "__name__", "")
+        if function is torch.device or name == "_parse_to":
+            return function(*arguments, **keywords)
+        if name == "pin_memory":
+            return arguments[0]
+        if name in ("to", "cpu", "cuda", "type_as"):
+            return _moved(name, *arguments, **keywords)
+        tensors = _tensors([*arguments, *keywords.values()])
+        on_gpu = any(map(_is_on_gpu, tensors))
+        if on_gpu:
+            self.operations += 1
+            if name in ("device", "is_cuda", "is_cpu"):
+                return {"device": torch.device("cuda:0"), "is_cuda": True, "is_cpu": False}[name]
+            self._check(name, arguments, tensors)
+        if name == "__getitem__":
+            on_gpu = _is_on_gpu(arguments[0])
+        if keywords.get("device") is not None and (on_gpu := torch.device(keywords["device"]).type == "cuda"):
+            keywords["device"] = "cpu"
+            if name in ("as_tensor", "asarray"):  # they may share memory with their argument
+                return _moved("cuda", function(*arguments, **keywords))
+        if on_gpu and keywords.get("generator") is not None:
+            raise RuntimeError(f"{name}: a generator of the CPU cannot fill a tensor on the GPU")
+        result = function(*arguments, **keywords)
+        if on_gpu and name not in self.MAY_MIX:
+            for tensor in _tensors([result]):
+                tensor.untyped_storage().on_gpu = True
+        return result
+
+    def _check(self, name: str, arguments: Any, tensors: list[torch.Tensor]) -> None:
+        """Raises an error where CUDA would. At least one of the tensors is on the GPU."""
+        if name in ("numpy", "__array__"):
+            raise TypeError("can't convert cuda:0 device type tensor to numpy")
+        on_cpu = [tensor for tensor in tensors if not _is_on_gpu(tensor)]
+        if not on_cpu or name in self.MAY_MIX:
+            return
+        if name in ("__getitem__", "__setitem__"):  # indices may be on the CPU, and assigning to a slice is a copy
+            target, index, *value = arguments
+            wrong = not _is_on_gpu(target) and any(_is_on_gpu(one) and one.dim() for one in _tensors([index]))
+            wrong |= bool(_tensors([index])) and any(one.dim() and _is_on_gpu(one) != _is_on_gpu(target) for one in _tensors(value))
+        else:  # a single number may be on the CPU, unless it is changed or joined
+            changed = name.endswith("_") and not name.endswith("__") and not _is_on_gpu(tensors[0])
+            wrong = changed or name in ("cat", "stack") or any(tensor.dim() for tensor in on_cpu)
+        if wrong:
+            raise RuntimeError(f"{name}: expected all tensors to be on the same device, but found cuda:0 and cpu")
+
+
+def _moved(name: str, tensor: torch.Tensor, *arguments: Any, **keywords: Any) -> torch.Tensor:
+    """Does what the method `name` of a tensor does: to, cpu, cuda or type_as."""
+    to_gpu = {"cpu": False, "cuda": True}.get(name, _is_on_gpu(tensor))
+
+    def on_cpu(value: Any) -> Any:
+        nonlocal to_gpu
+        if isinstance(value, torch.Tensor):
+            to_gpu = _is_on_gpu(value)
+        elif isinstance(value, str | torch.device):
+            to_gpu = torch.device(value).type == "cuda"
+            return "cpu" if to_gpu else value
+        return value
+
+    result = tensor
+    if name in ("to", "type_as"):
+        result = getattr(tensor, name)(*map(on_cpu, arguments), **{key: on_cpu(value) for key, value in keywords.items()})
+    if result is tensor and to_gpu != _is_on_gpu(tensor):
+        result = tensor.clone()
+    result.untyped_storage().on_gpu = to_gpu
+    return result
+
+
+def _is_on_gpu(tensor: torch.Tensor) -> bool:
+    return getattr(tensor.untyped_storage(), "on_gpu", False)
+
+
+def _tensors(values: Any) -> list[torch.Tensor]:
+    """The tensors in nested lists. It is much faster than `tree_leaves`."""
+    found = []
+    for value in values:
+        if isinstance(value, torch.Tensor):
+            found.append(value)
+        elif isinstance(value, list | tuple):
+            found += _tensors(value)
+    return found

@@ -1,24 +1,32 @@
-"""Takes a training step of each entry of the catalog, and runs the other networks, for a GPU that is not there: see fake_gpu.py.
+"""Runs the code for GPUs on a machine that has none: see fake_gpu.py. Prints a line of JSON for each result.
 
-python -m tests.gpu_path small   # a line of JSON for each entry and precision, with small frames
-python -m tests.gpu_path large   # the largest training, at its own size
+python -m tests.gpu_path stages [DATASET ...]   # the stages and commands of gpu_cases.py
+python -m tests.gpu_path mistakes # wrong code that the pretended GPU must refuse
+python -m tests.gpu_path small    # a training step of each entry of the catalog and each precision, with small frames
+python -m tests.gpu_path others   # synthesis and segmentation
+python -m tests.gpu_path large    # the largest training, at its own size
 """
 
 import json
+import os
 import sys
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import chdir, redirect_stdout
+from tempfile import TemporaryDirectory
 from typing import Any
 from unittest import mock
 
 import numpy as np
 import torch
 
-from tests.fake_gpu import FakeGpu  # isort: skip  (it must be imported before anything uses a GPU)
+from tests.fake_gpu import CpuAsGpu, FakeGpu  # isort: skip  (it must be imported before anything uses a GPU)
 
 
 from benchmarks.measure import PARAMS
 from benchmarks.training_step import training_step
 from pipeline import params
+from pipeline.__main__ import main
 from pipeline.dataset import pose_map
 from pipeline.dataset.conditioning import FACE_CHANNELS, MapKind
 from pipeline.extraction.segmenter.network import Segmenter
@@ -27,8 +35,47 @@ from pipeline.params.file import load
 from pipeline.synthesis import generate as synthesis
 from pipeline.training import setup
 from pipeline.training.devices import Devices
+from tests import gpu_cases
 
 SMALL = (64, 64)
+
+
+def stages(*datasets: str) -> Iterator[dict[str, Any]]:
+    """Counts the operations on the GPU of each stage and command that a case names."""
+    os.environ["V2V_STORE"] = "store"
+    with TemporaryDirectory() as project, chdir(project), CpuAsGpu().installed() as gpu:
+        gpu_cases.write_params()
+        for dataset in datasets or gpu_cases.CASES:
+            case = gpu_cases.CASES[dataset]
+            case.prepare()
+            for step in (*gpu_cases.in_order(case.stages), *case.commands):
+                gpu.operations = 0
+                with redirect_stdout(sys.stderr):
+                    main(step.split()) if step in case.commands else gpu_cases.run(dataset, step)
+                if step in (*case.stages, *case.commands):
+                    yield {"what": f"{dataset}: {step}", "operations": gpu.operations}
+
+
+def mistakes() -> Iterator[dict[str, Any]]:
+    """Checks CpuAsGpu itself, which a new version of PyTorch could break."""
+    accepted = []
+    with CpuAsGpu().installed():
+        cpu, gpu = torch.ones(2), torch.ones(2).to("cuda")
+        for name, mistake in {
+            "view to NumPy": lambda: gpu[:1].numpy(),
+            "numbers to NumPy": lambda: np.array([gpu.mean()]),
+            "sum": lambda: cpu + gpu,
+            "index": lambda: cpu[gpu > 0],
+            "network on the CPU": lambda: torch.nn.Linear(2, 1)(gpu),
+            "input on the CPU": lambda: torch.nn.Linear(2, 1).to("cuda")(cpu),
+            "in a thread": lambda: ThreadPoolExecutor(1).submit(lambda: gpu.numpy()).result(),
+        }.items():
+            try:
+                mistake()
+                accepted.append(name)
+            except (TypeError, RuntimeError) as error:
+                assert "cuda:0" in str(error), error
+    yield {"accepted": accepted}
 
 
 def kind_of(entry: params.Entry) -> MapKind:
@@ -86,5 +133,5 @@ def large() -> Iterator[dict[str, Any]]:
 
 
 if __name__ == "__main__":
-    for line in {"small": small, "others": others, "large": large}[sys.argv[1]]():
+    for line in {"stages": stages, "mistakes": mistakes, "small": small, "others": others, "large": large}[sys.argv[1]](*sys.argv[2:]):
         print(json.dumps(line), flush=True)

@@ -1,4 +1,4 @@
-"""Compares results of a GPU with those of the CPU. Run them with `make gpu-check`; without a GPU they are skipped."""
+"""Compares results of a GPU with those of the CPU, and runs all stages on it: `make gpu-check`. Skipped without a GPU."""
 
 import shutil
 from contextlib import chdir
@@ -10,9 +10,9 @@ import pytest
 import torch
 
 from pipeline import paths, sample_world
-from pipeline.clips import raw_files
-from pipeline.engine import runner
+from pipeline.engine.stages import STAGES
 from pipeline.synthesis.pretrained import synthesize
+from tests.gpu_cases import Case, in_order, run, write_params
 
 pytestmark = [pytest.mark.gpu, pytest.mark.skipif(not torch.cuda.is_available(), reason="PyTorch finds no GPU")]
 REPOSITORY = Path(__file__).parents[1]
@@ -32,23 +32,16 @@ def test_training_gives_the_same_losses(tmp_path: Path, monkeypatch: pytest.Monk
     project.mkdir()
     shutil.copy(REPOSITORY / "params.yaml", project)
     with chdir(project):
-        raw_files.run("smoke", None)
-        run("clips", "segmentation_model", "segmentation", "optical_flow", "instances", "pose", "edges", "dataset")
+        run("smoke", *in_order(["dataset"]))
     shutil.copytree(project, tmp_path / "gpu")
     text = (project / "params.yaml").read_text()
     (tmp_path / "gpu" / "params.yaml").write_text(text.replace("  device: cpu ", f"  device: {DEVICE} "))
     losses = []
     for name in ("cpu", "gpu"):
         with chdir(tmp_path / name):
-            run("train")
+            run("smoke", "train")
             losses.append(pd.read_csv(paths.losses(paths.stage("smoke", "train"))).iloc[0].to_dict())
     assert losses[1] == pytest.approx(losses[0], rel=0.01, nan_ok=True)
-
-
-def run(*stages: str) -> None:
-    for stage in stages:
-        summary = runner.run(stage, "smoke")
-        assert not summary.failed, summary.failed
 
 
 def test_synthesis_gives_the_same_frames(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -57,3 +50,11 @@ def test_synthesis_gives_the_same_frames(monkeypatch: pytest.MonkeyPatch) -> Non
     labels, instances = [frame.label for frame in street], [frame.instance for frame in street]
     cpu, gpu = (synthesize(REPOSITORY / "pretrained/street", labels, instances, device) for device in ("cpu", DEVICE))
     np.testing.assert_allclose(gpu.astype(int), cpu.astype(int), atol=1)
+
+
+def test_smoke_runs_through_all_stages(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("V2V_STORE", "store")
+    monkeypatch.chdir(tmp_path)
+    write_params({"smoke": Case(list(STAGES))})
+    run("smoke", *in_order(STAGES))
+    assert (paths.stage("smoke", "report") / "index.html").is_file()

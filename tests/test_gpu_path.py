@@ -1,15 +1,20 @@
 """Checks on any machine that the code for GPUs can run there: see gpu_path.py. Without `fake_gpu`, only a GPU would show these mistakes."""
 
+import ast
 import json
+import re
 import subprocess
 import sys
 from typing import Any
 
 import pytest
 
+from pipeline import fingerprint
+from pipeline.engine.stages import STAGES
+from pipeline.extraction import backends
 from tests.conftest import REPOSITORY
+from tests.gpu_cases import CASES, NOT_COVERED
 
-pytestmark = pytest.mark.slow
 LARGEST = 24
 """Gigabytes, as in docs/guide/training.md. CUDA and cuDNN need 10 to 20 % more."""
 
@@ -20,12 +25,46 @@ def results(what: str) -> list[dict[str, Any]]:
     return [json.loads(line) for line in done.stdout.splitlines()]
 
 
+def test_each_stage_and_backend_that_takes_a_device_has_a_case_or_a_reason():
+    needed = {name for name, stage in STAGES.items() if stage.takes("device")}
+    for file in backends.FOLDER.glob("*/[!_]*.py"):
+        if any(isinstance(node, ast.arg) and node.arg == "device" for node in ast.walk(ast.parse(file.read_text()))):
+            needed.add(file.stem)
+    covered = {name for case in CASES.values() for stage in case.stages for name in (stage, case.settings.get(stage, {}).get("backend"))}
+    assert needed - covered == set(NOT_COVERED), "add an entry to CASES or NOT_COVERED in tests/gpu_cases.py"
+
+
+def test_gpu_check_asks_for_the_packages_that_the_stages_import():
+    recipe = subprocess.check_output(["make", "--dry-run", "gpu-check", "PYTHON=python3"], cwd=REPOSITORY, text=True)
+    imported = set()
+    for module in fingerprint.reached_modules(*(stage.module for stage in STAGES.values())):
+        for node in fingerprint.syntax_tree(module).body:
+            if isinstance(node, ast.Import | ast.ImportFrom):
+                imported.add(getattr(node, "module", node.names[0].name).partition(".")[0])
+    assert imported - {*sys.stdlib_module_names, "pipeline", "models"} <= set(re.findall(r"import (\w+)", recipe))
+
+
+@pytest.mark.slow
+def test_stages_and_commands_compute_on_the_gpu():
+    found = results("stages")
+    assert len(found) == sum(len(case.stages) + len(case.commands) for case in CASES.values())
+    assert [one["what"] for one in found if not one["operations"]] == []
+
+
+@pytest.mark.slow
+def test_the_gpu_with_values_refuses_what_cuda_refuses():
+    (found,) = results("mistakes")
+    assert found["accepted"] == []
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("what", ["small", "others"])
 def test_no_step_waits_for_the_gpu(what):
     found = results(what)
     assert found and {one["what"]: one["waits"] for one in found if one["waits"]} == {}
 
 
+@pytest.mark.slow
 def test_the_largest_training_fits_into_its_memory():
     (found,) = results("large")
     assert 10 < found["gigabytes"] < LARGEST and not found["waits"]

@@ -1,0 +1,191 @@
+"""Tiny data sets and commands that run the code that computes with `machine.device`. gpu_path.py runs them.
+
+To cover a new task, stage or back-end, add an entry to CASES. The video FID is left out, because it takes too long.
+"""
+
+import json
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass, field
+from graphlib import TopologicalSorter
+from pathlib import Path
+from typing import Any
+
+import torch
+from torchvision import models
+
+from pipeline import paths, sample_world
+from pipeline.engine import runner, store_admin
+from pipeline.engine.stages import STAGES
+from pipeline.io import video
+from pipeline.params import yaml_file
+from tests.pipeline.extraction.backends.stand_ins import maskrcnn_of_cars
+
+
+@dataclass(frozen=True)
+class Case:
+    stages: Sequence[str]
+    """Each of them must compute on the GPU. The stages before them run, too."""
+    settings: dict[str, dict[str, Any]] = field(default_factory=dict)
+    """What differs from the data set `smoke`. A source with a `kind` replaces that of `smoke`."""
+    commands: Sequence[str] = ()
+    """Arguments of `vid2vid`, which run after the stages."""
+    prepare: Callable[[], object] = lambda: None
+    """Writes the files that the settings name."""
+
+
+def untrained(file: str, network: Callable[..., torch.nn.Module], **options: Any) -> Callable[[], None]:
+    def save() -> None:
+        torch.manual_seed(0)
+        torch.save(network(**options).state_dict(), file)
+
+    return save
+
+
+def segformer() -> None:
+    import transformers
+
+    street_video()
+    sizes = {"hidden_sizes": [8] * 4, "num_attention_heads": [1] * 4, "depths": [1] * 4, "decoder_hidden_size": 8}
+    transformers.SegformerForSemanticSegmentation(transformers.SegformerConfig(**sizes)).save_pretrained("segformer")
+    transformers.SegformerImageProcessor(size={"height": 64, "width": 64}).save_pretrained("segformer")
+
+
+def street_video() -> None:
+    street = sample_world.render(city=2, seed=1, num_frames=2, width=128, height=64)
+    video.write_mp4(Path("street.mp4"), [frame.rgb for frame in street], "15/1", 18)
+
+
+def maskrcnn() -> torch.nn.Module:
+    """All its boxes cover the frame, so only one is left. A hundred masks would take seconds."""
+    network = maskrcnn_of_cars()
+    network.rpn.head.bbox_pred.weight.data.zero_()
+    network.rpn.head.bbox_pred.bias.data = torch.tensor([0.0, 0, 4, 4] * 3)
+    return network
+
+
+VIDEO = "data/smoke/synthesize/test-0000_000000/video.mp4"
+TWO_FRAMES = {
+    "source": {"train_clips": 1, "train_frames": 2, "test_frames": 2},
+    "clips": {"frames": 2},
+    "dataset": {"min_frames": 2},
+    "train": {"window_frames": 1, "sequence_frames": 1, "generator": {"past_frames": 1}, "video_discriminator": {"strides": []}},
+}
+FOOTAGE = {
+    **TWO_FRAMES,
+    "source": {"kind": "videos", "path": "street.mp4", "test_videos": [], "test_frames": 0}
+    | dict.fromkeys(["frames_per_second", "scene_threshold", "splits"]),
+}
+"""A video without labels, which `street_video` writes."""
+SHORT = {"earlier_phases": [], "steps": 2, "sequence_frames": 4}
+GIVEN = {"segmentation_model": {"architecture": None}, "segmentation": {"backend": "given"}}
+
+CASES = {
+    "smoke": Case(
+        ["segmentation_model", "segmentation", "train", "synthesize", "evaluate", "methods", "tables"],
+        {
+            "segmentation": {"backend": "trained"},
+            "train": SHORT,
+            "evaluate": {"pairs": 1},
+            "tables": {"methods": ["vid2vid", "covst", "prednet", "mcnet", "predicted_maps"]},
+        },
+        [
+            f"synthesize --model smoke --video {VIDEO} --out again.mp4",
+            f"predict --model smoke --video {VIDEO} --frames 2 --out next.mp4",
+            f"score {VIDEO} again.mp4",
+        ],
+    ),
+    "looks": Case(
+        ["train", "train_image_generator", "synthesize"],
+        {
+            **GIVEN,
+            "train": {
+                "appearance": {"width": 4, "downsamplings": 2},
+                "validation": {"every": 2, "frames": 4},
+                "precision": "bfloat16",
+                **SHORT,
+            },
+            "train_image_generator": {"enabled": True, "generator": {"width": 4, "downsamplings": 2, "blocks": 1}, "scales": 1, "steps": 2},
+            "synthesize": {"first_frame": "image_generator"},
+        },
+        ["synthesize --model looks --clip test-0000_000000 --looks 2 --out looks.mp4"],
+    ),
+    "segformer": Case(
+        ["segmentation_model", "segmentation"], {**FOOTAGE, "segmentation_model": {"pretrained_weights": "./segformer"}}, prepare=segformer
+    ),
+    "dinov2": Case(
+        ["segmentation_model", "segmentation"],
+        {**TWO_FRAMES, "source": {**TWO_FRAMES["source"], "test_frames": 3}, "segmentation_model": {"architecture": "dinov2"}},
+    ),
+    "unlabelled": Case(
+        ["segmentation_model"], {**FOOTAGE, "segmentation_model": {"architecture": "dinov2", "parts": 2}}, prepare=street_video
+    ),
+    "hed": Case(["edges"], {**TWO_FRAMES, "edges": {"backend": "hed"}}),
+    "raft": Case(
+        ["optical_flow"],
+        {
+            **TWO_FRAMES,
+            "optical_flow": {"backend": "torchvision_raft", "options": {"model": "raft_small", "weights": "raft.pth", "updates": 1}},
+        },
+        prepare=untrained("raft.pth", models.optical_flow.raft_small),
+    ),
+    "masks": Case(
+        ["instances"],
+        {
+            **TWO_FRAMES,
+            **GIVEN,
+            "instances": {
+                "backend": "torchvision_maskrcnn",
+                "options": {"weights": "masks.pth", "architecture": "maskrcnn_resnet50_fpn", "shortest_side": 32, "longest_side": 64}
+                | {"score": 0.05, "margin": 2, "rest": "none"},
+            },
+        },
+        prepare=untrained("masks.pth", maskrcnn),
+    ),
+    "keypoints": Case(
+        ["pose"],
+        {
+            **TWO_FRAMES,
+            "pose": {"backend": "torchvision_keypoints", "options": {"weights": "keypoints.pth", "shortest_side": 32, "min_score": 0.6}},
+        },
+        prepare=untrained("keypoints.pth", models.detection.keypointrcnn_resnet50_fpn, weights_backbone=None),
+    ),
+}
+
+NOT_COVERED = {
+    "ptlflow": "slow to import; it moves tensors with the same code as torchvision_raft",
+    "detectron2_maskrcnn": "detectron2 is not among the installed packages",
+    "densepose": "needs detectron2",
+    "densepose_and_openpose": "needs detectron2 and OpenPose",
+}
+"""Stages and back-ends that take a device, but are in no case, with the reason."""
+
+
+def write_params(cases: dict[str, Case] = CASES) -> None:
+    """Writes params.yaml with a data set for each case. Jobs run in this process."""
+    values = yaml_file.read(paths.release("params.yaml"))
+    smoke, values["datasets"] = values["datasets"]["smoke"], {}
+    values["machine"] |= {"device": "cuda", "threads": 1, "workers": 1}
+    for name, case in cases.items():
+        values["datasets"][name] = {section: {**old, **case.settings.get(section, {})} for section, old in smoke.items()}
+        if "kind" in case.settings.get("source", {}):
+            values["datasets"][name]["source"] = case.settings["source"]
+        values["datasets"][name]["segmentation"]["weights_from"] = name
+    paths.PARAMS.write_text(json.dumps(values, indent=2))
+
+
+def in_order(stages: Iterable[str]) -> list[str]:
+    """Returns these stages and all that they need."""
+    needs, todo = {}, list(stages)
+    while todo:
+        if (name := todo.pop()) not in needs:
+            needs[name] = STAGES[name].reads()
+            todo += needs[name]
+    return list(TopologicalSorter(needs).static_order())
+
+
+def run(dataset: str, *stages: str) -> None:
+    for stage in stages:
+        if stage == "clips":
+            store_admin.scan(dataset)
+        failed = runner.run(stage, dataset).failed
+        assert not failed, f"{stage}@{dataset}: {failed[0].trace or failed[0].problem}"
