@@ -13,11 +13,11 @@ from benchmarks.measure import print_table
 from pipeline import paths
 from pipeline.dataset.instance_classes import appearance_ids
 from pipeline.io import arrays, manifest
-from pipeline.synthesis.generate import frames_to_generate, generate, with_looks
-from pipeline.synthesis.looks import Looks
 from pipeline.synthesis.map_files import maps_of_clip
+from pipeline.trained.generate import frames_to_generate, generate, with_looks
+from pipeline.trained.generator import TrainedGenerator
+from pipeline.trained.looks import Looks
 from pipeline.training.appearance import describe
-from pipeline.training.trained_generator import TrainedGenerator
 
 MIN_PIXELS = 30
 """Smaller cars are left out."""

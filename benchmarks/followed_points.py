@@ -17,7 +17,7 @@ from pipeline import params, paths
 from pipeline.io import arrays, manifest
 from pipeline.params.file import load
 from pipeline.synthesis.body_fit import body_points
-from pipeline.synthesis.video_maps import find_maps
+from pipeline.trained.video_maps import find_maps
 
 
 def main() -> None:

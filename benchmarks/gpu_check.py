@@ -16,8 +16,8 @@ from benchmarks.measure import PARAMS, median_seconds, print_table
 from benchmarks.training_step import training_step
 from models.video_generator import VideoGenerator
 from pipeline import launch, params
-from pipeline.dataset.conditioning import MapKind
-from pipeline.dataset.tensors import tensor_to_frames
+from pipeline.conditions.maps import MapKind
+from pipeline.conditions.tensors import tensor_to_frames
 from pipeline.errors import InputError, is_out_of_memory
 from pipeline.io import palettes
 from pipeline.params import yaml_file

@@ -20,10 +20,10 @@ from benchmarks.measure import PARAMS, median_seconds, print_table
 from models.losses import GAN_LOSSES, discriminator_terms, generator_terms, perceptual_term, shrink, total
 from models.video_generator import Generated
 from pipeline import launch, params
-from pipeline.dataset.conditioning import MapKind
+from pipeline.conditions.maps import MapKind
 from pipeline.io import palettes
 from pipeline.params.file import load
-from pipeline.training import setup, trial
+from pipeline.training import memory_probe, setup
 from pipeline.training.batch import StepInput, frames_of, generated_frames
 from pipeline.training.devices import Devices
 from pipeline.training.losses import colours_and_motion, generate, patch_input
@@ -87,7 +87,7 @@ class CountOperations(TorchDispatchMode):  # type: ignore[no-untyped-call]
 def training_step(p: params.Train, maps: MapKind, size: tuple[int, int], device: str, phase: int = -1) -> Callable[[], None]:
     """A function that takes a late step of the phase with this number. All networks have random weights."""
     with mock.patch.multiple(setup, path_of=mock.DEFAULT, load_weights=mock.DEFAULT):
-        return trial.repeated_step(p.model_copy(update={"initial_weights": None}), maps, size, device, phase=phase)
+        return memory_probe.repeated_step(p.model_copy(update={"initial_weights": None}), maps, size, device, phase=phase)
 
 
 def as_in_the_reference(take: Callable[[], None]) -> Callable[[], None]:

@@ -10,8 +10,8 @@ from pathlib import Path
 import numpy as np
 from PIL import Image
 
-from pipeline import paths, sample_world
-from pipeline.io import arrays, palettes, visualize
+from pipeline import paths, sample_world, visualize
+from pipeline.io import arrays, palettes
 from pipeline.io.split_table import read_index
 from pipeline.synthesis.map_files import maps_of_clip
 from pipeline.synthesis.pretrained import synthesize

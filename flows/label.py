@@ -18,8 +18,8 @@ def run(dataset: str, port: int | None, browser: bool) -> int:
     if not paths.manifest(model).is_file() and (status := run_stages(dataset, "segmentation_model")):
         return status
 
-    from pipeline.label import pictures, server  # they import torch, which takes seconds
-    from pipeline.play import local_page
+    from pipeline.web import local_page
+    from pipeline.web.label import pictures, server
 
     def save(corrected: pictures.Pictures) -> str:
         pictures.save(corrected, own)

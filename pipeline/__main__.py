@@ -143,7 +143,7 @@ def _add_videos(commands: Any) -> None:
 
 
 def _add_models(commands: Any) -> None:
-    play = _add(commands, "play", "pipeline.play.play:play", "open a web page on which a trained model follows your drawing or camera")
+    play = _add(commands, "play", "pipeline.web.play.play:play", "open a web page on which a trained model follows your drawing or camera")
     play.add_argument(
         "model",
         nargs="?",
@@ -155,14 +155,14 @@ def _add_models(commands: Any) -> None:
     )
     _add_page_options(play)
 
-    export = _add(commands, "export", "pipeline.play.play:export", "copy a trained model, to share it or to run it elsewhere")
+    export = _add(commands, "export", "pipeline.web.play.play:export", "copy a trained model, to share it or to run it elsewhere")
     export.add_argument("model", help="data/NAME/train, or NAME")
     export.add_argument("folder", type=Path)
     export.add_argument("--onnx", action="store_true", help="write ONNX files, and a web page that runs the model in the browser")
     export.add_argument("--size", metavar="WIDTHxHEIGHT", help="with --onnx: see `play`")
     export.add_argument("--licence", "--license", help="what others may do with the model, for its card: cc-by-4.0, apache-2.0, ...")
 
-    published = _add(commands, "import", "pipeline.synthesis.nvidia_import:run", "use a published generator of NVIDIA/vid2vid")
+    published = _add(commands, "import", "pipeline.trained.nvidia_import:run", "use a published generator of NVIDIA/vid2vid")
     published.add_argument("folder", type=Path, help="folder with latest_net_G0.pth, and the files of finer scales")
     published.add_argument("out", type=Path, metavar="name", help="new folder for the model")
     published.add_argument("--palette", default="cityscapes", help="classes of a model that was trained on labels; default: cityscapes")
@@ -187,14 +187,14 @@ def _add_files(commands: Any) -> None:
     store.add_argument("--unfinished", action="store_true", help="prune: also remove what interrupted stages and trainings have finished")
 
     actions = commands.add_parser("weights", help="manage pretrained weights").add_subparsers(required=True, metavar="ACTION")
-    _add(actions, "list", "pipeline.io.weights:show", "list all names and whether the files have been downloaded")
+    _add(actions, "list", "pipeline.weights:show", "list all names and whether the files have been downloaded")
     what = _add(actions, "fetch", "pipeline.commands:fetch", "download weights").add_mutually_exclusive_group(required=True)
     what.add_argument("names", nargs="*", default=[], metavar="NAME")
     what.add_argument("--for", dest="dataset", help="all weights that this data set needs")
     what.add_argument("--packaged", action="store_true", help="all that are otherwise downloaded on first use")
-    verify = _add(actions, "verify", "pipeline.io.weights:verify", "check the hashes of downloaded files")
+    verify = _add(actions, "verify", "pipeline.weights:verify", "check the hashes of downloaded files")
     verify.add_argument("names", nargs="*", metavar="NAME", help="default: all downloaded files")
-    add = _add(actions, "add", "pipeline.io.weights:add", "use a file that you have already downloaded")
+    add = _add(actions, "add", "pipeline.weights:add", "use a file that you have already downloaded")
     add.add_argument("name")
     add.add_argument("file", type=Path)
 

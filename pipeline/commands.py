@@ -2,12 +2,11 @@
 
 from pathlib import Path
 
-from pipeline import paths
+from pipeline import paths, weights
 from pipeline.clips import clip_table
 from pipeline.engine import preflight, store_admin
 from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError
-from pipeline.io import weights
 from pipeline.params.file import load, load_or_released
 from pipeline.project import new_dataset, new_from_footage
 from pipeline.project.create import create_if_missing

@@ -27,12 +27,12 @@ from benchmarks.measure import PARAMS
 from benchmarks.training_step import training_step
 from pipeline import params
 from pipeline.__main__ import main
-from pipeline.dataset import pose_map
-from pipeline.dataset.conditioning import FACE_CHANNELS, MapKind
+from pipeline.conditions.maps import FACE_CHANNELS, MapKind
+from pipeline.extraction import pose_map
 from pipeline.extraction.segmenter.network import Segmenter
 from pipeline.io import palettes
 from pipeline.params.file import load
-from pipeline.synthesis import generate as synthesis
+from pipeline.trained import generate as synthesis
 from pipeline.training import setup
 from pipeline.training.devices import Devices
 from tests import gpu_cases

@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 from pipeline.__main__ import _parser
-from pipeline.dataset.conditioning import MapKind
+from pipeline.conditions.maps import MapKind
 from pipeline.engine.stages import STAGES
 from pipeline.io import arrays, palettes, video
 from pipeline.params import yaml_file

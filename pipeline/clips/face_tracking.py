@@ -9,9 +9,9 @@ import numpy as np
 from jaxtyping import Float, Float32, UInt8
 
 from pipeline.clips import tracking
+from pipeline.clips.frame_gaps import fill_gaps, present, smoothed
 from pipeline.errors import InputError
-from pipeline.io.frame_gaps import fill_gaps, present, smoothed
-from pipeline.io.mediapipe import Detector
+from pipeline.weights.mediapipe import Detector
 
 DETECTOR = Detector("face_detector", layers=((48, 1),), min_score=0.6)
 """Finds faces that are at least a fortieth as wide as the frame."""

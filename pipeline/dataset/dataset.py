@@ -11,7 +11,7 @@ import numpy as np
 import pandas as pd
 
 from pipeline import params, paths
-from pipeline.dataset.conditioning import Maps
+from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError
 from pipeline.io import arrays, manifest, palettes
 from pipeline.io.palettes import Palette

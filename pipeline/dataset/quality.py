@@ -8,10 +8,10 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any
 
+from pipeline.clips.frame_gaps import format_frames, runs
 from pipeline.dataset.quality_metrics import broken_objects, changed_labels
 from pipeline.io import arrays
 from pipeline.io.arrays import CONFIDENT
-from pipeline.io.frame_gaps import format_frames, runs
 
 
 @dataclass(frozen=True)

@@ -9,7 +9,7 @@ import numpy as np
 from jaxtyping import Bool
 from scipy.ndimage import binary_dilation, binary_fill_holes
 
-from pipeline.dataset.conditioning import Maps
+from pipeline.conditions.maps import Maps
 from pipeline.io import arrays
 from pipeline.io.palettes import Palette
 

@@ -11,10 +11,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from pipeline import fingerprint, params, paths
+from pipeline import fingerprint, params, paths, weights
 from pipeline.clips import raw_files
 from pipeline.clips.sources import items_of
-from pipeline.dataset.conditioning import Maps
+from pipeline.conditions.maps import Maps
 from pipeline.engine import check_data, preflight
 from pipeline.engine.first_release import version_in_key
 from pipeline.engine.stages import MAPS, STAGES, Stage
@@ -22,7 +22,7 @@ from pipeline.engine.store import Store
 from pipeline.errors import InputError
 from pipeline.extraction import backends
 from pipeline.fingerprint import key_of
-from pipeline.io import manifest, weights
+from pipeline.io import manifest
 from pipeline.params.file import Params
 
 

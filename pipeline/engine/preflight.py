@@ -6,15 +6,15 @@ Checks that need only the settings are in pipeline/params/entry.py.
 from collections.abc import Iterator
 from typing import Any
 
-from pipeline import launch, params, paths
+from pipeline import launch, params, paths, weights
 from pipeline.clips import raw_files
 from pipeline.clips.sources import items_of
 from pipeline.engine.stages import STAGES, Stage, has_own_model
 from pipeline.errors import InputError
 from pipeline.extraction import backends
 from pipeline.fingerprint import reached
-from pipeline.io import hub, weights
 from pipeline.params.file import Params
+from pipeline.weights import hub
 
 
 def check(stage: Stage, dataset: str, all_params: Params) -> None:

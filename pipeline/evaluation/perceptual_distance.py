@@ -13,7 +13,7 @@ from torch import Tensor
 from torch.nn import functional as F
 
 from models.perceptual import IMAGENET_DEVIATION, IMAGENET_MEAN
-from pipeline.io.resnet50 import resnet50
+from pipeline.weights.resnet50 import resnet50
 
 LAYERS = 5
 

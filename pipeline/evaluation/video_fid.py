@@ -14,7 +14,7 @@ from models.i3d import i3d
 from models.resnext3d import resnext101
 from pipeline import params
 from pipeline.io.torch_files import load_weights
-from pipeline.io.weights import path_of
+from pipeline.weights import path_of
 
 RESNEXT_MEAN = (114.7748, 107.7354, 99.4750)
 """The colour that the training of resnext101 subtracted: the mean of ActivityNet."""

@@ -10,11 +10,11 @@ from typing import Any
 import numpy as np
 
 from pipeline import params
+from pipeline.clips.frame_gaps import fill_gaps, present, refuse_gaps, smoothed
 from pipeline.extraction import backends, face_sketch
 from pipeline.extraction.backends.edges import Draw, Landmarks
 from pipeline.io import arrays
-from pipeline.io.frame_gaps import fill_gaps, present, refuse_gaps, smoothed
-from pipeline.io.prefetch import ahead, behind
+from pipeline.prefetch import ahead, behind
 
 
 def run_clip(clips: Path, out: Path, p: params.Edges, made_by: dict[str, Any], device: str) -> None:

@@ -19,7 +19,7 @@ from pipeline.extraction import backends
 from pipeline.extraction.backends.instances import Find, Objects, Thing
 from pipeline.extraction.warp_labels import warp_ids
 from pipeline.io import arrays, palettes
-from pipeline.io.prefetch import ahead, behind
+from pipeline.prefetch import ahead, behind
 
 MIN_OVERLAP = 0.3
 """Minimum intersection over union of the same object in two frames."""

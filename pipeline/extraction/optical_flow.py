@@ -17,7 +17,7 @@ from pipeline.errors import InputError
 from pipeline.extraction import backends
 from pipeline.extraction.backends.optical_flow import KnownMotion, Measure, Motion
 from pipeline.io import arrays
-from pipeline.io.prefetch import ahead, behind
+from pipeline.prefetch import ahead, behind
 
 ROUNDING = 1 / 16
 """Flow is rounded to multiples of this many pixels, so that files are smaller."""

@@ -16,13 +16,13 @@ import numpy as np
 from jaxtyping import Float, Float32, UInt8
 
 from pipeline import params
+from pipeline.clips.frame_gaps import refuse_gaps, runs
 from pipeline.clips.tracking import track
 from pipeline.extraction import backends
 from pipeline.extraction.backends.pose import Person, Poses
 from pipeline.io import arrays
-from pipeline.io.frame_gaps import refuse_gaps, runs
 from pipeline.io.keypoints import BODY, POINTS
-from pipeline.io.prefetch import ahead, behind
+from pipeline.prefetch import ahead, behind
 
 NOBODY = np.zeros((POINTS, 3), np.float32)
 """The keypoints of a missing person."""

@@ -7,7 +7,7 @@ from pipeline import params
 from pipeline.extraction import backends
 from pipeline.extraction.backends.segmentation import Labels
 from pipeline.io import arrays
-from pipeline.io.prefetch import ahead, behind
+from pipeline.prefetch import ahead, behind
 
 
 def run_clip(clips: Path, segmentation_model: Path, out: Path, p: params.Segmentation, made_by: dict[str, Any], device: str) -> None:

@@ -20,9 +20,9 @@ from pipeline.extraction.segmenter.examples import batch
 from pipeline.extraction.segmenter.labelled_frames import LabelledFrame, labelled_frames, labelled_pictures
 from pipeline.extraction.segmenter.network import Segmenter
 from pipeline.io.palettes import VOID
-from pipeline.io.prefetch import ahead
-from pipeline.io.torch_files import read_state, replace_at_once
-from pipeline.io.weights import path_of
+from pipeline.io.torch_files import read_state, save_state
+from pipeline.prefetch import ahead
+from pipeline.weights import path_of
 
 POWER = 0.9
 """The learning rate is multiplied by (1 - step / steps) ** POWER, as in DeepLabV3."""
@@ -97,7 +97,7 @@ def train(segmenter: Segmenter, seen: list[LabelledFrame], p: params.Segmentatio
             loss.backward()  # type: ignore[no-untyped-call]
             optimizer.step()
             if step % p.save_every == 0 or step == p.steps:
-                replace_at_once(state, {"step": step, "network": network.state_dict(), "optimizer": optimizer.state_dict()})
+                save_state(state, {"step": step, "network": network.state_dict(), "optimizer": optimizer.state_dict()})
             shown.advance(f"loss {loss.item():.3f}")
 
 

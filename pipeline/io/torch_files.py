@@ -29,12 +29,12 @@ def load_weights(network: nn.Module, path: Path, rename: Callable[[str], str] = 
 
 
 def read_state(path: Path) -> dict[str, Any]:
-    """Reads a file written by `replace_at_once`."""
+    """Reads a file written by `save_state`."""
     with unreadable(f"{path}: this checkpoint is damaged; remove it to start again"):
         return torch.load(path, map_location="cpu", weights_only=True)
 
 
-def replace_at_once(path: Path, state: dict[str, Any]) -> None:
+def save_state(path: Path, state: dict[str, Any]) -> None:
     """Saves a state. If the process is killed before the end, the old file remains."""
     with outputs.replacing(path) as new, new.open("wb") as file:
         torch.save(state, file)

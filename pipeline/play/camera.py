@@ -11,9 +11,8 @@ from pipeline.clips import face_tracking
 from pipeline.clips.face_tracking import Face
 from pipeline.clips.fit import fit
 from pipeline.clips.sources import Box, SourceFrame
-from pipeline.dataset import pose_map
 from pipeline.errors import InputError
-from pipeline.extraction import backends, face_mesh, face_sketch
+from pipeline.extraction import backends, face_mesh, face_sketch, pose_map
 from pipeline.io.keypoints import BODY
 from pipeline.synthesis.body_fit import find_fit
 from pipeline.synthesis.map_files import fitted

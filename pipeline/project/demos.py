@@ -3,8 +3,8 @@
 from dataclasses import dataclass
 from itertools import islice
 
-from pipeline import paths
-from pipeline.io import video, weights
+from pipeline import paths, weights
+from pipeline.io import video
 from pipeline.params.file import load
 from pipeline.project import new_from_footage
 

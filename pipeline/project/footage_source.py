@@ -13,9 +13,9 @@ from pipeline.clips.sources.frames import by_folder
 from pipeline.clips.sources.videos import rate_to_use, video_files
 from pipeline.errors import InputError
 from pipeline.io import palettes
-from pipeline.io.label_files import LabelImages, some
+from pipeline.io.annotations.label_files import LabelImages, some
 from pipeline.io.palettes import VOID
-from pipeline.io.video_files import say_left_out
+from pipeline.io.video.files import say_left_out
 from pipeline.params.file import Params
 
 T = TypeVar("T", bound=params.Source)

@@ -9,11 +9,11 @@ from ruamel.yaml.comments import CommentedMap
 
 from pipeline import params, paths
 from pipeline.errors import InputError, shown
-from pipeline.io import hub
 from pipeline.params import yaml_file
 from pipeline.params.file import Params, check_name, load, parse
 from pipeline.params.sources import raw_path
 from pipeline.project import edit_params
+from pipeline.weights import hub
 
 
 def run(name: str, path: Path | None, like: str, weights_from: str | None = None) -> None:

@@ -8,8 +8,9 @@ from typing import Any
 import numpy as np
 from jaxtyping import UInt8
 
+from pipeline import visualize
 from pipeline.evaluation.metric_names import METHOD_LABELS, REAL
-from pipeline.io import arrays, video, visualize
+from pipeline.io import arrays, video
 
 
 @dataclass(frozen=True)

@@ -14,11 +14,11 @@ import numpy as np
 import pandas as pd
 from jaxtyping import Bool, UInt8
 
-from pipeline import params
-from pipeline.dataset.conditioning import Maps
-from pipeline.dataset.pose_map import pictures, pose_map
+from pipeline import params, visualize
+from pipeline.conditions.maps import Maps
 from pipeline.dataset.quality_metrics import changed_labels
-from pipeline.io import arrays, manifest, palettes, visualize
+from pipeline.extraction.pose_map import pictures, pose_map
+from pipeline.io import arrays, manifest, palettes
 from pipeline.io.arrays import CONFIDENT
 from pipeline.report import page
 

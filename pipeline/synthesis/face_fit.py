@@ -10,9 +10,9 @@ import numpy as np
 from jaxtyping import Float, Float32
 
 from pipeline import paths
+from pipeline.clips.frame_gaps import present
 from pipeline.extraction import face_sketch
 from pipeline.io import arrays, manifest
-from pipeline.io.frame_gaps import present
 
 HEAD = slice(0, 31)
 """Landmarks of the jaw, the brows and the bridge of the nose, which show how the head is held."""

@@ -21,14 +21,14 @@ from pipeline.clips.fit import fit
 from pipeline.clips.sources import Box, Footage, Item, SourceFrame, image_files
 from pipeline.clips.sources.file_order import in_order
 from pipeline.clips.sources.frames import IMAGES
-from pipeline.dataset.conditioning import MapKind, Maps
+from pipeline.conditions.maps import MapKind, Maps
 from pipeline.errors import InputError
 from pipeline.extraction import edges, instance_masks
 from pipeline.extraction.instances import Tracker
 from pipeline.io import arrays
+from pipeline.io.annotations.instance_files import InstanceImages
 from pipeline.io.folders import is_hidden
 from pipeline.io.images import read_size
-from pipeline.io.instance_files import InstanceImages
 from pipeline.io.palettes import Palette
 
 IMAGE_FOLDERS = ("images", "labels", "instances", "edges", "densepose")

@@ -13,14 +13,14 @@ from pipeline import params, paths
 from pipeline.clips import clip_files
 from pipeline.clips.clips import fit_to_clip
 from pipeline.clips.sources import Footage, SourceFrame
-from pipeline.dataset.tensors import maps_to_tensor, tensor_to_frames
+from pipeline.conditions.tensors import maps_to_tensor, tensor_to_frames
 from pipeline.errors import InputError
 from pipeline.io import outputs, video
 from pipeline.params.file import load
-from pipeline.synthesis import video_maps
-from pipeline.synthesis.generate import append_predicted_maps, predict_frames, require_suitable
 from pipeline.synthesis.standalone import footage, prepare_torch
-from pipeline.training.trained_generator import TrainedGenerator
+from pipeline.trained import video_maps
+from pipeline.trained.generate import append_predicted_maps, predict_frames, require_suitable
+from pipeline.trained.generator import TrainedGenerator
 
 
 @outputs.cleaning_up()

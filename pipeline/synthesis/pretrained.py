@@ -8,12 +8,13 @@ import numpy as np
 from jaxtyping import Integer, UInt8
 from safetensors.torch import load_file, save_file
 
-from pipeline import paths
+from pipeline import paths, weights
 from pipeline.errors import InputError
-from pipeline.io import hub, outputs, weights
-from pipeline.synthesis.generate import generate, with_looks
-from pipeline.synthesis.looks import Looks
-from pipeline.training.trained_generator import TrainedGenerator, TrainedImageGenerator
+from pipeline.io import outputs
+from pipeline.trained.generate import generate, with_looks
+from pipeline.trained.generator import TrainedGenerator, TrainedImageGenerator
+from pipeline.trained.looks import Looks
+from pipeline.weights import hub
 
 
 def synthesize(

@@ -10,19 +10,20 @@ from tempfile import TemporaryDirectory
 import numpy as np
 from jaxtyping import UInt8
 
-from pipeline import launch, params, paths
+from pipeline import launch, params, paths, visualize
 from pipeline.clips import raw_files
 from pipeline.clips.sources import image_files, rate
 from pipeline.clips.sources.frames import IMAGES
-from pipeline.dataset.conditioning import Maps
+from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError
-from pipeline.io import arrays, manifest, outputs, video, visualize
+from pipeline.io import arrays, manifest, outputs, video
 from pipeline.params.file import load_or_released
 from pipeline.progress import notice, track
-from pipeline.synthesis import body_fit, face_fit, map_files, video_maps
-from pipeline.synthesis.generate import frames_to_generate, generate, generate_first_frames, read_one_by_one
+from pipeline.synthesis import body_fit, face_fit, map_files
 from pipeline.synthesis.pretrained import networks_in
-from pipeline.training.trained_generator import TrainedGenerator, TrainedImageGenerator
+from pipeline.trained import video_maps
+from pipeline.trained.generate import frames_to_generate, generate, generate_first_frames, read_one_by_one
+from pipeline.trained.generator import TrainedGenerator, TrainedImageGenerator
 
 
 @outputs.cleaning_up()

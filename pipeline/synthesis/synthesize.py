@@ -4,12 +4,12 @@ from pathlib import Path
 from typing import Any
 
 from pipeline import params, paths
-from pipeline.dataset.conditioning import Maps
+from pipeline.conditions.maps import Maps
 from pipeline.io import arrays, video
-from pipeline.io.prefetch import behind
-from pipeline.io.weights import load_once
-from pipeline.synthesis.generate import frames_to_generate, generate, generate_first_frames, read_one_by_one
-from pipeline.training.trained_generator import TrainedGenerator, TrainedImageGenerator
+from pipeline.prefetch import behind
+from pipeline.trained.generate import frames_to_generate, generate, generate_first_frames, read_one_by_one
+from pipeline.trained.generator import TrainedGenerator, TrainedImageGenerator
+from pipeline.weights import load_once
 
 
 def run_clip(

@@ -11,12 +11,12 @@ from models.baselines.mcnet import MCNet
 from models.baselines.prednet import PredNet
 from models.video_generator import VideoGenerator
 from pipeline import params
-from pipeline.dataset.conditioning import Maps
+from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError
 from pipeline.io.split_table import read_index
 from pipeline.synthesis import synthesize
+from pipeline.trained.generator import Network
 from pipeline.training import train
-from pipeline.training.trained_generator import Network
 
 
 @dataclass(frozen=True)

@@ -9,18 +9,17 @@ import torch
 from jaxtyping import Float, UInt8
 from torch import Tensor
 
-from pipeline import paths, progress
-from pipeline.dataset.conditioning import Maps
-from pipeline.dataset.tensors import maps_to_tensor, tensor_to_frames
+from pipeline import paths, progress, visualize
+from pipeline.conditions.maps import Maps
+from pipeline.conditions.tensors import maps_to_tensor, tensor_to_frames
 from pipeline.errors import InputError
 from pipeline.evaluation.frame_metrics import psnr, squared_error
 from pipeline.evaluation.perceptual_distance import FrameFeatures, differences, distance
 from pipeline.evaluation.scoring import RealClip
 from pipeline.extraction.segmenter.iou import confusion, mean_iou
-from pipeline.io import visualize
 from pipeline.io.palettes import VOID
-from pipeline.synthesis.generate import append_empty_maps, append_predicted_maps, predict_frames
-from pipeline.training.trained_generator import TrainedGenerator
+from pipeline.trained.generate import append_empty_maps, append_predicted_maps, predict_frames
+from pipeline.trained.generator import TrainedGenerator
 
 FRAMES = (1, 5, 10, 30)
 """Which of the predicted frames are scored, if test clips are long enough. 1 is the first after the last seen one."""

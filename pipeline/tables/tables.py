@@ -7,7 +7,7 @@ from typing import Any
 import pandas as pd
 
 from pipeline import params
-from pipeline.dataset.conditioning import Maps
+from pipeline.conditions.maps import Maps
 from pipeline.evaluation.evaluate import score_all
 from pipeline.evaluation.metric_names import METRICS, REAL
 from pipeline.evaluation.scoring import RealClip, real_clips

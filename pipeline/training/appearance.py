@@ -10,11 +10,11 @@ import torch
 from jaxtyping import Float, Integer
 
 from models.feature_encoder import FeatureEncoder
-from pipeline.dataset.conditioning import Maps
+from pipeline.conditions.maps import Maps
+from pipeline.conditions.tensors import frames_to_tensor
 from pipeline.dataset.instance_classes import appearance_ids, classes
-from pipeline.dataset.tensors import frames_to_tensor
 from pipeline.io import arrays
-from pipeline.training.trained_generator import TrainedGenerator, save_mixtures
+from pipeline.trained.generator import TrainedGenerator, save_mixtures
 
 FRAMES = 4
 """Frames of each clip that the encoder sees."""

@@ -11,8 +11,8 @@ import numpy as np
 from jaxtyping import Bool, Float, Integer, UInt8
 
 from pipeline import params
-from pipeline.dataset.pose_map import LIMBS, Dropped
 from pipeline.extraction import face_sketch
+from pipeline.extraction.pose_map import LIMBS, Dropped
 from pipeline.io.keypoints import PARTS
 
 FAR = 255

@@ -12,10 +12,10 @@ from models.discriminator import ImagePoint
 from models.maps import halved
 from models.video_generator import Generated, State
 from pipeline import launch, params
-from pipeline.dataset.conditioning import MapKind
-from pipeline.dataset.tensors import foreground_of, network_input, window_input
+from pipeline.conditions.maps import MapKind
+from pipeline.conditions.tensors import foreground_of, network_input, window_input
 from pipeline.io.arrays import CONFIDENT
-from pipeline.io.prefetch import map_ahead
+from pipeline.prefetch import map_ahead
 from pipeline.training.devices import Devices
 from pipeline.training.schedule import Step
 from pipeline.training.windows import Window, Windows, frame_groups

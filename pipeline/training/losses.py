@@ -27,8 +27,8 @@ from models.losses import (
 from models.perceptual import PerceptualNetwork
 from models.video_generator import Generated, VideoGenerator
 from pipeline import params
+from pipeline.trained.generator import Network
 from pipeline.training.batch import StepInput, frames_of, generated_frames
-from pipeline.training.trained_generator import Network
 
 Terms = dict[str, Float[Tensor, ""]]
 

@@ -17,13 +17,13 @@ from torch import Tensor
 
 from models.video_generator import Generated
 from pipeline import params, paths, progress
-from pipeline.dataset.conditioning import MapKind
-from pipeline.dataset.tensors import maps_to_picture, tensor_to_frames
+from pipeline.conditions.maps import MapKind
+from pipeline.conditions.tensors import maps_to_picture, tensor_to_frames
 from pipeline.io import outputs
-from pipeline.io.visualize import full_length, optical_flow_colours
-from pipeline.training import balance
+from pipeline.training import diagnostics
 from pipeline.training.batch import Batch
 from pipeline.training.schedule import Schedule, Step
+from pipeline.visualize import full_length, optical_flow_colours
 
 LAST_STEPS = 200
 """How many steps the speed of the training is measured on. With fewer, the time that is left would jump."""
@@ -44,14 +44,14 @@ class Monitor:
         self._name, self._bar, self._writer, self._work_after = name, bar, writer, work_after
         self._last = deque[tuple[float, float, float]](maxlen=LAST_STEPS)
         """At the end of each step: the time, the CPU time of this process, and the work that was left."""
-        self._test_losses = deque[float](maxlen=balance.TEST_WINDOWS)
+        self._test_losses = deque[float](maxlen=diagnostics.TEST_WINDOWS)
 
     def step(self, step: Step, terms: dict[str, float]) -> None:
         """Adds all terms to the curves, but shows only the total losses beside the progress bar."""
         self._add_scalars("training", {**terms, "learning_rate": step.learning_rate}, step.number)
         note = _as_text({name.removesuffix("_total"): value for name, value in terms.items() if name.endswith("_total")})
-        if balance.TEST_LOSS in terms:
-            self._test_losses.append(terms[balance.TEST_LOSS])
+        if diagnostics.TEST_LOSS in terms:
+            self._test_losses.append(terms[diagnostics.TEST_LOSS])
         if self._test_losses:
             note += f", test loss {sum(self._test_losses) / len(self._test_losses):.3g}"
         on_gpu = torch.cuda.is_initialized()  # type: ignore[no-untyped-call]

@@ -13,17 +13,16 @@ from models.image_generator import FrameByFrame
 from models.perceptual import PerceptualNetwork, mobilenet_v2, vgg19
 from models.video_generator import VideoGenerator
 from pipeline import params
-from pipeline.dataset.conditioning import MapKind
+from pipeline.conditions.maps import MapKind
 from pipeline.errors import InputError
-from pipeline.io import imagenet
 from pipeline.io.torch_files import load_weights
-from pipeline.io.weights import path_of
 from pipeline.progress import notice
+from pipeline.trained.generator import Network, load_generator_weights
 from pipeline.training.devices import Devices
 from pipeline.training.losses import FACE, IMAGE, VIDEO
 from pipeline.training.muon import Muon
-from pipeline.training.trained_generator import Network, load_generator_weights
 from pipeline.training.trainer import Trainer
+from pipeline.weights import imagenet, path_of
 
 MOST_OF_FIRST_STEP = 0.02
 """Largest part of a moving average that may come from the first step, without a notice."""

@@ -16,15 +16,15 @@ from types import FrameType
 
 from models.video_generator import VideoGenerator
 from pipeline import params, paths
-from pipeline.dataset.conditioning import Maps
+from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError, is_out_of_memory
 from pipeline.io.split_table import read_index
-from pipeline.training import appearance, balance, setup, trial
+from pipeline.trained.generator import Network
+from pipeline.training import appearance, diagnostics, memory_probe, setup
 from pipeline.training.batch import StepInput, batches, carry, start_of_sequence
 from pipeline.training.devices import Devices
 from pipeline.training.monitor import Monitor, monitoring, preview
 from pipeline.training.schedule import Step
-from pipeline.training.trained_generator import Network
 from pipeline.training.trainer import Trainer
 from pipeline.training.training_state import Row, TrainingState
 from pipeline.training.validation import Validation, hold_out
@@ -56,13 +56,13 @@ def run(
     training_clips, validation_clips = hold_out(read_index(dataset, "train"), p.validation)
     kind = maps.of(training_clips["clip"].iloc[0]).kind
     if devices.device.type == "cuda" and not image and not devices.any(paths.training_state(work).is_file()):
-        trial.require_memory(p, training_clips, kind, devices, network)
+        memory_probe.require_memory(p, training_clips, kind, devices, network)
     trainer = setup.pix2pix_hd(p, image.generator, kind, devices) if image else setup.vid2vid(p, kind, devices, network)
     process = {"rank": devices.rank, "world_size": devices.world_size}
     windows = Windows(clips, optical_flow, maps, training_clips, p, past_frames=trainer.generator.past_frames, **process)
     validation = Validation(windows, validation_clips, trainer)
-    test_windows = balance.test_windows(windows, read_index(dataset, "test"))
-    same_windows = test_windows and balance.same_windows(test_windows)
+    test_windows = diagnostics.test_windows(windows, read_index(dataset, "test"))
+    same_windows = test_windows and diagnostics.same_windows(test_windows)
     if test_windows and test_windows.kind != kind:
         raise InputError(f"the maps of the test clips are {test_windows.kind}, but those of the training clips are {kind}")
 
@@ -81,8 +81,8 @@ def run(
 
             # Show how the training goes.
             test_terms = dict[str, float]()
-            if test_windows and same_windows and monitor and balance.is_due(step):
-                test_terms = trainer.test_loss(start_of_sequence(same_windows, balance.same_window(step), devices), p, devices)
+            if test_windows and same_windows and monitor and diagnostics.is_due(step):
+                test_terms = trainer.test_loss(start_of_sequence(same_windows, diagnostics.same_window(step), devices), p, devices)
                 if step.phase.discriminators:
                     test_terms |= trainer.aucs(start_of_sequence(test_windows, step.number, devices), p, devices)
             unlogged.append(partial(_log, state, monitor, step, read_terms, test_terms, p))
@@ -142,7 +142,7 @@ def _keep_checkpoint(trainer: Trainer, state: TrainingState, count: int) -> None
 
 
 def _write_result(out: Path, trainer: Trainer, state: TrainingState, p: params.Train, stage: str) -> None:
-    """Also prints the remarks: see `balance`."""
+    """Also prints the remarks: see diagnostics.py."""
     trainer.save(paths.networks(out))
     if p.validation.take == "best":
         shutil.copytree(paths.best(state.work), paths.networks(out), dirs_exist_ok=True)  # replaces the last generator
@@ -150,7 +150,7 @@ def _write_result(out: Path, trainer: Trainer, state: TrainingState, p: params.T
         if folder(state.work).is_dir():
             shutil.copytree(folder(state.work), folder(out))
     state.write_tables(out)
-    remarks = balance.remarks(state.loss_table(), p)
+    remarks = diagnostics.remarks(state.loss_table(), p)
     (out / "remarks.txt").write_text("".join(f"{remark}\n" for remark in remarks))
     for remark in remarks:
         print(f"{stage}: {remark}", flush=True)

@@ -15,13 +15,13 @@ from models.losses import shrink, total
 from models.perceptual import PerceptualNetwork
 from models.video_generator import Generated
 from pipeline import params
-from pipeline.dataset.conditioning import MapKind
+from pipeline.conditions.maps import MapKind
 from pipeline.errors import InputError
-from pipeline.training import balance
+from pipeline.trained.generator import Network, save_generator
+from pipeline.training import diagnostics
 from pipeline.training.batch import StepInput, frames_of
 from pipeline.training.devices import Devices
 from pipeline.training.losses import Losses, Terms, discriminator_learning_rate, generate, loss_parts
-from pipeline.training.trained_generator import Network, save_generator
 
 AUTOCAST = {"float32": None, "bfloat16": torch.bfloat16, "float16": torch.float16}
 """The data type for autocast, by `train.precision`. None = no autocast."""
@@ -79,7 +79,7 @@ class Trainer:
         for part in loss_parts(self.discriminators, self.perceptual, step_input, cut, p):
             with _autocast(p, devices):
                 losses = part()
-            found = self._collect_gradients(losses, cut, weights, by_source=balance.is_due(step))
+            found = self._collect_gradients(losses, cut, weights, by_source=diagnostics.is_due(step))
             norms |= {source: torch.hypot(norm, norms.get(source, torch.zeros_like(norm))) for source, norm in found.items()}
             add(terms["generator"], losses.generator)
             add(terms["discriminator"], losses.discriminators)
@@ -103,7 +103,7 @@ class Trainer:
         self.scaler.update()
         if self.average:
             self.average.update_parameters(self.generator)
-        measured = balance.shares(norms) | (balance.blending(cut) if balance.is_due(step) and p.generator.warping else {})
+        measured = diagnostics.shares(norms) | (diagnostics.blending(cut) if diagnostics.is_due(step) and p.generator.warping else {})
         return fake, self._reader(values, measured, step.number, devices)
 
     def _parameters(self, name: str) -> list[Tensor]:
@@ -114,13 +114,13 @@ class Trainer:
     def _collect_gradients(self, losses: Losses, cut: Generated, weights: dict[str, float], *, by_source: bool) -> Terms:
         """Adds to the gradients of the discriminators, and to those of the generated frames.
 
-        `by_source`: returns the norm of the latter for each discriminator, see `balance`.
+        `by_source`: returns the norm of the latter for each discriminator, see diagnostics.py.
         """
         if losses.discriminators:  # first, because the last pass frees the graph that all share
             loss = self.scaler.scale(total(losses.discriminators, weights))
             torch.autograd.backward(loss, inputs=self._parameters("discriminator"), retain_graph=bool(losses.generator))
         norms: Terms = {}
-        groups = balance.by_source(losses.generator) if by_source else {"": losses.generator} if losses.generator else {}
+        groups = diagnostics.by_source(losses.generator) if by_source else {"": losses.generator} if losses.generator else {}
         for left, (source, group) in zip(reversed(range(len(groups))), groups.items(), strict=True):
             collecting = cut.with_gradients()
             loss = self.scaler.scale(total(group, weights))
@@ -131,7 +131,7 @@ class Trainer:
                 collecting[name].grad = gradient if collected is None else collected + gradient
             frames = [gradients[name] for name in ("image", "raw") if name in gradients]
             if by_source and frames:
-                norms[source] = balance.norm(frames)
+                norms[source] = diagnostics.norm(frames)
         return norms
 
     def _reader(self, terms: Terms, measured: Terms, step: int, devices: Devices) -> Callable[[], dict[str, float]]:
@@ -148,13 +148,13 @@ class Trainer:
 
     @torch.no_grad()
     def aucs(self, step_input: StepInput, p: params.Train, devices: Devices) -> dict[str, float]:
-        """How well the discriminators tell these real frames from generated ones: see `balance`."""
+        """How well the discriminators tell these real frames from generated ones: see diagnostics.py."""
         self.discriminators.eval()
         found = dict[str, float]()
         with _autocast(p, devices):
             fake = generate(self.generator, step_input, p)
             for part in loss_parts(self.discriminators, self.perceptual, step_input, fake, p):
-                found |= balance.aucs(part().outputs)
+                found |= diagnostics.aucs(part().outputs)
         self.discriminators.train()
         return found
 
@@ -166,7 +166,7 @@ class Trainer:
         with _autocast(p, devices):
             frames = generate(self.result(), step_input, p).image, step_input.batch.real
             made, real = (self.perceptual(shrink(frames_of(video))) for video in frames)
-            return {balance.TEST_LOSS: float(self.perceptual.distance(made, real))}
+            return {diagnostics.TEST_LOSS: float(self.perceptual.distance(made, real))}
 
 
 def _autocast(p: params.Train, devices: Devices) -> torch.autocast:

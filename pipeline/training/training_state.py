@@ -10,7 +10,7 @@ import torch
 from models.video_generator import State
 from pipeline import paths
 from pipeline.errors import InputError
-from pipeline.io.torch_files import read_state, replace_at_once
+from pipeline.io.torch_files import read_state, save_state
 from pipeline.training.batch import Carried
 from pipeline.training.devices import Devices
 
@@ -57,7 +57,7 @@ class TrainingState:
         if self.devices.is_main:
             saved = {name: getattr(self, name) for name in ("step", "recent", "losses", "validation")}
             parts = {name: part.state_dict() for name, part in self.stateful.items()}
-            replace_at_once(paths.training_state(self.work), {**saved, "parts": parts, "carried": carried})
+            save_state(paths.training_state(self.work), {**saved, "parts": parts, "carried": carried})
 
     def log(self, step: int, terms: Row, every: int) -> None:
         """Adds the terms of a step. Every `every` steps, their means become a row of losses.csv."""

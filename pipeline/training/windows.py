@@ -17,12 +17,12 @@ from torch.utils.data import Dataset, default_collate
 
 from models.discriminator import temporal_groups
 from pipeline import params
+from pipeline.conditions.maps import FACE_CHANNELS, Maps
+from pipeline.conditions.tensors import maps_as_tensors
 from pipeline.dataset import things
-from pipeline.dataset.conditioning import FACE_CHANNELS, Maps
 from pipeline.dataset.instance_classes import appearance_ids
-from pipeline.dataset.pose_map import LEAST_FACE_SCORE, LEAST_SCORE, Dropped
-from pipeline.dataset.tensors import maps_as_tensors
 from pipeline.errors import InputError
+from pipeline.extraction.pose_map import LEAST_FACE_SCORE, LEAST_SCORE, Dropped
 from pipeline.io import arrays
 from pipeline.io.keypoints import EARS, EYES, FACE, HEAD_PARTS, NOSE
 from pipeline.training.added_things import AddedThing, CutOut, cut_out, random_things, with_things

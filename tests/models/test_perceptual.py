@@ -9,8 +9,8 @@ from torchvision.transforms.v2.functional import normalize
 
 from models.perceptual import IMAGENET_DEVIATION, IMAGENET_MEAN, MOBILENET_V2_LAYERS, VGG19_LAYERS, mobilenet_v2, vgg19
 from pipeline import sample_world
-from pipeline.dataset.tensors import frames_to_tensor
-from pipeline.io import imagenet
+from pipeline.conditions.tensors import frames_to_tensor
+from pipeline.weights import imagenet
 
 
 @pytest.mark.parametrize("imagenet_norm", [True, False])

@@ -22,7 +22,7 @@ from pipeline import params
 from pipeline.errors import InputError
 from pipeline.io import folders
 from pipeline.io.palettes import Palette
-from pipeline.io.video_files import VIDEOS as VIDEOS
+from pipeline.io.video.files import VIDEOS as VIDEOS
 
 LONGEST_NAME = 232
 """In bytes. File systems allow 255, and names in a report are longer, such as NAME_000000.real.mp4."""

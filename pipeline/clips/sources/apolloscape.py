@@ -16,8 +16,9 @@ from statistics import median_low
 
 from pipeline import params
 from pipeline.clips.sources import Footage, Item, image_files, item_name, rate
-from pipeline.io import instance_files, palettes
-from pipeline.io.label_files import LabelImages
+from pipeline.io import palettes
+from pipeline.io.annotations import instance_files
+from pipeline.io.annotations.label_files import LabelImages
 
 IMAGE = re.compile(r"(?:.*/)?(road\d+_(?:ins|seg))/ColorImage/(Record(\d+)/Camera \d)/(\d{6}_\d{9})_Camera_\d\.jpg")
 """Groups: 1 top folder, 2 record and camera, 3 number of the record, 4 date and time."""

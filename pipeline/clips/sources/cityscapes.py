@@ -12,7 +12,8 @@ from typing import NamedTuple
 
 from pipeline import params
 from pipeline.clips.sources import Footage, Item, image_files, item_name
-from pipeline.io import instance_files, palettes
+from pipeline.io import palettes
+from pipeline.io.annotations import instance_files
 
 SNIPPET = 30
 """Frames of a snippet."""

@@ -9,7 +9,7 @@ from pipeline.clips.sources import Footage, Item, image_files, item_name, rate
 from pipeline.clips.sources.file_order import in_order, two_for_one_number
 from pipeline.errors import InputError
 from pipeline.io import palettes, tables
-from pipeline.io.video_files import say_left_out
+from pipeline.io.video.files import say_left_out
 
 IMAGES = (".png", ".jpg", ".jpeg", ".ppm", ".bmp", ".tif", ".tiff", ".webp")
 

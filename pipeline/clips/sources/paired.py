@@ -18,7 +18,7 @@ from pipeline.clips.sources.file_order import in_order
 from pipeline.clips.sources.frames import IMAGES, by_folder
 from pipeline.errors import InputError
 from pipeline.io import palettes, tables
-from pipeline.io.instance_files import InstanceImages
+from pipeline.io.annotations.instance_files import InstanceImages
 
 FRAMES = {"B": ("A", "inst"), "img": ("keypoints", "openpose", "densepose")}
 """Folder of frames -> folders of their ground truth. All names are without `train_` or `test_`."""

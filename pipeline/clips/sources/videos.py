@@ -10,7 +10,7 @@ from pipeline.clips import scene_cuts, splits
 from pipeline.clips.sources import Footage, Item, SourceFrame, item_name
 from pipeline.errors import InputError
 from pipeline.io import folders, video
-from pipeline.io.video_files import videos_among
+from pipeline.io.video.files import videos_among
 
 FASTEST = 31
 """Frames per second. Of faster videos, every second or third frame is enough."""

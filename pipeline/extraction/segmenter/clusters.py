@@ -18,7 +18,7 @@ from torch import Tensor
 
 from pipeline.extraction.segmenter.outlines import Outlines
 from pipeline.extraction.segmenter.patches import PatchFeatures, in_patches, shares_of
-from pipeline.io import dinov2
+from pipeline.weights import dinov2
 
 FIRST_PARTS = 48
 """The number of parts before some are joined."""

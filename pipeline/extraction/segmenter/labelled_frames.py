@@ -8,7 +8,7 @@ from jaxtyping import UInt8
 
 from pipeline.errors import InputError
 from pipeline.io import arrays, folders, images, manifest, palettes
-from pipeline.io.label_files import LabelImages
+from pipeline.io.annotations.label_files import LabelImages
 from pipeline.io.palettes import Palette
 
 

@@ -17,9 +17,9 @@ from torch.nn import functional as F
 from pipeline.errors import InputError, unreadable
 from pipeline.extraction.segmenter import between_frames, patches
 from pipeline.extraction.segmenter.pretrained_network import PretrainedNetwork
-from pipeline.io import imagenet
 from pipeline.io.palettes import VOID, Palette
 from pipeline.io.torch_files import read_weights
+from pipeline.weights import imagenet
 
 MEAN, DEVIATION = (123.675, 116.28, 103.53), (58.395, 57.12, 57.375)
 """Mean and standard deviation of the colours of ImageNet (RGB, 0..255). The networks get normalised frames."""

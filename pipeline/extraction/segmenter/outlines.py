@@ -15,8 +15,8 @@ from safetensors.torch import load_file
 from torch import Tensor
 from torch.nn import functional as F
 
+from pipeline import weights
 from pipeline.extraction.segmenter.network import normalised
-from pipeline.io import weights
 
 DETR_SIDE = 480
 """The shorter side of the frames that DETR sees."""

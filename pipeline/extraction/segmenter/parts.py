@@ -17,8 +17,8 @@ from torch import Tensor
 from pipeline.extraction.segmenter.clusters import View, clustered, covered
 from pipeline.extraction.segmenter.outlines import Outlines
 from pipeline.extraction.segmenter.patches import fitted, shares_of, sharpened
-from pipeline.io import dinov2
 from pipeline.io.palettes import VOID
+from pipeline.weights import dinov2
 
 LARGE = 0.03
 """Things that cover this share of a frame change the features of the patches around them."""

@@ -11,8 +11,8 @@ from pipeline.extraction.segmenter.patch_model import spread
 from pipeline.extraction.segmenter.pretrained_network import PretrainedNetwork
 from pipeline.io import palettes
 from pipeline.io.palettes import VOID, Class, Palette, colours
-from pipeline.io.weights import path_of
 from pipeline.progress import track
+from pipeline.weights import path_of
 
 FRAMES = 60
 """The number of frames, evenly spread, in which classes are looked for."""

@@ -12,7 +12,7 @@ from torch import Tensor, nn
 from torch.nn import functional as F
 
 from pipeline.errors import InputError, unreadable
-from pipeline.io.hub import OF_QUERIES, SETTINGS, architecture_of
+from pipeline.weights.hub import OF_QUERIES, SETTINGS, architecture_of
 
 WEIGHTS = "model.safetensors"
 

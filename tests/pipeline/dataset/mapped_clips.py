@@ -12,7 +12,7 @@ import numpy as np
 
 from pipeline import params
 from pipeline.clips.sources import SourceFrame
-from pipeline.dataset.conditioning import Maps
+from pipeline.conditions.maps import Maps
 from pipeline.io import arrays, manifest, palettes
 from pipeline.params.file import load
 

@@ -6,9 +6,9 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 
-from pipeline import params, paths
+from pipeline import params, paths, visualize
 from pipeline.dataset import dataset
-from pipeline.io import arrays, visualize
+from pipeline.io import arrays
 from tests.pipeline.dataset.mapped_clips import HEIGHT, WIDTH, MappedClips
 
 FRAMES = 6

@@ -8,7 +8,7 @@ from skimage import data
 
 from benchmarks import damaged_videos
 from pipeline.evaluation.perceptual_distance import FrameFeatures, differences, distance
-from pipeline.io.weights import path_of
+from pipeline.weights import path_of
 
 CAT = 285
 """The class `Egyptian cat` of ImageNet."""

@@ -6,8 +6,8 @@ import torch
 
 from pipeline.extraction.segmenter import clusters, parts
 from pipeline.extraction.segmenter.outlines import Outlines, Thing
-from pipeline.io import dinov2
 from pipeline.io.palettes import VOID
+from pipeline.weights import dinov2
 
 FRAMES, ROWS, COLUMNS = 6, 12, 16
 COLOURS = np.array([[90, 140, 220], [110, 110, 110], [40, 120, 40]], np.uint8)  # sky, road, trees

@@ -8,8 +8,9 @@ from pipeline.extraction import segmentation_model
 from pipeline.extraction.segmenter.iou import confusion, mean_iou
 from pipeline.extraction.segmenter.labelled_frames import labelled_frames
 from pipeline.extraction.segmenter.network import Segmenter
-from pipeline.io import arrays, imagenet, manifest
+from pipeline.io import arrays, manifest
 from pipeline.io.palettes import Class, Palette
+from pipeline.weights import imagenet
 
 COLOURS = np.array([[220, 60, 60], [60, 220, 60], [60, 60, 220]])
 PALETTE = Palette("toy", tuple(Class(i, name, tuple(COLOURS[i].tolist()), False, False) for i, name in enumerate("abc")), ())

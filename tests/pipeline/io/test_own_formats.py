@@ -14,7 +14,8 @@ from hypothesis.extra import numpy as arrays_of
 from ruamel.yaml import YAML
 
 from pipeline.errors import InputError
-from pipeline.io import arrays, keypoint_files, palettes
+from pipeline.io import arrays, palettes
+from pipeline.io.annotations import keypoint_files
 from pipeline.io.keypoints import POINTS
 
 QUICK = settings(derandomize=True, max_examples=30, deadline=None)

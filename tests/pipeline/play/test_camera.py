@@ -4,15 +4,14 @@ import cv2
 import numpy as np
 import pytest
 
-from pipeline.dataset import pose_map
 from pipeline.errors import InputError
-from pipeline.extraction import backends, face_sketch
+from pipeline.extraction import backends, face_sketch, pose_map
 from pipeline.extraction.backends.edges import face_sketch as landmarks
 from pipeline.extraction.backends.pose import Person, Poses
 from pipeline.io import video
 from pipeline.io.keypoints import BODY, POINTS
 from pipeline.play import camera
-from pipeline.play.model import MEDIAPIPE
+from pipeline.web.play.model import MEDIAPIPE
 
 
 def test_a_face_gets_the_sketch_of_the_stage(shared_data):

@@ -5,8 +5,8 @@ import shutil
 import numpy as np
 import pytest
 
-from pipeline import paths
-from pipeline.io import video, weights
+from pipeline import paths, weights
+from pipeline.io import video
 from pipeline.params.file import load
 from pipeline.project import demos
 from tests.conftest import REPOSITORY

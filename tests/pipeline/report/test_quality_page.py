@@ -8,7 +8,7 @@ from PIL import Image
 from ruamel.yaml import YAML
 
 from pipeline import params, paths
-from pipeline.dataset.conditioning import Maps
+from pipeline.conditions.maps import Maps
 from pipeline.io import arrays
 from pipeline.report import quality_page
 from tests.pipeline.dataset.mapped_clips import HEIGHT, WIDTH, MappedClips

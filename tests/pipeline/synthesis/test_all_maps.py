@@ -12,8 +12,8 @@ from pipeline.evaluation import evaluate
 from pipeline.io import arrays, video
 from pipeline.report import report
 from pipeline.synthesis import synthesize
+from pipeline.trained.generator import TrainedGenerator
 from pipeline.training import train
-from pipeline.training.trained_generator import TrainedGenerator
 from tests.pipeline.dataset.mapped_clips import TRAINING, MappedClips
 from tests.pipeline.evaluation.synthesized_clips import EVALUATION
 from tests.pipeline.report.test_report import Page

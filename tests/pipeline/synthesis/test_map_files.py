@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from pipeline.dataset.conditioning import MapKind, Maps
+from pipeline.conditions.maps import MapKind, Maps
 from pipeline.errors import InputError
 from pipeline.extraction import face_sketch
 from pipeline.synthesis import map_files

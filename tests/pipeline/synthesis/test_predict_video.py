@@ -9,11 +9,11 @@ import pytest
 
 from models.baselines.map_predictor import MapPredictor
 from pipeline import __main__, params, paths
-from pipeline.dataset.conditioning import MapKind
+from pipeline.conditions.maps import MapKind
 from pipeline.extraction import backends
 from pipeline.extraction.backends.segmentation import Labels
 from pipeline.io import palettes, video
-from pipeline.training.trained_generator import save_generator
+from pipeline.trained.generator import save_generator
 from tests.conftest import REPOSITORY
 from tests.pipeline.synthesis.untrained import save_untrained
 

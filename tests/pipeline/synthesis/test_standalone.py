@@ -10,12 +10,12 @@ from PIL import Image
 
 from pipeline import __main__, paths
 from pipeline.clips import raw_files
-from pipeline.dataset.conditioning import MapKind
+from pipeline.conditions.maps import MapKind
 from pipeline.io import video
 from pipeline.params.file import load
 from pipeline.project import new_dataset
-from pipeline.synthesis.looks import Looks
 from pipeline.synthesis.pretrained import synthesize
+from pipeline.trained.looks import Looks
 from tests.conftest import PARAMS_TEXT, change_params
 from tests.pipeline.dataset.mapped_clips import CAR
 from tests.pipeline.synthesis.untrained import Street, frames_in, save_untrained, save_untrained_with_looks

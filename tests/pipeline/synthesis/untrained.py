@@ -9,10 +9,10 @@ import torch
 from models.image_generator import FrameByFrame
 from models.video_generator import VideoGenerator
 from pipeline import params, paths
-from pipeline.dataset.conditioning import MapKind
+from pipeline.conditions.maps import MapKind
 from pipeline.io import arrays
 from pipeline.synthesis import synthesize
-from pipeline.training.trained_generator import TrainedGenerator, save_generator, save_mixtures
+from pipeline.trained.generator import TrainedGenerator, save_generator, save_mixtures
 from tests.pipeline.dataset.mapped_clips import CAR, MappedClips
 
 N = TypeVar("N", bound=torch.nn.Module)

@@ -7,7 +7,7 @@ from models.baselines.prednet import PredNet
 from pipeline import paths
 from pipeline.evaluation.scoring import RealClip
 from pipeline.tables import prediction_scores
-from pipeline.training.trained_generator import save_generator
+from pipeline.trained.generator import save_generator
 from tests.pipeline.dataset.mapped_clips import MappedClips
 from tests.pipeline.synthesis.untrained import save_untrained
 

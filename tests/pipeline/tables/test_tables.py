@@ -4,7 +4,7 @@ import pandas as pd
 import pytest
 
 from pipeline import params
-from pipeline.dataset.conditioning import Maps
+from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError
 from pipeline.io import manifest
 from pipeline.params.file import load

@@ -2,7 +2,7 @@ import numpy as np
 import pandas as pd
 
 from pipeline import params
-from pipeline.dataset.conditioning import Maps
+from pipeline.conditions.maps import Maps
 from pipeline.io import arrays, palettes
 from pipeline.training.added_things import MOST_COVERED, SCALES, cut_out, random_things, with_things
 from pipeline.training.augmentation import borders

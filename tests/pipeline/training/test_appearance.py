@@ -5,9 +5,9 @@ import torch
 
 from pipeline import paths
 from pipeline.dataset.instance_classes import classes
+from pipeline.trained.generator import TrainedGenerator
 from pipeline.training import appearance, setup
 from pipeline.training.devices import Devices
-from pipeline.training.trained_generator import TrainedGenerator
 from tests.pipeline.dataset.mapped_clips import CAR, ROAD, SKY
 from tests.pipeline.training.tiny_trainings import PHASES, section
 

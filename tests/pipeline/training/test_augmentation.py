@@ -5,8 +5,8 @@ import torch
 
 from models.warp import warp
 from pipeline import params
-from pipeline.dataset.pose_map import LIMBS
 from pipeline.extraction import face_sketch
+from pipeline.extraction.pose_map import LIMBS
 from pipeline.training.augmentation import (
     Transform,
     random_classes,

@@ -1,7 +1,7 @@
 import torch
 
 from models.video_generator import Generated, State
-from pipeline.dataset.conditioning import MapKind
+from pipeline.conditions.maps import MapKind
 from pipeline.io import palettes
 from pipeline.training.batch import Batch
 from pipeline.training.monitor import MAX_FRAMES, preview

@@ -15,9 +15,9 @@ from safetensors.torch import load_file
 
 from pipeline import params, paths
 from pipeline.errors import InputError
+from pipeline.trained.generator import TrainedImageGenerator
 from pipeline.training import setup, trainer
 from pipeline.training.devices import Devices
-from pipeline.training.trained_generator import TrainedImageGenerator
 from pipeline.training.trainer import Trainer
 from tests.pipeline.training.tiny_trainings import PHASES, SMALL, TINY, VALIDATION, section, terms, weights
 

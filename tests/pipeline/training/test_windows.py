@@ -7,7 +7,7 @@ import torch
 
 from models.discriminator import temporal_groups
 from pipeline import params
-from pipeline.dataset.conditioning import Maps
+from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError
 from pipeline.io import arrays, palettes
 from pipeline.training.windows import Window, Windows, frame_groups

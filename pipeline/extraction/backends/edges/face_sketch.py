@@ -6,7 +6,7 @@ from jaxtyping import Float32
 from pipeline.clips import face_tracking
 from pipeline.extraction import face_mesh
 from pipeline.extraction.backends.edges import Frames, Landmarks
-from pipeline.io.prefetch import ahead
+from pipeline.prefetch import ahead
 
 BOX_SMOOTHING = 2.0
 """Standard deviation in frames. Without smoothing, the landmarks jitter with the bounding box."""

@@ -9,8 +9,8 @@ from jaxtyping import Float32
 from pipeline.clips import face_tracking
 from pipeline.errors import InputError, unreadable
 from pipeline.extraction.backends.edges import Frames, Landmarks
-from pipeline.io.prefetch import ahead
-from pipeline.io.weights import path_of
+from pipeline.prefetch import ahead
+from pipeline.weights import path_of
 
 
 def build(predictor_weights: str, enlarge: Literal[0, 1, 2, 3] = 0) -> Landmarks:

@@ -5,8 +5,8 @@ import numpy as np
 from jaxtyping import Float32, UInt8
 
 from pipeline.extraction.backends.edges import Draw
-from pipeline.io.hed import LARGEST, Hed
 from pipeline.params import Fraction
+from pipeline.weights.hed import LARGEST, Hed
 
 INTEGERS = 10_000
 """cv2.Canny needs integers: this is a probability of 1."""

@@ -14,8 +14,8 @@ from pipeline.extraction.backends import _detectron2
 from pipeline.extraction.backends.instances import Find, Objects
 from pipeline.extraction.instance_masks import Mask, combine
 from pipeline.io.palettes import Palette
-from pipeline.io.weights import load_once, path_of
 from pipeline.params import CountOrZero, Fraction, Pixels
+from pipeline.weights import load_once, path_of
 
 
 def build(

@@ -12,8 +12,8 @@ from pipeline.extraction.backends import _torchvision
 from pipeline.extraction.backends.instances import Find, Objects
 from pipeline.extraction.instance_masks import Mask, combine
 from pipeline.io.palettes import Palette
-from pipeline.io.weights import load_once, path_of
 from pipeline.params import CountOrZero, Fraction, Pixels
+from pipeline.weights import load_once, path_of
 
 NAMES: list[str] = MaskRCNN_ResNet50_FPN_Weights.COCO_V1.meta["categories"]
 """The names of the classes, by the number that the network returns."""

@@ -10,7 +10,7 @@ from pipeline.errors import unreadable
 from pipeline.extraction.backends.optical_flow import Measure
 from pipeline.extraction.backends.optical_flow._network import measure_with
 from pipeline.io.torch_files import load_weights
-from pipeline.io.weights import load_once, path_of
+from pipeline.weights import load_once, path_of
 
 
 def build(model: str, device: str, weights: str, precision: Literal["float32", "bfloat16"] = "float32") -> Measure:

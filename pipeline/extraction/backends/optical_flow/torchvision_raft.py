@@ -10,8 +10,8 @@ from torch import Tensor, nn
 from pipeline.extraction.backends.optical_flow import Measure
 from pipeline.extraction.backends.optical_flow._network import measure_with
 from pipeline.io.torch_files import load_weights
-from pipeline.io.weights import load_once, path_of
 from pipeline.params import Few
+from pipeline.weights import load_once, path_of
 
 AUTHORS_NAMES = {
     r"^fnet\.": "feature_encoder.",

@@ -15,8 +15,8 @@ from jaxtyping import UInt8
 
 from pipeline.extraction.backends import _detectron2
 from pipeline.extraction.backends.pose import Person, Poses
-from pipeline.io.weights import load_once, path_of
 from pipeline.params import Fraction, Pixels
+from pipeline.weights import load_once, path_of
 
 
 def build(

@@ -10,7 +10,7 @@ from pipeline.clips.face_tracking import Face
 from pipeline.extraction import face_mesh
 from pipeline.extraction.backends.pose import Person, Poses
 from pipeline.io.keypoints import FACE, LEFT_HAND, RIGHT_HAND, person
-from pipeline.io.mediapipe import Detector, Square, network
+from pipeline.weights.mediapipe import Detector, Square, network
 
 DETECTOR = Detector("person_detector", layers=((28, 2), (14, 2), (7, 6)), min_score=0.3)
 

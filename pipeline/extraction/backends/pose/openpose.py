@@ -10,7 +10,7 @@ from jaxtyping import Float32, UInt8
 from pipeline.errors import unreadable
 from pipeline.extraction.backends.pose import Person, Poses
 from pipeline.io.keypoints import BODY, FACE, LEFT_HAND, POINTS, RIGHT_HAND
-from pipeline.io.weights import load_once, path_of
+from pipeline.weights import load_once, path_of
 
 
 def build(folder_weights: str, net_resolution: str = "-1x368", face: bool = True, hands: bool = True) -> Poses:

@@ -7,8 +7,8 @@ from torch import Tensor
 from pipeline.extraction.backends import _torchvision
 from pipeline.extraction.backends.pose import Person, Poses
 from pipeline.io.keypoints import COCO_BODY, person
-from pipeline.io.weights import load_once, path_of
 from pipeline.params import Fraction, Pixels
+from pipeline.weights import load_once, path_of
 
 
 def build(weights: str, device: str, min_score: Fraction = 0.7, min_point_score: float = 0.0, shortest_side: Pixels = 800) -> Poses:

@@ -9,7 +9,7 @@ from jaxtyping import UInt8
 from pipeline.extraction.backends.segmentation import Labels
 from pipeline.extraction.segmenter import lines
 from pipeline.extraction.segmenter.network import Segmenter
-from pipeline.io.weights import load_once
+from pipeline.weights import load_once
 
 
 def build(

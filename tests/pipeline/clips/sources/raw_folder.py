@@ -10,7 +10,8 @@ from PIL import Image
 
 from pipeline import params
 from pipeline.clips.sources import Footage, Item, items_of, open_item
-from pipeline.io import folders, keypoint_files
+from pipeline.io import folders
+from pipeline.io.annotations import keypoint_files
 
 HEIGHT, WIDTH = 6, 8
 

@@ -7,7 +7,7 @@ from PIL import Image
 
 from pipeline import params
 from pipeline.extraction import backends
-from pipeline.io import keypoint_files
+from pipeline.io.annotations import keypoint_files
 from tests.pipeline.extraction.backends.stand_ins import pyopenpose
 
 

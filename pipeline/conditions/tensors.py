@@ -1,0 +1,89 @@
+"""Convert frames and maps between stored arrays and the networks' tensors."""
+
+from collections.abc import Mapping, Sequence
+
+import numpy as np
+import torch
+from jaxtyping import Bool, Float, UInt8
+from torch import Tensor
+
+from models.maps import dilate, foreground_mask, instance_edges, one_hot
+from pipeline.conditions.maps import MapKind, Maps, draw
+from pipeline.io.palettes import VOID
+
+AROUND_BODY = 0.1
+"""Pixels up to this distance from the lines of a pose are foreground. It is a fraction of the frame's height."""
+
+
+def frames_to_tensor(rgb: UInt8[np.ndarray, "*t h w 3"]) -> Float[Tensor, "*t 3 h w"]:
+    """Scales colours from 0..255 to -1..1."""
+    return torch.from_numpy(rgb).movedim(-1, -3).float() / 127.5 - 1
+
+
+def tensor_to_frames(image: Float[Tensor, "*t 3 h w"]) -> UInt8[np.ndarray, "*t h w 3"]:
+    """Scales colours from -1..1 to 0..255. Values outside are clamped."""
+    return ((image.detach().float().cpu() + 1) * 127.5).round().clamp(0, 255).to(torch.uint8).movedim(-3, -1).contiguous().numpy()
+
+
+def maps_as_tensors(maps: dict[str, np.ndarray]) -> dict[str, Tensor]:
+    """Converts what `Maps.read` returns. Instances become their borders, `instance_edge`.
+
+    These tensors need a thirtieth of the memory of the networks' input. So they are copied to the device first, and `network_input`
+    converts them there.
+    """
+    tensors = {"label": torch.from_numpy(maps["label"])} if "label" in maps else {}
+    tensors |= {name: torch.from_numpy(maps[name]).movedim(-1, -3).contiguous() for name in ("edge", "pose") if name in maps}
+    if "instance" in maps:
+        tensors["instance_edge"] = instance_edges(torch.from_numpy(maps["instance"].view(np.int16))).to(torch.uint8)
+    return tensors
+
+
+def network_input(maps: Mapping[str, Tensor], kind: MapKind) -> Float[Tensor, "*t c h w"]:
+    """Returns the networks' input, from 0 to 1. `maps` are those of `maps_as_tensors`.
+
+    Generators with an encoder also need `appearance`: the features of the instance at each pixel (t features h w).
+    """
+    marked, drawn = _channels(maps, kind)
+    parts = [torch.cat(marked, dim=-3).float()] if marked else []  # bytes are joined faster than numbers
+    parts += [part / 255 for part in drawn]
+    parts += [maps["appearance"]] if "appearance" in maps else []
+    return torch.cat(parts, dim=-3)
+
+
+def window_input(maps: Mapping[str, Tensor], kind: MapKind) -> Float[Tensor, "b t c h w"]:
+    """Returns the values of `network_input`, stored in the order b h w t c. The generator can then join frames without transposing them."""
+    marked, drawn = _channels(maps, kind)
+    joined = torch.cat([*(part.to(torch.uint8) * 255 for part in marked), *drawn], dim=2)  # bytes are reordered faster than numbers
+    return joined.flatten(1, 2).to(torch.get_default_dtype(), memory_format=torch.channels_last).div_(255).view(joined.shape)
+
+
+def _channels(maps: Mapping[str, Tensor], kind: MapKind) -> tuple[list[Bool[Tensor, "*t _ h w"]], list[UInt8[Tensor, "*t _ h w"]]]:
+    """Returns the channels that mark labels and borders, and those of edges and poses."""
+    marked = [one_hot(maps["label"], kind.num_labels)] if "label" in maps else []
+    marked += [maps["instance_edge"].bool()] if "instance_edge" in maps else []
+    return marked, [maps[name] for name in ("edge", "pose") if name in maps]
+
+
+def maps_to_tensor(maps: Maps, frames: Sequence[int]) -> Float[Tensor, "t c h w"]:
+    """Returns the networks' input for these frames of a clip."""
+    return network_input(maps_as_tensors(maps.read(frames)), maps.kind)
+
+
+def foreground_of(maps: Float[Tensor, "*t c h w"], kind: MapKind) -> Float[Tensor, "*t 1 h w"] | None:
+    """Returns 1 on the palette's foreground classes, or near the people of poses, and 0 elsewhere. None if there are neither."""
+    if kind.palette and kind.palette.foreground:
+        return foreground_mask(maps, kind.palette.foreground)
+    if not kind.body_channels:
+        return None
+    drawn = maps[..., : kind.body_channels, :, :].amax(dim=-3, keepdim=True)
+    return dilate((drawn > 0).float(), round(maps.shape[-2] * AROUND_BODY))
+
+
+def maps_to_picture(maps: Float[Tensor, "c h w"], kind: MapKind) -> UInt8[np.ndarray, "h w 3"]:
+    """Draws the networks' input as `Maps.picture` draws the stored maps."""
+    counts = [kind.num_labels, int(kind.instances), kind.edges, kind.pose]
+    labels, _, edge, pose = np.split(maps.detach().float().cpu().numpy(), np.cumsum(counts)[:-1])
+    parts = {name: np.round(part * 255).astype(np.uint8).transpose(1, 2, 0) for name, part in (("edge", edge), ("pose", pose)) if len(part)}
+    if kind.palette:
+        parts["label"] = np.where(labels.max(axis=0) > 0, labels.argmax(axis=0), VOID).astype(np.uint8)
+    return draw(parts, kind.palette)

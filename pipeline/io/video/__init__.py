@@ -1,0 +1,247 @@
+"""Reads and writes video files with PyAV. Frames look as in a video player.
+
+Damaged or truncated videos raise InputError. Equal frames always give equal files.
+"""
+
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, replace
+from fractions import Fraction
+from itertools import chain, islice
+from pathlib import Path, PurePath
+from typing import Any
+
+import av
+import numpy as np
+from av.stream import Disposition
+from av.video.reformatter import ColorRange, Colorspace
+from jaxtyping import UInt8
+
+from pipeline.errors import InputError
+from pipeline.io import folders, outputs
+from pipeline.io.video import timing
+from pipeline.io.video.display import BT709, SUPPORTED, Display, opacity
+from pipeline.io.video.files import videos_among
+from pipeline.io.video.interlaced import deinterlaced
+from pipeline.progress import notice
+
+KEYFRAME_INTERVAL = 15
+"""In frames. Players can seek only to keyframes."""
+
+X264_PARAMETERS = "mbtree=0:bframes=0:scenecut=0"
+"""Turns off x264's look-ahead. It reads uninitialized memory, so small videos would sometimes differ from run to run."""
+
+ALPHA_DECODERS = {"vp8": "libvpx", "vp9": "libvpx-vp9"}
+"""Codec -> decoder that reads its alpha channel. FFmpeg's own one leaves it out."""
+
+COMPARED = 8
+"""The number of frames in which transparent pixels are looked for, when the key of a result is computed."""
+
+
+def find_videos(folder: Path, endings: tuple[str, ...]) -> dict[str, Path]:
+    """Returns the videos in a folder by the name of their clip: CLIP.mp4, or CLIP/video.mp4 as the stages write it."""
+    found: dict[str, Path] = {}
+    for file in videos_among(folder, folders.files(folder)):
+        if PurePath(file).suffix.lower() in endings:
+            clip = PurePath(file).with_suffix("").as_posix().removesuffix("/video")
+            if clip in found:
+                raise InputError(f"{folder}: has two videos of {clip}, {found[clip].relative_to(folder)} and {file}: remove one")
+            found[clip] = folder / file
+    return found
+
+
+@dataclass(frozen=True)
+class VideoProperties:
+    num_frames: int
+    height: int
+    width: int
+    """The size of the frames that `frames` yields."""
+    frames_per_second: str
+    """A fraction such as 30000/1001."""
+    rate_varies: bool = False
+    """Whether frames are repeated or left out to get a constant frame rate."""
+
+    def is_as_fast_as(self, other: "VideoProperties") -> bool:
+        """30 and 29.97 frames per second count as equal."""
+        return abs(Fraction(self.frames_per_second) / Fraction(other.frames_per_second) - 1) < 0.005
+
+    def __str__(self) -> str:
+        return f"{self.width}x{self.height} at {float(Fraction(self.frames_per_second)):.4g} frames/s"
+
+
+def properties(path: Path, frames_per_second: float | None = None) -> VideoProperties:
+    """Returns the properties of the video that `frames` yields. Decodes only the first frame."""
+    times = _read_times(path)
+    with _open(path) as (container, stream):
+        first = _first(path, _decode(container, stream))
+        selected = timing.select(path, times, frames_per_second, first.key_frame)
+        height, width = Display.of(first, stream).size
+    rate = f"{selected.rate.numerator}/{selected.rate.denominator}"
+    return VideoProperties(sum(selected.copies), height, width, rate, selected.rate_varies)
+
+
+def frames(path: Path, frames_per_second: float | None = None) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
+    """Yields all frames. With `frames_per_second`, converts the video to this rate by choosing the frame nearest in time.
+
+    Without it, a video whose frame rate varies is converted to its usual rate.
+    """
+    times = _read_times(path)
+    with _open(path) as (container, stream):
+        decoded = _decode(container, stream)
+        first = _first(path, decoded)
+        selected = timing.select(path, times, frames_per_second, first.key_frame)
+        for change in selected.changes:
+            notice(f"{path}: {change}")
+        display = Display.of(first, stream)
+        if display.has_alpha and not _any_visible(path):
+            display = replace(display, has_alpha=False)
+        others = islice(decoded, len(selected.copies) - 1) if times.ends_early else decoded
+        whole = _checked(path, first, others, len(selected.copies))
+        for copies, frame in zip(selected.copies, deinterlaced(whole), strict=True):
+            if copies:
+                rgb = display.rgb(frame)
+                yield from (rgb for _ in range(copies))
+
+
+def _checked(path: Path, first: Any, others: Iterator[Any], num_frames: int) -> Iterator[Any]:
+    """Yields all frames. Raises InputError if one is damaged, missing or has another size."""
+    number = 0
+    for number, frame in enumerate(chain([first], others), start=1):
+        if frame.is_corrupt or number > num_frames:
+            raise InputError(f"{path}: frame {number - 1} is damaged")
+        if (frame.width, frame.height) != (first.width, first.height):
+            sizes = f"{frame.width}x{frame.height}, the first frame is {first.width}x{first.height}"
+            raise InputError(f"{path}: the frame size changes: frame {number - 1} is {sizes}; convert the video to one size")
+        yield frame
+    if number < num_frames:
+        raise InputError(f"{path}: only {number} of its {num_frames} frames can be decoded")
+
+
+def _any_visible(path: Path) -> bool:
+    """Returns False if all frames are transparent everywhere. Some programs write such an alpha channel beside good colours."""
+    with _open(path) as (container, stream):
+        return any(opacity(frame).any() for frame in _decode(container, stream))
+
+
+def read_conversion(path: Path) -> dict[str, Any]:
+    """Returns how the frames are converted that an earlier release read wrongly.
+
+    Returns nothing for other videos, and if the file is missing or damaged.
+    """
+    with suppress(InputError), _open(path) as (container, stream):
+        first = _first(path, _decode(container, stream))
+        display = Display.of(first, stream)
+        is_transparent = display.has_alpha and _is_partly_transparent(container, stream)
+        found = {"interlaced": first.interlaced_frame, "transparent": is_transparent}
+        return {**display.conversion(), **{name: True for name, value in found.items() if value}}
+    return {}
+
+
+def _is_partly_transparent(container: Any, stream: Any) -> bool:
+    """Looks only at some frames from all parts of the video."""
+    any_transparent = any_visible = False
+    for n in range(COMPARED):
+        time = (container.start_time or 0) + (container.duration or 0) * n // COMPARED
+        container.seek(time)
+        later = (frame for frame in _decode(container, stream) if frame.pts is None or frame.pts * stream.time_base * av.time_base >= time)
+        for frame in islice(later, 1):
+            any_transparent |= bool(opacity(frame).min() < 255)
+            any_visible |= bool(opacity(frame).any())
+        if any_transparent and any_visible:
+            return True
+    return False
+
+
+def _read_times(path: Path) -> timing.Times:
+    with _open(path) as (container, stream):
+        return timing.read(path, container, stream, _decode)
+
+
+def _first(path: Path, decoded: Iterator[Any]) -> Any:
+    first = next(decoded, None)
+    if first is None:
+        raise InputError(f"{path}: has no frames")
+    return first
+
+
+def _decode(container: Any, stream: Any) -> Iterator[Any]:
+    """Yields the frames. In a video that was cut without re-encoding, the first ones may refer to missing frames: they are left out."""
+    decoder, has_keyframe, start = _decoder(stream), False, None
+    for packet in container.demux(stream):
+        if packet.is_keyframe and not has_keyframe:
+            has_keyframe, start = True, packet.pts
+        is_early = not has_keyframe or (start is not None and packet.size and (packet.pts is None or packet.pts < start))
+        try:
+            yield from decoder.decode(packet)
+        except av.InvalidDataError:
+            if not is_early:
+                raise
+
+
+def _decoder(stream: Any) -> Any:
+    """Returns the decoder of the stream, or one that reads its alpha channel."""
+    own = stream.codec_context
+    if stream.metadata.get("alpha_mode") != "1" or own.name not in ALPHA_DECODERS:
+        return own
+    decoder: Any = av.CodecContext.create(ALPHA_DECODERS[own.name], "r")
+    decoder.thread_count, decoder.options = own.thread_count, own.options
+    decoder.colorspace, decoder.color_range = own.colorspace, own.color_range
+    return decoder
+
+
+@contextmanager
+def _open(path: Path) -> Iterator[tuple[Any, Any]]:
+    """Yields the container and its video stream. Converts errors of PyAV to InputError."""
+    if not path.is_file():
+        raise InputError(f"{path}: file not found")
+    if path.stat().st_size == 0:
+        raise InputError(f"{path}: is empty")
+    strict = {"err_detect": "explode"}  # report damaged frames instead of repairing them silently
+    try:
+        with av.open(str(path.absolute()), options=strict) as container:
+            stream: Any = container.streams.best("video")
+            if stream is None or stream.codec_context is None:
+                raise InputError(f"{path}: has no video that can be decoded")
+            if stream.disposition & Disposition.attached_pic:
+                raise InputError(f"{path}: has no video, only a cover picture")
+            videos = [one for one in container.streams.video if not one.disposition & Disposition.attached_pic]
+            if len(videos) > 1:
+                notice(f"{path}: has {len(videos)} videos; only the one with {stream.width}x{stream.height} pixels is read")
+            if stream.codec_context.colorspace not in SUPPORTED:
+                raise InputError(f"{path}: stores colours in a rare way that cannot be read; convert it to BT.709 first")
+            stream.codec_context.thread_count = 1
+            stream.codec_context.options = strict
+            yield container, stream
+    except (av.FFmpegError, UnicodeDecodeError) as error:
+        raise InputError(f"{path}: is damaged or not a video ({getattr(error, 'strerror', None) or error})") from None
+
+
+def write_mp4(path: Path, frames: Iterable[UInt8[np.ndarray, "h w 3"]], frames_per_second: str, crf: int) -> None:
+    """If this is interrupted, `path` does not change."""
+    with outputs.replacing(path) as unfinished, writing_mp4(unfinished, frames_per_second, crf) as append:
+        for rgb in frames:
+            append(rgb)
+
+
+@contextmanager
+def writing_mp4(path: Path, frames_per_second: str, crf: int) -> Iterator[Callable[[UInt8[np.ndarray, "h w 3"]], None]]:
+    """Yields a function that appends a frame to an H.264 video. If the size is odd, the last row or column is repeated."""
+    with av.open(str(path.absolute()), "w", format="mp4", options={"movflags": "+faststart", "fflags": "+bitexact"}) as container:
+        stream = container.add_stream("libx264", rate=Fraction(frames_per_second))
+        stream.pix_fmt = "yuv420p"
+        stream.options = {"crf": str(crf), "g": str(KEYFRAME_INTERVAL), "x264-params": X264_PARAMETERS}
+        stream.options |= {"threads": "1", "flags": "+bitexact"}  # the same bytes in every run
+        context = stream.codec_context
+        context.colorspace, context.color_range = Colorspace.ITU709, ColorRange.MPEG
+        context.color_primaries = context.color_trc = BT709  # players guess wrongly if this is missing
+
+        def append(rgb: UInt8[np.ndarray, "h w 3"]) -> None:
+            height, width = rgb.shape[:2]
+            even = np.pad(rgb, ((0, height % 2), (0, width % 2), (0, 0)), mode="edge")
+            if not context.is_open:
+                stream.height, stream.width = even.shape[:2]
+            frame = av.VideoFrame.from_ndarray(even, format="rgb24")
+            container.mux(stream.encode(frame.reformat(format="yuv420p", dst_colorspace=Colorspace.ITU709)))
+
+        yield append
+        container.mux(stream.encode(None))

@@ -1,0 +1,105 @@
+"""Converts decoded frames to what a video player shows: the right colours and shape, upright,
+mirrored if the file says so, and black where they are transparent.
+"""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Any
+
+import numpy as np
+from av.video.reformatter import Interpolation
+from jaxtyping import UInt8
+
+from pipeline.io.images import on_black
+from pipeline.io.video import hdr
+
+BT709 = 1
+"""The number of the standard BT.709 for colours in video files."""
+
+UNKNOWN = (0, 2, 3)
+"""Numbers that do not say how a YUV video stores colours. Players then use BT.709 for HD, and BT.601 for smaller videos."""
+
+SUPPORTED = (*UNKNOWN, BT709, 4, 5, 6, 7, 9)
+
+SD_HEIGHT = 576
+"""HD videos have more rows."""
+
+LEAST_STRETCH = 0.02
+"""Pixels count as square if width and height differ by less. When ffmpeg scales a video and rounds its size, it stores such pixels."""
+
+
+@dataclass(frozen=True)
+class Display:
+    height: int
+    width: int
+    """The size of stored frames."""
+    stretched: int | None
+    """The width to scale stored frames to, if their pixels are not square."""
+    colours: int | None
+    """The number of the standard to read colours by, if the video does not say it."""
+    curve: str | None
+    """The transfer function of an HDR video: a value of hdr.CURVES."""
+    matrix: tuple[int, int, int, int]
+    """(a, b, c, d): the pixel (x, y) is shown at (a x + c y, b x + d y), plus an offset."""
+    has_alpha: bool
+    """Whether to use the alpha channel. Transparent pixels are black."""
+
+    @classmethod
+    def of(cls, first: Any, stream: Any) -> "Display":
+        """`first` is the first frame of the stream."""
+        is_yuv = len(first.format.components) > 2 and not first.format.is_rgb  # not grey, and without a colour table
+        ratio, curve = stream.sample_aspect_ratio, hdr.CURVES.get(stream.codec_context.color_trc)
+        is_stretched = ratio and abs(ratio - 1) > LEAST_STRETCH  # the width of a pixel divided by its height
+        matrix = first.side_data.get("DISPLAYMATRIX")
+        a, b, _, c, d = np.frombuffer(matrix, np.int32)[:5].tolist() if matrix else (1, 0, 0, 0, 1)
+        assumed = hdr.BT2020 if curve else BT709 if first.height > SD_HEIGHT else None
+        return cls(
+            height=first.height,
+            width=first.width,
+            stretched=round(first.width * ratio) if is_stretched else None,
+            colours=assumed if is_yuv and first.colorspace in UNKNOWN else None,
+            curve=curve,
+            matrix=(a, b, c, d),
+            has_alpha=any(component.is_alpha for component in first.format.components),
+        )
+
+    @property
+    def size(self) -> tuple[int, int]:
+        """Height and width of the frames that `rgb` returns."""
+        height, width = self.height, self.stretched or self.width
+        return (width, height) if self._is_turned else (height, width)
+
+    def rgb(self, frame: Any) -> UInt8[np.ndarray, "h w 3"]:
+        if self.colours:
+            frame.colorspace = self.colours
+        size = {"width": self.stretched, "interpolation": Interpolation.BICUBIC} if self.stretched else {}
+        rgb = (self._to_bt709(frame) if self.curve else frame).to_ndarray(format="rgb24", **size)
+        if self.has_alpha:
+            rgb = on_black(rgb, opacity(frame, **size))
+        a, b, c, d = self.matrix
+        if self._is_turned:
+            rgb, a, d = rgb.swapaxes(0, 1), c, b
+        return np.ascontiguousarray(rgb[:: -1 if d < 0 else 1, :: -1 if a < 0 else 1])
+
+    def conversion(self) -> dict[str, Any]:
+        """Returns what the first release did not do. It is a part of the result's key, so that such videos are read again."""
+        a, b, c, d = self.matrix
+        found = {"colours": self.colours == BT709 and "BT.709", "width": self.stretched, "mirrored": a * d < b * c}
+        return {name: value for name, value in found.items() if value}
+
+    @property
+    def _is_turned(self) -> bool:
+        a, b, _, _ = self.matrix
+        return abs(b) > abs(a)
+
+    @cached_property
+    def _to_bt709(self) -> Callable[[Any], Any]:
+        assert self.curve
+        return hdr.converter(self.curve, self.width, self.height)
+
+
+def opacity(frame: Any, **size: Any) -> UInt8[np.ndarray, "h w"]:
+    """Returns the alpha channel. `size`: as for `to_ndarray`."""
+    alpha: UInt8[np.ndarray, "h w"] = frame.to_ndarray(format="rgba", **size)[..., 3]
+    return alpha

@@ -1,0 +1,94 @@
+"""The maps that somebody begins with, so that the first look is a picture and not an empty canvas."""
+
+from dataclasses import dataclass, field
+from fractions import Fraction
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+from jaxtyping import UInt8
+
+from pipeline import paths, sample_world
+from pipeline.conditions.maps import MapKind
+from pipeline.dataset import things
+from pipeline.errors import unreadable
+from pipeline.extraction import pose_map
+from pipeline.io import arrays, manifest
+from pipeline.synthesis.map_files import maps_of_clip
+from pipeline.trained.step import map_names
+
+CITY, SEED = 2, 9001
+"""A street of the city on which the included model was trained, which it has not seen."""
+FRAMES = 45
+"""Maximum length of an example."""
+APART = 9
+"""After this many frames, the street shows other cars."""
+SIZE = 256, 128
+FILE = "example.npz"
+"""The name of an example beside the weights of a shared model."""
+THINGS = "things_"
+"""The names of their maps begin with this, here and in exported models."""
+
+
+@dataclass(frozen=True)
+class Example:
+    maps: dict[str, np.ndarray]
+    """The maps of a short video, `t h w` or `t h w channel`, as the stages store them."""
+    still: UInt8[np.ndarray, "h w 3"] | None = None
+    """A real frame of the training."""
+    frames_per_second: float = 15.0
+    things: dict[str, np.ndarray] = field(default_factory=dict)
+    """Maps with one thing in each frame, which somebody can add: see dataset/things.py."""
+
+    @property
+    def size(self) -> tuple[int, int]:
+        """Width and height."""
+        height, width = next(iter(self.maps.values())).shape[1:3]
+        return int(width), int(height)
+
+    def save(self, folder: Path) -> None:
+        still = {} if self.still is None else {"still": self.still}
+        things = {f"{THINGS}{name}": values for name, values in self.things.items()}
+        values: dict[str, Any] = {"frames_per_second": self.frames_per_second, **still, **self.maps, **things}
+        np.savez_compressed(folder / FILE, **values)
+
+    @classmethod
+    def load(cls, folder: Path) -> "Example":
+        with unreadable(f"{folder / FILE} is damaged"), np.load(folder / FILE) as file:
+            arrays = dict(file)
+        things = {name.removeprefix(THINGS): arrays.pop(name) for name in list(arrays) if name.startswith(THINGS)}
+        return cls(still=arrays.pop("still", None), frames_per_second=float(arrays.pop("frames_per_second")), maps=arrays, things=things)
+
+
+def of_dataset(dataset: str, kind: MapKind) -> Example:
+    """The first test clip, and a frame of the first training clip."""
+    clips = paths.stage(dataset, "clips")
+    test, train = ((manifest.clips(clips, split) or manifest.clips(clips))[0]["clip"] for split in ("test", "train"))
+    maps, real = maps_of_clip(dataset, test), arrays.reading(clips / test / "frames.zip")
+    read = maps.read(maps.usable_frames(len(maps))[:FRAMES] or range(1))
+    still = arrays.reading(clips / train / "frames.zip")["rgb"][0]
+    names = [row["clip"] for row in manifest.clips(clips, "train")]
+    added = things.of_clips(clips, names, partial(maps_of_clip, dataset), kind.palette) if kind.palette and kind.instances else {}
+    added.pop("rgb", None)
+    return Example({name: read[name] for name in map_names(kind)}, still, float(Fraction(real.attributes["frames_per_second"])), added)
+
+
+def without_dataset(kind: MapKind, width: int, height: int) -> Example:
+    """Renders a street if the model was trained on one. Other models begin with empty maps."""
+    if kind.palette and kind.palette.name == "sample_street" and not kind.edges and not kind.pose:
+        frames = list(sample_world.render(city=CITY, seed=SEED, num_frames=FRAMES, width=width, height=height))
+        maps = {name: np.stack([getattr(frame, name) for frame in frames]) for name in map_names(kind)}
+        parts = [{name: values[t : t + 1] for name, values in maps.items()} for t in range(0, FRAMES, APART)]
+        return Example(maps, frames[0].rgb, things=things.choose(parts, kind.palette, each=len(parts)))
+    empty: dict[str, np.ndarray] = {}
+    if kind.palette:
+        empty["label"] = np.full((1, height, width), kind.palette.learned[0], np.uint8)
+    if kind.instances:
+        empty["instance"] = np.zeros((1, height, width), np.uint16)
+    if kind.edges:
+        empty["edge"] = np.zeros((1, height, width, kind.edges), np.uint8)
+    if kind.pose:
+        nobody = np.zeros((height, width, kind.pose - pose_map.POSITION_CHANNELS), np.uint8)
+        empty["pose"] = np.concatenate([nobody, pose_map.position(height, width)], axis=-1)[None]
+    return Example(empty)

@@ -1,0 +1,109 @@
+"""Saves and loads trained generators.
+
+generator.safetensors has the weights. generator.json has the generator's class and arguments, and describes the maps that it needs
+(MapKind). The files of the stage train_image_generator begin with `image_generator`.
+"""
+
+import json
+from pathlib import Path
+from typing import Any, get_args
+
+import torch
+import torch.nn.functional as F
+from einops import rearrange
+from safetensors.torch import load_file, save_file
+from torch import Tensor
+
+from models.baselines import Baseline
+from models.feature_encoder import FEATURES
+from models.image_generator import FrameByFrame
+from models.slim import slim_weights
+from models.video_generator import VideoGenerator
+from pipeline.conditions.maps import MapKind
+from pipeline.errors import InputError, unreadable
+
+Network = VideoGenerator | FrameByFrame | Baseline
+CLASSES: dict[str, type[Network]] = {cls.__name__: cls for cls in get_args(Network)}
+
+
+def save_generator(folder: Path, generator: Network, arguments: dict[str, Any], kind: MapKind) -> None:
+    """`arguments` are those that `generator` was built with."""
+    folder.mkdir(parents=True, exist_ok=True)
+    name = "image_generator" if isinstance(generator, FrameByFrame) else "generator"
+    save_file({key: weight.contiguous() for key, weight in generator.state_dict().items()}, folder / f"{name}.safetensors")
+    description = {"class": type(generator).__name__, "generator": arguments, "maps": kind.as_attributes()}
+    (folder / f"{name}.json").write_text(json.dumps(description, indent=1, sort_keys=True))
+
+
+def save_mixtures(folder: Path, mixtures: dict[str, Any]) -> None:
+    """Adds them to the description of a saved generator."""
+    description = folder / "generator.json"
+    description.write_text(json.dumps({**json.loads(description.read_text()), "mixtures": mixtures}, indent=1, sort_keys=True))
+
+
+class TrainedGenerator:
+    """A generator in `network`, and in `kind` the maps that it needs."""
+
+    def __init__(self, folder: Path, device: str) -> None:
+        self.network, self.kind = _load(folder, "generator", device)
+        self.mixtures: dict[str, Any] = json.loads((folder / "generator.json").read_text()).get("mixtures", {})
+        """By label id, the mixture of Gaussians of its instances' features. Empty without `train.appearance`."""
+
+
+class TrainedImageGenerator:
+    """Like TrainedGenerator, for the stage train_image_generator."""
+
+    def __init__(self, folder: Path, device: str) -> None:
+        self.network, self.kind = _load(folder, "image_generator", device)
+
+
+def _load(folder: Path, name: str, device: str) -> tuple[Any, MapKind]:
+    description, readable_name = folder / f"{name}.json", name.replace("_", " ")
+    if not description.is_file():
+        how = "`vid2vid run NAME` trains the networks of a data set"
+        raise InputError(f"{folder}: no trained {readable_name} there ({description.name} is missing); {how}")
+    with unreadable(f"{folder}: the trained {readable_name} is damaged, train it again"):
+        values = json.loads(description.read_text())
+        network = CLASSES[values["class"]](**values["generator"])
+        network.load_state_dict(load_file(folder / f"{name}.safetensors"))
+        kind = MapKind.from_attributes(values["maps"])
+    # Without eval(): batch norms use the statistics of each frame, as in NVIDIA's published models.
+    network.to(device, memory_format=torch.channels_last)  # type: ignore[call-overload]
+    return network.requires_grad_(False), kind
+
+
+def with_more_channels(weight: Tensor, maps: int, added: int) -> Tensor:
+    """Adds channels to each of the `maps` that a first layer sees. Their weights are 0, so they have no influence at first."""
+    by_map = rearrange(weight, "out (maps c) h w -> out maps c h w", maps=maps)
+    return F.pad(by_map, (0, 0, 0, 0, 0, added)).flatten(1, 2)
+
+
+def load_generator_weights(generator: VideoGenerator, path: Path, parameter: str) -> None:
+    """Initializes `generator` with the trained weights in `path`, which is a file or the folder of a model.
+
+    `parameter` is the setting with this path, for error messages.
+    The weights may lack finer scales, which then keep their random weights. They may also include the branch that predicts
+    optical flow, even if `generator` has none.
+    """
+    own, maps = generator.state_dict(), generator.past_frames + 1
+    path = path / "generator.safetensors" if path.is_dir() else path
+    with unreadable(f"{parameter}: {path} is not a file with weights"):
+        weights = load_file(path)
+    if any(".narrow." in name for name in own) and not any(".narrow." in name for name in weights):
+        weights = slim_weights(weights, own)
+    if not any(".motion." in name for name in own):
+        weights = {name: weight for name, weight in weights.items() if ".motion." not in name}
+    for name, weight in weights.items():
+        expected = own[name].shape if name in own else weight.shape
+        if generator.encoder is not None and len(expected) == 4 and expected[1] == weight.shape[1] + maps * FEATURES:
+            weights[name] = with_more_channels(weight, maps, FEATURES)  # the maps are followed by the features of the encoder
+        elif weight.shape != expected:
+            shapes = f"{name} has the shape {tuple(weight.shape)} instead of {tuple(expected)}"
+            raise InputError(f"{parameter}: {path} does not fit train.generator, or the maps of this data set ({shapes})")
+    missing, unexpected = generator.load_state_dict(weights, strict=False)
+    # Names begin with `scales.NUMBER`. Whole scales may be missing, but not all, and not a part of one.
+    loaded_scales = {name.split(".")[1] for name in own if name not in missing}
+    wrongly_missing = [name for name in missing if name.split(".")[1] in loaded_scales or not loaded_scales]
+    if unexpected or wrongly_missing:
+        difference = f"it also has {unexpected[0]}" if unexpected else f"it lacks {wrongly_missing[0]}"
+        raise InputError(f"{parameter}: {path} does not fit train.generator ({difference})")

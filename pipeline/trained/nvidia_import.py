@@ -1,0 +1,98 @@
+"""`vid2vid import`: turns the published generators of NVIDIA/vid2vid into a model of this project.
+
+The folder of a published model has one file for each scale: latest_net_G0.pth, latest_net_G1.pth, ... The names and shapes of their
+weights tell how the networks are built.
+"""
+
+import re
+from pathlib import Path
+from typing import Any
+
+from torch import Tensor
+
+from models.nvidia_checkpoint import Weights, video_generator_weights
+from models.video_generator import VideoGenerator
+from pipeline.conditions.maps import FACE_CHANNELS, MapKind
+from pipeline.errors import InputError, unreadable
+from pipeline.extraction import pose_map
+from pipeline.io import outputs, palettes
+from pipeline.io.torch_files import read_weights
+from pipeline.trained.generator import save_generator, with_more_channels
+
+POSES = pose_map.channels(surface=True, keypoints=True) - pose_map.POSITION_CHANNELS
+"""The published networks do not see positions."""
+
+
+@outputs.cleaning_up()
+def run(folder: Path, out: Path, palette: str) -> None:
+    """`palette`: the classes of a model that was trained on labels."""
+    outputs.require_new_folder("NAME", out)
+    published = [read_weights(path) for path in _files(folder)]
+    with unreadable(f"{folder}: these are not generators of NVIDIA/vid2vid"):
+        arguments, weights = describe(published), video_generator_weights(published)
+        kind = _kind(arguments["map_channels"], palette, folder)
+        if kind.pose:
+            weights = {name: _blind_to_positions(weight, arguments, kind) for name, weight in weights.items()}
+            arguments["map_channels"] = kind.channels
+        generator = VideoGenerator(**arguments)
+        generator.load_state_dict(weights)
+    with outputs.replacing(out) as unfinished:
+        save_generator(unfinished, generator, arguments, kind)
+    first_frames = "" if kind.pose else " --first-frames IMAGES"
+    print(f"{out} has the model now. It turns {kind} into video: `vid2vid synthesize --model {out} --maps FOLDER{first_frames} ...`")
+    if first_frames:
+        print("It needs real first frames, because the published models of streets and faces never saw a video begin with nothing.")
+
+
+def describe(published: list[Weights]) -> dict[str, Any]:
+    """Returns the arguments of VideoGenerator. `published` has the weights of each scale, the coarsest first."""
+    coarsest = published[0]
+    first, past = coarsest["model_down_seg.1.weight"], coarsest["model_down_img.1.weight"]
+    past_frames = past.shape[1] // 3
+    return {
+        "map_channels": first.shape[1] // (past_frames + 1),
+        "width": first.shape[0],
+        "downsamplings": sum(weight.ndim == 4 for name, weight in coarsest.items() if re.match(r"model_down_seg\.\d+\.weight", name)) - 1,
+        "blocks": _blocks(coarsest, "model_down_seg") + _blocks(coarsest, "model_res_img"),
+        "fine_blocks": _blocks(published[1], "model_up_img") if len(published) > 1 else 0,
+        "scales": len(published),
+        "past_frames": past_frames,
+        "foreground": any(name.startswith("indv_") for name in coarsest),
+        "warping": any(name.startswith("model_final_flow") for name in coarsest),
+        "norm": "batch" if "model_down_seg.2.weight" in coarsest else "instance",
+        "skips_empty_past": False,
+    }
+
+
+def _blocks(weights: Weights, part: str) -> int:
+    return len({name.split(".")[1] for name in weights if name.startswith(f"{part}.") and "conv_block" in name})
+
+
+def _files(folder: Path) -> list[Path]:
+    found = sorted(folder.glob("latest_net_G[0-9].pth"))
+    if [path.name for path in found] != [f"latest_net_G{scale}.pth" for scale in range(len(found))] or not found:
+        have = ", ".join(path.name for path in found) or "none of these"
+        raise InputError(f"{folder}: needs latest_net_G0.pth, and the files of finer scales without a gap; it has {have}")
+    return found
+
+
+def _kind(channels: int, palette: str, folder: Path) -> MapKind:
+    labels = palettes.load(palette)
+    if channels in (labels.num_labels, labels.num_labels + 1):  # first: labels can have as many channels as faces or poses
+        return MapKind(labels, instances=channels > labels.num_labels, edges=0, pose=0)
+    if channels == FACE_CHANNELS:
+        return MapKind(None, instances=False, edges=FACE_CHANNELS, pose=0)
+    if channels == POSES:
+        return MapKind(None, instances=False, edges=0, pose=POSES + pose_map.POSITION_CHANNELS)
+    raise InputError(
+        f"{folder}: this model was trained on maps of {channels} channels, but the palette {palette} has {labels.num_labels} labels: "
+        "name the right one with --palette"
+    )
+
+
+def _blind_to_positions(weight: Tensor, arguments: dict[str, Any], kind: MapKind) -> Tensor:
+    """Adds zeros for the channels of positions, if this is the weight of a layer that sees poses."""
+    frames = arguments["past_frames"] + 1
+    if weight.ndim != 4 or weight.shape[1] != frames * arguments["map_channels"]:
+        return weight
+    return with_more_channels(weight, frames, kind.channels - arguments["map_channels"])

@@ -1,0 +1,114 @@
+"""`vid2vid export MODEL FOLDER --onnx`: the step of a generator as ONNX, its description, an example, and the web page that runs it.
+
+first.onnx, next.onnx   the step for a video's first frame, and for all others
+model.json              the inputs and their order, classes, and the frame rate
+label.bin, ...          maps to begin with: arrays as in model.json, compressed by zlib
+things_label.bin, ...   maps of things to add, one in each frame
+still.png               a real frame of the training
+run_model.py            runs the model with numpy and onnxruntime alone
+index.html, ...         runs the model in the browser
+"""
+
+import copy
+import json
+import shutil
+import warnings
+import zlib
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+import torch
+
+from pipeline import visualize
+from pipeline.progress import notice
+from pipeline.trained.examples import THINGS, Example
+from pipeline.trained.generator import TrainedGenerator
+from pipeline.trained.looks import look_tables
+from pipeline.trained.onnx.graph import join_convolutions, with_exported_norms
+from pipeline.trained.onnx.quantization import quantize
+from pipeline.trained.step import Step
+
+OPSET = 18
+"""ONNX Runtime Web has GridSample for opsets 16 to 19 on WebGPU."""
+
+TYPES = {"label": "uint8", "instance": "int32", "edge": "uint8", "pose": "uint8", "looks": "float32"}
+LOOKS = 6
+"""Number of looks to choose from."""
+
+
+def write(generator: TrainedGenerator, example: Example, folder: Path, about: dict[str, Any], *, fast: bool = False) -> None:
+    """Writes the model and its example. `about` is added to the description.
+
+    `fast`: for this computer's processor, and not for browsers. Frames look the same, but are not exactly those of PyTorch.
+    """
+    arrays = describe(generator, example, folder, about)
+    write_steps(generator, {name: torch.from_numpy(values[0]) for name, values in arrays.items()}, folder, fast)
+    if fast:
+        try:
+            quantize(folder)
+        except Exception as error:  # ONNX Runtime's errors have no common class
+            notice(f"the model stays in float32, which is slower, because ONNX Runtime cannot quantize it: {error}")
+    shutil.copyfile(Path(__file__).with_name("run_model.py"), folder / "run_model.py")
+
+
+def describe(generator: TrainedGenerator, example: Example, folder: Path, about: dict[str, Any]) -> dict[str, np.ndarray]:
+    """Writes all but the model itself, which takes no time. Returns the maps of the example."""
+    folder.mkdir(parents=True, exist_ok=True)
+    arrays = {name: values.astype(TYPES[name]) for name, values in example.maps.items()}
+    if generator.mixtures:
+        arrays["looks"] = look_tables(generator.mixtures, generator.kind.num_labels, LOOKS)
+    inputs = {name: {"type": TYPES[name], "count": len(values), "shape": values.shape[1:]} for name, values in arrays.items()}
+    for name, values in arrays.items():
+        _write_array(values, folder / f"{name}.bin")
+    for name, values in example.things.items():
+        _write_array(values.astype(TYPES[name]), folder / f"{THINGS}{name}.bin")
+    if example.still is not None:
+        visualize.save(folder / "still.png", example.still)
+    palette = generator.kind.palette
+    description = {
+        "steps": step_files(generator),
+        "inputs": inputs,
+        "width": example.size[0],
+        "height": example.size[1],
+        "still": example.still is not None,
+        "classes": palette.as_attributes()["classes"] if palette else [],
+        "void": 255,
+        "frames_per_second": example.frames_per_second,
+        "things": len(example.things.get("label", ())),
+        **about,
+    }
+    (folder / "model.json").write_text(json.dumps(description, indent=1))
+    return arrays
+
+
+def _write_array(values: np.ndarray, path: Path) -> None:
+    path.write_bytes(zlib.compress(np.ascontiguousarray(values).tobytes()))
+
+
+def step_files(generator: TrainedGenerator) -> list[str]:
+    return ["first.onnx", *(["next.onnx"] if Step(generator, first=True).state() else [])]
+
+
+def write_steps(generator: TrainedGenerator, inputs: dict[str, torch.Tensor], folder: Path, fast: bool) -> None:
+    """Writes first.onnx and next.onnx. `inputs` are those of one frame, and give their shapes."""
+    with torch.inference_mode():
+        step = Step(generator, first=True)
+        _, *state = step(*(inputs[name] for name in step.inputs()))
+    for name in step_files(generator):
+        step = Step(generator, first=name == "first.onnx")
+        given = inputs | dict(zip(step.state(), (x.clone() for x in state), strict=True))
+        step.network = with_exported_norms(copy.deepcopy(generator.network).to(memory_format=torch.contiguous_format), fast=fast)
+        with warnings.catch_warnings(action="ignore"):  # about the exporter's own code
+            program = torch.onnx.export(
+                step,
+                tuple(given[one] for one in step.inputs()),
+                input_names=step.inputs(),
+                output_names=["frame", *(f"next_{one}" for one in step.state())],
+                opset_version=OPSET,
+                dynamo=True,
+                verbose=False,
+            )
+        assert program is not None
+        program.save(folder / name)
+        join_convolutions(folder / name)

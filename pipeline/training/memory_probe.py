@@ -1,0 +1,146 @@
+"""Takes training steps with blank frames, which need as much time and memory as real ones."""
+
+import gc
+from collections.abc import Callable
+from typing import Any
+
+import pandas as pd
+import torch
+
+from models.video_generator import VideoGenerator
+from pipeline import params
+from pipeline.conditions.maps import MapKind
+from pipeline.errors import InputError, is_out_of_memory
+from pipeline.trained.generator import Network
+from pipeline.training import setup
+from pipeline.training.batch import Batch, Carried, StepInput, carry
+from pipeline.training.devices import Devices
+from pipeline.training.schedule import Schedule, Step
+from pipeline.training.windows import Window, frame_groups
+
+
+def late_step(schedule: Schedule, phase: int) -> Step:
+    """The last step of the phase's last whole sequence. `phase` counts from 0."""
+    first = schedule.ends[phase - 1] + 1 if phase else 1
+    for number in reversed(range(first, schedule.ends[phase] + 1)):
+        step = schedule[number]
+        if step.first_frame + step.phase.window_frames == step.sequence_frames:
+            return step
+    return schedule[schedule.ends[phase]]
+
+
+def blank_window(step: Step, p: params.Train, kind: MapKind, size: tuple[int, int], *, past: int, sequences: int) -> Window:
+    """A window like those of `Windows`, in which all is 0. `size`: width and height. `past`: number of real frames before the sequences."""
+    frames, (width, height) = step.phase.window_frames, size
+    strides = p.group_strides if step.phase.discriminators else []
+    before = max(past, min(step.first_frame, 2 * max(strides, default=0)))
+
+    def blank(*shape: int, dtype: torch.dtype = torch.uint8) -> torch.Tensor:
+        return torch.zeros(sequences, *shape, dtype=dtype)
+
+    window = {
+        "before": blank(before, height, width, 3),
+        "real": blank(frames, height, width, 3),
+        "faces": blank(frames, 2, dtype=torch.int16),
+        "optical_flow": blank(frames, height, width, 2, dtype=torch.float16),
+        "confidence": blank(frames, height, width),
+    }
+    channels = {"instance_edge": int(kind.instances), "edge": kind.edges, "pose": kind.pose}
+    window |= {name: blank(past + frames, number, height, width) for name, number in channels.items() if number}
+    if kind.palette:
+        window["label"] = blank(past + frames, height, width)
+    if p.appearance:
+        window |= {"seen": blank(past + frames, height, width, 3), "instance": blank(past + frames, height, width, dtype=torch.int32)}
+    for stride in strides:
+        if groups := frame_groups(step, stride):
+            window[f"group_flow/{stride}"] = blank(len(groups), 2, height, width, 2, dtype=torch.float16)
+    return window
+
+
+def repeated_step(
+    p: params.Train,
+    kind: MapKind,
+    size: tuple[int, int],
+    device: str | torch.device,
+    *,
+    phase: int = -1,
+    max_frames: int = 1000,
+    processes: int = 1,
+    network: type[Network] = VideoGenerator,
+) -> Callable[[], None]:
+    """Returns a function that takes a late step of this phase with new networks, and waits for it.
+
+    `size`: width and height of the clips. `max_frames` limits the length of sequences. `processes` share a batch. The first call also
+    takes the first step of the sequence, for the frames before and the state of the optimizers.
+    """
+    devices, schedule = Devices(device, alone=True), Schedule(p.phases(), max_frames)
+    late = late_step(schedule, phase % len(p.phases()))
+    trainer, carried = setup.vid2vid(p, kind, devices, network), list[Carried]()
+
+    def take(step: Step, earlier: Carried | None) -> Carried:
+        sequences = -(-step.phase.batch_size // processes)
+        window = blank_window(step, p, kind, size, past=trainer.generator.past_frames, sequences=sequences)
+        batch = Batch.of(window, step, kind, devices.device, p.generator.scales - step.phase.scales)
+        fake, _ = trainer.step(StepInput(step, batch, earlier), p, devices)
+        return carry(fake, earlier, p.group_strides)
+
+    def take_late() -> None:
+        if late.first_frame and not carried:
+            first = take(schedule[late.sequence_start], None)
+            missing = min(2 * max(p.group_strides, default=0), late.first_frame) - first.frames.shape[1]
+            carried.append(Carried(first.state, torch.cat([first.frames, *[first.frames[:, :1]] * missing], dim=1)))
+        take(late, carried[0] if carried else None)
+        if devices.device.type == "cuda":
+            torch.cuda.synchronize()
+
+    return take_late
+
+
+def require_memory(p: params.Train, clips: pd.DataFrame, kind: MapKind, devices: Devices, network: type[Network]) -> None:
+    """Raises InputError if the GPU has too little memory for the training. The message names settings that fit."""
+    width, height = p.augmentation.crop or (int(clips["width"].iloc[0]), int(clips["height"].iloc[0]))
+    shared: dict[str, Any] = {"max_frames": int(clips["num_frames"].median()), "processes": devices.world_size, "network": network}
+
+    def take_steps(p: params.Train, phase: int) -> None:
+        take = repeated_step(p, kind, (width, height), devices.device, phase=phase, **shared)
+        take()
+        take()  # with the state that the first step gave to the optimizers
+
+    refuse_too_large(p, take_steps, devices)
+
+
+def refuse_too_large(p: params.Train, take_steps: Callable[[params.Train, int], object], devices: Devices) -> None:
+    """`take_steps` takes late steps with these settings, of the phase with this number."""
+    if not devices.any(not _fits(p, take_steps)):
+        return
+    changes: dict[str, Any] = {}
+    can_checkpoint = p.generator.norm == "instance"
+    for name, value in (("checkpointing", can_checkpoint), ("precision", "bfloat16"), ("batch_size", devices.world_size)):
+        if _with(p, {name: value}) == p:
+            continue
+        changes[name] = value
+        if not devices.any(not _fits(_with(p, changes), take_steps)):
+            settings = ", ".join(f"train.{name} {str(value).lower()}" for name, value in changes.items())
+            everywhere = " (also in train.earlier_phases)" if "batch_size" in changes and p.earlier_phases else ""
+            raise InputError(f"this training needs more memory than the GPU has; it fits with {settings}{everywhere}")
+    raise InputError("this training needs more memory than the GPU has: try smaller clips, or a smaller train.window_frames")
+
+
+def _with(p: params.Train, changes: dict[str, Any]) -> params.Train:
+    """Changes the settings of all phases."""
+    of_phases = {name: value for name, value in changes.items() if name in params.PhaseSettings.model_fields}
+    return p.with_phases(lambda _: of_phases).model_copy(update=changes)
+
+
+def _fits(p: params.Train, take_steps: Callable[[params.Train, int], object]) -> bool:
+    try:
+        for phase in range(len(p.phases())):
+            take_steps(p, phase)
+    except Exception as error:
+        if not is_out_of_memory(error):
+            raise
+        return False
+    finally:
+        gc.collect()  # some networks refer to themselves
+        torch.cuda.empty_cache()  # does nothing without a GPU
+    return True

@@ -1,0 +1,66 @@
+"""Labels follow the strokes of a person: patches that look like those under a stroke get its class.
+
+This is the regression of a Gaussian process: the found labels are its mean, and the strokes are what has been observed. Where somebody
+confirms a label, it also holds against strokes elsewhere.
+"""
+
+import numpy as np
+import torch
+from jaxtyping import Bool, Float, UInt8
+from torch import Tensor
+from torch.nn import functional as F
+
+from pipeline.extraction.segmenter.network import normalised
+from pipeline.extraction.segmenter.patches import PatchFeatures, shares_of, sharpened
+from pipeline.weights import dinov2
+
+REACH = 0.25
+"""How different patches may look that a stroke still changes. With a larger value, fewer strokes are needed, but more go too far."""
+
+NOISE = 0.1
+"""How far labels may differ from a stroke, as a variance."""
+
+COVERED = 0.15
+"""A stroke counts in patches of which it covers at least this share."""
+
+LEAST_GAIN = 0.1
+"""A pixel only changes to a class whose score the strokes have raised by this much. So other labels keep their fine outlines."""
+
+NEARBY = 0.05
+"""Where a class already has this share, it only grows into classes that a stroke crosses. Otherwise, one stroke would widen all cars."""
+
+
+class Follower:
+    @torch.inference_mode()
+    def __init__(self, rgb: UInt8[np.ndarray, "n h w 3"]) -> None:
+        backbone = PatchFeatures()
+        features = torch.cat([backbone(normalised(one[None], "cpu"))["out"][:, -dinov2.WIDTH :] for one in rgb])  # the last layer
+        self.size = features.shape[-2:]
+        points = _points(features)
+        self.points = F.normalize(points - points.mean(dim=0), dim=1)
+        self.colours = torch.from_numpy(rgb).movedim(-1, 1) / 255
+
+    @torch.inference_mode()
+    def labels(
+        self, found: UInt8[np.ndarray, "n h w"], drawn: UInt8[np.ndarray, "n h w"], is_drawn: Bool[np.ndarray, "n h w"]
+    ) -> UInt8[np.ndarray, "n h w"]:
+        """`found`: the labels before anybody has drawn."""
+        if not is_drawn.any():
+            return found
+        ids = np.unique(np.concatenate([found[~is_drawn], drawn[is_drawn]]))
+        shares = _points(shares_of(found, ids.tolist(), self.size))
+        strokes = _points(shares_of(np.where(is_drawn, drawn.astype(np.int16), -1), ids.tolist(), self.size))
+        covered = strokes.sum(dim=1)
+        seen = covered >= min(COVERED, covered.max().item())
+        alike = torch.exp((self.points @ self.points[seen].T - 1) / REACH)
+        uncertainty = torch.diag(NOISE / covered[seen])
+        change = torch.linalg.solve(alike[seen] + uncertainty, strokes[seen] / covered[seen, None] - shares[seen])
+        before, added = (one.unflatten(0, (len(found), *self.size)).movedim(-1, 1) for one in (shares, alike @ change))
+        best = sharpened(before + added, self.colours).argmax(dim=1, keepdim=True)
+        nearby, gain = (F.interpolate(one, found.shape[1:], mode="bilinear").gather(1, best)[:, 0].numpy() for one in (before, added))
+        changes = (gain > LEAST_GAIN) & ((nearby < NEARBY) | np.isin(found, found[is_drawn]))
+        return np.where(is_drawn, drawn, np.where(changes, ids[best[:, 0].numpy()], found))
+
+
+def _points(maps: Float[Tensor, "n c rows columns"]) -> Float[Tensor, "m c"]:
+    return maps.movedim(1, -1).flatten(0, 2)

@@ -1,0 +1,75 @@
+"""The local web server of `vid2vid label`."""
+
+import io
+from collections.abc import Callable
+from dataclasses import replace
+from typing import Any
+
+import numpy as np
+from PIL import Image
+from starlette.applications import Starlette
+from starlette.concurrency import run_in_threadpool
+from starlette.requests import Request
+from starlette.responses import JSONResponse, Response
+from starlette.routing import Mount, Route
+from starlette.staticfiles import StaticFiles
+
+from pipeline.io import palettes
+from pipeline.io.palettes import VOID, Class, colours
+from pipeline.web.label.follow import Follower
+from pipeline.web.label.pictures import Pictures
+from pipeline.web.local_page import GUARD
+
+MOST_CLASSES = 60
+
+KNOWN = ("camvid", "cityscapes_train")
+"""Palettes whose names of classes are suggested."""
+
+
+def application(name: str, pictures: Pictures, after: str, save: Callable[[Pictures], str]) -> Starlette:
+    """`after` says what `vid2vid run` then does. `save` returns a sentence for the page."""
+    follower, shape = Follower(pictures.rgb), pictures.label.shape
+    known = {one.name: one.thing for palette in KNOWN for one in palettes.load(palette).classes if one.learned}
+    things = {name for name, thing in known.items() if thing} | {one.name for one in pictures.classes if one.thing}
+
+    def about(_request: Request) -> Response:
+        taken = {one.id: one.colour for one in pictures.classes}
+        ids = [id_ for id_ in range(VOID) if id_ not in taken][: MOST_CLASSES - len(taken)]
+        free = zip(ids, colours.distinct(len(ids), list(taken.values())), strict=True)
+        answer = {
+            **{"name": name, "width": shape[2], "height": shape[1], "names": sorted(known), "run": f"vid2vid run {name}", "after": after},
+            "classes": [_described(one.id, one.colour, name=one.name) for one in pictures.classes],
+            "free": [_described(id_, colour) for id_, colour in free],
+        }
+        return JSONResponse(answer)
+
+    def picture(request: Request) -> Response:
+        file = io.BytesIO()
+        Image.fromarray(pictures.rgb[request.path_params["number"]]).save(file, "png")
+        return Response(file.getvalue(), media_type="image/png")
+
+    async def labels(request: Request) -> Response:
+        """Takes the found ids, then the drawn ids, then where somebody has drawn. Returns the labels that follow."""
+        if request.method == "GET":
+            return Response(pictures.label.tobytes())
+        found, drawn, is_drawn = np.frombuffer(await request.body(), np.uint8).reshape(3, *shape)
+        return Response((await run_in_threadpool(follower.labels, found, drawn, is_drawn.astype(bool))).tobytes())
+
+    async def store(request: Request) -> Response:
+        given = await request.json()
+        label = np.array(given["ids"], np.uint8).reshape(shape)
+        classes = tuple(Class(**one, thing=one["name"].lower() in things) for one in given["classes"] if one["id"] in label)
+        return Response(await run_in_threadpool(save, replace(pictures, label=label, classes=classes)))
+
+    routes = [
+        Route("/about.json", about),
+        Route("/pictures/{number:int}.png", picture),
+        Route("/labels", labels, methods=["GET", "POST"]),
+        Route("/save", store, methods=["POST"]),
+        Mount("/", StaticFiles(packages=[("pipeline.label", "web"), ("pipeline.play", "web")], html=True)),
+    ]
+    return Starlette(routes=routes, middleware=[GUARD])
+
+
+def _described(id_: int, colour: colours.Colour, **more: str) -> dict[str, Any]:
+    return {"id": id_, "colour": colour, **more}

@@ -1,0 +1,51 @@
+"""Downloads files from the Hugging Face hub and from other addresses. wheels.py takes files out of Python packages."""
+
+import fcntl
+import socket
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from http.client import HTTPException
+from importlib import import_module
+from pathlib import Path
+
+from pipeline.errors import InputError, one_line, unreadable
+from pipeline.fingerprint import file_sha256
+from pipeline.weights.hub import SITE
+
+TIMEOUT_SECONDS = 60
+
+
+def from_hub(url: str, sha256: str) -> Path:
+    """Returns the path in the hub's own cache, which keeps the file. `url`: OWNER/MODEL/resolve/COMMIT/FILE on the hub.
+
+    That cache does not check its files. If the hash does not begin with `sha256`, the file is downloaded once more.
+    """
+    from huggingface_hub import hf_hub_download  # takes a second
+
+    owner, model, _, commit, file = url.removeprefix(SITE).split("/", 4)
+    with unreadable(f"{url}: the download failed"):
+        cached = hf_hub_download(f"{owner}/{model}", file, revision=commit)
+        if not file_sha256(Path(cached)).startswith(sha256):
+            cached = hf_hub_download(f"{owner}/{model}", file, revision=commit, force_download=True)
+    return Path(cached).resolve()
+
+
+def from_address(url: str, file: Path, sha256: str) -> None:
+    """Saves the file if its hash begins with `sha256`."""
+    # Importing torch takes seconds. It is imported by name, because stages that only read weights do not compute with torch.
+    torch_hub = import_module("torch.hub")
+    socket.setdefaulttimeout(TIMEOUT_SECONDS)
+    try:
+        torch_hub.download_url_to_file(url, str(file), hash_prefix=sha256 or None, progress=sys.stderr.isatty())
+    except (OSError, HTTPException, RuntimeError) as error:  # a wrong hash is a RuntimeError
+        raise InputError(f"{url}: {one_line(error)}") from None
+
+
+@contextmanager
+def one_at_a_time(folder: Path) -> Iterator[None]:
+    """Waits until no other process downloads to the folder. On drives without file locks, two may download the same file, which is safe."""
+    with (folder / ".lock").open("a") as file:  # closing the file releases the lock
+        with suppress(OSError):
+            fcntl.flock(file, fcntl.LOCK_EX)
+        yield

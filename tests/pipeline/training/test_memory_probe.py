@@ -1,0 +1,61 @@
+import pytest
+import torch
+
+from models.baselines.covst import Covst
+from models.video_generator import VideoGenerator
+from pipeline.errors import InputError
+from pipeline.training import memory_probe
+from pipeline.training.devices import Devices
+from pipeline.training.schedule import Schedule
+from pipeline.training.trainer import Trainer
+from tests.pipeline.training.tiny_trainings import PHASES, section
+
+
+def test_blank_windows_have_the_form_of_real_ones(folder):
+    p = section(**PHASES, start_from_nothing=0.0, batch_size=2)
+    windows = folder.windows(p)
+    for number in range(1, windows.schedule.steps + 1):
+        real = windows[number]
+        blank = memory_probe.blank_window(windows.schedule[number], p, folder.kind, tuple(real["real"].shape[3:1:-1]), past=2, sequences=2)
+        assert {name: (x.shape, x.dtype) for name, x in blank.items()} == {name: (x.shape, x.dtype) for name, x in real.items()}
+
+
+def test_the_late_step_ends_the_last_whole_sequence(folder):
+    windows = folder.windows(section(steps=8))
+    assert [memory_probe.late_step(windows.schedule, 0).number, memory_probe.late_step(windows.schedule, 0).first_frame] == [6, 4]
+
+
+@pytest.mark.parametrize("network", [VideoGenerator, Covst])
+def test_late_steps_of_all_phases_can_be_taken_with_blank_frames(folder, network, monkeypatch):
+    taken, step = list[int](), Trainer.step
+    monkeypatch.setattr(
+        Trainer, "step", lambda self, step_input, *rest: taken.append(step_input.step.number) or step(self, step_input, *rest)
+    )
+    p = section(**{**PHASES, "generator": {**PHASES["generator"], "foreground": network is VideoGenerator}})
+    for phase in range(len(p.phases())):
+        take = memory_probe.repeated_step(p, folder.kind, (48, 32), "cpu", phase=phase, max_frames=8, network=network)
+        take()
+        assert taken[-1] == memory_probe.late_step(Schedule(p.phases(), 8), phase).number
+
+
+@pytest.mark.parametrize(
+    ("needed", "message"),
+    [
+        ({"checkpointing": True}, "it fits with train.checkpointing true$"),
+        (
+            {"checkpointing": True, "batch_size": 1},
+            "bfloat16, train.batch_size 1 .also in train.earlier_phases.$",
+        ),
+        ({"window_frames": 1}, "try smaller clips"),
+    ],
+)
+def test_settings_that_do_not_fit_are_refused_with_those_that_do(needed, message):
+    def take_step(p, phase):
+        of_phase = p.phases()[phase]
+        if any(getattr(of_phase, name, getattr(p, name)) != value for name, value in needed.items()):
+            raise torch.OutOfMemoryError
+
+    devices = Devices("cpu")
+    with pytest.raises(InputError, match=message):
+        memory_probe.refuse_too_large(section(**PHASES, batch_size=4), take_step, devices)
+    memory_probe.refuse_too_large(section(**PHASES, **{"batch_size": 1, "window_frames": 1, "checkpointing": True}), take_step, devices)
