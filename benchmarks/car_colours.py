@@ -11,10 +11,10 @@ import pandas as pd
 
 from benchmarks.measure import print_table
 from pipeline import paths
-from pipeline.dataset.instance_classes import appearance_ids
+from pipeline.conditions.appearance_ids import appearance_ids
+from pipeline.conditions.maps import Maps
 from pipeline.io import arrays, manifest
-from pipeline.synthesis.map_files import maps_of_clip
-from pipeline.trained.generate import frames_to_generate, generate, with_looks
+from pipeline.trained.generate import generate
 from pipeline.trained.generator import TrainedGenerator
 from pipeline.trained.looks import Looks
 from pipeline.training.appearance import describe
@@ -43,8 +43,8 @@ def main() -> None:
 
 def colour_errors(dataset: str, clip: str, generator: TrainedGenerator) -> pd.DataFrame:
     """Returns for each frame and `car` how far its mean RGB colour is from the real one, with its `own` and with the `other` features."""
-    maps = maps_of_clip(dataset, clip)
-    frames = list(frames_to_generate(maps, generator, clip))
+    maps = Maps.of_clip(dataset, clip)
+    frames = list(range(len(maps)))
     rgb = arrays.reading(paths.stage(dataset, "clips") / clip / "frames.zip")["rgb"].take(frames)
     assert generator.kind.palette and generator.network.encoder
     car = next(one.id for one in generator.kind.palette.classes if one.name == "car")
@@ -58,7 +58,9 @@ def colour_errors(dataset: str, clip: str, generator: TrainedGenerator) -> pd.Da
     stored = maps.read(frames)
     masks = np.where(stored["label"] == car, appearance_ids(stored["label"], stored["instance"]), 0)
     rows = []
-    videos = (generate(generator, [with_looks(maps.read([t]), Looks(looks)) for t in frames], "cpu") for looks in (own, other))
+    each = list(maps.one_by_one(range(len(maps))))
+    given = ([one | {"appearance": Looks(looks).of(one["label"], one["instance"])} for one in each] for looks in (own, other))
+    videos = (generate(generator, with_looks, "cpu") for with_looks in given)
     for t, (with_own, with_other) in enumerate(zip(*videos, strict=True)):
         for id_ in cars:
             pixels = masks[t] == id_

@@ -14,9 +14,11 @@ from jaxtyping import Float
 
 from benchmarks.measure import print_table
 from pipeline import params, paths
+from pipeline.conditions.maps import Maps
+from pipeline.conditions.pose import body_points
 from pipeline.io import arrays, manifest
 from pipeline.params.file import load
-from pipeline.synthesis.body_fit import body_points
+from pipeline.trained.folder import ModelFolder
 from pipeline.trained.video_maps import find_maps
 
 
@@ -35,7 +37,11 @@ def errors(dataset: str, clip: str, entry: params.Entry) -> tuple[float, float]:
     """Returns the error of the generated video, and that of the first real frame."""
     stage, generated = "pose" if entry.pose.backend else "edges", paths.stage(dataset, "synthesize") / clip
     with TemporaryDirectory() as folder:
-        find_maps(generated, entry, Path(folder), "cpu")
+        (Path(folder) / "frames.zip").symlink_to((generated / "frames.zip").resolve())
+        model = ModelFolder.find(dataset)
+        finding = model.finding(Maps.of_clip(dataset, clip).kind)
+        assert finding
+        find_maps(Path(folder), finding, model.labeller, "cpu")
         found = points(Path(folder), stage)
     begins, first = (
         arrays.reading(paths.stage(dataset, name) / clip / "frames.zip").attributes["first_frame"] for name in ("synthesize", "clips")
@@ -51,7 +57,8 @@ def mean_distance(some: Float[np.ndarray, "_ n 2"], others: Float[np.ndarray, "t
 
 def points(folder: Path, stage: str) -> Float[np.ndarray, "t n 2"]:
     """Returns x and y; NaN = not found."""
-    return body_points([folder]) if stage == "pose" else arrays.reading(folder / "edges.zip")["landmarks"][:]
+    file = arrays.reading(folder / f"{stage}.zip")
+    return body_points(file["keypoints"][:][:, 0]) if stage == "pose" else file["landmarks"][:]
 
 
 if __name__ == "__main__":

@@ -16,6 +16,8 @@ from benchmarks.measure import PARAMS, median_seconds, print_table
 from benchmarks.training_step import training_step
 from models.video_generator import VideoGenerator
 from pipeline import launch, params
+from pipeline.conditions.instances import Instances
+from pipeline.conditions.labels import Labels
 from pipeline.conditions.maps import MapKind
 from pipeline.conditions.tensors import tensor_to_frames
 from pipeline.errors import InputError, is_out_of_memory
@@ -23,7 +25,7 @@ from pipeline.io import palettes
 from pipeline.params import yaml_file
 from pipeline.params.file import CATALOG, Params
 
-MAPS = MapKind(palettes.load("cityscapes"), instances=True, edges=0, pose=0)
+MAPS = MapKind(Labels(palettes.load("cityscapes")), Instances())
 
 
 def main() -> None:

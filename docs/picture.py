@@ -11,9 +11,9 @@ import numpy as np
 from PIL import Image
 
 from pipeline import paths, sample_world, visualize
+from pipeline.conditions.maps import Maps
 from pipeline.io import arrays, palettes
 from pipeline.io.split_table import read_index
-from pipeline.synthesis.map_files import maps_of_clip
 from pipeline.synthesis.pretrained import synthesize
 
 FOLDER = Path(__file__).parent
@@ -37,7 +37,7 @@ def test_clip(dataset: str, *, as_video: bool) -> None:
     """The first test clip: maps, generated frames, real frames. As four frames below each other, or as videos side by side."""
     name, start = read_index(paths.stage(dataset, "dataset"), "test").iloc[0][["clip", "start"]]
     made, real = (arrays.reading(paths.stage(dataset, stage) / name / "frames.zip")["rgb"] for stage in ("synthesize", "clips"))
-    maps = maps_of_clip(dataset, name)
+    maps = Maps.of_clip(dataset, name)
     if as_video:
         pictures = [maps.picture(start + t) for t in range(len(made))]
         animate(dataset, [[pictures], [made], [real[start:]]], num_frames=len(made), frames_per_second=15)

@@ -100,7 +100,7 @@ def data_files(module: str) -> list[Path]:
     """Returns files with the same name as the module but another extension, such as page.html.j2 for page.py."""
     path = module_file(module)
     assert path is not None, module
-    return sorted(file for file in path.parent.glob(f"{path.stem}.*") if file.suffix in DATA_ENDINGS)
+    return sorted(file for file in path.parent.glob(f"{module.rpartition('.')[2]}.*") if file.suffix in DATA_ENDINGS)
 
 
 def library_versions(modules: list[str]) -> dict[str, str]:

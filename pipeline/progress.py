@@ -3,8 +3,9 @@
 import sys
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
+from dataclasses import dataclass
 from functools import cache
-from typing import Any, TypeVar
+from typing import Any, Generic, TypeVar
 
 from tqdm import tqdm
 
@@ -42,10 +43,12 @@ class Bar(tqdm):  # type: ignore[misc]  # tqdm has no types
     seconds_left: float | None = None
     """Set it if later items take longer than earlier ones. Otherwise, it is computed from the speed."""
 
-    def __init__(self, name: str, total: int, done: int = 0, unit: str = "it") -> None:
+    def __init__(self, name: str, total: int | None, done: int = 0, unit: str = "it") -> None:
         """`done` items were finished by an earlier run; they do not count for the speed. The unit B, for bytes, is shown as kB or MB."""
         in_log = {"mininterval": 10, "bar_format": LINE, "position": 0}  # at other positions, tqdm writes codes that move the cursor
         style = {"mininterval": 0.1, "bar_format": BAR} if sys.stderr.isatty() else in_log
+        if total is None:
+            style["bar_format"] = "{desc}: {n}, {rate_fmt}"
         super().__init__(desc=name, total=total, initial=done, disable=total == 0, file=STDERR, unit=unit, unit_scale=unit == "B", **style)
 
     @property
@@ -53,7 +56,7 @@ class Bar(tqdm):  # type: ignore[misc]  # tqdm has no types
         """What BAR and LINE show."""
         shown: dict[str, Any] = super().format_dict
         speed = shown["rate"] or (self.n - self.initial) / (shown["elapsed"] or 1)
-        seconds = self.seconds_left if self.seconds_left is not None else (self.total - self.n) / speed if speed else None
+        seconds = self.seconds_left if self.seconds_left is not None else (self.total - self.n) / speed if speed and self.total else None
         return {**shown, "left": "?" if seconds is None else tqdm.format_interval(seconds)}
 
     @staticmethod
@@ -77,9 +80,21 @@ class Bar(tqdm):  # type: ignore[misc]  # tqdm has no types
             print(line, file=STDERR, flush=True)
 
 
-def track(items: Iterable[T], name: str, total: int) -> Iterator[T]:
-    """Yields the items and shows how many are done."""
-    with Bar(name, total) as bar:
+def track(items: Iterable[T], name: str, total: int | None, step: int = 1) -> Iterator[T]:
+    """Yields the items and shows how many are done, unless `name` is empty. Each counts as `step`, such as the frames of a batch."""
+    with Bar(name, total if name else 0) as bar:
         for item in items:
             yield item
-            bar.advance()
+            bar.update(step if total is None else min(step, total - bar.n))
+
+
+@dataclass(frozen=True)
+class Tracked(Generic[T]):
+    """Like `track`, for items that are read several times."""
+
+    items: Iterable[T]
+    name: str
+    total: int
+
+    def __iter__(self) -> Iterator[T]:
+        return track(self.items, self.name, self.total)

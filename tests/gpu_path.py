@@ -25,14 +25,19 @@ from tests.fake_gpu import CpuAsGpu, FakeGpu  # isort: skip  (it must be importe
 
 from benchmarks.measure import PARAMS
 from benchmarks.training_step import training_step
+from models.video_generator import State
 from pipeline import params
 from pipeline.__main__ import main
-from pipeline.conditions.maps import FACE_CHANNELS, MapKind
-from pipeline.extraction import pose_map
+from pipeline.conditions.edges import Edges
+from pipeline.conditions.face import Face
+from pipeline.conditions.instances import Instances
+from pipeline.conditions.labels import Labels
+from pipeline.conditions.maps import MapKind
+from pipeline.conditions.pose import Pose
 from pipeline.extraction.segmenter.network import Segmenter
 from pipeline.io import palettes
 from pipeline.params.file import load
-from pipeline.trained import generate as synthesis
+from pipeline.trained.step import next_window, step
 from pipeline.training import setup
 from pipeline.training.devices import Devices
 from tests import gpu_cases
@@ -48,12 +53,12 @@ def stages(*datasets: str) -> Iterator[dict[str, Any]]:
         for dataset in datasets or gpu_cases.CASES:
             case = gpu_cases.CASES[dataset]
             case.prepare()
-            for step in (*gpu_cases.in_order(case.stages), *case.commands):
+            for name in (*gpu_cases.in_order(case.stages), *case.commands):
                 gpu.operations = 0
                 with redirect_stdout(sys.stderr):
-                    main(step.split()) if step in case.commands else gpu_cases.run(dataset, step)
-                if step in (*case.stages, *case.commands):
-                    yield {"what": f"{dataset}: {step}", "operations": gpu.operations}
+                    main(name.split()) if name in case.commands else gpu_cases.run(dataset, name)
+                if name in (*case.stages, *case.commands):
+                    yield {"what": f"{dataset}: {name}", "operations": gpu.operations}
 
 
 def mistakes() -> Iterator[dict[str, Any]]:
@@ -82,10 +87,10 @@ def kind_of(entry: params.Entry) -> MapKind:
     """The maps that the stages of this entry would make."""
     faces = str(entry.edges.backend).startswith("face_sketch")
     return MapKind(
-        palettes.load("cityscapes") if entry.segmentation.backend else None,
-        bool(entry.segmentation.backend and entry.instances.backend),
-        (FACE_CHANNELS if faces else 1) if entry.edges.backend else 0,
-        pose_map.channels(surface=True, keypoints=True) if entry.pose.backend else 0,
+        Labels(palettes.load("cityscapes")) if entry.segmentation.backend else None,
+        Instances() if entry.segmentation.backend and entry.instances.backend else None,
+        (Face() if faces else Edges()) if entry.edges.backend else None,
+        Pose(layers=2) if entry.pose.backend else None,
     )
 
 
@@ -115,12 +120,12 @@ def others() -> Iterator[dict[str, Any]]:
     entry = load(PARAMS).example("cityscapes")
     kind, rgb = kind_of(entry), np.zeros((2, 64, 64, 3), np.uint8)
     with FakeGpu() as gpu, mock.patch.multiple(setup, path_of=mock.DEFAULT, load_weights=mock.DEFAULT):
-        generator = mock.Mock(network=setup.vid2vid(entry.train, kind, Devices("cuda")).generator.requires_grad_(False), kind=kind)
-        label = torch.zeros(1, *SMALL, dtype=torch.uint8)
-        maps = [{"label": label, "instance_edge": label[:, None]}] * 3
-        with mock.patch.multiple(synthesis, ahead=iter, tensor_to_frames=list):
-            frames = list(synthesis.generate(generator, maps, "cuda"))
-        yield {"what": "synthesis", "frames": len(frames), "waits": dict(gpu.waits)}
+        network, window, state = setup.vid2vid(entry.train, kind, Devices("cuda")).generator.requires_grad_(False), None, State(None)
+        maps = {"label": torch.zeros(SMALL, dtype=torch.uint8).to("cuda"), "instance": torch.zeros(SMALL, dtype=torch.int32).to("cuda")}
+        for _ in range(3):
+            window = next_window(network, maps, window)
+            _, state = step(network, kind, window, state)
+        yield {"what": "synthesis", "waits": dict(gpu.waits)}
     with FakeGpu() as gpu:
         segmenter = Segmenter.untrained("deeplabv3_resnet101", palettes.load("cityscapes"), 1.0, "cuda")
         torch.autograd.backward(segmenter.logits(rgb).mean())

@@ -9,6 +9,8 @@ import numpy as np
 import pytest
 
 from pipeline.__main__ import _parser
+from pipeline.conditions.instances import Instances
+from pipeline.conditions.labels import Labels
 from pipeline.conditions.maps import MapKind
 from pipeline.engine.stages import STAGES
 from pipeline.io import arrays, palettes, video
@@ -49,7 +51,7 @@ def test_the_graph_in_the_readme_has_the_stages_of_dvc_yaml():
 
 def test_python_examples(project):
     """With a smaller street."""
-    save_untrained(Path("data/mine/train"), MapKind(palettes.load("sample_street"), instances=True, edges=0, pose=0))
+    save_untrained(Path("data/mine/train"), MapKind(Labels(palettes.load("sample_street")), Instances()))
     clip, rgb = Path("data/mine/clips/CLIP"), np.random.default_rng(0).integers(0, 256, (12, 4, 6, 3)).astype(np.uint8)
     clip.mkdir(parents=True)
     arrays.write(clip / "frames.zip", {}, rgb=rgb)

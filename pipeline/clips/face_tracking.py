@@ -1,6 +1,6 @@
 """Finds the faces in a video with MediaPipe's face detector and tracks each person from frame to frame."""
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from itertools import islice
 from math import atan2
@@ -10,11 +10,14 @@ from jaxtyping import Float, Float32, UInt8
 
 from pipeline.clips import tracking
 from pipeline.clips.frame_gaps import fill_gaps, present, smoothed
+from pipeline.clips.sources import Box
 from pipeline.errors import InputError
 from pipeline.weights.mediapipe import Detector
 
 DETECTOR = Detector("face_detector", layers=((48, 1),), min_score=0.6)
 """Finds faces that are at least a fortieth as wide as the frame."""
+STEADY = 0.85
+"""How much of its last place and size the square around a face keeps in each picture of a camera."""
 
 
 @dataclass(frozen=True)
@@ -82,3 +85,22 @@ def smooth_track(track: Track, frames: range, max_gap: int, deviation: float) ->
         boxes[t - frames.start, 0] = face.left, face.top, face.right, face.bottom, roll
     boxes = smoothed(fill_gaps(boxes, max_gap), deviation)
     return {frames[n]: Face(*boxes[n, 0].tolist()) for n in np.flatnonzero(present(boxes)).tolist()}
+
+
+def follower(enlarge: float) -> Callable[[UInt8[np.ndarray, "h w 3"]], tuple[Float[np.ndarray, "2 2"], Box]]:
+    """For a camera. The function returns the corners of the largest face, and a calm square around it that is `enlarge` times as wide."""
+    last: list[np.ndarray] = []
+
+    def follow(rgb: UInt8[np.ndarray, "h w 3"]) -> tuple[Float[np.ndarray, "2 2"], Box]:
+        faces = detect_faces([rgb], every=1)[0]
+        if not faces:
+            raise InputError("There is no face in the picture.")
+        corners = max(faces, key=lambda one: one.right - one.left).points
+        square = np.array([*corners.mean(axis=0), enlarge * (corners[1] - corners[0])[0]])
+        last[:] = [STEADY * last[0] + (1 - STEADY) * square if last else square]
+        x, y, side = last[0]
+        side = min(round(side), *rgb.shape[:2])
+        left, top = np.clip((x - side / 2, y - side / 2), 0, (rgb.shape[1] - side, rgb.shape[0] - side)).astype(int).tolist()
+        return corners, Box(left, top, side, side)
+
+    return follow

@@ -2,7 +2,7 @@
 
 import cv2
 import numpy as np
-from jaxtyping import Bool, Float, Float32
+from jaxtyping import Bool, Float, Float32, UInt8
 
 from pipeline.clips.sources import Box, SourceFrame
 
@@ -37,6 +37,11 @@ def fit(frame: SourceFrame, box: Box, width: int, height: int) -> SourceFrame:
         keypoints=None if frame.keypoints is None else _moved(frame.keypoints, points(frame.keypoints[..., :2])),
         iuv=None if frame.iuv is None else image(frame.iuv),
     )
+
+
+def scaled(rgb: UInt8[np.ndarray, "h w 3"], width: int, height: int) -> UInt8[np.ndarray, "height width 3"]:
+    """Like `fit`, for a whole picture."""
+    return fit(SourceFrame(rgb), Box(0, 0, rgb.shape[1], rgb.shape[0]), width, height).rgb
 
 
 def _moved(keypoints: Float32[np.ndarray, "person 137 3"], to: Float[np.ndarray, "person 137 2"]) -> Float32[np.ndarray, "person 137 3"]:

@@ -1,49 +1,56 @@
-"""The maps that a generator turns into frames: labels, instances, edges and poses. Most data sets have only some of them.
+"""The conditions of a model together, and their stored maps. tensors.py turns them into the networks' input."""
 
-tensors.py turns them into the networks' input.
-"""
-
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
 import numpy as np
-from jaxtyping import UInt8
 
-from pipeline.extraction import pose_map
+from pipeline import paths
+from pipeline.conditions import KINDS
+from pipeline.conditions.condition import Condition, Picture
+from pipeline.conditions.labels import Labels
+from pipeline.extraction.pose_map import NOTHING, Dropped
 from pipeline.io import arrays
 from pipeline.io.palettes import Palette
 
-FACE_CHANNELS = 15
-"""Edge channels of a face: its sketch and 14 distance maps."""
+ABSENT = {"palette": None, "instances": False, "edges": 0, "pose": 0}
+"""Every generator.json has these keys, which earlier releases need."""
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, init=False)
 class MapKind:
-    """Describes the channels of the networks' input. They are in the order of the fields.
+    """The conditions that a generator sees. It only accepts those that it was trained on."""
 
-    A generator only accepts the kind of maps that it was trained on.
-    """
+    conditions: tuple[Condition, ...]
 
-    palette: Palette | None
-    """One channel for each label. None: no label maps."""
-    instances: bool
-    """Whether there is one channel with the borders of instances."""
-    edges: int
-    """Number of edge channels: 1, FACE_CHANNELS for faces, or 0."""
-    pose: int
-    """Number of channels of `pose_map`, or 0."""
+    def __init__(self, *conditions: Condition | None) -> None:
+        object.__setattr__(self, "conditions", tuple(filter(None, conditions)))
 
     @classmethod
     def from_attributes(cls, attributes: dict[str, Any]) -> "MapKind":
-        palette = attributes["palette"]
-        return cls(**{**attributes, "palette": palette and Palette(**palette)})
+        return cls(*(kind.described_by(attributes) for kind in KINDS))
 
     def as_attributes(self) -> dict[str, Any]:
         """Returns JSON values, which `from_attributes` reads."""
-        return {**vars(self), "palette": self.palette and self.palette.as_attributes()}
+        return ABSENT | {key: value for one in self for key, value in one.description().items()}
+
+    def __iter__(self) -> Iterator[Condition]:
+        return iter(self.conditions)
+
+    def has(self, kind: type[Condition]) -> bool:
+        return any(isinstance(one, kind) for one in self)
+
+    @property
+    def only(self) -> Condition | None:
+        """The condition, if there are no others."""
+        return self.conditions[0] if len(self.conditions) == 1 else None
+
+    @property
+    def palette(self) -> Palette | None:
+        return next((one.palette for one in self if isinstance(one, Labels)), None)
 
     @property
     def num_labels(self) -> int:
@@ -51,90 +58,98 @@ class MapKind:
 
     @property
     def channels(self) -> int:
-        return self.num_labels + self.instances + self.edges + self.pose
+        return sum(one.channels for one in self)
 
     @property
     def body_channels(self) -> int:
         """Number of channels that show people, if the maps are only poses. Otherwise 0."""
-        return self.pose - pose_map.POSITION_CHANNELS if self.pose == self.channels else 0
+        return self.only.body_channels if self.only else 0
+
+    @property
+    def shows_person(self) -> bool:
+        return any(one.shows_person for one in self)
 
     def names(self) -> list[str]:
-        """Returns the names of the maps, for titles and captions."""
-        channels = {"label maps": self.num_labels, self._edges: self.edges, "poses": self.pose}
-        return [name for name, number in channels.items() if number]
+        """For titles and captions."""
+        return [one.title for one in self if one.title]
 
     def __str__(self) -> str:
         """For error messages."""
-        parts = (
-            self.palette and f"labels of palette {self.palette.name} {'with' if self.instances else 'without'} instances",
-            self.edges and self._edges,
-            self.pose and f"poses of {self.pose} channels",
-        )
-        return " and ".join(str(part) for part in parts if part)
+        return " and ".join(map(str, self))
 
-    @property
-    def _edges(self) -> str:
-        return "face sketches" if self.edges == FACE_CHANNELS else "edges"
+    def blank(self, height: int, width: int) -> dict[str, np.ndarray]:
+        return {one.name: one.blank(height, width) for one in self}
 
-
-def draw(maps: dict[str, np.ndarray], palette: Palette | None) -> UInt8[np.ndarray, "h w 3"]:
-    """Draws the maps of one frame as a picture: coloured labels, the pose above them, white edges on top. See `Maps.read`."""
-    layers = [palette.paint(maps["label"])] if palette else []
-    layers += pose_map.pictures(maps["pose"]) if "pose" in maps else []
-    layers += [np.repeat(maps["edge"][..., :1], 3, axis=-1)] if "edge" in maps else []  # a face's other channels are distances
-    picture = np.zeros_like(layers[0])
-    for layer in layers:
-        picture = np.where(layer.any(axis=-1, keepdims=True), layer, picture)
-    return picture
+    def draw(self, maps: dict[str, np.ndarray]) -> Picture:
+        """Draws the maps of one frame. Those with fewer channels, such as edges, are on top, but labels are the background."""
+        ordered = sorted((one for one in self if one.name in maps), key=lambda one: (one.encoding != "classes", -one.channels))
+        picture, *layers = (layer for one in ordered for layer in one.draw(maps[one.name]))
+        for layer in layers:
+            picture = np.where(layer.any(axis=-1, keepdims=True), layer, picture)
+        return picture
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, init=False)
 class Maps:
-    """The maps of a data set, or of one clip: the output folders of the stages. None: there are no such maps."""
+    """The maps of a data set, or of one clip."""
 
-    segmentation: Path | None = None
-    instances: Path | None = None
-    edges: Path | None = None
-    pose: Path | None = None
+    folders: dict[str, Path]
+    """The output folder of each stage that has made maps."""
+
+    def __init__(self, **folders: Path | None) -> None:
+        object.__setattr__(self, "folders", {stage: folder for stage, folder in folders.items() if folder})
+
+    @classmethod
+    def in_folder(cls, folder: Path) -> "Maps":
+        """The maps of a clip, if all stages have written to one folder."""
+        return cls(**{kind.stage: folder for kind in KINDS if (folder / f"{kind.stage}.zip").is_file()})
+
+    @classmethod
+    def of_clip(cls, dataset: str, clip: str) -> "Maps":
+        """The maps that the stages of a data set have made."""
+        folders = {kind.stage: paths.stage(dataset, kind.stage) / clip for kind in KINDS}
+        return cls(**{stage: folder for stage, folder in folders.items() if (folder / f"{stage}.zip").is_file()})
 
     def of(self, clip: str) -> "Maps":
-        return Maps(**{stage: folder and folder / clip for stage, folder in vars(self).items()})
+        return Maps(**{stage: folder / clip for stage, folder in self.folders.items()})
 
     def files(self) -> dict[str, arrays.Clip]:
         """The files of a clip, by stage."""
-        return {stage: arrays.reading(folder / f"{stage}.zip") for stage, folder in vars(self).items() if folder}
+        return {stage: arrays.reading(folder / f"{stage}.zip") for stage, folder in self.folders.items()}
 
     @property
     def kind(self) -> MapKind:
         """Describes the maps of a clip."""
         files = self.files()
-        return MapKind(
-            Palette(**files["segmentation"].attributes["palette"]) if "segmentation" in files else None,
-            "instances" in files,
-            files["edges"]["edge"].shape[-1] if "edges" in files else 0,
-            pose_map.channels(surface="iuv" in files["pose"], keypoints="keypoints" in files["pose"]) if "pose" in files else 0,
-        )
+        return MapKind(*(kind.stored_in(files[kind.stage]) for kind in KINDS if kind.stage in files))
 
     def __len__(self) -> int:
         """The number of frames of a clip."""
         file = next(iter(self.files().values()))
         return len(file[file.names()[0]])
 
-    def read(self, frames: Sequence[int], dropped: pose_map.Dropped = pose_map.NOTHING) -> dict[str, np.ndarray]:
-        """Returns the maps of these frames of a clip: `label` and `instance` (t h w), `edge` and `pose` (t h w channel)."""
+    def read(self, frames: Sequence[int], dropped: Dropped = NOTHING) -> dict[str, np.ndarray]:
+        """Returns the maps of these frames of a clip by name. Their first axis is the time."""
         files = self.files()
-        names = {"segmentation": "label", "instances": "instance", "edges": "edge"}
-        found = {name: files[stage][name].take(frames) for stage, name in names.items() if stage in files}
-        if "pose" in files:  # a repeated frame is drawn only once
-            drawn = {t: pose_map.pose_map(files["pose"], t, dropped) for t in sorted(set(frames))}
-            found["pose"] = np.stack([drawn[t] for t in frames])
-        return found
+        return {one.name: one.read(files[one.stage], frames, dropped) for one in self.kind}
 
-    def picture(self, t: int) -> UInt8[np.ndarray, "h w 3"]:
-        return draw({name: values[0] for name, values in self.read([t]).items()}, self.kind.palette)
+    def one_by_one(self, frames: range) -> Iterator[dict[str, np.ndarray]]:
+        """Yields the maps of each frame. A missing face or person is taken from the last frame that has it, or else from the first."""
+        files, kind = self.files(), self.kind
+        missing = {stage: set(file.attributes.get("missing", [])) for stage, file in files.items()}
+        shown = {stage: next(t for t in frames if t not in missing[stage]) for stage in files}
+        for t in frames:
+            shown |= {stage: t for stage in files if t not in missing[stage]}
+            yield {one.name: one.read(files[one.stage], [shown[one.stage]], NOTHING)[0] for one in kind}
+
+    def picture(self, t: int) -> Picture:
+        return self.kind.draw({name: values[0] for name, values in self.read([t]).items()})
+
+    def missing(self) -> list[int]:
+        """The frames of a clip without a face or person."""
+        return sorted({t for file in self.files().values() for t in file.attributes.get("missing", [])})
 
     def usable_frames(self, num_frames: int) -> range:
         """Returns the longest run of frames without a missing face or person; the first one if several are equally long."""
-        missing = {t for file in self.files().values() for t in file.attributes.get("missing", [])}
-        borders = [-1, *sorted(missing), num_frames]  # each usable part lies between two of these frames
+        borders = [-1, *self.missing(), num_frames]  # each usable part lies between two of these frames
         return max((range(before + 1, after) for before, after in pairwise(borders)), key=len)

@@ -8,7 +8,7 @@ from jaxtyping import Bool, Float, UInt8
 from torch import Tensor
 
 from models.maps import dilate, foreground_mask, instance_edges, one_hot
-from pipeline.conditions.maps import MapKind, Maps, draw
+from pipeline.conditions.maps import MapKind, Maps
 from pipeline.io.palettes import VOID
 
 AROUND_BODY = 0.1
@@ -25,21 +25,13 @@ def tensor_to_frames(image: Float[Tensor, "*t 3 h w"]) -> UInt8[np.ndarray, "*t 
     return ((image.detach().float().cpu() + 1) * 127.5).round().clamp(0, 255).to(torch.uint8).movedim(-3, -1).contiguous().numpy()
 
 
-def maps_as_tensors(maps: dict[str, np.ndarray]) -> dict[str, Tensor]:
-    """Converts what `Maps.read` returns. Instances become their borders, `instance_edge`.
-
-    These tensors need a thirtieth of the memory of the networks' input. So they are copied to the device first, and `network_input`
-    converts them there.
-    """
-    tensors = {"label": torch.from_numpy(maps["label"])} if "label" in maps else {}
-    tensors |= {name: torch.from_numpy(maps[name]).movedim(-1, -3).contiguous() for name in ("edge", "pose") if name in maps}
-    if "instance" in maps:
-        tensors["instance_edge"] = instance_edges(torch.from_numpy(maps["instance"].view(np.int16))).to(torch.uint8)
-    return tensors
+def maps_as_tensors(maps: Mapping[str, np.ndarray]) -> dict[str, Tensor]:
+    """Converts what `Maps.read` returns. torch has few operations for uint16, so such ids become int32."""
+    return {name: torch.from_numpy(values.astype(np.int32) if values.dtype == np.uint16 else values) for name, values in maps.items()}
 
 
 def network_input(maps: Mapping[str, Tensor], kind: MapKind) -> Float[Tensor, "*t c h w"]:
-    """Returns the networks' input, from 0 to 1. `maps` are those of `maps_as_tensors`.
+    """Returns the networks' input, from 0 to 1. `maps` are those of `maps_as_tensors`. They are much smaller, so copy them to the device.
 
     Generators with an encoder also need `appearance`: the features of the instance at each pixel (t features h w).
     """
@@ -58,10 +50,10 @@ def window_input(maps: Mapping[str, Tensor], kind: MapKind) -> Float[Tensor, "b 
 
 
 def _channels(maps: Mapping[str, Tensor], kind: MapKind) -> tuple[list[Bool[Tensor, "*t _ h w"]], list[UInt8[Tensor, "*t _ h w"]]]:
-    """Returns the channels that mark labels and borders, and those of edges and poses."""
-    marked = [one_hot(maps["label"], kind.num_labels)] if "label" in maps else []
-    marked += [maps["instance_edge"].bool()] if "instance_edge" in maps else []
-    return marked, [maps[name] for name in ("edge", "pose") if name in maps]
+    """Returns the channels that mark classes and borders, and those with levels from 0 to 255, which follow them."""
+    marked = [one_hot(maps[one.name], one.channels) for one in kind if one.encoding == "classes"]
+    marked += [instance_edges(maps[one.name]) for one in kind if one.encoding == "borders"]
+    return marked, [maps[one.name].movedim(-1, -3).contiguous() for one in kind if one.encoding == "levels"]
 
 
 def maps_to_tensor(maps: Maps, frames: Sequence[int]) -> Float[Tensor, "t c h w"]:
@@ -81,9 +73,11 @@ def foreground_of(maps: Float[Tensor, "*t c h w"], kind: MapKind) -> Float[Tenso
 
 def maps_to_picture(maps: Float[Tensor, "c h w"], kind: MapKind) -> UInt8[np.ndarray, "h w 3"]:
     """Draws the networks' input as `Maps.picture` draws the stored maps."""
-    counts = [kind.num_labels, int(kind.instances), kind.edges, kind.pose]
-    labels, _, edge, pose = np.split(maps.detach().float().cpu().numpy(), np.cumsum(counts)[:-1])
-    parts = {name: np.round(part * 255).astype(np.uint8).transpose(1, 2, 0) for name, part in (("edge", edge), ("pose", pose)) if len(part)}
-    if kind.palette:
-        parts["label"] = np.where(labels.max(axis=0) > 0, labels.argmax(axis=0), VOID).astype(np.uint8)
-    return draw(parts, kind.palette)
+    split = np.split(maps.detach().float().cpu().numpy(), np.cumsum([one.channels for one in kind]))
+    parts = {}
+    for one, part in zip(kind, split, strict=False):  # the last part has the features of an encoder
+        if one.encoding == "classes":
+            parts[one.name] = np.where(part.max(axis=0) > 0, part.argmax(axis=0), VOID).astype(np.uint8)
+        elif one.encoding == "levels":
+            parts[one.name] = np.round(part * 255).astype(np.uint8).transpose(1, 2, 0)
+    return kind.draw(parts)

@@ -14,6 +14,7 @@ The parameters of a function say what the stage needs:
     made_by                       everything that the result depends on, to be saved with it
     device                        cpu or cuda
     stage, dataset_name           the names of the stage and the data set
+    bar                           the title of a progress bar; only commands pass it
 """
 
 import ast

@@ -15,21 +15,22 @@ from pipeline.extraction import backends, face_sketch
 from pipeline.extraction.backends.edges import Draw, Landmarks
 from pipeline.io import arrays
 from pipeline.prefetch import ahead, behind
+from pipeline.progress import Tracked, track
 
 
-def run_clip(clips: Path, out: Path, p: params.Edges, made_by: dict[str, Any], device: str) -> None:
+def run_clip(clips: Path, out: Path, p: params.Edges, made_by: dict[str, Any], device: str, bar: str = "") -> None:
     """Writes `edges.zip` with `edge`, and for faces also `landmarks`."""
     backend: Draw | Landmarks = backends.load(p, clips=clips, device=device)
     frames, attributes = arrays.reading(clips / "frames.zip"), made_by
     if isinstance(backend, Landmarks):
-        found = backend.locate(frames["rgb"])
+        found = backend.locate(Tracked(frames["rgb"], bar, len(frames["rgb"])))
         landmarks = smoothed(fill_gaps(found, p.carry), p.smooth)
         missing = np.flatnonzero(~present(landmarks)).tolist()
         refuse_gaps(missing, clips.name, p)
         interpolated = np.flatnonzero(present(landmarks) & ~present(found)).tolist()
         attributes = {**made_by, "missing": missing, "carried": interpolated}
     with arrays.writing(out / "edges.zip", attributes) as writer, behind(writer.append) as append:
-        for t, rgb in enumerate(ahead(frames["rgb"])):
+        for t, rgb in enumerate(track(ahead(frames["rgb"]), bar, len(frames["rgb"]))):
             if isinstance(backend, Landmarks):
                 append("edge", face_sketch.draw(rgb, landmarks[t]))
                 append("landmarks", landmarks[t])

@@ -40,14 +40,22 @@ def draw(rgb: UInt8[np.ndarray, "h w 3"], landmarks: Float[np.ndarray, "68 2"]) 
 
     All channels are 0 if landmarks are NaN.
     """
+    return draw_over(edges(rgb), landmarks)
+
+
+def edges(rgb: UInt8[np.ndarray, "h w 3"]) -> UInt8[np.ndarray, "h w"]:
+    return cv2.Canny(cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY), *CANNY)
+
+
+def draw_over(sketch: UInt8[np.ndarray, "h w"], landmarks: Float[np.ndarray, "68 2"]) -> UInt8[np.ndarray, "h w 15"]:
+    """Like `draw`, with the edges of the frame, which are changed."""
     if np.isnan(landmarks).any():
-        return np.zeros((*rgb.shape[:2], CHANNELS), np.uint8)
+        return np.zeros((*sketch.shape, CHANNELS), np.uint8)
     points = np.concatenate([landmarks, forehead(landmarks)])
     lines = [curve(points[list(line)]) for line in LINES]
-    sketch = cv2.Canny(cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY), *CANNY)
     cv2.fillPoly(sketch, [lines[0]], 0)  # no edges inside the face
     cv2.polylines(sketch, lines, False, 255)
-    return np.stack([sketch, *(distance(line, *rgb.shape[:2]) for line in lines)], axis=-1)
+    return np.stack([sketch, *(distance(line, *sketch.shape) for line in lines)], axis=-1)
 
 
 def forehead(landmarks: Float[np.ndarray, "68 2"]) -> Float[np.ndarray, "15 2"]:

@@ -20,6 +20,7 @@ from pipeline.extraction.backends.instances import Find, Objects, Thing
 from pipeline.extraction.warp_labels import warp_ids
 from pipeline.io import arrays, palettes
 from pipeline.prefetch import ahead, behind
+from pipeline.progress import track
 
 MIN_OVERLAP = 0.3
 """Minimum intersection over union of the same object in two frames."""
@@ -32,7 +33,7 @@ MAX_ID = 65535
 
 
 def run_clip(
-    clips: Path, segmentation: Path, optical_flow: Path, out: Path, p: params.Instances, made_by: dict[str, Any], device: str
+    clips: Path, segmentation: Path, optical_flow: Path, out: Path, p: params.Instances, made_by: dict[str, Any], device: str, bar: str = ""
 ) -> None:
     """Writes `instances.zip` with `instance`, the id of the object at each pixel. The attribute `objects` has their classes and scores."""
     frames = arrays.reading(clips / "frames.zip")
@@ -44,7 +45,7 @@ def run_clip(
     batches = (frames.batches("rgb", p.batch_size), labels.batches("label", p.batch_size), flow.batches("optical_flow_1", p.batch_size))
     attributes = {**made_by, "objects": {}}  # they are saved at the end of the block, when all objects are known
     with arrays.writing(out / "instances.zip", attributes) as writer, behind(writer.append) as append:
-        for rgb, label, flow_to_previous in ahead(zip(*batches, strict=True)):
+        for rgb, label, flow_to_previous in track(ahead(zip(*batches, strict=True)), bar, len(frames["rgb"]), p.batch_size):
             for objects, motion in zip(find(rgb, label), flow_to_previous, strict=True):
                 append("instance", tracker.update(objects, motion.astype(np.float32)))
         attributes["objects"] = {id_: {"class": thing.label, "score": thing.score} for id_, thing in sorted(tracker.things.items())}

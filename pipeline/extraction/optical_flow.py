@@ -18,6 +18,7 @@ from pipeline.extraction import backends
 from pipeline.extraction.backends.optical_flow import KnownMotion, Measure, Motion
 from pipeline.io import arrays
 from pipeline.prefetch import ahead, behind
+from pipeline.progress import track
 
 ROUNDING = 1 / 16
 """Flow is rounded to multiples of this many pixels, so that files are smaller."""
@@ -29,11 +30,12 @@ MIN_SIDE = 16
 """Frames are not scaled to fewer pixels than this. OpenCV's DIS fails with smaller ones."""
 
 
-def run_clip(clips: Path, out: Path, p: params.OpticalFlow, made_by: dict[str, Any], device: str) -> None:
+def run_clip(clips: Path, out: Path, p: params.OpticalFlow, made_by: dict[str, Any], device: str, bar: str = "") -> None:
     """Writes `optical_flow.zip` with `optical_flow_K` and `confidence_K` for each stride K."""
     backend: Measure | KnownMotion = backends.load(p, clips=clips, device=device)
     strides = sorted(set(p.strides))
-    frames = ahead(arrays.reading(clips / "frames.zip")["rgb"])
+    rgb = arrays.reading(clips / "frames.zip")["rgb"]
+    frames = track(ahead(rgb), bar, len(rgb))
     motions = backend.motions(strides) if isinstance(backend, KnownMotion) else measured(at_scale(backend, p.scale), frames, strides)
     attributes = {**made_by, "strides": strides}
     with arrays.writing(out / "optical_flow.zip", attributes) as writer, behind(writer.append) as append:

@@ -15,7 +15,7 @@ import cv2
 import numpy as np
 from jaxtyping import Float, Float32, UInt8
 
-from pipeline import params
+from pipeline import params, progress
 from pipeline.clips.frame_gaps import refuse_gaps, runs
 from pipeline.clips.tracking import track
 from pipeline.extraction import backends
@@ -44,13 +44,13 @@ Slot = list[Detection | None]
 """The detections of one person, by frame. None where the person is missing."""
 
 
-def run_clip(clips: Path, out: Path, p: params.Pose, made_by: dict[str, Any], device: str) -> None:
+def run_clip(clips: Path, out: Path, p: params.Pose, made_by: dict[str, Any], device: str, bar: str = "") -> None:
     """Writes `pose.zip` with `keypoints`, or `iuv` and `person`, or all three, as the back-end finds them."""
     poses: Poses = backends.load(p, clips=clips, device=device)
     frames = arrays.reading(clips / "frames.zip")
     height, width = frames["rgb"].shape[1:3]
     detections: list[list[Detection]] = []
-    for rgb in ahead(frames.batches("rgb", p.batch_size)):
+    for rgb in progress.track(ahead(frames.batches("rgb", p.batch_size)), bar, len(frames["rgb"]), p.batch_size):
         for people in poses.find(rgb):
             detections.append([found for person in people if (found := detection(person, width, height))])
     tracks = track(dict(enumerate(detections)))[: p.people]

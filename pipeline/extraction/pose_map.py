@@ -55,11 +55,6 @@ class Dropped:
 NOTHING = Dropped()
 
 
-def channels(*, surface: bool, keypoints: bool) -> int:
-    """Returns the number of channels of `pose_map`."""
-    return 3 * (surface + keypoints) + POSITION_CHANNELS
-
-
 def pose_map(pose: arrays.Clip, t: int, dropped: Dropped = NOTHING) -> UInt8[np.ndarray, "h w c"]:
     """Returns frame t: 3 channels with the body surface, 3 with the drawing of the keypoints, and those of `position`.
 

@@ -13,8 +13,8 @@ class Weights(Section):
     """Factors of the loss terms; 0 = no effect on the training.
 
     The terms have the same names in losses.csv. There, those of video discriminators end with the stride: `video_gan/3`. The endings
-    `_gan` and `_feature_matching` mean discriminators. Totals, norms and what `diagnostics.py` measures have other endings, such as `_total`,
-    `_gradient` and `_auc`.
+    `_gan` and `_feature_matching` mean discriminators. Totals, norms and what `diagnostics.py` measures have other endings, such as
+    `_total`, `_gradient` and `_auc`.
     """
 
     image_gan: NonNegativeFloat

@@ -14,11 +14,10 @@ from jinja2 import Environment, StrictUndefined
 from PIL import Image
 
 from pipeline import paths, visualize
-from pipeline.conditions.maps import FACE_CHANNELS, MapKind
+from pipeline.conditions.maps import MapKind, Maps
 from pipeline.evaluation.metric_names import METRICS
 from pipeline.io import arrays, manifest, outputs
 from pipeline.io.split_table import read_index
-from pipeline.synthesis.map_files import maps_of_clip
 from pipeline.trained import examples
 
 CARD = Path(__file__).with_name("model_card.md.j2")
@@ -49,7 +48,7 @@ def write(dataset: str, kind: MapKind, folder: Path, licence: str | None) -> Non
         "classes": list(kind.palette.names().values()) if kind.palette else [],
         "metrics": [metric for metric in METRICS if scores["vid2vid"].get(metric.key) is not None],
         "scores": scores,
-        "shows_person": kind.pose > 0 or kind.edges == FACE_CHANNELS,
+        "shows_person": kind.shows_person,
     }
     template = Environment(trim_blocks=True, lstrip_blocks=True, keep_trailing_newline=True, undefined=StrictUndefined)
     with outputs.replacing(folder / "README.md") as card:
@@ -66,6 +65,6 @@ def _picture(dataset: str, generated: Path) -> np.ndarray:
     clip = read_index(paths.stage(dataset, "dataset"), "test").to_dict("records")[0]
     name, start = clip["clip"], clip["start"]
     made, real = (arrays.reading(folder / name / "frames.zip")["rgb"] for folder in (generated, paths.stage(dataset, "clips")))
-    maps, times = maps_of_clip(dataset, name), np.linspace(0, len(made) - 1, COLUMNS).round().astype(int).tolist()
+    maps, times = Maps.of_clip(dataset, name), np.linspace(0, len(made) - 1, COLUMNS).round().astype(int).tolist()
     rows = [[maps.picture(start + t) for t in times], [made[t] for t in times], [real[start + t] for t in times]]
     return np.concatenate([visualize.side_by_side(row, gap=0)[..., :3] for row in rows])

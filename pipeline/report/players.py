@@ -21,6 +21,10 @@ class Video:
     frame: Callable[[int], UInt8[np.ndarray, "h w 3"]]
     """Returns the RGB frame with this number."""
 
+    @property
+    def is_generated(self) -> bool:
+        return self.key not in ("real", REAL, "maps")
+
 
 def write_videos(media: Path, clip: str, videos: Sequence[Video], num_frames: int, frames_per_second: str, crf: int) -> dict[str, Any]:
     """Writes an mp4 and its first frame for each video. Returns the values for the macro, which shows the first video large.
@@ -29,7 +33,8 @@ def write_videos(media: Path, clip: str, videos: Sequence[Video], num_frames: in
     """
     media.mkdir(exist_ok=True)
     for one in videos:
-        video.write_mp4(media / f"{clip}.{one.key}.mp4", map(one.frame, range(num_frames)), frames_per_second, crf)
+        frames = map(one.frame, range(num_frames))
+        video.write_mp4(media / f"{clip}.{one.key}.mp4", frames, frames_per_second, crf, generated=one.is_generated)
         visualize.save(media / f"{clip}.{one.key}.png", one.frame(0))
     height, width, _ = videos[0].frame(0).shape
     return {"name": clip, "height": height, "width": width, "videos": videos}

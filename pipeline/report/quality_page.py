@@ -103,14 +103,14 @@ def run(
     limits = p.limits.model_dump()
     ranked = rank(manifest.clips(clips), quality, limits)
     ranked.to_csv(out / "quality.csv", index=False, lineterminator="\n")
-    folders = {"frames": clips, "optical_flow": optical_flow, **vars(maps)}
+    folders = {"frames": clips, "optical_flow": optical_flow, **maps.folders}
     flaws = [flaw for flaw in FLAWS if flaw.key in ranked]
     excluded = to_exclude(ranked)
     values = {
         "name": dataset_name,
         "num_clips": len(ranked),
         "num_frames": int(ranked["num_frames"].sum()),
-        "maps": _save_maps(maps, clips, out / "media", p) if any((maps.segmentation, maps.edges, maps.pose)) else [],
+        "maps": _save_maps(maps, clips, out / "media", p) if maps.folders else [],
         "flaws": flaws,
         "limits": limits,
         "exclude": json.dumps(excluded, ensure_ascii=False),

@@ -15,12 +15,13 @@ from pathlib import Path
 
 import numpy as np
 
-from pipeline import params, paths
+from pipeline import params
 from pipeline.clips import clip_files
-from pipeline.clips.fit import fit
+from pipeline.clips.fit import fit, scaled
 from pipeline.clips.sources import Box, Footage, Item, SourceFrame, image_files
 from pipeline.clips.sources.file_order import in_order
 from pipeline.clips.sources.frames import IMAGES
+from pipeline.conditions.instances import Instances
 from pipeline.conditions.maps import MapKind, Maps
 from pipeline.errors import InputError
 from pipeline.extraction import edges, instance_masks
@@ -50,7 +51,7 @@ def store(folder: Path, out: Path, trained_on: MapKind, size: tuple[int, int] | 
     `trained_on`: the maps that the generator needs. Without instance files, each connected region of at least `min_pixels` in a
     countable class becomes an instance. `size`: width and height to scale the maps to; None = their own size.
     """
-    unused = {"labels": not trained_on.palette, "instances": not trained_on.instances or not (folder / "labels").is_dir()}
+    unused = {"labels": not trained_on.palette, "instances": not trained_on.has(Instances) or not (folder / "labels").is_dir()}
     files = _find(folder, [name for name in ENDINGS if not unused.get(name)])
     images = next(files[name] for name in IMAGE_FOLDERS if name in files)  # without images/, a folder of maps stands in
     own_size = read_size(Path(images[0]))
@@ -58,9 +59,9 @@ def store(folder: Path, out: Path, trained_on: MapKind, size: tuple[int, int] | 
     if (width, height) != own_size:
         print(f"{folder}: the maps are scaled from {own_size[0]}x{own_size[1]} to {width}x{height}, as in the training")
     footage, clip = _open(images, files, trained_on.palette), out / "clip"
-    frames = (fitted(frame, width, height) for frame in footage.frames)
+    frames = (_fitted(frame, width, height) for frame in footage.frames)
     clip_files.write(frames, clip, footage, made_by={"width": width, "height": height})
-    if trained_on.palette and trained_on.instances and "labels" in files and "instances" not in files:
+    if trained_on.palette and trained_on.has(Instances) and "labels" in files and "instances" not in files:
         tracker, still = Tracker(), np.zeros((height, width, 2), np.float32)  # an object keeps its id, and so its look
         with arrays.writing(clip / "instances.zip", {}) as writer:
             for label in arrays.reading(clip / "segmentation.zip")["label"]:
@@ -70,19 +71,11 @@ def store(folder: Path, out: Path, trained_on: MapKind, size: tuple[int, int] | 
     elif "edges" in files:
         with arrays.writing(out / "edges.zip", {}) as writer:
             for rgb in image_files.sequence(Path(), files["edges"]):
-                lines = fitted(SourceFrame(rgb), width, height).rgb[..., :1] > LEAST_EDGE
+                lines = scaled(rgb, width, height)[..., :1] > LEAST_EDGE
                 writer.append("edge", np.where(lines, 255, 0).astype(np.uint8))
-    return existing(segmentation=clip, instances=clip, edges=out, pose=clip)
-
-
-def existing(**folders: Path) -> Maps:
-    """Leaves out the folders that do not have the maps."""
-    return Maps(**{name: folder if (folder / f"{name}.zip").is_file() else None for name, folder in folders.items()})
-
-
-def maps_of_clip(dataset: str, clip: str) -> Maps:
-    """Returns the maps that the stages have made."""
-    return existing(**{stage: paths.stage(dataset, stage) / clip for stage in ("segmentation", "instances", "edges", "pose")})
+    if (out / "edges.zip").is_file():
+        (out / "edges.zip").replace(clip / "edges.zip")
+    return Maps.in_folder(clip)
 
 
 def sorted_files(folder: Path, endings: tuple[str, ...]) -> list[Path]:
@@ -114,5 +107,5 @@ def _open(frames: list[str], files: dict[str, list[str]], palette: Palette | Non
     return image_files.footage(Item("maps", "maps", tuple(frames), parameters, truth), Path(), {"instance": instances.read})
 
 
-def fitted(frame: SourceFrame, width: int, height: int) -> SourceFrame:
+def _fitted(frame: SourceFrame, width: int, height: int) -> SourceFrame:
     return fit(frame, Box(0, 0, frame.rgb.shape[1], frame.rgb.shape[0]), width, height)

@@ -10,15 +10,16 @@ from jaxtyping import Float, UInt8
 from torch import Tensor
 
 from pipeline import params, paths
-from pipeline.clips import clip_files
 from pipeline.clips.clips import fit_to_clip
-from pipeline.clips.sources import Footage, SourceFrame
+from pipeline.clips.sources import SourceFrame
 from pipeline.conditions.tensors import maps_to_tensor, tensor_to_frames
 from pipeline.errors import InputError
-from pipeline.io import outputs, video
+from pipeline.io import arrays, outputs, video
+from pipeline.io.video.writing import FORMATS, write_video
 from pipeline.params.file import load
 from pipeline.synthesis.standalone import footage, prepare_torch
 from pipeline.trained import video_maps
+from pipeline.trained.folder import ModelFolder
 from pipeline.trained.generate import append_predicted_maps, predict_frames, require_suitable
 from pipeline.trained.generator import TrainedGenerator
 
@@ -31,7 +32,7 @@ def run(*, model: str, seen: Path, num_frames: int, out: Path) -> None:
     entry, device = all_params.entry(model), prepare_torch(all_params.machine, None)
     if num_frames < 1:
         raise InputError("--frames must be 1 or more")
-    outputs.require_file("--out", out, (".mp4",), [seen, *footage(model, entry)])
+    outputs.require_file("--out", out, FORMATS, [seen, *footage(model, entry)])
     trained = [paths.stage(model, "methods") / f"{method}-{entry.tables.seeds[0]}" for method in ("predicted_maps", "vid2vid")]
     if not all(folder.is_dir() for folder in trained):
         raise InputError(f"{trained[0]} is missing: add predicted_maps to tables.methods, then run `vid2vid run {model} --stage tables`")
@@ -39,9 +40,9 @@ def run(*, model: str, seen: Path, num_frames: int, out: Path) -> None:
     own = float(Fraction(video.properties(seen).frames_per_second))
     rate = min(own, getattr(entry.source, "frames_per_second", None) or own)  # the networks know the motion at this rate
     rgb = _last_frames(seen, rate, max(predictor.network.past_frames, vid2vid.network.past_frames), entry.clips)
-    maps = append_predicted_maps(predictor, rgb, _find_maps(rgb, predictor, entry, device), num_frames)
+    maps = append_predicted_maps(predictor, rgb, _find_maps(rgb, predictor, ModelFolder(model, trained[0], entry), device), num_frames)
     frames = tensor_to_frames(predict_frames(vid2vid, rgb, maps).image[0])
-    video.write_mp4(out, frames, video.properties(seen, rate).frames_per_second, entry.synthesize.crf)
+    write_video(out, frames, frames_per_second=rate, crf=entry.synthesize.crf)
 
 
 def _last_frames(path: Path, rate: float, number: int, p: params.Clips) -> UInt8[np.ndarray, "seen h w 3"]:
@@ -54,11 +55,13 @@ def _last_frames(path: Path, rate: float, number: int, p: params.Clips) -> UInt8
 
 
 def _find_maps(
-    rgb: UInt8[np.ndarray, "seen h w 3"], predictor: TrainedGenerator, entry: params.Entry, device: str
+    rgb: UInt8[np.ndarray, "seen h w 3"], predictor: TrainedGenerator, model: ModelFolder, device: str
 ) -> Float[Tensor, "seen c h w"]:
-    with TemporaryDirectory() as temporary:
-        clip = Path(temporary) / "clip"
-        clip_files.write(map(SourceFrame, rgb), clip, Footage(iter(()), len(rgb), "1/1"), made_by={})
-        maps = video_maps.find_maps(clip, entry, clip, device)
+    finding = model.finding(predictor.kind)
+    assert finding  # the model has a data set
+    video_maps.require_finders(finding, model.labeller, model.name)
+    with TemporaryDirectory() as clip:
+        arrays.write(Path(clip) / "frames.zip", {}, rgb=rgb)
+        maps = video_maps.find_maps(Path(clip), finding, model.labeller, device)
         require_suitable(maps, predictor, "--video")
         return maps_to_tensor(maps, range(len(rgb)))

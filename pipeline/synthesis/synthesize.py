@@ -1,13 +1,15 @@
 """Generate a video of each test clip: video.mp4 to watch, and frames.zip with the exact pixels for the scores."""
 
+from fractions import Fraction
 from pathlib import Path
 from typing import Any
 
 from pipeline import params, paths
 from pipeline.conditions.maps import Maps
-from pipeline.io import arrays, video
+from pipeline.io import arrays
+from pipeline.io.video.encoding import encoding
 from pipeline.prefetch import behind
-from pipeline.trained.generate import frames_to_generate, generate, generate_first_frames, read_one_by_one
+from pipeline.trained.generate import generate, generate_first_frames, read_one_by_one, require_suitable
 from pipeline.trained.generator import TrainedGenerator, TrainedImageGenerator
 from pipeline.weights import load_once
 
@@ -25,7 +27,8 @@ def run_clip(
 ) -> None:
     """Writes `video.mp4` and `frames.zip`. `real_flow`: the clip's optical flow, for the one method in `tables` that sees it."""
     generator = load_once(TrainedGenerator, paths.networks(train), device)
-    frames = frames_to_generate(maps, generator, str(clips))
+    require_suitable(maps, generator, str(clips))
+    frames = maps.usable_frames(len(maps))
     if not frames:
         return  # the face or person is missing in every frame
     real = arrays.reading(clips / "frames.zip")
@@ -42,7 +45,7 @@ def run_clip(
     attributes["given_frames"] = len(first) if p.first_frame == "given" else 0
     with (
         arrays.writing(out / "frames.zip", {**made_by, **attributes}) as writer,
-        video.writing_mp4(out / "video.mp4", real.attributes["frames_per_second"], p.crf) as encode,
+        encoding(out / "video.mp4", Fraction(real.attributes["frames_per_second"]), p.crf, generated=True) as encode,
         behind(writer.append) as save,
         behind(encode) as show,
     ):

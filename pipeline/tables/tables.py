@@ -46,7 +46,7 @@ def run(
     def videos(clip: RealClip) -> dict[str, Any]:
         return {**{name: clip.synthesized(folder) for name, folder in trained.items()}, REAL: clip.rgb}
 
-    labels = (maps.segmentation, segmentation_model)
+    labels = (maps.folders.get("segmentation"), segmentation_model)
     found = {length: score_all(videos, group, *labels, p, device) for length, group in lengths.items() if group}
     table = pd.concat([as_table(scores, list(trained)).assign(sequences=length) for length, scores in found.items()])
     table.to_csv(out / "tables.csv", index=False)

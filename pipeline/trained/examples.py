@@ -10,13 +10,11 @@ import numpy as np
 from jaxtyping import UInt8
 
 from pipeline import paths, sample_world
-from pipeline.conditions.maps import MapKind
-from pipeline.dataset import things
+from pipeline.conditions import things
+from pipeline.conditions.instances import Instances
+from pipeline.conditions.maps import MapKind, Maps
 from pipeline.errors import unreadable
-from pipeline.extraction import pose_map
 from pipeline.io import arrays, manifest
-from pipeline.synthesis.map_files import maps_of_clip
-from pipeline.trained.step import map_names
 
 CITY, SEED = 2, 9001
 """A street of the city on which the included model was trained, which it has not seen."""
@@ -39,7 +37,7 @@ class Example:
     """A real frame of the training."""
     frames_per_second: float = 15.0
     things: dict[str, np.ndarray] = field(default_factory=dict)
-    """Maps with one thing in each frame, which somebody can add: see dataset/things.py."""
+    """Maps with one thing in each frame, which somebody can add: see conditions/things.py."""
 
     @property
     def size(self) -> tuple[int, int]:
@@ -65,30 +63,20 @@ def of_dataset(dataset: str, kind: MapKind) -> Example:
     """The first test clip, and a frame of the first training clip."""
     clips = paths.stage(dataset, "clips")
     test, train = ((manifest.clips(clips, split) or manifest.clips(clips))[0]["clip"] for split in ("test", "train"))
-    maps, real = maps_of_clip(dataset, test), arrays.reading(clips / test / "frames.zip")
+    maps, real = Maps.of_clip(dataset, test), arrays.reading(clips / test / "frames.zip")
     read = maps.read(maps.usable_frames(len(maps))[:FRAMES] or range(1))
     still = arrays.reading(clips / train / "frames.zip")["rgb"][0]
     names = [row["clip"] for row in manifest.clips(clips, "train")]
-    added = things.of_clips(clips, names, partial(maps_of_clip, dataset), kind.palette) if kind.palette and kind.instances else {}
+    added = things.of_clips(clips, names, partial(Maps.of_clip, dataset), kind.palette) if kind.palette and kind.has(Instances) else {}
     added.pop("rgb", None)
-    return Example({name: read[name] for name in map_names(kind)}, still, float(Fraction(real.attributes["frames_per_second"])), added)
+    return Example({one.name: read[one.name] for one in kind}, still, float(Fraction(real.attributes["frames_per_second"])), added)
 
 
 def without_dataset(kind: MapKind, width: int, height: int) -> Example:
     """Renders a street if the model was trained on one. Other models begin with empty maps."""
-    if kind.palette and kind.palette.name == "sample_street" and not kind.edges and not kind.pose:
+    if kind.palette and kind.palette.name == "sample_street" and len(kind.names()) == 1:
         frames = list(sample_world.render(city=CITY, seed=SEED, num_frames=FRAMES, width=width, height=height))
-        maps = {name: np.stack([getattr(frame, name) for frame in frames]) for name in map_names(kind)}
+        maps = {one.name: np.stack([getattr(frame, one.name) for frame in frames]) for one in kind}
         parts = [{name: values[t : t + 1] for name, values in maps.items()} for t in range(0, FRAMES, APART)]
         return Example(maps, frames[0].rgb, things=things.choose(parts, kind.palette, each=len(parts)))
-    empty: dict[str, np.ndarray] = {}
-    if kind.palette:
-        empty["label"] = np.full((1, height, width), kind.palette.learned[0], np.uint8)
-    if kind.instances:
-        empty["instance"] = np.zeros((1, height, width), np.uint16)
-    if kind.edges:
-        empty["edge"] = np.zeros((1, height, width, kind.edges), np.uint8)
-    if kind.pose:
-        nobody = np.zeros((height, width, kind.pose - pose_map.POSITION_CHANNELS), np.uint8)
-        empty["pose"] = np.concatenate([nobody, pose_map.position(height, width)], axis=-1)[None]
-    return Example(empty)
+    return Example({name: one[None] for name, one in kind.blank(height, width).items()})

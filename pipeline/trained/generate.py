@@ -1,7 +1,6 @@
 """Generate videos from maps: frame by frame, so that memory does not grow with the length, or as a continuation of real frames."""
 
-from collections import deque
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from itertools import repeat
 
 import numpy as np
@@ -11,44 +10,43 @@ from torch import Tensor
 
 from models.video_generator import Generated, State
 from pipeline.conditions.maps import Maps
-from pipeline.conditions.tensors import foreground_of, frames_to_tensor, maps_as_tensors, maps_to_tensor, network_input, tensor_to_frames
+from pipeline.conditions.tensors import foreground_of, frames_to_tensor, maps_as_tensors, maps_to_tensor, tensor_to_frames
 from pipeline.errors import InputError
 from pipeline.prefetch import ahead
 from pipeline.trained.generator import TrainedGenerator, TrainedImageGenerator
 from pipeline.trained.looks import Looks
+from pipeline.trained.step import next_window, step
 
-
-def frames_to_generate(maps: Maps, generator: TrainedGenerator, name: str) -> range:
-    """Returns the longest part of a clip without a missing face or person. `name` is for error messages."""
-    require_suitable(maps, generator, name)
-    return maps.usable_frames(len(maps))
+FrameMaps = dict[str, np.ndarray]
+"""The maps of one frame by name, as the stages store them."""
 
 
 def require_suitable(maps: Maps, generator: TrainedGenerator | TrainedImageGenerator, name: str) -> None:
     """Raises InputError if the generator cannot use these maps."""
     if maps.kind != generator.kind:
         raise InputError(f"{name}: the maps are {maps.kind}, but the generator was trained on {generator.kind}")
-    height, width, _ = maps.picture(0).shape
+    require_large_enough(maps.picture(0).shape, generator, name)
+
+
+def require_large_enough(shape: tuple[int, ...], generator: TrainedGenerator | TrainedImageGenerator, name: str) -> None:
+    height, width = shape[:2]
     if min(height, width) <= generator.network.multiple:
         raise InputError(f"{name}: {width}x{height} is too small; the generator needs more than {generator.network.multiple} pixels a side")
 
 
-def read_one_by_one(maps: Maps, frames: range, generator: TrainedGenerator, seed: int = 0) -> Iterator[dict[str, Tensor]]:
-    """Yields the maps of each frame as tensors: `label`, `instance_edge`, `edge` or `pose`, whichever the generator needs.
+def read_one_by_one(maps: Maps, frames: range, generator: TrainedGenerator, seed: int = 0) -> Iterator[FrameMaps]:
+    """Yields the maps of each frame for `generate`. See `with_looks` for `seed`."""
+    return with_looks(lambda: maps.one_by_one(frames), generator, seed)
 
-    `seed` changes the looks of things, if the generator was trained with `train.appearance`.
+
+def with_looks(read: Callable[[], Iterable[FrameMaps]], generator: TrainedGenerator, seed: int) -> Iterator[FrameMaps]:
+    """Adds the features of the instances if the generator was trained with `train.appearance`, and then calls `read` twice.
+
+    `seed` changes how things look.
     """
-    looks = None
-    if generator.mixtures:
-        stored = (maps.read([t]) for t in frames)
-        looks = Looks.sample(generator.mixtures, ((one["label"][0], one["instance"][0]) for one in stored), seed)
-    for t in frames:
-        yield with_looks(maps.read([t]), looks)
-
-
-def with_looks(maps: dict[str, np.ndarray], looks: Looks | None) -> dict[str, Tensor]:
-    """Converts the maps of one or more frames, and adds the features of their instances."""
-    return maps_as_tensors(maps) | ({"appearance": looks.of(maps["label"], maps["instance"])} if looks else {})
+    looks = Looks.sample(generator.mixtures, ((one["label"], one["instance"]) for one in read()), seed) if generator.mixtures else None
+    for maps in read():
+        yield maps | ({"appearance": looks.of(maps["label"], maps["instance"])} if looks else {})
 
 
 @torch.inference_mode()
@@ -61,7 +59,7 @@ def generate_first_frames(generator: TrainedImageGenerator, maps: Maps, frames: 
 @torch.inference_mode()
 def generate(
     generator: TrainedGenerator,
-    maps: Iterable[dict[str, Tensor]],
+    maps: Iterable[FrameMaps],
     device: str,
     first_frames: UInt8[np.ndarray, "t h w 3"] | None = None,
     optical_flow: Iterable[Float16[np.ndarray, "h w 2"]] | None = None,
@@ -73,22 +71,16 @@ def generate(
     """
     network, given = generator.network, [] if first_frames is None else list(first_frames)
     state = network.start(frames_to_tensor(np.stack(given))[None].to(device)) if given else State(None)
-    window = deque[Tensor](maxlen=network.past_frames + 1)  # the generator sees the maps of the previous frames, too
     faster = device == "cuda" and torch.cuda.is_bf16_supported(including_emulation=False)
-    motions = repeat(None) if optical_flow is None else optical_flow
+    window, motions = None, repeat(None) if optical_flow is None else optical_flow
     for t, (stored, motion) in enumerate(zip(ahead(maps), motions, strict=False)):
-        now = network_input({name: values.to(device) for name, values in stored.items()}, generator.kind)
-        # The first frame has no previous maps, so its own are repeated. With `each_alone`, this is done for every frame.
-        window.extend([now] * (network.past_frames + 1 if t == 0 or network.each_alone else 1))
+        window = next_window(network, {name: values.to(device) for name, values in maps_as_tensors(stored).items()}, window)
         if t < len(given):
             yield given[t]
             continue
-        inputs = [torch.stack(list(window), dim=1), foreground_of(now, generator.kind) if network.foreground else None, state]
-        if motion is not None:
-            inputs.append(torch.from_numpy(motion).movedim(-1, 0)[None].float().to(device))
         with torch.autocast(device, torch.bfloat16, enabled=faster):
-            frame, state = network.step(*inputs)
-        yield tensor_to_frames(frame.image)[0]
+            rgb, state = step(network, generator.kind, window, state, None if motion is None else torch.from_numpy(motion).to(device))
+        yield rgb.cpu().contiguous().numpy()
 
 
 @torch.inference_mode()

@@ -5,12 +5,11 @@ from dataclasses import dataclass
 from typing import Any
 
 import numpy as np
-import torch
-from jaxtyping import Float, Float32, UInt8, UInt16
+from jaxtyping import Float, Float32, Integer, UInt8, UInt16
 from torch import Tensor
 
 from models.feature_encoder import FEATURES
-from pipeline.dataset.instance_classes import appearance_ids, classes
+from pipeline.conditions.appearance_ids import appearance_ids, classes
 
 VARIANTS = 8
 """In a table of `look_tables`, the things of a class have this many different appearances, by the last digits of their ids."""
@@ -36,8 +35,8 @@ class Looks:
                 features[id_] = _sample(**mixtures[str(label)], seed=[seed, id_])
         return cls(features)
 
-    def of(self, label: UInt8[np.ndarray, "t h w"], instance: UInt16[np.ndarray, "t h w"]) -> Float[Tensor, "t features h w"]:
-        return torch.from_numpy(self.features[appearance_ids(label, instance)]).movedim(-1, 1)
+    def of(self, label: UInt8[np.ndarray, "*t h w"], instance: UInt16[np.ndarray, "*t h w"]) -> Float32[np.ndarray, "*t features h w"]:
+        return np.moveaxis(self.features[appearance_ids(label, instance)], -1, -3)
 
 
 def look_tables(mixtures: dict[str, Any], num_labels: int, number: int) -> Float32[np.ndarray, "number rows features"]:
@@ -49,6 +48,13 @@ def look_tables(mixtures: dict[str, Any], num_labels: int, number: int) -> Float
         if str(label) in mixtures:
             tables[seed, label, variant] = _sample(**mixtures[str(label)], seed=[seed, label, variant])
     return tables.reshape(number, -1, FEATURES)
+
+
+def from_table(
+    table: Float[Tensor, "rows features"], label: UInt8[Tensor, "t h w"], instance: Integer[Tensor, "t h w"]
+) -> Float[Tensor, "t features h w"]:
+    """Looks up each pixel in one of `look_tables`."""
+    return table[label.long().clamp(max=len(table) // VARIANTS - 1) * VARIANTS + instance % VARIANTS].movedim(-1, 1)
 
 
 def _sample(

@@ -12,15 +12,18 @@ from torch import Tensor
 
 from models.nvidia_checkpoint import Weights, video_generator_weights
 from models.video_generator import VideoGenerator
-from pipeline.conditions.maps import FACE_CHANNELS, MapKind
+from pipeline.conditions.face import Face
+from pipeline.conditions.instances import Instances
+from pipeline.conditions.labels import Labels
+from pipeline.conditions.maps import MapKind
+from pipeline.conditions.pose import Pose
 from pipeline.errors import InputError, unreadable
-from pipeline.extraction import pose_map
 from pipeline.io import outputs, palettes
 from pipeline.io.torch_files import read_weights
 from pipeline.trained.generator import save_generator, with_more_channels
 
-POSES = pose_map.channels(surface=True, keypoints=True) - pose_map.POSITION_CHANNELS
-"""The published networks do not see positions."""
+POSES = Pose(layers=2)
+"""The published networks see a surface and keypoints, but no positions."""
 
 
 @outputs.cleaning_up()
@@ -31,14 +34,14 @@ def run(folder: Path, out: Path, palette: str) -> None:
     with unreadable(f"{folder}: these are not generators of NVIDIA/vid2vid"):
         arguments, weights = describe(published), video_generator_weights(published)
         kind = _kind(arguments["map_channels"], palette, folder)
-        if kind.pose:
+        if kind.has(Pose):
             weights = {name: _blind_to_positions(weight, arguments, kind) for name, weight in weights.items()}
             arguments["map_channels"] = kind.channels
         generator = VideoGenerator(**arguments)
         generator.load_state_dict(weights)
     with outputs.replacing(out) as unfinished:
         save_generator(unfinished, generator, arguments, kind)
-    first_frames = "" if kind.pose else " --first-frames IMAGES"
+    first_frames = "" if kind.has(Pose) else " --first-frames IMAGES"
     print(f"{out} has the model now. It turns {kind} into video: `vid2vid synthesize --model {out} --maps FOLDER{first_frames} ...`")
     if first_frames:
         print("It needs real first frames, because the published models of streets and faces never saw a video begin with nothing.")
@@ -77,13 +80,14 @@ def _files(folder: Path) -> list[Path]:
 
 
 def _kind(channels: int, palette: str, folder: Path) -> MapKind:
+    """The published files do not say what they see, so only the number of channels can tell."""
     labels = palettes.load(palette)
     if channels in (labels.num_labels, labels.num_labels + 1):  # first: labels can have as many channels as faces or poses
-        return MapKind(labels, instances=channels > labels.num_labels, edges=0, pose=0)
-    if channels == FACE_CHANNELS:
-        return MapKind(None, instances=False, edges=FACE_CHANNELS, pose=0)
-    if channels == POSES:
-        return MapKind(None, instances=False, edges=0, pose=POSES + pose_map.POSITION_CHANNELS)
+        return MapKind(Labels(labels), Instances() if channels > labels.num_labels else None)
+    if channels == Face().channels:
+        return MapKind(Face())
+    if channels == POSES.body_channels:
+        return MapKind(POSES)
     raise InputError(
         f"{folder}: this model was trained on maps of {channels} channels, but the palette {palette} has {labels.num_labels} labels: "
         "name the right one with --palette"

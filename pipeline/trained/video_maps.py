@@ -1,71 +1,78 @@
-"""Finds the maps of any video, with the settings and back-ends of a data set."""
+"""Finds the maps of any video, with the stages and back-ends that made those of the training."""
 
+import importlib
+import inspect
+from collections.abc import Iterable, Iterator, Sized
+from itertools import chain, repeat
 from pathlib import Path
-from typing import Any, TypeVar
 
-from pipeline import params, paths
-from pipeline.clips import clips
-from pipeline.clips.sources import Item, item_name
-from pipeline.clips.sources.videos import rate_to_use
-from pipeline.conditions.maps import Maps
+from pipeline.clips.fit import fit
+from pipeline.clips.sources import Box, SourceFrame
+from pipeline.conditions.condition import Picture
+from pipeline.conditions.finding import FaceCrop, Finding
+from pipeline.conditions.maps import MapKind, Maps
 from pipeline.errors import InputError
-from pipeline.extraction import edges, instances, optical_flow, pose, segmentation
-from pipeline.io import manifest
-from pipeline.io.video import properties
-from pipeline.synthesis.map_files import existing
-
-B = TypeVar("B", bound=params.Backend)
-
-REPLACEMENTS: dict[str, dict[str, Any]] = {
-    "segmentation": {"backend": "trained", "options": {}},
-    "instances": {"backend": "components", "options": {}},
-    "optical_flow": {"backend": "opencv_dis", "options": {"preset": "medium"}},
-    "edges": {"backend": "face_sketch", "options": {}},
-    "pose": {"backend": "mediapipe", "options": {}},
-}
-"""Section -> settings for a new video, if the data set reads these maps from its raw data."""
+from pipeline.extraction import backends
+from pipeline.io import arrays
+from pipeline.io.video.writing import checked_frames
+from pipeline.progress import track
 
 
-def cut(video: Path, entry: params.Entry, out: Path) -> Path:
-    """Crops and scales the whole video as the clips of the data set. Returns the folder of the new clip, in `out`."""
-    if not video.is_file():
-        raise InputError(f"--video: there is no file {video}")
-    kind, parameters = "videos", {"test_frames": "all", "frames_per_second": rate_to_use([video]), "scene_threshold": None}
-    if isinstance(entry.source, params.FaceForensics):
-        kind = entry.source.kind
-        parameters |= entry.source.model_dump(include={"face_every", "face_enlarge", "face_follow"}) | {"face_lost": 1_000_000}
-    item = Item(item_name(video.stem), kind, (video.name,), parameters)
-    size = entry.clips
-    if entry.pose.backend and not (entry.segmentation.backend or entry.edges.backend):  # `fit_to_training` moves poses into the frame
-        seen = properties(video)
-        size = size.model_copy(update={"width": round(size.height * seen.width / seen.height), "crop": None})
-    clips.run_item(item, video.parent, out, size, made_by={})
-    if paths.clips_left_out(out).is_file():
-        raise InputError(f"{video}: no face was found")
-    return out / manifest.table(paths.clips_table(out))[0]["clip"]
+def write_clip(frames: Iterable[Picture], kind: MapKind, finding: Finding, out: Path) -> None:
+    """Crops and scales all frames for the model, and writes them to frames.zip in the folder `out`."""
+    boxes: Iterable[Box | None] = repeat(None)
+    if finding.face_crop:
+        frames = rereadable(frames, out)
+        boxes = _face_boxes(frames, finding.face_crop)
+    remaining = checked_frames(track(frames, "reading the video", len(frames) if isinstance(frames, Sized) else None))
+    first = next(remaining)
+    whole = Box(0, 0, first.shape[1], first.shape[0])
+    sizes = {one.frame_size(whole.width / whole.height, finding) for one in kind}
+    size = sizes.pop() if len(sizes) == 1 and not finding.face_crop else (finding.width, finding.height)
+    fitted = (fit(SourceFrame(rgb), box or whole, *size).rgb for rgb, box in zip(chain([first], remaining), boxes, strict=False))
+    arrays.write(out / "frames.zip", {}, rgb=fitted)
 
 
-def find_maps(clip: Path, entry: params.Entry, out: Path, device: str) -> Maps:
-    """Runs the data set's stages on a clip. Writes all maps into the folder `out`."""
-    made: dict[str, Any] = {"made_by": {}, "device": device}
-    if entry.segmentation.backend:
-        model = paths.stage(entry.segmentation.weights_from, "segmentation_model")
-        if not (model / "network.safetensors").is_file():
-            raise InputError(f"{model} has no trained model to label the video: set segmentation.weights_from to a data set that has one")
-        segmentation.run_clip(clip, model, out, for_new_video(entry.segmentation), **made)
-    if entry.instances.backend:
-        flow = for_new_video(entry.optical_flow).model_copy(update={"strides": [1]})
-        optical_flow.run_clip(clip, out, flow, **made)
-        instances.run_clip(clip, out, out, out, for_new_video(entry.instances), **made)
-    if entry.edges.backend:
-        edges.run_clip(clip, out, for_new_video(entry.edges), **made)
-    if entry.pose.backend:
-        pose.run_clip(clip, out, for_new_video(entry.pose), **made)
-    return existing(segmentation=out, instances=out, edges=out, pose=out)
+def rereadable(frames: Iterable[Picture], folder: Path) -> Iterable[Picture]:
+    """Frames that can be read only once are kept in a file in `folder`."""
+    if not isinstance(frames, Iterator):
+        return frames
+    arrays.write(folder / "given.zip", {}, rgb=checked_frames(track(frames, "storing the frames", None)))
+    return arrays.reading(folder / "given.zip")["rgb"]
 
 
-def for_new_video(section: B) -> B:
-    """Returns the settings of a stage, with a back-end that finds the maps if that of the data set reads them from its raw data."""
-    if section.backend not in ("given", "face_sketch_given"):
-        return section
-    return section.model_copy(update=REPLACEMENTS[params.section_name(type(section))])
+def _face_boxes(frames: Iterable[Picture], crop: FaceCrop) -> list[Box]:
+    from pipeline.clips import face_tracking  # slow to import
+    from pipeline.clips.sources.faceforensics import crop_boxes
+
+    shapes = []
+
+    def seen() -> Iterator[Picture]:
+        for rgb in checked_frames(track(frames, "finding the face", len(frames) if isinstance(frames, Sized) else None)):
+            shapes.append(rgb.shape[:2])
+            yield rgb
+
+    face = face_tracking.main_track(face_tracking.detect_faces(seen(), crop.every))
+    if not face:
+        raise InputError("no face was found in the video, but this model needs one")
+    return crop_boxes(face, range(len(shapes)), crop.follow, crop.enlarge, *shapes[0])
+
+
+def find_maps(clip: Path, finding: Finding, labeller: Path, device: str) -> Maps:
+    """Runs the stages on the frames in the folder `clip`, and writes all maps there. `labeller`: the file of the segmentation model."""
+    for stage in finding.stages:
+        run = importlib.import_module(f"pipeline.extraction.{stage}").run_clip
+        offered = {"clips": clip, "segmentation_model": labeller.parent, **dict.fromkeys(finding.stages, clip)}
+        folders = {name: folder for name, folder in offered.items() if name in inspect.signature(run).parameters}
+        run(**folders, out=clip, p=finding.section(stage), made_by={}, device=device, bar=f"finding {stage.replace('_', ' ')}")
+    return Maps.in_folder(clip)
+
+
+def require_finders(finding: Finding, labeller: Path, name: str) -> None:
+    """Raises InputError if something is missing that `find_maps` needs. `name` is that of the model."""
+    if "segmentation" in finding.stages and not labeller.is_file():
+        raise InputError(f"{name} has no segmentation model to label a video ({labeller} is missing): give it label maps with --maps")
+    for section in map(finding.section, finding.stages):
+        if missing := backends.missing_libraries(section):
+            raise InputError(f"{name} needs a library to find its maps: {missing[0]}")
+        backends.check_options(section)

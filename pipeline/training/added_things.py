@@ -41,7 +41,7 @@ class AddedThing:
 
 
 def cut_out(things: dict[str, np.ndarray]) -> list[CutOut]:
-    """Takes frames with one thing in each: see dataset/things.py."""
+    """Takes frames with one thing in each: see conditions/things.py."""
     boxes = [find_objects((instance > 0).view(np.uint8))[0] for instance in things.get("instance", ())]
     return [{name: frames[t][box] for name, frames in things.items()} for t, box in enumerate(boxes)]
 

@@ -10,9 +10,9 @@ import torch
 from jaxtyping import Float, Integer
 
 from models.feature_encoder import FeatureEncoder
+from pipeline.conditions.appearance_ids import appearance_ids, classes
 from pipeline.conditions.maps import Maps
 from pipeline.conditions.tensors import frames_to_tensor
-from pipeline.dataset.instance_classes import appearance_ids, classes
 from pipeline.io import arrays
 from pipeline.trained.generator import TrainedGenerator, save_mixtures
 

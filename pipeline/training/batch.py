@@ -67,7 +67,7 @@ class Batch:
         """`halvings`: how many times this phase halves the size of the frames."""
         faces = _face_points(window["faces"], halvings)  # on the CPU, because reading values from a GPU would wait for it
         window = {name: x.to(device, non_blocking=True) for name, x in window.items()}
-        stored: Window = {name: window[name] for name in ("label", "instance_edge", "edge", "pose") if name in window}
+        stored: Window = {one.name: window[one.name] for one in kind}
         if halvings:  # one frame after the other: together, the unhalved channels would need more memory than the training
             frames = [dict(zip(stored, frame, strict=True)) for frame in zip(*(x.unbind(dim=1) for x in stored.values()), strict=True)]
             maps = torch.stack([_halved(network_input(frame, kind), halvings) for frame in frames], dim=1)
@@ -85,7 +85,7 @@ class Batch:
             groups={stride: VideoGroups(frame_groups(step, stride), _halved_flow(flow, halvings)) for stride, flow in group_flows.items()},
             faces=faces,
             seen=_halved_frames(window["seen"], halvings) if "seen" in window else None,
-            instance=window["instance"][..., :: 2**halvings, :: 2**halvings] if "instance" in window else None,
+            instance=window["appearance_id"][..., :: 2**halvings, :: 2**halvings] if "appearance_id" in window else None,
         )
 
 

@@ -10,6 +10,7 @@ import torch
 from models.video_generator import VideoGenerator
 from pipeline import params
 from pipeline.conditions.maps import MapKind
+from pipeline.conditions.tensors import maps_as_tensors
 from pipeline.errors import InputError, is_out_of_memory
 from pipeline.trained.generator import Network
 from pipeline.training import setup
@@ -45,12 +46,10 @@ def blank_window(step: Step, p: params.Train, kind: MapKind, size: tuple[int, in
         "optical_flow": blank(frames, height, width, 2, dtype=torch.float16),
         "confidence": blank(frames, height, width),
     }
-    channels = {"instance_edge": int(kind.instances), "edge": kind.edges, "pose": kind.pose}
-    window |= {name: blank(past + frames, number, height, width) for name, number in channels.items() if number}
-    if kind.palette:
-        window["label"] = blank(past + frames, height, width)
+    for name, one in maps_as_tensors(kind.blank(height, width)).items():
+        window[name] = blank(past + frames, *one.shape, dtype=one.dtype)
     if p.appearance:
-        window |= {"seen": blank(past + frames, height, width, 3), "instance": blank(past + frames, height, width, dtype=torch.int32)}
+        window |= {"seen": blank(past + frames, height, width, 3), "appearance_id": blank(past + frames, height, width, dtype=torch.int32)}
     for stride in strides:
         if groups := frame_groups(step, stride):
             window[f"group_flow/{stride}"] = blank(len(groups), 2, height, width, 2, dtype=torch.float16)

@@ -17,17 +17,18 @@ from torch.utils.data import Dataset, default_collate
 
 from models.discriminator import temporal_groups
 from pipeline import params
-from pipeline.conditions.maps import FACE_CHANNELS, Maps
+from pipeline.conditions import things
+from pipeline.conditions.appearance_ids import appearance_ids
+from pipeline.conditions.instances import Instances
+from pipeline.conditions.maps import Maps
 from pipeline.conditions.tensors import maps_as_tensors
-from pipeline.dataset import things
-from pipeline.dataset.instance_classes import appearance_ids
+from pipeline.conditions.transform import Transform
 from pipeline.errors import InputError
 from pipeline.extraction.pose_map import LEAST_FACE_SCORE, LEAST_SCORE, Dropped
 from pipeline.io import arrays
 from pipeline.io.keypoints import EARS, EYES, FACE, HEAD_PARTS, NOSE
 from pipeline.training.added_things import AddedThing, CutOut, cut_out, random_things, with_things
 from pipeline.training.augmentation import (
-    Transform,
     random_classes,
     random_dropped_parts,
     random_spacing,
@@ -44,8 +45,8 @@ before                     uint8 b _ h w 3     real frames before `real`, as far
 optical_flow               float16 b t h w 2   from each frame to the one before, in pixels
 confidence                 uint8 b t h w       0 to 255; 0 for a first frame without past frames
 group_flow/STRIDE          float16 b groups 2 h w 2   between the three frames of each group, see `frame_groups`
-label, instance_edge, edge, pose   maps of `real` and of the past frames that the generator sees, see `maps_as_tensors`
-seen, instance             real frames (uint8 b _ h w 3) and instance ids (int32 b _ h w) of all maps; only for `train.appearance`
+label, edge, ...           maps of `real` and of the past frames that the generator sees, see `maps_as_tensors`
+seen, appearance_id        real frames (uint8 b _ h w 3) and instance ids (int32 b _ h w) of all maps; only for `train.appearance`
 faces                      int16 b t 2         (x, y) of the main person's face, -1 if there is none
 """
 
@@ -150,7 +151,7 @@ class Windows(Dataset[Window]):
     @cached_property
     def _things(self) -> list[CutOut]:
         """The things that are added."""
-        if not (self.p.augmentation.add_things and self.kind.palette and self.kind.instances):
+        if not (self.p.augmentation.add_things and self.kind.palette and self.kind.has(Instances)):
             return []
         return cut_out(things.of_clips(self.clips, list(self.index["clip"]), self.maps.of, self.kind.palette))
 
@@ -193,17 +194,15 @@ class Windows(Dataset[Window]):
         return window
 
     def _maps(self, excerpt: Excerpt, frames: list[int]) -> Window:
-        transform, maps = excerpt.transform, self.maps.of(excerpt.clip).read(frames, excerpt.dropped)
-        for name, values in maps.items():
-            is_face = name == "edge" and values.shape[-1] == FACE_CHANNELS
-            maps[name] = transform.face_sketches(values) if is_face else transform.maps(values)
+        stored = self.maps.of(excerpt.clip).read(frames, excerpt.dropped)
+        maps = {one.name: one.augmented(stored[one.name], excerpt.transform) for one in self.kind}
         if excerpt.edgeless:
             maps["edge"] = without_edges(maps["edge"], maps["label"], excerpt.edgeless)
         maps = {name: with_things(values, name, excerpt.added) for name, values in maps.items()}
         window = maps_as_tensors(maps)
         if self.p.appearance:
             window["seen"] = self._rgb(excerpt, frames)
-            window["instance"] = torch.from_numpy(appearance_ids(maps["label"], maps["instance"]))
+            window["appearance_id"] = torch.from_numpy(appearance_ids(maps["label"], maps["instance"]))
         return window
 
     def _faces(self, excerpt: Excerpt, frames: list[int]) -> Int16[Tensor, "t 2"]:

@@ -29,7 +29,7 @@ from pipeline.weights.known_file import PACKAGE, KnownFile
 
 T = TypeVar("T")
 
-TABLE = Path(__file__).with_suffix(".csv")
+TABLE = Path(__file__).with_name("weights.csv")
 
 
 def table() -> dict[str, KnownFile]:

@@ -1,9 +1,9 @@
-"""Reads and writes video files with PyAV. Frames look as in a video player.
+"""Reads video files with PyAV. Frames look as in a video player. writing.py and encoding.py write them.
 
-Damaged or truncated videos raise InputError. Equal frames always give equal files.
+Damaged or truncated videos raise InputError.
 """
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from fractions import Fraction
@@ -14,22 +14,16 @@ from typing import Any
 import av
 import numpy as np
 from av.stream import Disposition
-from av.video.reformatter import ColorRange, Colorspace
 from jaxtyping import UInt8
 
 from pipeline.errors import InputError
-from pipeline.io import folders, outputs
+from pipeline.io import folders
 from pipeline.io.video import timing
-from pipeline.io.video.display import BT709, SUPPORTED, Display, opacity
+from pipeline.io.video.display import SUPPORTED, Display, opacity
+from pipeline.io.video.encoding import write_mp4 as write_mp4
 from pipeline.io.video.files import videos_among
 from pipeline.io.video.interlaced import deinterlaced
 from pipeline.progress import notice
-
-KEYFRAME_INTERVAL = 15
-"""In frames. Players can seek only to keyframes."""
-
-X264_PARAMETERS = "mbtree=0:bframes=0:scenecut=0"
-"""Turns off x264's look-ahead. It reads uninitialized memory, so small videos would sometimes differ from run to run."""
 
 ALPHA_DECODERS = {"vp8": "libvpx", "vp9": "libvpx-vp9"}
 """Codec -> decoder that reads its alpha channel. FFmpeg's own one leaves it out."""
@@ -85,11 +79,40 @@ def frames(path: Path, frames_per_second: float | None = None) -> Iterator[UInt8
 
     Without it, a video whose frame rate varies is converted to its usual rate.
     """
+    return _frames(path, frames_per_second, as_filmed=False)
+
+
+class Video:
+    """The RGB frames of a file, each exactly once, also if the frame rate varies. They are decoded again in each loop."""
+
+    def __init__(self, path: str | Path) -> None:
+        self.path = Path(path).expanduser()
+        times = _read_times(self.path)
+        with _open(self.path) as (container, stream):
+            first = _first(self.path, _decode(container, stream))
+            selected = timing.select(self.path, times, None, first.key_frame, as_filmed=True)
+            self.height, self.width = Display.of(first, stream).size
+        self.frames_per_second = selected.rate
+        """The usual rate, if it varies."""
+        self.seconds = times.seconds[len(times.seconds) - len(selected.copies) :]
+        """When each frame is shown."""
+
+    def __len__(self) -> int:
+        return len(self.seconds)
+
+    def __iter__(self) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
+        return _frames(self.path, None, as_filmed=True)
+
+    def __repr__(self) -> str:
+        return f"<video {self.path}: {len(self)} frames of {self.width}x{self.height} at {float(self.frames_per_second):.4g} frames/s>"
+
+
+def _frames(path: Path, frames_per_second: float | None, *, as_filmed: bool) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
     times = _read_times(path)
     with _open(path) as (container, stream):
         decoded = _decode(container, stream)
         first = _first(path, decoded)
-        selected = timing.select(path, times, frames_per_second, first.key_frame)
+        selected = timing.select(path, times, frames_per_second, first.key_frame, as_filmed=as_filmed)
         for change in selected.changes:
             notice(f"{path}: {change}")
         display = Display.of(first, stream)
@@ -214,34 +237,3 @@ def _open(path: Path) -> Iterator[tuple[Any, Any]]:
             yield container, stream
     except (av.FFmpegError, UnicodeDecodeError) as error:
         raise InputError(f"{path}: is damaged or not a video ({getattr(error, 'strerror', None) or error})") from None
-
-
-def write_mp4(path: Path, frames: Iterable[UInt8[np.ndarray, "h w 3"]], frames_per_second: str, crf: int) -> None:
-    """If this is interrupted, `path` does not change."""
-    with outputs.replacing(path) as unfinished, writing_mp4(unfinished, frames_per_second, crf) as append:
-        for rgb in frames:
-            append(rgb)
-
-
-@contextmanager
-def writing_mp4(path: Path, frames_per_second: str, crf: int) -> Iterator[Callable[[UInt8[np.ndarray, "h w 3"]], None]]:
-    """Yields a function that appends a frame to an H.264 video. If the size is odd, the last row or column is repeated."""
-    with av.open(str(path.absolute()), "w", format="mp4", options={"movflags": "+faststart", "fflags": "+bitexact"}) as container:
-        stream = container.add_stream("libx264", rate=Fraction(frames_per_second))
-        stream.pix_fmt = "yuv420p"
-        stream.options = {"crf": str(crf), "g": str(KEYFRAME_INTERVAL), "x264-params": X264_PARAMETERS}
-        stream.options |= {"threads": "1", "flags": "+bitexact"}  # the same bytes in every run
-        context = stream.codec_context
-        context.colorspace, context.color_range = Colorspace.ITU709, ColorRange.MPEG
-        context.color_primaries = context.color_trc = BT709  # players guess wrongly if this is missing
-
-        def append(rgb: UInt8[np.ndarray, "h w 3"]) -> None:
-            height, width = rgb.shape[:2]
-            even = np.pad(rgb, ((0, height % 2), (0, width % 2), (0, 0)), mode="edge")
-            if not context.is_open:
-                stream.height, stream.width = even.shape[:2]
-            frame = av.VideoFrame.from_ndarray(even, format="rgb24")
-            container.mux(stream.encode(frame.reformat(format="yuv420p", dst_colorspace=Colorspace.ITU709)))
-
-        yield append
-        container.mux(stream.encode(None))

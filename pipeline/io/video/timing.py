@@ -166,13 +166,14 @@ def _duration(stream: Any) -> float:
     return int(written[1]) * 3600 + int(written[2]) * 60 + float(written[3]) if written else 0.0
 
 
-def select(path: Path, times: Times, frames_per_second: float | None, starts_with_keyframe: bool) -> Selection:
+def select(path: Path, times: Times, frames_per_second: float | None, starts_with_keyframe: bool, *, as_filmed: bool = False) -> Selection:
     """Selects the frames nearest in time. Without `frames_per_second`, all frames are used if the frame rate is constant.
 
-    `starts_with_keyframe`: whether the first frame that can be decoded is a keyframe.
+    `starts_with_keyframe`: whether the first frame that can be decoded is a keyframe. `as_filmed`: use each frame once, even
+    if the frame rate varies.
     """
     lost = times.before_keyframe if starts_with_keyframe else 0
-    selection = _select(path, times.seconds[lost:], times.rates, frames_per_second)
+    selection = _select(path, times.seconds[lost:], times.rates, frames_per_second, as_filmed)
     changes = []
     if lost:
         changes.append(f"was cut without re-encoding: its first {lost} frames refer to missing ones, and are left out")
@@ -181,7 +182,7 @@ def select(path: Path, times: Times, frames_per_second: float | None, starts_wit
     return replace(selection, changes=(*changes, *selection.changes))
 
 
-def _select(path: Path, seconds: list[float], rates: list[Fraction], frames_per_second: float | None) -> Selection:
+def _select(path: Path, seconds: list[float], rates: list[Fraction], frames_per_second: float | None, as_filmed: bool) -> Selection:
     if len(seconds) < 2:
         return Selection([1] * len(seconds), _fraction(frames_per_second) if frames_per_second else (rates or [Fraction(1)])[0])
     intervals = np.diff(seconds)
@@ -193,7 +194,7 @@ def _select(path: Path, seconds: list[float], rates: list[Fraction], frames_per_
         # The average rate of a file says little if the rate varies, and that of an AVI file may be twice the real one.
         guesses, tolerance = (reversed(rates), 0.02) if rate_varies else (rates, MAX_JITTER)
         rate = next((rate for rate in guesses if abs(rate / usual_rate - 1) < tolerance), Fraction(f"{usual_rate:.3g}"))
-        if not rate_varies:
+        if as_filmed or not rate_varies:
             return Selection([1] * len(seconds), rate)
         frames_per_second = float(rate)
     elif frames_per_second * median > 1.01:

@@ -27,12 +27,11 @@ from pipeline.trained.generator import TrainedGenerator
 from pipeline.trained.looks import look_tables
 from pipeline.trained.onnx.graph import join_convolutions, with_exported_norms
 from pipeline.trained.onnx.quantization import quantize
-from pipeline.trained.step import Step
+from pipeline.trained.onnx.step_module import Step
 
 OPSET = 18
 """ONNX Runtime Web has GridSample for opsets 16 to 19 on WebGPU."""
 
-TYPES = {"label": "uint8", "instance": "int32", "edge": "uint8", "pose": "uint8", "looks": "float32"}
 LOOKS = 6
 """Number of looks to choose from."""
 
@@ -55,14 +54,14 @@ def write(generator: TrainedGenerator, example: Example, folder: Path, about: di
 def describe(generator: TrainedGenerator, example: Example, folder: Path, about: dict[str, Any]) -> dict[str, np.ndarray]:
     """Writes all but the model itself, which takes no time. Returns the maps of the example."""
     folder.mkdir(parents=True, exist_ok=True)
-    arrays = {name: values.astype(TYPES[name]) for name, values in example.maps.items()}
+    arrays = {name: as_input(values) for name, values in example.maps.items()}
     if generator.mixtures:
         arrays["looks"] = look_tables(generator.mixtures, generator.kind.num_labels, LOOKS)
-    inputs = {name: {"type": TYPES[name], "count": len(values), "shape": values.shape[1:]} for name, values in arrays.items()}
+    inputs = {name: {"type": values.dtype.name, "count": len(values), "shape": values.shape[1:]} for name, values in arrays.items()}
     for name, values in arrays.items():
         _write_array(values, folder / f"{name}.bin")
     for name, values in example.things.items():
-        _write_array(values.astype(TYPES[name]), folder / f"{THINGS}{name}.bin")
+        _write_array(as_input(values), folder / f"{THINGS}{name}.bin")
     if example.still is not None:
         visualize.save(folder / "still.png", example.still)
     palette = generator.kind.palette
@@ -80,6 +79,11 @@ def describe(generator: TrainedGenerator, example: Example, folder: Path, about:
     }
     (folder / "model.json").write_text(json.dumps(description, indent=1))
     return arrays
+
+
+def as_input(values: np.ndarray) -> np.ndarray:
+    """ONNX Runtime has few operations for uint16."""
+    return values.astype(np.int32) if values.dtype == np.uint16 else values
 
 
 def _write_array(values: np.ndarray, path: Path) -> None:

@@ -1,0 +1,1 @@
+"""A web page on which people name and correct the labels that were found in their footage."""

@@ -66,7 +66,7 @@ def application(name: str, pictures: Pictures, after: str, save: Callable[[Pictu
         Route("/pictures/{number:int}.png", picture),
         Route("/labels", labels, methods=["GET", "POST"]),
         Route("/save", store, methods=["POST"]),
-        Mount("/", StaticFiles(packages=[("pipeline.label", "web"), ("pipeline.play", "web")], html=True)),
+        Mount("/", StaticFiles(packages=[("pipeline.web.label", "static"), ("pipeline.web", "static")], html=True)),
     ]
     return Starlette(routes=routes, middleware=[GUARD])
 

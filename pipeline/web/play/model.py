@@ -1,4 +1,4 @@
-"""Which model to play: that of a data set, or a folder with a trained one."""
+"""A trained model as `vid2vid play` needs it: with an example, a camera, and a copy in ONNX that is kept between runs."""
 
 import json
 import shutil
@@ -6,59 +6,38 @@ from pathlib import Path
 from typing import Any
 
 from pipeline import fingerprint, params, paths, weights
-from pipeline.conditions.maps import FACE_CHANNELS, MapKind
-from pipeline.errors import InputError, did_you_mean
-from pipeline.extraction import pose_map
+from pipeline.conditions.condition import Camera, Condition
+from pipeline.conditions.edges import Edges
+from pipeline.conditions.face import Face
+from pipeline.conditions.finding import Finding
+from pipeline.conditions.maps import MapKind
+from pipeline.errors import InputError
 from pipeline.io import outputs
-from pipeline.params.file import load
-from pipeline.play import camera
-from pipeline.play.camera import Camera
-from pipeline.synthesis.body_fit import trained_points
-from pipeline.synthesis.pretrained import networks_in
+from pipeline.params.file import load_or_released
+from pipeline.progress import notice
 from pipeline.trained import examples
 from pipeline.trained.examples import Example
+from pipeline.trained.folder import ModelFolder
 from pipeline.trained.generator import TrainedGenerator
 from pipeline.trained.onnx import export
-from pipeline.trained.step import StepByStep
-from pipeline.trained.video_maps import for_new_video
-
-FACE_ENLARGE = 2.2
-CANNY = params.Edges(backend="canny", options={}, carry=0, missing="cut", smooth=0.0)
-MEDIAPIPE = params.Pose(backend="mediapipe", options={}, people=1, batch_size=1, carry=0, missing="cut")
-"""For the cameras of models whose data set is not in this project."""
-
-
-def find(name: str) -> tuple[params.Entry | None, str, Path]:
-    """Returns the settings of the data set if the model has one in this project, its name, and the folder with the weights.
-
-    `name` is a data set, `data/NAME/train`, another folder, or hf:OWNER/MODEL.
-    """
-    known, path = load(paths.PARAMS) if paths.PARAMS.is_file() else None, Path(name)
-    dataset = path.parent.name if path == paths.stage(path.parent.name, "train") else name
-    if known and dataset in known.datasets():
-        networks = networks_in(paths.stage(dataset, "train"))
-        if not (networks / "generator.json").is_file():
-            raise InputError(f"{dataset} has no trained model yet: `vid2vid run {dataset}` trains one")
-        return known.entry(dataset), dataset, networks
-    networks = networks_in(name)
-    if not networks.is_dir():
-        near = did_you_mean(name, known.datasets() if known else [])
-        raise InputError(f"{name} is neither a data set nor the folder of a model{near}")
-    return None, path.name, networks
+from pipeline.trained.onnx.step_module import StepByStep
 
 
 class TrainedModel:
-    """`name`: see `find`. `size`: width and height of the frames; None = those of the data set."""
+    """`name`: see `ModelFolder.find`. `size`: width and height of the frames; None = those of the training."""
 
     def __init__(self, name: str, size: tuple[int, int] | None) -> None:
-        self.entry, self.name, self.networks = find(name)
+        self.folder = ModelFolder.find(name)
+        self.entry, self.name, self.networks = self.folder.entry, self.folder.name, self.folder.networks
         self.shared = None if self.entry or size or not (self.networks / examples.FILE).is_file() else Example.load(self.networks)
         if self.entry and size:
             raise InputError(f"--size: {self.name} is played at {self.entry.clips.width}x{self.entry.clips.height}, the size of its clips")
         self.generator = TrainedGenerator(self.networks, "cpu")
         self.kind: MapKind = self.generator.kind
-        usual_size = (256, 256) if self.kind.edges == FACE_CHANNELS else examples.SIZE  # the clips of faces are squares
-        self.size = size or (self.shared.size if self.shared else usual_size)
+        self.finding = self.folder.finding(self.kind)
+        usual_size = (256, 256) if self.kind.has(Face) else examples.SIZE  # the clips of faces are squares
+        trained_size = (self.finding.width, self.finding.height) if self.finding else usual_size
+        self.size = size or (self.shared.size if self.shared else trained_size)
 
     def write(self, folder: Path, *, fast: bool = False) -> None:
         """Exports the model. `folder` must not exist yet. `fast`: see `export.write`."""
@@ -75,15 +54,22 @@ class TrainedModel:
         return self.shared or examples.without_dataset(self.kind, *self.size)
 
     def _about(self) -> dict[str, Any]:
-        people = self.kind.edges == FACE_CHANNELS or self.kind.pose > 0
-        return {"name": self.name, "people": people, "canny": self._canny(), "own": self.entry is not None}
+        return {"name": self.name, "people": self.kind.shows_person, "canny": self._canny(), "own": self.entry is not None}
 
     def _canny(self) -> list[float] | None:
         """The thresholds with which a browser can find the edges of a camera picture by itself."""
-        section = self.entry.edges if self.entry else CANNY
-        if section.backend != "canny" or self.kind != MapKind(None, instances=False, edges=1, pose=0):
+        section = self._finding(Edges(), *self.size).section(Edges.stage) if self.kind.only == Edges() else None
+        if not section or section.backend != "canny":
             return None
         return [section.options.get("low", 100.0), section.options.get("high", 200.0)]
+
+    def _finding(self, only: Condition, width: int, height: int) -> Finding:
+        """Returns how the maps of a camera are found."""
+        if self.finding:
+            return self.finding.model_copy(update={"width": width, "height": height})
+        notice(f"{self.name} does not say how its {only.title} are found, so a camera uses {only.finder}: export it again to change that")
+        section = load_or_released().shared(params.SECTIONS[only.stage]).model_dump() | {"backend": only.finder, "options": {}}
+        return Finding(width=width, height=height, face_crop=None, stages={only.stage: section})
 
     def exported(self) -> Path | None:
         """Returns the folder with the exported model, or None if the model, its size or the code that exports it has changed since."""
@@ -104,19 +90,12 @@ class TrainedModel:
         code = {module: fingerprint.module_hash(module) for module in fingerprint.reached_modules("pipeline.trained.onnx.export")}
         used = ("generator.json", "generator.safetensors", *([examples.FILE] if self.shared else []))
         files = {name: fingerprint.file_sha256(self.networks / name) for name in used}
-        return fingerprint.key_of({**code, **files, "size": self.size, "dataset": self.entry is not None})
+        return fingerprint.key_of({**code, **files, "size": self.size, "about": self._about()})
 
     def camera(self, exported: Path) -> Camera | None:
         """Returns None for models that need maps that are not found in single pictures, such as labels."""
-        only_keypoints = self.kind.pose == pose_map.channels(surface=False, keypoints=True) and not self.kind.edges
-        if self.kind.palette or (self.kind.pose and not only_keypoints):
+        if not self.kind.only or self.kind.palette:
             return None
         about = json.loads((exported / "model.json").read_text())
-        size = about["width"], about["height"]
-        if self.kind.pose:
-            section = for_new_video(self.entry.pose) if self.entry else MEDIAPIPE
-            return camera.person_camera(section, trained_points(self.name) if self.entry else None, *size)
-        if self.kind.edges == FACE_CHANNELS:
-            source = self.entry.source if self.entry else None
-            return camera.face_camera(source.face_enlarge if isinstance(source, params.FaceForensics) else FACE_ENLARGE, *size)
-        return camera.edge_camera(for_new_video(self.entry.edges) if self.entry else CANNY, *size)
+        finding = self._finding(self.kind.only, about["width"], about["height"])
+        return self.kind.only.camera(finding, self.folder.usual(self.kind) if finding == self.finding else {})

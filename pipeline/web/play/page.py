@@ -11,7 +11,8 @@ from pipeline import paths, weights
 from pipeline.errors import InputError, one_line
 from pipeline.io import outputs
 
-WEB = Path(__file__).with_name("web")
+STATIC = Path(__file__).with_name("static"), Path(__file__).parents[1] / "static"
+"""The files of the page, and those that it shares with `vid2vid label`."""
 
 RUNTIME = "onnxruntime-web@1.31.1"
 """ONNX Runtime for browsers. No Python package has it, so npm downloads it."""
@@ -23,7 +24,8 @@ RUNTIME_FILES = [
 
 def write(folder: Path) -> None:
     """Adds the page to an exported model, and ONNX Runtime Web as `ort`. Without npm, says what to do."""
-    shutil.copytree(WEB, folder, dirs_exist_ok=True)
+    for static in STATIC:
+        shutil.copytree(static, folder, dirs_exist_ok=True)
     try:
         _copy(_runtime(), folder / "ort")
     except InputError as problem:

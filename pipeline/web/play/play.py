@@ -14,11 +14,12 @@ from pipeline.errors import InputError
 from pipeline.io import outputs
 from pipeline.report import model_card
 from pipeline.synthesis import pretrained
+from pipeline.trained.folder import ModelFolder
 from pipeline.trained.generator import TrainedGenerator
 from pipeline.trained.onnx.run_model import Model
 from pipeline.web import local_page
 from pipeline.web.play import page
-from pipeline.web.play.model import TrainedModel, find
+from pipeline.web.play.model import TrainedModel
 from pipeline.web.play.server import Player, application
 
 
@@ -68,9 +69,10 @@ def export(model: str, folder: Path, onnx: bool, size: str | None, licence: str 
     if not onnx:
         if size:
             raise InputError("--size needs --onnx")
-        entry, name, networks = find(model)
-        pretrained.export(networks, folder)
-        if entry and paths.stage(name, "clips").is_dir():
+        found = ModelFolder.find(model)
+        name = found.name
+        pretrained.export(model, folder)
+        if found.entry and paths.stage(name, "clips").is_dir():
             model_card.write(name, TrainedGenerator(folder, "cpu").kind, folder, licence)
             print(f"{folder} is ready. To share it on the Hugging Face hub: hf upload OWNER/{name} {folder}")
             if not licence:

@@ -11,11 +11,10 @@ from starlette.responses import JSONResponse, Response
 from starlette.routing import Mount, Route
 from starlette.staticfiles import StaticFiles
 
-from pipeline.conditions.maps import draw
+from pipeline.conditions.condition import Camera
 from pipeline.errors import InputError
-from pipeline.play.camera import Camera
 from pipeline.trained.onnx.run_model import Model
-from pipeline.trained.step import StepByStep
+from pipeline.trained.onnx.step_module import StepByStep
 from pipeline.web.local_page import GUARD
 
 KEPT_VIDEOS = 8
@@ -67,11 +66,11 @@ def application(folder: Path, camera: Camera | None, player: Player | None = Non
         assert camera is not None
         rgba = np.frombuffer(await request.body(), np.uint8).reshape(int(request.query_params["height"]), -1, 4)
         try:
-            maps = await run_in_threadpool(camera, np.ascontiguousarray(rgba[..., :3]))
+            maps, drawing = await run_in_threadpool(camera, np.ascontiguousarray(rgba[..., :3]))
         except InputError as problem:
             return Response(str(problem), 422)
-        return Response(await run_in_threadpool(player.frame, request.query_params["video"], maps) + draw(maps, None).tobytes())
+        return Response(await run_in_threadpool(player.frame, request.query_params["video"], maps) + drawing.tobytes())
 
     answers = [Route("/model.json", about), Route("/frame", frame, methods=["POST"]), Route("/picture", picture, methods=["POST"])]
-    files = StaticFiles(directory=folder, packages=[("pipeline.play", "web")], html=True)
+    files = StaticFiles(directory=folder, packages=[("pipeline.web.play", "static"), ("pipeline.web", "static")], html=True)
     return Starlette(routes=[*answers, Mount("/", files)], middleware=[GUARD])

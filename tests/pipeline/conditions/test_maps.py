@@ -1,10 +1,16 @@
 import json
+import subprocess
+import sys
 
+import numpy as np
 import pytest
 
-from pipeline.conditions import maps
+from pipeline.conditions.edges import Edges
+from pipeline.conditions.face import Face
+from pipeline.conditions.instances import Instances
+from pipeline.conditions.labels import Labels
 from pipeline.conditions.maps import MapKind, Maps
-from pipeline.extraction import face_sketch
+from pipeline.conditions.pose import Pose
 from pipeline.io import arrays, palettes
 
 PALETTE = palettes.load("camvid")
@@ -30,9 +36,9 @@ def test_usable_frames_are_the_longest_part_without_a_gap(missing_faces, missing
 @pytest.mark.parametrize(
     ("kind", "channels", "names", "text"),
     [
-        (MapKind(PALETTE, True, 0, 0), 12, ["label maps"], "labels of palette camvid with instances"),
-        (MapKind(None, False, 15, 0), 15, ["face sketches"], "face sketches"),
-        (MapKind(None, False, 1, 6), 7, ["edges", "poses"], "edges and poses of 6 channels"),
+        (MapKind(Labels(PALETTE), Instances()), 12, ["label maps"], "labels of palette camvid and instances"),
+        (MapKind(Face()), 15, ["face sketches"], "face sketches"),
+        (MapKind(Edges(), Pose(2)), 19, ["edges", "poses"], "edges and poses of 18 channels"),
     ],
 )
 def test_map_kinds_have_names_and_can_be_saved_as_json(kind, channels, names, text):
@@ -40,5 +46,21 @@ def test_map_kinds_have_names_and_can_be_saved_as_json(kind, channels, names, te
     assert MapKind.from_attributes(json.loads(json.dumps(kind.as_attributes()))) == kind
 
 
-def test_face_sketches_have_the_expected_number_of_channels():
-    assert maps.FACE_CHANNELS == face_sketch.CHANNELS
+def test_generator_json_has_the_keys_of_the_first_release():
+    assert MapKind(Face()).as_attributes() == {"palette": None, "instances": False, "edges": 15, "pose": 0}
+    assert MapKind(Labels(PALETTE), Instances(), Pose(1)).as_attributes() | {"palette": 1} == {
+        "palette": 1,
+        "instances": True,
+        "edges": 0,
+        "pose": 15,
+    }
+
+
+def test_a_missing_face_is_held(tmp_path):
+    arrays.write(tmp_path / "edges.zip", {"missing": [0, 1, 4, 5]}, edge=np.arange(7, dtype=np.uint8).reshape(7, 1, 1, 1))
+    assert [maps["edge"].item() for maps in Maps(edges=tmp_path).one_by_one(range(7))] == [2, 2, 2, 3, 3, 3, 6]
+
+
+def test_conditions_are_imported_without_torch():
+    code = "import sys, pipeline.conditions.maps; sys.exit('torch' in sys.modules)"
+    assert subprocess.run([sys.executable, "-c", code]).returncode == 0

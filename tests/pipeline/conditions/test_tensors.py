@@ -2,7 +2,9 @@ import numpy as np
 import pytest
 import torch
 
+from pipeline.conditions.face import Face
 from pipeline.conditions.maps import MapKind, Maps
+from pipeline.conditions.pose import Pose
 from pipeline.conditions.tensors import (
     foreground_of,
     frames_to_tensor,
@@ -13,14 +15,13 @@ from pipeline.conditions.tensors import (
     tensor_to_frames,
     window_input,
 )
-from pipeline.extraction import pose_map
 from pipeline.extraction.pose_map import POSITION_CHANNELS
 from pipeline.io import arrays, palettes
 
 ARRAYS = {"segmentation": "label", "instances": "instance", "edges": "edge", "pose": "iuv"}
 LABEL = np.array([[8, 8, 255, 0]], np.uint8)  # car, car, void, sky
 INSTANCE = np.array([[1, 1, 2, 2]], np.uint16)
-EDGE = np.array([[[0, 51], [255, 102], [0, 153], [0, 204]]], np.uint8)  # h w channel
+EDGE = np.array([[[51], [255], [0], [204]]], np.uint8)  # h w channel
 IUV = np.array([[[0, 0, 0], [24, 51, 102], [0, 0, 0], [24, 0, 255]]], np.uint8)
 
 
@@ -45,18 +46,18 @@ def test_frames_are_converted_to_tensors_and_back():
 def test_the_channels_are_labels_instances_edges_and_poses(tmp_path):
     maps = clip(tmp_path, segmentation=LABEL, instances=INSTANCE, edges=EDGE, pose=IUV)
     found = maps_to_tensor(maps, [0, 0])
-    assert found.shape == (2, maps.kind.channels, 1, 4) == (2, 11 + 1 + 2 + 3 + POSITION_CHANNELS, 1, 4)
+    assert found.shape == (2, maps.kind.channels, 1, 4) == (2, 11 + 1 + 1 + 3 + POSITION_CHANNELS, 1, 4)
     torch.testing.assert_close(found[0], found[1], rtol=0, atol=0)
     assert found[0, :11].sum(dim=0).tolist() == [[1, 1, 0, 1]] and found[0, 8].tolist() == [[1, 1, 0, 0]]
     assert found[0, 11].tolist() == [[0, 1, 1, 0]]
-    assert found[0, 13, 0].tolist() == pytest.approx([0.2, 0.4, 0.6, 0.8])
-    assert found[0, 15, 0].tolist() == pytest.approx([0, 0.2, 0, 0])
+    assert found[0, 12, 0].tolist() == pytest.approx([0.2, 1, 0, 0.8])
+    assert found[0, 14, 0].tolist() == pytest.approx([0, 0.2, 0, 0])
     assert foreground_of(found[0], maps.kind).tolist() == [[[1, 1, 0, 0]]]  # cars
 
 
 def test_a_window_has_the_same_values_in_the_layout_of_the_first_layer(tmp_path):
     maps = clip(tmp_path, segmentation=LABEL, instances=INSTANCE, edges=EDGE, pose=IUV)
-    stored = {name: torch.stack([x, x.flip(-1)]) for name, x in maps_as_tensors(maps.read([0, 0, 0])).items()}
+    stored = {name: torch.stack([x, x.flip(2)]) for name, x in maps_as_tensors(maps.read([0, 0, 0])).items()}
     stored["edge"][:, 1] //= 2
     window = window_input(stored, maps.kind)
     torch.testing.assert_close(window, network_input(stored, maps.kind), rtol=0, atol=0)
@@ -64,7 +65,7 @@ def test_a_window_has_the_same_values_in_the_layout_of_the_first_layer(tmp_path)
 
 
 def test_the_foreground_of_poses_is_the_area_around_the_body():
-    kind = MapKind(None, False, 0, pose_map.channels(surface=False, keypoints=True))
+    kind = MapKind(Pose(1))
     maps = torch.ones(kind.channels, 50, 60)  # the channels of the position are 1 everywhere
     maps[:3] = 0
     maps[1, 20, 30] = 0.5
@@ -72,11 +73,11 @@ def test_the_foreground_of_poses_is_the_area_around_the_body():
     expected = torch.zeros(1, 50, 60)
     expected[:, 20 - margin : 21 + margin, 30 - margin : 31 + margin] = 1
     torch.testing.assert_close(foreground_of(maps, kind), expected)
-    assert foreground_of(maps, MapKind(None, False, kind.channels, 0)) is None
+    assert foreground_of(maps, MapKind(Face())) is None
 
 
 def test_pictures_show_edges_above_poses_above_labels(tmp_path):
-    maps = clip(tmp_path, segmentation=LABEL, edges=EDGE, pose=IUV)
+    maps = clip(tmp_path, segmentation=LABEL, edges=EDGE // 255 * 255, pose=IUV)
     car, white, black = maps.kind.palette.paint(np.array([8], np.uint8)[None])[0, 0].tolist(), [255, 255, 255], [0, 0, 0]
     assert maps.picture(0)[0].tolist() == [car, white, black, [255, 0, 255]]
     np.testing.assert_array_equal(maps_to_picture(maps_to_tensor(maps, [0])[0], maps.kind), maps.picture(0))

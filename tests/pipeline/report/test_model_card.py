@@ -12,8 +12,8 @@ from PIL import Image
 
 from pipeline import paths, weights
 from pipeline.errors import InputError
-from pipeline.synthesis.pretrained import networks_in
 from pipeline.trained import examples
+from pipeline.trained.folder import networks_in
 from pipeline.web.play import play
 from pipeline.web.play.model import TrainedModel
 from tests.conftest import REPOSITORY
@@ -66,7 +66,12 @@ def test_a_model_is_played_from_the_hub_and_later_without_it(shared, monkeypatch
             weights.path_of("hf:somebody/street")
         assert "downloading https://huggingface.co/somebody/street" in capsys.readouterr().err
     assert (model.name, model.size) == ("street", (WIDTH, HEIGHT))
-    assert sorted(file.name for file in model.networks.iterdir()) == ["example.npz", "generator.json", "generator.safetensors"]
+    assert sorted(file.name for file in model.networks.iterdir()) == [
+        "example.npz",
+        "finding.json",
+        "generator.json",
+        "generator.safetensors",
+    ]
     assert model.shared and model.shared.frames_per_second == 15
     for name, values in example.maps.items():
         np.testing.assert_array_equal(model.shared.maps[name], values)

@@ -32,7 +32,7 @@ def page(tmp_path_factory) -> Path:
     pd.DataFrame(rows).to_csv(paths.manifest(root / "frames"), index=False)
     (root / "page").mkdir()
     stages = {"optical_flow": root / "optical_flow", "quality": root / "quality"}
-    maps = Maps(root / "segmentation", root / "instances", root / "edges")
+    maps = Maps(**{stage: root / stage for stage in ("segmentation", "instances", "edges")})
     p = params.QualityPage.model_validate({"limits": LIMITS, "clips": 2, "picture_width": 30})
     quality_page.run(clips=root / "frames", maps=maps, **stages, out=root / "page", p=p, dataset_name="mine", made_by={"key": "feed"})
     return root / "page"

@@ -48,7 +48,7 @@ def run_all(clips: MappedClips) -> None:
             made_by={"libraries": {}},
             device="cpu",
         )
-    made = {"synthesize": clips.folder("synthesize"), "segmentation": maps.segmentation}
+    made = {"synthesize": clips.folder("synthesize"), "segmentation": maps.folders.get("segmentation")}
     evaluate.run(**read, **made, segmentation_model=clips.folder("none"), out=clips.folder("evaluate"), p=EVALUATION, device="cpu")
     report.run(
         **{stage: clips.folder(stage) for stage in ("clips", "dataset", "train", "synthesize", "evaluate")},

@@ -6,6 +6,8 @@ import numpy as np
 import pytest
 from PIL import Image
 
+from pipeline.conditions.instances import Instances
+from pipeline.conditions.labels import Labels
 from pipeline.conditions.maps import MapKind, Maps
 from pipeline.errors import InputError
 from pipeline.extraction import face_sketch
@@ -14,7 +16,7 @@ from tests.pipeline.clips.sources.raw_folder import write_openpose
 from tests.pipeline.dataset.mapped_clips import CAR, PALETTE
 
 SIZE = (32, 48)
-TRAINED_ON = MapKind(PALETTE, True, 0, 0)
+TRAINED_ON = MapKind(Labels(PALETTE), Instances())
 LANDMARKS = np.stack([np.linspace(8, 40, 68), 14 + 8 * np.sin(np.arange(68))], axis=1).astype(np.float32)
 RGB = np.random.default_rng(0).integers(0, 256, (*SIZE, 3), np.uint8)
 CARS = np.zeros(SIZE, np.uint8)

@@ -5,11 +5,11 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-import torch
 from PIL import Image
 
 from pipeline import __main__, paths
 from pipeline.clips import raw_files
+from pipeline.conditions.face import Face
 from pipeline.conditions.maps import MapKind
 from pipeline.io import video
 from pipeline.params.file import load
@@ -75,7 +75,7 @@ def test_a_folder_of_maps_needs_no_project(street, monkeypatch):
     run(monkeypatch, *FILES, "--lossless", "frames")
     frames = [np.asarray(Image.open(path)) for path in sorted(Path("frames").iterdir())]
     np.testing.assert_array_equal(frames, frames_in(street.synthesize()))
-    with pytest.raises(SystemExit, match="--video and --clip need the name of a data set in params.yaml"):
+    with pytest.raises(SystemExit, match="--clip needs the name of a data set in params.yaml"):
         run(monkeypatch, *CLIP[2:])
 
 
@@ -90,8 +90,8 @@ def test_things_look_different_in_each_video_and_the_same_in_all_of_its_frames(s
     labels, instances = street.maps.read(range(FRAMES)).values()
     np.testing.assert_array_equal(synthesize(paths.networks(Path("data/mine/train")), list(labels), list(instances), seed=9), videos[2])
 
-    looks = Looks.sample(street.generator().mixtures, zip(labels, instances, strict=True), 9).of(labels, instances).movedim(1, -1)
-    assert len(looks[torch.from_numpy(labels == CAR)].unique(dim=0)) == 1
+    looks = Looks.sample(street.generator().mixtures, zip(labels, instances, strict=True), 9).of(labels, instances)
+    assert len(np.unique(np.moveaxis(looks, 1, -1)[labels == CAR], axis=0)) == 1
 
 
 @pytest.mark.parametrize(
@@ -100,7 +100,7 @@ def test_things_look_different_in_each_video_and_the_same_in_all_of_its_frames(s
         (("--maps", "real"), "found no maps in folders named images, labels"),
         (("--maps", "plain"), "--frames-per-second is needed"),
         (("--model", "mine", "--clip", "none"), "--clip must name a clip of mine, such as its test clips: drive"),
-        (("--clip", "drive"), "--video and --clip need the name of a data set"),
+        (("--model", "faces", "--clip", "drive"), "--clip needs the name of a data set"),
         ((*FILES, "--model", "plain"), "plain: no trained generator"),
         ((*FILES, "--model", "faces"), "plain: found no maps in folders named images, edges"),
         ((*FILES, "--model", "deep"), "48x32 is too small; the generator needs more than 64 pixels a side"),
@@ -116,7 +116,7 @@ def test_things_look_different_in_each_video_and_the_same_in_all_of_its_frames(s
     ],
 )
 def test_bad_input_raises_an_error_and_leaves_no_files(street, monkeypatch, options, problem):
-    save_untrained(Path("faces"), MapKind(None, False, 15, 0))
+    save_untrained(Path("faces"), MapKind(Face()))
     save_untrained(Path("deep"), street.kind, downsamplings=5)
     Path("small").mkdir()
     Image.new("RGB", (9, 9)).save("small/0.png")

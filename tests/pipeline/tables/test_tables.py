@@ -21,7 +21,7 @@ def test_the_page_shows_the_scores_of_all_methods(tmp_path):
     manifest.write(clips.folder("methods"), [{"clip": f"{method}-1", "key": "0"} for method in ("vid2vid", "covst")])
     tables.run(
         **clips.folders("clips", "optical_flow", "dataset", "methods"),
-        maps=Maps(clips.folder("segmentation")),
+        maps=Maps(segmentation=clips.folder("segmentation")),
         segmentation_model=clips.folder("none"),
         out=clips.folder("tables"),
         p=EVALUATION,
@@ -63,7 +63,7 @@ def test_an_ablation_of_a_part_that_is_not_used_is_refused(tmp_path):
     with pytest.raises(InputError, match="no_foreground is the same as vid2vid here"):
         methods.run(
             **dict.fromkeys(folders, tmp_path),
-            maps=Maps(tmp_path),
+            maps=Maps(segmentation=tmp_path),
             method="no_foreground",
             seed=1,
             p=smoke.train,

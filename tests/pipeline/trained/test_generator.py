@@ -4,12 +4,14 @@ from safetensors.torch import load_file, save_file
 
 from models.image_generator import FrameByFrame
 from models.video_generator import VideoGenerator
+from pipeline.conditions.instances import Instances
+from pipeline.conditions.labels import Labels
 from pipeline.conditions.maps import MapKind
 from pipeline.errors import InputError
 from pipeline.io import palettes
 from pipeline.trained.generator import TrainedGenerator, TrainedImageGenerator, load_generator_weights, save_generator
 
-KIND = MapKind(palettes.load("camvid"), True, 0, 0)
+KIND = MapKind(Labels(palettes.load("camvid")), Instances())
 
 
 @pytest.mark.parametrize("local_blocks", [0, 1])

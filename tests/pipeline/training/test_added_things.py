@@ -50,7 +50,10 @@ def test_frames_labels_and_flow_show_the_same_added_things(tmp_path):
     settings = TRAINING.model_dump() | {"steps": 20, "discriminators": False}
     settings["augmentation"] |= {"add_things": 3, "flip": 0.0}
     index = pd.DataFrame({"clip": ["a"], "start": 0, "num_frames": 8, "height": 32, "width": 32})
-    windows, added = Windows(tmp_path, tmp_path, Maps(tmp_path, tmp_path), index, params.Train(**settings), past_frames=2), 0
+    windows, added = (
+        Windows(tmp_path, tmp_path, Maps(segmentation=tmp_path, instances=tmp_path), index, params.Train(**settings), past_frames=2),
+        0,
+    )
     for number in range(1, 21):
         label, rgb, flow = (windows[number][name][0, -1].numpy() for name in ("label", "real", "optical_flow"))
         assert not rgb[label != CAR].any() and (flow[label != CAR] == 1).all()

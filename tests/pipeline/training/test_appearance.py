@@ -4,7 +4,7 @@ import pytest
 import torch
 
 from pipeline import paths
-from pipeline.dataset.instance_classes import classes
+from pipeline.conditions.appearance_ids import classes
 from pipeline.trained.generator import TrainedGenerator
 from pipeline.training import appearance, setup
 from pipeline.training.devices import Devices

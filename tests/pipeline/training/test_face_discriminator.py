@@ -35,7 +35,7 @@ def test_face_positions_are_those_of_the_heads_in_the_maps(folder, change):
     height, width = data[1]["real"].shape[2:4]
     for number in range(1, 13):
         window = data[number]
-        maps = window["pose"][:, 2:, 0].flatten(0, 1).numpy()
+        maps = window["pose"][:, 2:, ..., 0].flatten(0, 1).numpy()
         for head, (x, y) in zip(maps == 255, window["faces"].flatten(0, 1).tolist(), strict=True):
             rows, columns = np.nonzero(head)
             if not len(rows):

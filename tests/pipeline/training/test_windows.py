@@ -48,7 +48,7 @@ def windows(
     values = {"window_frames": 3, "sequence_frames": 3, "batch_size": 2, "start_from_nothing": 0.5, "steps": 100, **changes}
     video = {**TRAINING.video_discriminator.model_dump(), "strides": list(strides)}
     p = params.Train.model_validate({**TRAINING.model_dump(), "video_discriminator": video, **values})
-    return Windows(folder, folder, Maps(folder), rows, p, past_frames=2, rank=rank, world_size=world_size)
+    return Windows(folder, folder, Maps(segmentation=folder), rows, p, past_frames=2, rank=rank, world_size=world_size)
 
 
 def colours(frames: torch.Tensor) -> list[int]:

@@ -16,7 +16,7 @@ from pipeline.trained.generator import TrainedGenerator
 from pipeline.trained.looks import look_tables
 from pipeline.trained.onnx import export
 from pipeline.trained.onnx.run_model import Model
-from pipeline.trained.step import Step, StepByStep
+from pipeline.trained.onnx.step_module import Step, StepByStep
 from tests.pipeline.dataset.mapped_clips import MappedClips
 from tests.pipeline.synthesis.untrained import save_untrained, save_untrained_with_looks
 
@@ -33,7 +33,7 @@ class Trained:
         kind = self.clip.kind
         (save_untrained_with_looks if changed.pop("looks", False) else save_untrained)(root / "train", kind, **changed)
         self.generator = TrainedGenerator(paths.networks(root / "train"), "cpu")
-        self.maps = {name: values.astype(export.TYPES[name]) for name, values in self.clip.read(range(FRAMES)).items()}
+        self.maps = {name: export.as_input(values) for name, values in self.clip.read(range(FRAMES)).items()}
 
     def frames(self) -> np.ndarray:
         return np.stack(list(generate(self.generator, read_one_by_one(self.clip, range(FRAMES), self.generator), "cpu")))

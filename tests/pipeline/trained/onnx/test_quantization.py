@@ -9,7 +9,7 @@ import pytest
 
 from pipeline.trained.onnx import quantization
 from pipeline.trained.onnx.run_model import Model, stored
-from pipeline.trained.step import StepByStep
+from pipeline.trained.onnx.step_module import StepByStep
 from pipeline.web.play.model import TrainedModel
 from tests.conftest import REPOSITORY
 

@@ -22,10 +22,11 @@ from starlette.routing import Mount, Route
 from starlette.staticfiles import StaticFiles
 
 from pipeline import params
-from pipeline.conditions.maps import FACE_CHANNELS
-from pipeline.dataset import things
+from pipeline.conditions import things
+from pipeline.conditions.edges import Edges
+from pipeline.conditions.face import Face
+from pipeline.conditions.finding import Finding
 from pipeline.io import video
-from pipeline.play.camera import edge_camera
 from pipeline.trained.examples import Example
 from pipeline.trained.onnx.export import write
 from pipeline.trained.onnx.run_model import Model, stored
@@ -102,7 +103,7 @@ def test_only_a_page_without_a_server_says_that_it_needs_one(chromium, street, s
     page.route("**/model.json", lambda route: None)  # so that the page goes on loading
     page.goto(serve(application(street, None)))
     assert page.locator("#message").inner_text() == "Loading…"
-    page.goto((web.WEB / "index.html").as_uri())
+    page.goto((web.STATIC[0] / "index.html").as_uri())
     assert "needs a web server" in page.locator("#message").inner_text()
     page.close()
 
@@ -234,7 +235,8 @@ def moving_square(path: Path) -> Path:
 
 def test_a_video_file_drives_the_model_like_a_camera(chromium, outlines, serve, tmp_path):
     canny = params.Edges(backend="canny", options={}, carry=0, missing="cut", smooth=0.0)
-    page = opened(chromium, serve(application(outlines, edge_camera(canny, WIDTH, HEIGHT))))
+    finding = Finding(width=WIDTH, height=HEIGHT, face_crop=None, stages={"edges": canny.model_dump()})
+    page = opened(chromium, serve(application(outlines, Edges().camera(finding, {}))))
     film = page.evaluate(FILM)
     page.locator("#video-file").set_input_files(moving_square(tmp_path / "square.mp4"))
     page.wait_for_function(CHANGED, arg=film)
@@ -247,7 +249,7 @@ def test_a_video_file_drives_the_model_like_a_camera(chromium, outlines, serve, 
 
 
 def test_a_page_that_cannot_use_a_camera_says_so(chromium, serve, tmp_path):
-    face = np.zeros((1, 32, 32, FACE_CHANNELS), np.uint8)
+    face = np.zeros((1, 32, 32, Face().channels), np.uint8)
     (tmp_path / "edge.bin").write_bytes(zlib.compress(face.tobytes()))
     about = {"steps": [], "inputs": {"edge": {"type": "uint8", "count": 1, "shape": face.shape[1:]}}, "width": 32, "height": 32}
     (tmp_path / "model.json").write_text(json.dumps({**about, "name": "face", "people": True}))

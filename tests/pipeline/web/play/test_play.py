@@ -10,6 +10,7 @@ import uvicorn
 from starlette.testclient import TestClient
 
 from pipeline import paths
+from pipeline.conditions.edges import Edges
 from pipeline.conditions.maps import MapKind
 from pipeline.errors import InputError
 from pipeline.trained import examples
@@ -87,7 +88,7 @@ def test_wrong_arguments_are_explained(started):
 
 def test_each_training_of_a_data_set_is_exported(project):
     """Without --onnx, which is only for vid2vid's own generator."""
-    kind = MapKind(None, instances=False, edges=1, pose=0)
+    kind = MapKind(Edges())
     shutil.copy(REPOSITORY / "params.yaml", paths.PARAMS)
     with pytest.raises(InputError, match="smoke has no trained model yet: `vid2vid run smoke` trains one"):
         play.export("smoke", Path("0"), onnx=False, size=None)

@@ -2,7 +2,7 @@ from dataclasses import replace
 
 import numpy as np
 
-from pipeline.dataset import things
+from pipeline.conditions import things
 from tests.pipeline.dataset.mapped_clips import CAR, PALETTE, ROAD
 
 

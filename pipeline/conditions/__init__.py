@@ -1,0 +1,14 @@
+"""What a model sees. Each kind of input is one file with a subclass of `Condition`; maps.py combines them.
+
+Only tensors.py imports torch, which takes seconds.
+"""
+
+from pipeline.conditions.condition import Condition
+from pipeline.conditions.edges import Edges
+from pipeline.conditions.face import Face
+from pipeline.conditions.instances import Instances
+from pipeline.conditions.labels import Labels
+from pipeline.conditions.pose import Pose
+
+KINDS: tuple[type[Condition], ...] = (Labels, Instances, Edges, Face, Pose)
+"""In the order of their channels in the networks' input."""

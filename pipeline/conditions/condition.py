@@ -1,0 +1,108 @@
+"""The interface of a kind of input. The defaults suit an image with one or more channels from 0 to 255."""
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, ClassVar, Literal
+
+import numpy as np
+from jaxtyping import UInt8
+
+from pipeline import params
+from pipeline.conditions.finding import Finding, for_new_video
+from pipeline.conditions.transform import Transform
+from pipeline.extraction.pose_map import Dropped
+from pipeline.io import arrays
+
+Picture = UInt8[np.ndarray, "h w 3"]
+Camera = Callable[[Picture], tuple[dict[str, np.ndarray], Picture]]
+"""Returns the maps of a picture by name, and a drawing of them. Raises InputError if it has no face or person."""
+Usual = dict[str, np.ndarray]
+"""What a model remembers of the face or body in its training."""
+
+
+@dataclass(frozen=True)
+class Condition:
+    stage: ClassVar[str]
+    """The stage that stores the maps, as STAGE.zip."""
+    name: ClassVar[str]
+    """The name of the maps in dictionaries, and of the stored array."""
+    title: ClassVar[str]
+    """For captions and messages. Empty if the maps only add to others."""
+    encoding: ClassVar[Literal["levels", "classes", "borders"]] = "levels"
+    """How tensors.py makes channels: values divided by 255, one channel for each id, or one with the borders between ids."""
+    finder: ClassVar[str]
+    """The back-end that finds the maps in a new video, if the data set read them from its raw data."""
+    shows_person: ClassVar[bool] = False
+
+    @property
+    def channels(self) -> int:
+        return 1
+
+    @property
+    def body_channels(self) -> int:
+        """The number of first channels that are 0 where nobody is."""
+        return 0
+
+    def __str__(self) -> str:
+        return self.title
+
+    # Stored maps and models
+
+    @classmethod
+    def stored_in(cls, file: arrays.Clip) -> "Condition | None":
+        """Returns None if the file of the stage has another kind of maps."""
+        return cls()
+
+    def read(self, file: arrays.Clip, frames: Sequence[int], dropped: Dropped) -> np.ndarray:
+        return file[self.name].take(frames)
+
+    def description(self) -> dict[str, Any]:
+        """Returns JSON values for generator.json."""
+        return {self.stage: self.channels}
+
+    @classmethod
+    def described_by(cls, description: dict[str, Any]) -> "Condition | None":
+        """Returns None if the model does not see this kind."""
+        return cls() if description.get(cls.stage) == cls().channels else None
+
+    # Training and pictures
+
+    def blank(self, height: int, width: int) -> np.ndarray:
+        """Returns the map of a frame that shows nothing."""
+        return np.zeros((height, width, self.channels), np.uint8)
+
+    def augmented(self, maps: np.ndarray, transform: Transform) -> np.ndarray:
+        return transform.maps(maps)
+
+    def draw(self, one: np.ndarray) -> list[Picture]:
+        """Returns layers of a picture of one map. Black is transparent."""
+        return [np.repeat(one[..., :1], 3, axis=-1)]
+
+    # New videos
+
+    def stages(self, entry: params.Entry) -> dict[str, params.Backend]:
+        """Returns the stages that find the maps in a new video, in their order, with their settings."""
+        return {self.stage: for_new_video(getattr(entry, self.stage), self.finder)}
+
+    def frame_size(self, aspect_ratio: float, finding: Finding) -> tuple[int, int]:
+        """Returns width and height at which the maps of a video are found: its own shape, with the shorter side of the training."""
+        short = min(finding.width, finding.height)
+        long = 2 * round(short * max(aspect_ratio, 1 / aspect_ratio) / 2)
+        return (long, short) if aspect_ratio > 1 else (short, long)
+
+    def usual(self, dataset: str, source: params.Source) -> Usual:
+        """Returns what `fit` and `in_picture` need to know of the training."""
+        return {}
+
+    def fit(self, found: arrays.Clip, finding: Finding, usual: Usual, out: Path) -> str | None:
+        """May write the maps of a new video to the file `out`, adapted to the training. Then returns a sentence that says how."""
+        return None
+
+    def in_picture(self, finding: Finding, usual: Usual) -> Callable[[Picture], np.ndarray] | None:
+        """Returns a function that finds the map of a camera's next picture, or None if that needs whole clips."""
+        return None
+
+    def camera(self, finding: Finding, usual: Usual) -> Camera | None:
+        find = self.in_picture(finding, usual)
+        return (lambda rgb: ({self.name: (one := find(rgb))}, self.draw(one)[-1])) if find else None

@@ -1,0 +1,129 @@
+"""Face sketches, as uint8 `h w 15`: the lines of a face with the edges around it, and the distance to each of its 14 lines.
+
+In a new video, each landmark moves from its usual place in the training as it moves from its usual place there. Hair, clothes and
+background are edges of the training frame in which the head is held most alike, because the model knows no others.
+"""
+
+import math
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+import numpy as np
+from jaxtyping import Float, Float32
+
+from pipeline import params, paths
+from pipeline.clips.fit import fit
+from pipeline.clips.sources import SourceFrame
+from pipeline.conditions.condition import Condition, Picture, Usual
+from pipeline.conditions.finding import Finding
+from pipeline.conditions.transform import Transform
+from pipeline.errors import InputError
+from pipeline.extraction import face_sketch
+from pipeline.io import arrays, manifest
+from pipeline.progress import track
+
+FAR = 255
+"""Largest distance that a sketch can store, in pixels. It means this distance or more."""
+ENLARGE = 2.2
+"""Side of the square around a face, divided by its width, if the model does not say it."""
+HEAD = slice(0, 31)
+"""Landmarks of the jaw, the brows and the bridge of the nose, which show how the head is held."""
+
+MOST_FRAMES = 1000
+"""From longer trainings, this many frames are used, evenly spread."""
+
+JUMP = 0.5
+"""Cost of a movement of the head between two chosen frames, relative to the difference from the new face. With less than 1, they follow
+each movement, but do not jump to and fro."""
+
+
+@dataclass(frozen=True)
+class Face(Condition):
+    stage, name, title, finder = "edges", "edge", "face sketches", "face_sketch"
+    shows_person = True
+
+    @property
+    def channels(self) -> int:
+        return face_sketch.CHANNELS
+
+    @classmethod
+    def stored_in(cls, file: arrays.Clip) -> Condition | None:
+        return cls() if "landmarks" in file else None
+
+    def augmented(self, maps: np.ndarray, transform: Transform) -> np.ndarray:
+        """Enlarging the image also enlarges the distances. Flipping it swaps the channels of left and right lines."""
+        changed = transform.maps(maps)
+        if (scale := math.sqrt(math.prod(transform.scale))) != 1:
+            distances = changed[..., 1:]
+            grown = np.minimum(distances * scale, FAR).astype(np.uint8)
+            changed = np.concatenate([changed[..., :1], np.where(distances == FAR, FAR, grown)], axis=-1)
+        return np.take(changed, face_sketch.MIRRORED, axis=-1) if transform.flipped else changed
+
+    def frame_size(self, aspect_ratio: float, finding: Finding) -> tuple[int, int]:
+        return finding.width, finding.height
+
+    def usual(self, dataset: str, source: params.Source) -> Usual:
+        """Landmarks and edges of training frames, if they show one person."""
+        if not isinstance(source, params.FaceForensics) or source.test_share:
+            return {}
+        clips = [row["clip"] for row in manifest.clips(paths.stage(dataset, "clips"), "train")]
+        landmarks = {clip: arrays.reading(paths.stage(dataset, "edges") / clip / "edges.zip")["landmarks"][:] for clip in clips}
+        frames = [(clip, t) for clip, points in landmarks.items() for t in range(len(points)) if np.isfinite(points[t]).all()]
+        frames = frames[:: 1 + len(frames) // MOST_FRAMES]
+        pictures = (arrays.reading(paths.stage(dataset, "clips") / clip / "frames.zip")["rgb"][t] for clip, t in frames)
+        edges = [np.packbits(face_sketch.edges(rgb), axis=-1) for rgb in pictures]
+        return {"face_landmarks": np.stack([landmarks[clip][t] for clip, t in frames]), "face_edges": np.stack(edges)}
+
+    def fit(self, found: arrays.Clip, finding: Finding, usual: Usual, out: Path) -> str | None:
+        if not usual:
+            return None
+        trained = usual["face_landmarks"]
+        moved = moved_to(found["landmarks"][:], trained)
+        chosen = zip(moved, most_alike(moved[:, HEAD], trained[:, HEAD]), strict=True)
+        with arrays.writing(out, found.attributes) as writer:
+            for points, number in track(chosen, "drawing sketches", len(moved)):
+                under_the_hair = points + (trained[number, HEAD] - points[HEAD]).mean(axis=0)
+                edges = 255 * np.unpackbits(usual["face_edges"][number], axis=-1, count=finding.width)
+                writer.append("edge", face_sketch.draw_over(edges, under_the_hair))
+                writer.append("landmarks", under_the_hair)
+        return "the movements of the face are given to the person in the training"
+
+    def in_picture(self, finding: Finding, usual: Usual) -> Callable[[Picture], np.ndarray]:
+        from pipeline.clips import face_tracking  # slow to import
+        from pipeline.extraction import face_mesh
+
+        follow = face_tracking.follower(finding.face_crop.enlarge if finding.face_crop else ENLARGE)
+
+        def find(rgb: Picture) -> np.ndarray:
+            corners, box = follow(rgb)
+            cropped = fit(SourceFrame(rgb), box, finding.width, finding.height).rgb
+            face = (corners - (box.left, box.top)) * (finding.width / box.width, finding.height / box.height)
+            points = face_mesh.landmarks(cropped, face_tracking.Face(*face.ravel().tolist()))
+            if points is None:
+                raise InputError("The face cannot be seen well enough.")
+            return face_sketch.draw(cropped, points)
+
+        return find
+
+
+def moved_to(landmarks: Float32[np.ndarray, "t 68 2"], trained: Float32[np.ndarray, "n 68 2"]) -> Float32[np.ndarray, "t 68 2"]:
+    """Returns the movements of the landmarks around their median places in the training. Frames without a face stay NaN."""
+    usual, usual_trained = np.nanmedian(landmarks, axis=0), np.median(trained, axis=0)
+    scale = np.ptp(usual_trained[:, 0]) / np.ptp(usual[:, 0])
+    return (usual_trained + scale * (landmarks - usual)).astype(np.float32)
+
+
+def most_alike(heads: Float[np.ndarray, "t p 2"], trained: Float[np.ndarray, "n p 2"]) -> list[int]:
+    """Returns the index of a training frame for each head. The sequence has the smallest sum of differences and jumps (Viterbi)."""
+    places = trained.mean(axis=1)
+    jumps = JUMP * np.linalg.norm(places[:, None] - places, axis=-1)
+    total, earlier = np.zeros(len(trained)), []
+    for head in track(heads, "choosing views", len(heads)):
+        through = total[:, None] + jumps  # from each frame (row) to each next one (column)
+        earlier.append(through.argmin(axis=0).astype(np.uint16))
+        total = through.min(axis=0) + np.nan_to_num(np.linalg.norm(trained - head, axis=-1).mean(axis=-1))
+    chosen = [int(total.argmin())]
+    for best in reversed(earlier[1:]):
+        chosen.append(int(best[chosen[-1]]))
+    return chosen[::-1]

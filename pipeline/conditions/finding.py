@@ -1,0 +1,46 @@
+"""How the maps of a model are found in a video. An exported model has these settings in finding.json."""
+
+from typing import Any, TypeVar
+
+from pydantic import PositiveFloat, model_validator
+
+from pipeline import params
+from pipeline.params.section import Count, Pixels, Section
+
+B = TypeVar("B", bound=params.Backend)
+
+
+class FaceCrop(Section):
+    """See the settings `face_...` of params.FaceForensics."""
+
+    every: Count
+    enlarge: PositiveFloat
+    follow: PositiveFloat | None
+
+
+class Finding(Section):
+    width: Pixels
+    height: Pixels
+    """Size of the training clips."""
+    face_crop: FaceCrop | None
+    """null = the whole frame is used."""
+    stages: dict[str, dict[str, Any]]
+    """The stages that find the maps, in their order, with their sections of params.yaml."""
+
+    def section(self, stage: str) -> Any:
+        return params.SECTIONS[stage].model_validate(self.stages[stage])
+
+    @model_validator(mode="after")
+    def _stages_have_back_ends(self) -> "Finding":
+        if not all(stage in params.SECTIONS and isinstance(self.section(stage), params.Backend) for stage in self.stages):
+            raise ValueError("one of the stages finds no maps")
+        return self
+
+
+def for_new_video(section: B, backend: str, **options: Any) -> B:
+    """Returns the settings of a stage, with this back-end if the data set reads the maps from its raw data."""
+    is_given = section.backend is None or section.backend.endswith("given")
+    changes: dict[str, Any] = {"backend": backend, "options": options} if is_given else {}
+    if isinstance(section, params.Gaps):
+        changes["missing"] = "cut"  # a missing face or person is no error here, because the last one is held
+    return section.model_copy(update=changes)

@@ -1,0 +1,33 @@
+"""Instances: an id for each object, as uint16 `h w`. A model only sees their borders, which tell touching cars apart."""
+
+from dataclasses import dataclass
+from typing import Any
+
+import numpy as np
+
+from pipeline import params
+from pipeline.conditions.condition import Condition, Picture
+from pipeline.conditions.finding import for_new_video
+
+
+@dataclass(frozen=True)
+class Instances(Condition):
+    stage, name, title, finder = "instances", "instance", "", "components"
+    encoding = "borders"
+
+    def __str__(self) -> str:
+        return "instances"
+
+    def description(self) -> dict[str, Any]:
+        return {"instances": True}
+
+    def blank(self, height: int, width: int) -> np.ndarray:
+        return np.zeros((height, width), np.uint16)
+
+    def draw(self, one: np.ndarray) -> list[Picture]:
+        return []
+
+    def stages(self, entry: params.Entry) -> dict[str, params.Backend]:
+        """Objects are tracked by optical flow."""
+        optical_flow = for_new_video(entry.optical_flow, "opencv_dis", preset="medium").model_copy(update={"strides": [1]})
+        return {"optical_flow": optical_flow, **super().stages(entry)}

@@ -1,0 +1,42 @@
+"""Label maps: the class of each pixel, as uint8 `h w`. 255 means no class."""
+
+from dataclasses import dataclass
+from typing import Any
+
+import numpy as np
+
+from pipeline.conditions.condition import Condition, Picture
+from pipeline.io import arrays
+from pipeline.io.palettes import Palette
+
+
+@dataclass(frozen=True)
+class Labels(Condition):
+    palette: Palette
+
+    stage, name, title, finder = "segmentation", "label", "label maps", "trained"
+    encoding = "classes"
+
+    @property
+    def channels(self) -> int:
+        return self.palette.num_labels
+
+    def __str__(self) -> str:
+        return f"labels of palette {self.palette.name}"
+
+    @classmethod
+    def stored_in(cls, file: arrays.Clip) -> Condition | None:
+        return cls.described_by(file.attributes)
+
+    def description(self) -> dict[str, Any]:
+        return {"palette": self.palette.as_attributes()}
+
+    @classmethod
+    def described_by(cls, description: dict[str, Any]) -> Condition | None:
+        return cls(Palette(**description["palette"])) if description["palette"] else None
+
+    def blank(self, height: int, width: int) -> np.ndarray:
+        return np.full((height, width), self.palette.learned[0], np.uint8)
+
+    def draw(self, one: np.ndarray) -> list[Picture]:
+        return [self.palette.paint(one)]

@@ -1,0 +1,77 @@
+"""A crop, scale and flip that is applied to all frames, maps and optical flow of a training sequence."""
+
+from dataclasses import dataclass
+
+import cv2
+import numpy as np
+from jaxtyping import Float, Integer, UInt8
+
+
+@dataclass(frozen=True)
+class Transform:
+    """Crops `rows` and `columns`, resizes them to `size` (height, width), and may flip them horizontally."""
+
+    rows: slice
+    columns: slice
+    size: tuple[int, int]
+    flipped: bool
+
+    def rgb(self, frames: UInt8[np.ndarray, "t h w 3"]) -> UInt8[np.ndarray, "t height width 3"]:
+        return self._apply(frames, cv2.INTER_CUBIC)
+
+    def maps(self, maps: Integer[np.ndarray, "t h w *c"]) -> Integer[np.ndarray, "t height width *c"]:
+        """Never mixes the values of neighbouring pixels."""
+        return self._apply(maps, cv2.INTER_NEAREST_EXACT)
+
+    def optical_flow(self, optical_flow: Float[np.ndarray, "t h w 2"]) -> Float[np.ndarray, "t height width 2"]:
+        """Also scales and mirrors the vectors."""
+        changed = self._apply(optical_flow, cv2.INTER_LINEAR)
+        if (scale := self.scale) != (1, 1):
+            changed = changed * np.array(scale, changed.dtype)
+        if self.flipped:
+            np.negative(changed[..., 0], out=changed[..., 0])  # much faster than a multiplication of float16
+        return changed
+
+    def confidence(
+        self, confidence: UInt8[np.ndarray, "t h w"], changed_flow: Float[np.ndarray, "t height width 2"]
+    ) -> UInt8[np.ndarray, "t height width"]:
+        """Also sets the confidence to 0 where the flow points outside the crop. `changed_flow` is the result of `optical_flow`."""
+        changed = self._apply(confidence, cv2.INTER_NEAREST_EXACT)
+        nothing_cropped = confidence[:, self.rows, self.columns].shape == confidence.shape
+        if nothing_cropped:
+            return changed
+        height, width = self.size
+        y, x = np.mgrid[:height, :width]
+        x, y = x + changed_flow[..., 0], y + changed_flow[..., 1]
+        return changed * ((x >= 0) & (x <= width - 1) & (y >= 0) & (y <= height - 1))
+
+    def points(self, points: Float[np.ndarray, "n 2"]) -> Float[np.ndarray, "n 2"]:
+        """Points are (x, y) in pixels. Those outside the crop become NaN."""
+        height, width = self.size
+        # The centre of the first pixel has the coordinate 0, but lies half a pixel from the border.
+        moved = (points + 0.5 - (self.columns.start, self.rows.start)) * self.scale - 0.5
+        if self.flipped:
+            moved[:, 0] = width - 1 - moved[:, 0]
+        pixels = np.rint(moved)
+        inside = ((pixels >= 0) & (pixels < (width, height))).all(axis=1, keepdims=True)
+        return np.where(inside, moved, np.nan)
+
+    @property
+    def scale(self) -> tuple[float, float]:
+        """Scale factors of x and y."""
+        height, width = self.size
+        return width / (self.columns.stop - self.columns.start), height / (self.rows.stop - self.rows.start)
+
+    def _apply(self, frames: np.ndarray, interpolation: int) -> np.ndarray:
+        changed = frames[:, self.rows, self.columns]
+        if changed.shape[1:3] != self.size:
+            if changed.dtype == np.float16:
+                changed = changed.astype(np.float32)  # OpenCV does not support float16
+            resized = [cv2.resize(frame, self.size[::-1], interpolation=interpolation) for frame in changed]
+            changed = np.stack(resized).reshape(-1, *self.size, *frames.shape[3:]).astype(frames.dtype, copy=False)
+        if not self.flipped:
+            return np.ascontiguousarray(changed)
+        flipped = np.empty(changed.shape, changed.dtype)
+        for frame, mirrored in zip(changed, flipped, strict=True):
+            cv2.flip(frame, 1, dst=mirrored)  # ten times as fast as NumPy
+        return flipped

@@ -1,0 +1,117 @@
+"""Where the parts of a trained model are. An exported model has all of them in one folder:
+
+generator.safetensors, generator.json   the weights, and the conditions that they see: see generator.py
+finding.json                            how these are found in a video
+usual.npz                               the face or body of the training, to which those of other videos are fitted
+segmentation_model/                     the network that finds labels
+
+The model of a data set has only the first line in data/NAME/train. The rest is gathered from params.yaml and the other stages.
+"""
+
+import shutil
+from dataclasses import dataclass
+from pathlib import Path
+
+import numpy as np
+
+from pipeline import params, paths, weights
+from pipeline.conditions.condition import Usual
+from pipeline.conditions.finding import FaceCrop, Finding
+from pipeline.conditions.maps import MapKind
+from pipeline.errors import InputError, did_you_mean, unreadable
+from pipeline.io import outputs
+from pipeline.params.file import load
+from pipeline.progress import notice
+from pipeline.weights import hub
+
+FINDING, USUAL, LABELLER = "finding.json", "usual.npz", "segmentation_model/network.safetensors"
+
+
+@dataclass(frozen=True)
+class ModelFolder:
+    name: str
+    networks: Path
+    """The folder with the weights."""
+    entry: params.Entry | None
+    """The settings of the data set, if the model has one in this project."""
+
+    @classmethod
+    def find(cls, model: str | Path) -> "ModelFolder":
+        """`model` is a data set, `data/NAME/train`, another folder, or hf:OWNER/MODEL."""
+        path = Path(model)
+        dataset = path.parent.name if path.resolve() == paths.stage(path.parent.name, "train").resolve() else str(model)
+        datasets = _datasets(required=not (path.is_dir() or str(model).startswith(hub.SHARED)))
+        if dataset in datasets:
+            networks = networks_in(paths.stage(dataset, "train"))
+            if not (networks / "generator.json").is_file():
+                raise InputError(f"{dataset} has no trained model yet: `vid2vid run {dataset}` trains one")
+            return cls(dataset, networks, load(paths.PARAMS).entry(dataset))
+        networks = networks_in(model)
+        if not networks.is_dir():
+            raise InputError(f"{model} is neither a data set nor the folder of a model{did_you_mean(model, datasets)}")
+        return cls(path.name, networks, None)
+
+    def finding(self, kind: MapKind) -> Finding | None:
+        """Returns None for a folder that does not say how its maps are found."""
+        if not self.entry:
+            with unreadable(f"{self.networks / FINDING} is damaged: export the model again"):
+                return Finding.model_validate_json((self.networks / FINDING).read_bytes()) if (self.networks / FINDING).is_file() else None
+        source, crop = self.entry.source, None
+        if isinstance(source, params.FaceForensics):
+            crop = FaceCrop(every=source.face_every, enlarge=source.face_enlarge, follow=source.face_follow)
+        stages = {stage: section.model_dump() for one in kind for stage, section in one.stages(self.entry).items()}
+        return Finding(width=self.entry.clips.width, height=self.entry.clips.height, face_crop=crop, stages=stages)
+
+    def usual(self, kind: MapKind) -> Usual:
+        if self.entry:
+            return kind.only.usual(self.name, self.entry.source) if kind.only else {}
+        if not (self.networks / USUAL).is_file():
+            return {}
+        with unreadable(f"{self.networks / USUAL} is damaged: export the model again"), np.load(self.networks / USUAL) as file:
+            return dict(file)
+
+    @property
+    def labeller(self) -> Path:
+        """The file of the segmentation model. It may be missing."""
+        return (paths.DATA / self.entry.segmentation.weights_from if self.entry else self.networks) / LABELLER
+
+    def complete(self, kind: MapKind, out: Path) -> None:
+        """Adds all that finds the maps of a video to the exported model in `out`."""
+        has_data = not self.entry or paths.stage(self.name, "clips").is_dir()
+        finding, usual = (self.finding(kind), self.usual(kind)) if has_data else (None, {})
+        for name in (FINDING, USUAL, LABELLER):  # of another model that was exported here
+            (out / name).unlink(missing_ok=True)
+        if not finding:
+            return notice(f"{out} takes maps, but no video: that needs the data set of the model, with its clips")
+        if usual:
+            with outputs.replacing(out / USUAL) as file:
+                np.savez_compressed(file, **usual)  # type: ignore[arg-type]
+        if kind.palette and self.labeller.is_file():
+            with outputs.replacing(out / LABELLER) as file:
+                shutil.copyfile(self.labeller, file)
+        with outputs.replacing(out / FINDING) as file:
+            file.write_text(finding.model_dump_json(indent=1), encoding="utf-8")
+        for stage, section in finding.stages.items():
+            for option, value in section["options"].items():
+                if option.endswith("weights") and Path(str(value)).expanduser().exists():
+                    notice(f"{stage}.options.{option} is not copied: whoever uses the model needs {value}, or a new path in {FINDING}")
+
+
+def networks_in(model: str | Path) -> Path:
+    """Returns the folder with the weights.
+
+    `model`: the output of a training, a copy of its folder `networks`, pretrained/street, or hf:OWNER/MODEL on the Hugging Face hub.
+    """
+    folder = weights.newest_shared(model) if isinstance(model, str) and model.startswith(hub.SHARED) else paths.here_or_included(model)
+    inside = paths.networks(folder)
+    return inside if inside.is_dir() else folder
+
+
+def _datasets(*, required: bool) -> list[str]:
+    """Unless they are `required`, params.yaml may belong to another program."""
+    try:
+        return load(paths.PARAMS).datasets() if paths.PARAMS.is_file() else []
+    except InputError:
+        if required:
+            raise
+        return []

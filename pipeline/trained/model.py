@@ -1,0 +1,110 @@
+"""A trained model that turns videos or maps into frames: what `vid2vid.load` returns."""
+
+from collections.abc import Iterable, Iterator, Mapping
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+import numpy as np
+
+from pipeline import launch
+from pipeline.clips.frame_gaps import format_frames
+from pipeline.conditions.condition import Picture
+from pipeline.conditions.maps import Maps
+from pipeline.errors import InputError
+from pipeline.io import arrays
+from pipeline.progress import notice, track
+from pipeline.trained import video_maps
+from pipeline.trained.folder import FINDING, ModelFolder
+from pipeline.trained.generate import FrameMaps, generate, read_one_by_one, require_large_enough, require_suitable, with_looks
+from pipeline.trained.generator import TrainedGenerator
+
+
+def load(model: str | Path, device: str = "cpu") -> "Model":
+    """`model` is a data set of the project in this folder, the folder of a model, or hf:OWNER/MODEL. `device`: cpu or cuda."""
+    if device not in ("cpu", "cuda"):
+        raise InputError(f"device is {device!r}, but must be cpu or cuda")
+    if device == "cuda":
+        launch.require_gpus(1)
+    folder = ModelFolder.find(model)
+    return Model(folder, TrainedGenerator(folder.networks, device), device)
+
+
+class Model:
+    def __init__(self, folder: ModelFolder, generator: TrainedGenerator, device: str) -> None:
+        self.folder, self.generator, self.device = folder, generator, device
+        self.name, self.kind = folder.name, generator.kind
+
+    def __repr__(self) -> str:
+        return f"<model {self.name}: {self.kind} to video>"
+
+    def translate(self, frames: Iterable[Picture], *, seed: int = 0) -> Iterator[Picture]:
+        """Yields a generated frame for each RGB frame of a video. First finds the maps of all frames, in a temporary folder.
+
+        `seed` changes how things look, if the model was trained with `train.appearance`.
+        """
+        with TemporaryDirectory(prefix="vid2vid-") as temporary:
+            yield from self.frames_of(self.find_maps(frames, Path(temporary)), "the video", seed=seed)
+
+    def generate(
+        self, maps: Iterable[Mapping[str, np.ndarray] | np.ndarray] | Mapping[str, Iterable[np.ndarray]], *, seed: int = 0
+    ) -> Iterator[Picture]:
+        """Yields a frame for the maps of each frame: a dictionary such as {"label": ..., "edge": ...}, or the only map that is needed.
+
+        `maps` may also be one dictionary with the maps of all frames.
+        """
+        if isinstance(maps, Mapping):
+            names = list(maps)
+            maps = (dict(zip(names, one, strict=True)) for one in zip(*maps.values(), strict=True))
+        checked: Iterable[FrameMaps] = self._checked(maps)
+        if self.generator.mixtures:  # the looks are chosen for the whole video
+            checked = list(checked)
+        return generate(self.generator, with_looks(lambda: checked, self.generator, seed), self.device)
+
+    def find_maps(self, frames: Iterable[Picture], out: Path) -> Maps:
+        """Writes the maps of a video to the empty folder `out`. A face or person is fitted to the one in the training."""
+        finding = self.folder.finding(self.kind)
+        if not finding:
+            raise InputError(
+                f"{self.name} does not say how its {' and '.join(self.kind.names())} are found in a video ({FINDING} is missing): "
+                "export it again in its project with `vid2vid export`, or give it maps with --maps or `generate`"
+            )
+        video_maps.require_finders(finding, self.folder.labeller, self.name)
+        usual = self.folder.usual(self.kind)
+        video_maps.write_clip(frames, self.kind, finding, out)
+        maps = video_maps.find_maps(out, finding, self.folder.labeller, self.device)
+        if (only := self.kind.only) and len(maps.missing()) < len(maps):
+            file, fitted = out / f"{only.stage}.zip", out / "fitted.zip"
+            if how := only.fit(arrays.reading(file), finding, usual, fitted):
+                fitted.replace(file)
+                notice(how)
+        return maps
+
+    def frames_of(self, maps: Maps, name: str, *, seed: int = 0, first_frames: np.ndarray | None = None) -> Iterator[Picture]:
+        """Returns a frame for each of the stored maps. `name` says in messages where they are from."""
+        require_suitable(maps, self.generator, name)
+        if len(missing := maps.missing()) == len(maps):
+            raise InputError(f"{name}: a face or person is missing in every frame")
+        if missing:
+            notice(f"{name}: no face or person was found in frames {format_frames(missing, most=10)}, so the last one is held")
+        stored = read_one_by_one(maps, range(len(maps)), self.generator, seed)
+        return track(generate(self.generator, stored, self.device, first_frames), "generating", len(maps))
+
+    def _checked(self, video: Iterable[Mapping[str, np.ndarray] | np.ndarray]) -> Iterator[FrameMaps]:
+        """Converts the maps of users to the types that the stages store."""
+        names, blank = [one.name for one in self.kind], None
+        for t, given in enumerate(video):
+            maps = {name: np.asarray(one) for name, one in (given if isinstance(given, Mapping) else {names[0]: given}).items()}
+            if sorted(maps) != sorted(names) or maps[names[0]].ndim < 2:
+                raise InputError(f"{self.name} was trained on {self.kind}: each frame needs the images {', '.join(names)}, and no others")
+            if blank is None:
+                require_large_enough(maps[names[0]].shape, self.generator, "the maps")
+                blank = self.kind.blank(*maps[names[0]].shape[:2])
+            yield {name: _like(maps[name], blank[name], f"{name} of frame {t}") for name in names}
+
+
+def _like(values: np.ndarray, blank: np.ndarray, what: str) -> np.ndarray:
+    """A single channel needs no axis of its own."""
+    most = np.iinfo(blank.dtype).max
+    if blank.shape not in (values.shape, (*values.shape, 1)) or values.dtype.kind not in "iu" or values.min() < 0 or values.max() > most:
+        raise InputError(f"{what} is {values.dtype} {values.shape}, but must have the shape {blank.shape} and integers from 0 to {most}")
+    return values.astype(blank.dtype).reshape(blank.shape)

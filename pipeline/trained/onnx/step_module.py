@@ -1,0 +1,65 @@
+"""One step of a trained generator as a network of its own: maps and state in, frame and new state out.
+
+The maps have the form in which the stages store them, so that whoever runs the step needs no code of this project.
+"""
+
+from typing import Any
+
+import numpy as np
+import torch
+from jaxtyping import UInt8
+from torch import Tensor, nn
+
+from models.video_generator import State, VideoGenerator
+from pipeline.errors import InputError
+from pipeline.trained.generator import TrainedGenerator
+from pipeline.trained.looks import from_table
+from pipeline.trained.step import next_window, step
+
+
+class Step(nn.Module):
+    """`first`: for the first frame of a video, which has no state."""
+
+    def __init__(self, generator: TrainedGenerator, *, first: bool) -> None:
+        super().__init__()
+        if not isinstance(generator.network, VideoGenerator):
+            raise InputError(f"only vid2vid's own generator can be played, not {type(generator.network).__name__}")
+        self.network = generator.network
+        self.kind, self.first = generator.kind, first
+        self.maps, self.has_looks = [one.name for one in generator.kind], self.network.encoder is not None
+
+    def inputs(self) -> list[str]:
+        return [*self.maps, *(["looks"] if self.has_looks else []), *([] if self.first else self.state())]
+
+    def state(self) -> list[str]:
+        """The names of the tensors that one step hands to the next."""
+        if self.network.each_alone:
+            return []
+        return [f"past_{name}" for name in [*self.maps, *(f"frames_{scale}" for scale in range(len(self.network.scales)))]]
+
+    def forward(self, *inputs: Tensor) -> tuple[UInt8[Tensor, "h w 3"], *tuple[Tensor, ...]]:
+        given = dict(zip(self.inputs(), inputs, strict=True))
+        past = None if self.first else {name: given[f"past_{name}"] for name in self.maps}
+        window = next_window(self.network, {name: given[name] for name in self.maps}, past)
+        looks = {"appearance": from_table(given["looks"], window["label"], window["instance"])} if self.has_looks else {}
+        frames = None if self.first else tuple(given[name] for name in self.state()[len(self.maps) :])
+        rgb, state = step(self.network, self.kind, window | looks, State(frames))
+        return rgb, *([] if self.network.each_alone else [*(maps[1:] for maps in window.values()), *(state.past or ())])
+
+
+class StepByStep:
+    """Makes the same frames as an exported model (run_model.py), but with PyTorch: more slowly, and at once."""
+
+    def __init__(self, generator: TrainedGenerator, about: dict[str, Any]) -> None:
+        """`about` is the description of the model, model.json."""
+        self.about = about
+        self.steps = [Step(generator, first=first) for first in (True, False)]
+        self.state: dict[str, np.ndarray] = {}
+
+    def frame(self, **maps: np.ndarray) -> np.ndarray:
+        module, given = self.steps[1 if self.state else 0], {**maps, **self.state}
+        with torch.inference_mode():
+            rgb, *state = module(*(torch.tensor(given[name]) for name in module.inputs()))
+        self.state = {name: value.numpy() for name, value in zip(module.state(), state, strict=True)}
+        found: np.ndarray = rgb.numpy()
+        return found

@@ -1,0 +1,59 @@
+from pathlib import Path
+
+import numpy as np
+
+from pipeline import paths
+from pipeline.conditions.finding import Finding
+from pipeline.conditions.pose import Pose, body_points, find_fit
+from pipeline.extraction import backends, pose_map
+from pipeline.extraction.backends.pose import Person, Poses
+from pipeline.io import arrays, manifest
+from pipeline.io.keypoints import BODY, POINTS
+from pipeline.params.file import load_or_released
+
+SECTION = {"backend": "mediapipe", "options": {}, "people": 1, "batch_size": 1, "carry": 0, "missing": "cut"}
+FINDING = Finding(width=128, height=128, face_crop=None, stages={"pose": SECTION})
+
+
+def standing(x: float, feet: float, height: float, num_frames: int = 5) -> np.ndarray:
+    """A person with nose, neck, hips and ankles, who walks to the right by a pixel a frame."""
+    points = np.zeros((num_frames, 1, POINTS, 3), np.float32)
+    for number, up in {0: 1.0, 1: 0.8, 8: 0.5, 11: 0.0, 14: 0.0}.items():
+        for t in range(num_frames):
+            points[t, 0, number] = (x + t, feet - up * height, 1)
+    return points
+
+
+def write_pose(folder: Path, keypoints: np.ndarray) -> None:
+    folder.mkdir(parents=True)
+    with arrays.writing(folder / "pose.zip", {"height": 90, "width": 60, "missing": [1]}) as writer:
+        for people in keypoints:
+            writer.append("keypoints", people)
+
+
+def test_a_person_gets_the_height_and_position_of_the_one_in_the_training(project):
+    rows = [{"clip": clip, "split": split, "key": clip} for clip, split in (("a", "train"), ("b", "train"), ("c", "test"))]
+    manifest.write(paths.stage("dance", "clips"), rows)
+    for clip, x in (("a", 28), ("b", 28), ("c", 500)):
+        write_pose(paths.stage("dance", "pose") / clip, standing(x, feet=80, height=60))
+    write_pose(project / "new", standing(10, feet=40, height=30))
+    (project / "moved").mkdir()
+    usual = Pose(1).usual("dance", load_or_released().example("dance").source)
+    assert "scaled by 2.00" in Pose(1).fit(arrays.reading(project / "new/pose.zip"), FINDING, usual, project / "moved/pose.zip")
+    file = arrays.reading(project / "moved/pose.zip")
+    moved = body_points(file["keypoints"][:][:, 0])
+    np.testing.assert_allclose(moved[2, [0, 8, 14]], [[30, 20], [30, 50], [30, 80]])
+    assert np.isnan(moved[:, 2]).all()  # points that were not found stay so
+    assert file.attributes == {"width": 128, "height": 128, "missing": [1]}
+    assert find_fit(np.full((4, 25, 2), np.nan), moved) is None
+
+
+def test_the_person_before_a_camera_is_moved_to_where_the_one_in_the_training_stood(monkeypatch):
+    points = np.ones((POINTS, 3), np.float32)
+    points[:, :2] = np.random.default_rng(0).integers(10, 50, (POINTS, 2))
+    poses = Poses(lambda rgb: [[Person(points, None, 1.0)]], keypoints=True, surface=False)
+    monkeypatch.setattr(backends, "load", lambda section, device: poses)
+    moved = points * (2, 2, 1) + (5, 7, 0)
+    maps, _ = Pose(1).camera(FINDING, {"body_points": moved[None, BODY, :2].astype(np.float64)})(np.zeros((128, 128, 3), np.uint8))
+    np.testing.assert_array_equal(maps["pose"][..., :3], pose_map.draw_keypoints(moved[None].astype(np.float32), 128, 128))
+    assert maps["pose"].shape[-1] == 15

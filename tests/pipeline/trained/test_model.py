@@ -1,0 +1,151 @@
+"""`vid2vid.load` and `vid2vid synthesize --video`, with untrained networks."""
+
+import shutil
+import subprocess
+import sys
+from contextlib import chdir
+from pathlib import Path
+
+import cv2
+import numpy as np
+import pytest
+
+import vid2vid
+from pipeline import paths
+from pipeline.__main__ import main
+from pipeline.conditions import KINDS
+from pipeline.conditions.edges import Edges
+from pipeline.conditions.face import Face
+from pipeline.conditions.maps import MapKind
+from pipeline.conditions.pose import Pose
+from pipeline.errors import InputError
+from pipeline.extraction import backends
+from pipeline.extraction.backends.pose import Person, Poses
+from pipeline.extraction.segmenter.network import Segmenter
+from pipeline.io import arrays, manifest, video
+from pipeline.params.file import load
+from pipeline.project import new_dataset
+from pipeline.synthesis.pretrained import export
+from tests.conftest import PARAMS_TEXT, REPOSITORY, SHARED
+from tests.pipeline.conditions.test_pose import standing, write_pose
+from tests.pipeline.dataset.mapped_clips import PALETTE, MappedClips
+from tests.pipeline.synthesis.untrained import save_untrained
+
+FRAMES = np.random.default_rng(0).integers(0, 255, (4, 32, 48, 3)).astype(np.uint8)
+NO_LABELS = {"segmentation": {"backend": None, "weights_from": "mine"}, "instances": {"backend": None}}
+
+
+def add(kind: MapKind, source: str = "videos", **sections: dict) -> None:
+    """Adds the data set `mine`, with an untrained model and the name of one training clip."""
+    Path("params.yaml").write_text(PARAMS_TEXT)
+    chosen = load(paths.PARAMS).entry(source).source.model_dump() | ({"test_share": 0.0} if source == "faceforensics" else {})
+    new_dataset.add("mine", {"source": chosen, "clips": {"width": 48, "height": 32}, **NO_LABELS, **sections})
+    save_untrained(paths.stage("mine", "train"), kind)
+    manifest.write(paths.stage("mine", "clips"), [{"clip": "a", "split": "train", "key": "a"}])
+
+
+def elsewhere(frames) -> np.ndarray:
+    """Exports `mine`, deletes the project, and translates the frames in another folder."""
+    export("mine", Path("other/model"))
+    shutil.rmtree(paths.DATA)
+    with chdir("other"):
+        return np.stack(list(vid2vid.load("model").translate(frames)))
+
+
+def test_an_exported_model_finds_edges_as_in_its_training(project):
+    add(MapKind(Edges()), edges={"backend": "canny", "options": {"low": 300.0, "high": 500.0}})
+    made = elsewhere(iter(FRAMES))
+    model = vid2vid.load("other/model")
+    for thresholds, same in (((300, 500), True), ((100, 200), False)):
+        edges = [cv2.Canny(cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY), *thresholds) for rgb in FRAMES]
+        assert np.array_equal(made, list(model.generate(edges))) == same
+    np.testing.assert_array_equal(list(model.generate({"edge": edges})), list(model.generate({"edge": one} for one in edges)))
+
+
+@pytest.mark.parametrize(("size", "expected"), [((96, 64), (48, 32)), ((90, 160), (32, 56)), ((200, 50), (128, 32))])
+def test_the_command_keeps_the_shape_and_all_frames_of_a_video(project, size, expected):
+    add(MapKind(Edges()), edges={"backend": "canny"})
+    video.write_mp4(Path("new.mp4"), [cv2.resize(rgb, size) for rgb in FRAMES], "60/1", 18)
+    main(["synthesize", "--model", "mine", "--video", "new.mp4", "--out", "out.mp4"])
+    assert video.properties(Path("out.mp4")) == video.VideoProperties(4, expected[1], expected[0], "60/1")
+
+
+def test_an_exported_model_finds_labels(project):
+    clips = MappedClips(project / "clips", {"labels"})
+    clips.add("a", "train", 2)
+    add(clips.maps().of("a").kind, segmentation={"weights_from": "mine"}, instances={})
+    with pytest.raises(InputError, match="mine has no segmentation model to label a video"):
+        next(vid2vid.load("mine").translate(FRAMES))
+    paths.stage("mine", "segmentation_model").mkdir()
+    Segmenter.untrained("efficientnet_lite0", PALETTE, 1.0, "cpu").save(paths.stage("mine", "segmentation_model") / "network.safetensors")
+    first = next(vid2vid.load("mine").translate(FRAMES))
+    assert np.abs(elsewhere(FRAMES)[0].astype(int) - first).max() <= 3  # exported weights have half the precision
+
+
+def test_a_person_of_an_upright_video_is_put_into_the_frame_of_the_training_and_held(project, monkeypatch, capsys):
+    add(MapKind(Pose(1)), pose={"backend": "mediapipe", "carry": 0, "missing": "refuse"})
+    write_pose(paths.stage("mine", "pose") / "a", standing(30, feet=28, height=20))
+    found = iter([[Person(standing(8, 30, 10)[0, 0], None, 1.0)] * (t not in (1, 2)) for t in range(4)])
+    monkeypatch.setattr(backends, "load", lambda section, **_: Poses(lambda rgb: [next(found) for _ in rgb], True, False))
+    assert elsewhere(FRAMES.swapaxes(1, 2)).shape == (4, 32, 48, 3)
+    said = capsys.readouterr().err
+    assert "scaled by 2.00" in said and "no face or person was found in frames 1-2, so the last one is held" in said
+
+
+def test_a_hidden_face_is_held(project, shared_data, capsys):
+    add(MapKind(Face()), "faceforensics", edges={"backend": "face_sketch"}, clips={"width": 96, "height": 96})
+    random = np.random.default_rng(0)
+    for stage in ("clips", "edges"):
+        (paths.stage("mine", stage) / "a").mkdir(parents=True)
+    arrays.write(paths.stage("mine", "clips") / "a/frames.zip", {}, rgb=random.integers(0, 255, (2, 96, 96, 3), np.uint8))
+    arrays.write(paths.stage("mine", "edges") / "a/edges.zip", {}, landmarks=random.uniform(20, 70, (2, 68, 2)).astype(np.float32))
+    frames = list(vid2vid.read_video(SHARED / "inputs/driver-face-hidden/driver.mp4"))[35:51]
+    assert elsewhere(iter(frames)).shape == (16, 96, 96, 3)
+    said = capsys.readouterr().err
+    assert "given to the person in the training" in said and "found in frames 5-10," in said
+
+
+def test_an_export_of_an_earlier_release_says_what_it_lacks(project):
+    save_untrained(Path("old"), MapKind(Edges()))
+    model = vid2vid.load("old")
+    assert next(model.generate([FRAMES[0, ..., 0]])).shape == (32, 48, 3)
+    with pytest.raises(InputError, match="old does not say how its edges are found in a video .* export it again"):
+        next(model.translate(FRAMES))
+
+
+@pytest.mark.parametrize(
+    ("maps", "problem"),
+    [
+        ([{"label": FRAMES[0, ..., 0]}], "trained on edges: each frame needs the images edge, and no others"),
+        ([FRAMES[0]], r"edge of frame 0 is uint8 \(32, 48, 3\), but must have the shape \(32, 48, 1\)"),
+        ([FRAMES[0, ..., 0] / 255], "is float64 .* integers from 0 to 255"),
+        ([FRAMES[0, ..., 0], FRAMES[0, :9, :, 0]], "edge of frame 1"),
+    ],
+)
+def test_wrong_maps_are_explained(project, maps, problem):
+    save_untrained(Path("old"), MapKind(Edges()))
+    with pytest.raises(InputError, match=problem):
+        list(vid2vid.load("old").generate(maps))
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_each_kind_of_input_is_found_with_valid_options(project, kind):
+    Path("params.yaml").write_text(PARAMS_TEXT)
+    for section in object.__new__(kind).stages(load(paths.PARAMS).entry("sample-street")).values():
+        assert section.backend != "given"
+        backends.check_options(section)
+
+
+def python(code: str) -> subprocess.CompletedProcess:
+    return subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, env={"PYTHONPATH": str(REPOSITORY)})
+
+
+def test_the_package_imports_no_library_before_it_is_used(project):
+    assert python("import sys, vid2vid; print(sorted({'numpy', 'av', 'torch'} & {*sys.modules}))").stdout == "[]\n"
+
+
+@pytest.mark.parametrize("own", ["models.py", "pipeline/__init__.py"])
+def test_a_module_that_hides_ours_is_named(project, own):
+    Path(own).parent.mkdir(exist_ok=True)
+    Path(own).touch()
+    assert f"{own.removesuffix('/__init__.py')} hides the package" in python("import vid2vid").stderr.splitlines()[-1]
