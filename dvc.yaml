@@ -17,6 +17,7 @@ stages:
         - pipeline/io
         - pipeline/params
         - pipeline/sample_world
+        - pipeline/weights
       params: [clips, "datasets.${key}.clips", "datasets.${key}.source"]
       outs:
         - data/${key}/clips
@@ -33,6 +34,7 @@ stages:
         - pipeline/extraction
         - pipeline/io
         - pipeline/params
+        - pipeline/weights
       params:
         - machine.device
         - machine.threads
@@ -54,6 +56,7 @@ stages:
         - pipeline/extraction
         - pipeline/io
         - pipeline/params
+        - pipeline/weights
       params: [machine.device, segmentation, "datasets.${key}.segmentation"]
       outs: ["data/${key}/segmentation"]
 
@@ -78,6 +81,7 @@ stages:
         - pipeline/extraction
         - pipeline/io
         - pipeline/params
+        - pipeline/weights
       params: [machine.device, optical_flow, "datasets.${key}.optical_flow"]
       outs: ["data/${key}/optical_flow"]
 
@@ -91,6 +95,7 @@ stages:
         - pipeline/extraction
         - pipeline/io
         - pipeline/params
+        - pipeline/weights
       params: [machine.device, pose, "datasets.${key}.pose"]
       outs: ["data/${key}/pose"]
 
@@ -104,6 +109,7 @@ stages:
         - pipeline/extraction
         - pipeline/io
         - pipeline/params
+        - pipeline/weights
       params: [machine.device, edges, "datasets.${key}.edges"]
       outs: ["data/${key}/edges"]
 
@@ -118,6 +124,7 @@ stages:
         - pipeline/extraction
         - pipeline/io
         - pipeline/params
+        - pipeline/weights
       params: [machine.device, instances, "datasets.${key}.instances"]
       outs: ["data/${key}/instances"]
 
@@ -132,6 +139,7 @@ stages:
         - data/${key}/optical_flow/manifest.csv
         - data/${key}/pose/manifest.csv
         - data/${key}/segmentation/manifest.csv
+        - pipeline/clips
         - pipeline/dataset
         - pipeline/extraction
         - pipeline/io
@@ -150,11 +158,14 @@ stages:
         - data/${key}/pose/manifest.csv
         - data/${key}/quality/manifest.csv
         - data/${key}/segmentation/manifest.csv
+        - pipeline/clips
+        - pipeline/conditions
         - pipeline/dataset
         - pipeline/extraction
         - pipeline/io
         - pipeline/params
         - pipeline/report
+        - pipeline/weights
       params: [quality_page, "datasets.${key}.quality_page"]
       outs: ["reports/${key}.quality"]
 
@@ -169,9 +180,13 @@ stages:
         - data/${key}/optical_flow/manifest.csv
         - data/${key}/pose/manifest.csv
         - data/${key}/segmentation/manifest.csv
+        - pipeline/clips
+        - pipeline/conditions
         - pipeline/dataset
+        - pipeline/extraction
         - pipeline/io
         - pipeline/params
+        - pipeline/weights
       params: [dataset, "datasets.${key}.dataset"]
       outs: ["data/${key}/dataset"]
 
@@ -188,11 +203,14 @@ stages:
         - data/${key}/pose/manifest.csv
         - data/${key}/segmentation/manifest.csv
         - models
-        - pipeline/dataset
+        - pipeline/clips
+        - pipeline/conditions
         - pipeline/extraction
         - pipeline/io
         - pipeline/params
+        - pipeline/trained
         - pipeline/training
+        - pipeline/weights
       params: [machine.device, machine.threads, train, "datasets.${key}.train"]
       outs:
         - data/${key}/train/manifest.csv: {persist: true}
@@ -229,11 +247,14 @@ stages:
         - data/${key}/train/manifest.csv
         - data/${key}/train_image_generator/manifest.csv
         - models
-        - pipeline/dataset
+        - pipeline/clips
+        - pipeline/conditions
+        - pipeline/extraction
         - pipeline/io
         - pipeline/params
         - pipeline/synthesis
-        - pipeline/training
+        - pipeline/trained
+        - pipeline/weights
       params: [machine.device, synthesize, "datasets.${key}.synthesize"]
       outs: ["data/${key}/synthesize"]
 
@@ -253,6 +274,7 @@ stages:
         - pipeline/extraction
         - pipeline/io
         - pipeline/params
+        - pipeline/weights
       params:
         - machine.device
         - machine.threads
@@ -275,11 +297,14 @@ stages:
         - data/${key}/segmentation/manifest.csv
         - data/${key}/synthesize/manifest.csv
         - data/${key}/train/manifest.csv
-        - pipeline/dataset
+        - pipeline/clips
+        - pipeline/conditions
         - pipeline/evaluation
+        - pipeline/extraction
         - pipeline/io
         - pipeline/params
         - pipeline/report
+        - pipeline/weights
       params:
         - report
         - datasets.${key}.report

@@ -18,13 +18,16 @@ stages:
         - data/${key}/pose/manifest.csv
         - data/${key}/segmentation/manifest.csv
         - models
-        - pipeline/dataset
+        - pipeline/clips
+        - pipeline/conditions
         - pipeline/extraction
         - pipeline/io
         - pipeline/params
         - pipeline/synthesis
         - pipeline/tables
+        - pipeline/trained
         - pipeline/training
+        - pipeline/weights
       params:
         - machine.device
         - synthesize
@@ -52,7 +55,8 @@ stages:
         - data/${key}/segmentation/manifest.csv
         - data/${item.segmentation.weights_from}/segmentation_model/manifest.csv
         - models
-        - pipeline/dataset
+        - pipeline/clips
+        - pipeline/conditions
         - pipeline/evaluation
         - pipeline/extraction
         - pipeline/io
@@ -60,7 +64,9 @@ stages:
         - pipeline/report
         - pipeline/synthesis
         - pipeline/tables
+        - pipeline/trained
         - pipeline/training
+        - pipeline/weights
       params:
         - machine.device
         - machine.threads
