@@ -66,11 +66,6 @@ class Head(nn.Module):
         return self.last(total)
 
 
-def _efficientnet_lite0(num_classes: int) -> nn.Module:
-    """The parts have the same names as in torchvision's segmentation models."""
-    return nn.ModuleDict({"backbone": FrozenFeatures(), "classifier": Head(num_classes)})
-
-
 @dataclass(frozen=True)
 class Segmenter:
     """A network that labels the pixels of frames, with everything that is needed to use it."""
@@ -82,13 +77,14 @@ class Segmenter:
     """dinov2, efficientnet_lite0, the name of a DeepLabV3 in torchvision, or transformers for a PretrainedNetwork."""
     enlarge: float
     """Frames are enlarged by this factor for the network. Labels keep the original size."""
+    saved_part = ""
+    """The name of the submodule that a checkpoint has. Empty for the whole network."""
 
     @classmethod
     def untrained(cls, architecture: str, palette: Palette, enlarge: float, device: str) -> "Segmenter":
         """Has random weights, except in the frozen EfficientNet-Lite0."""
-        network: nn.Module
-        if architecture == "efficientnet_lite0":
-            network = _efficientnet_lite0(len(palette.learned))
+        if architecture == "efficientnet_lite0":  # the parts have the same names as in torchvision's models
+            network: nn.Module = nn.ModuleDict({"backbone": FrozenFeatures(), "classifier": Head(len(palette.learned))})
         else:
             import torchvision  # takes seconds
 
@@ -96,11 +92,11 @@ class Segmenter:
             network = make(weights=None, weights_backbone=None, num_classes=len(palette.learned), aux_loss=False)
         return cls(network.to(device), palette, architecture, enlarge)
 
-    @classmethod
-    def linear(cls, backbone: patches.PatchFeatures, palette: Palette, layer: patches.Layer) -> "Segmenter":
+    @staticmethod
+    def linear(backbone: patches.PatchFeatures, palette: Palette, layer: patches.Layer) -> "Segmenter":
         """Returns a model with a layer that `patches.fitted` has made."""
         network = nn.ModuleDict({"backbone": backbone, "classifier": layer}).requires_grad_(False)
-        return cls(network.to(layer.weight.device), palette, "dinov2", enlarge=1.0)
+        return PatchSegmenter(network.to(layer.weight.device), palette, "dinov2", enlarge=1.0)
 
     @classmethod
     def load(cls, path: Path, device: str) -> "Segmenter":
@@ -116,7 +112,7 @@ class Segmenter:
             segmenter = cls.linear(patches.PatchFeatures(), palette, patches.Layer(patches.FEATURES, len(palette.learned), side).to(device))
         else:
             segmenter = cls.untrained(metadata["architecture"], palette, metadata["enlarge"], device)
-        segmenter._saved.load_state_dict(weights)
+        segmenter.network.get_submodule(segmenter.saved_part).load_state_dict(weights)
         segmenter.network.eval().requires_grad_(False)
         return segmenter
 
@@ -135,34 +131,24 @@ class Segmenter:
 
     def save(self, path: Path) -> None:
         metadata = {"architecture": self.architecture, "palette": self.palette.as_attributes(), "enlarge": self.enlarge}
-        weights = self._saved.state_dict()
+        weights = self.network.get_submodule(self.saved_part).state_dict()
         if isinstance(self.network, PretrainedNetwork):
             weights, metadata["settings"] = self.network.packed()
             metadata["channels"] = self.network.channels
         weights = {name: weight.cpu().contiguous() for name, weight in weights.items()}
         save_file(weights, path, metadata={METADATA_KEY: json.dumps(metadata, sort_keys=True)})
 
-    @property
-    def _saved(self) -> nn.Module:
-        """The part of the network that a checkpoint has. DINOv2 is in a file of its own."""
-        return self.network.classifier if self.architecture == "dinov2" else self.network  # type: ignore[return-value]
-
     def logits(self, rgb: UInt8[np.ndarray, "b h w 3"], *, successive: bool = False) -> Float[Tensor, "b n h w"]:
         """Returns float32 logits in the original size of the frames. Those of DINOv2 or a PretrainedNetwork can be any scores.
 
         `successive`: the frames follow each other in a video, so that DINOv2 need not see all.
         """
-        if self.architecture == "dinov2":
-            logits = between_frames.scores(rgb, self._outputs) if successive else self._outputs(rgb)
-            return patches.sharpened(logits, torch.from_numpy(rgb).to(self.device).movedim(-1, 1) / 255)
         return _resized(self._outputs(rgb), rgb.shape[1:3])
 
     def _outputs(self, rgb: UInt8[np.ndarray, "b h w 3"]) -> Float[Tensor, "b n _ _"]:
         if isinstance(self.network, PretrainedNetwork):
             return self.network(rgb).float()
         logits: Tensor = self.network.classifier(self.network.backbone(self.images(rgb))["out"])  # type: ignore[operator]
-        if isinstance(layer := self.network.classifier, patches.Layer) and layer.side > 1:  # older layers give shares, not logits
-            return logits.float().softmax(dim=1)
         return logits.float()
 
     @torch.inference_mode()
@@ -188,6 +174,20 @@ class Segmenter:
         table = np.full(256, VOID, np.int64)
         table[self.palette.learned] = np.arange(len(self.palette.learned))
         return torch.from_numpy(table[label])
+
+
+class PatchSegmenter(Segmenter):
+    """A linear layer on the patches of DINOv2. A checkpoint has only the layer, because DINOv2 is in a file of its own."""
+
+    saved_part = "classifier"
+
+    def logits(self, rgb: UInt8[np.ndarray, "b h w 3"], *, successive: bool = False) -> Float[Tensor, "b n h w"]:
+        shares = between_frames.scores(rgb, self._outputs) if successive else self._outputs(rgb)
+        return patches.sharpened(shares, torch.from_numpy(rgb).to(self.device).movedim(-1, 1) / 255)
+
+    def _outputs(self, rgb: UInt8[np.ndarray, "b h w 3"]) -> Float[Tensor, "b n _ _"]:
+        outputs = super()._outputs(rgb)  # older layers, of side 1, give shares instead of logits
+        return outputs if self.network.get_submodule("classifier").side == 1 else outputs.softmax(dim=1)
 
 
 def normalised(rgb: UInt8[np.ndarray, "b h w 3"], device: torch.device | str) -> Float[Tensor, "b 3 h w"]:

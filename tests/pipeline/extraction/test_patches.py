@@ -4,7 +4,7 @@ import torch
 from torch.nn import functional as F
 
 from pipeline.errors import InputError
-from pipeline.extraction.segmenter.network import Segmenter
+from pipeline.extraction.segmenter.network import PatchSegmenter, Segmenter
 from pipeline.extraction.segmenter.patches import FEATURES, PatchFeatures, fitted, in_patches, sharpened
 from pipeline.io import palettes
 
@@ -34,7 +34,7 @@ def test_patches_without_a_class_do_not_count():
 def test_a_checkpoint_with_one_score_for_each_patch_opens(tmp_path):
     palette = palettes.load("camvid")
     layer = torch.nn.Conv2d(FEATURES, len(palette.learned), 1)
-    older = Segmenter(torch.nn.ModuleDict({"backbone": PatchFeatures(), "classifier": layer}), palette, "dinov2", 1.0)
+    older = PatchSegmenter(torch.nn.ModuleDict({"backbone": PatchFeatures(), "classifier": layer}), palette, "dinov2", 1.0)
     older.save(tmp_path / "network.safetensors")
     rgb = np.random.default_rng(0).integers(0, 255, (1, 32, 48, 3), np.uint8)
     expected = sharpened(layer(older.network.backbone(older.images(rgb))["out"]), torch.from_numpy(rgb).movedim(-1, 1) / 255)
