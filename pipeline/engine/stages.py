@@ -76,11 +76,17 @@ class Stage:
         return [name for name in self.parameters() if name in STAGES] + (list(MAPS) if self.takes("maps") else [])
 
     def sections(self) -> dict[str, type[params.Section]]:
-        """Returns the parameters that are sections of params.yaml, with their types."""
-        types = {f"params.{cls.__name__}": cls for cls in params.SECTIONS.values()}
-        found = {name: types[written] for name, written in self.parameters().items() if written in types}
-        if self.name == "train_image_generator":
-            found["image"] = params.SECTIONS[self.name]  # the other trainings share the function, but leave out this parameter
+        """Returns the parameters that are sections of params.yaml, with their types.
+
+        Stages can share a function. Its parameter of the type `params.X | None` is only for the stage whose own section is X.
+        """
+        found = {}
+        for name, annotation in self.parameters().items():
+            match ast.parse(annotation, mode="eval").body:
+                case ast.Attribute(ast.Name("params"), cls) if getattr(params, cls) in params.SECTIONS.values():
+                    found[name] = getattr(params, cls)
+                case ast.BinOp(ast.Attribute(ast.Name("params"), cls)) if getattr(params, cls) is params.SECTIONS.get(self.name):
+                    found[name] = getattr(params, cls)
         return found
 
     def takes(self, name: str) -> bool:

@@ -5,6 +5,7 @@ files of the code. Instead they depend on the versions of the stages, which `vid
 """
 
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -83,7 +84,8 @@ def _git(*arguments: str) -> str:
 def new_params() -> str:
     """Returns the text of params.yaml for a new project. The catalog of examples stays in the package."""
     released = paths.release("params.yaml").read_text(encoding="utf-8")
-    defaults = released[released.index("machine:") : released.index("# Each data set starts with")]
+    before_datasets = re.split(r"^(?:#.*\n)*unchanged:", released, flags=re.MULTILINE)[0]  # also without the comment above this key
+    defaults = before_datasets[before_datasets.index("\nmachine:") + 1 :]
     threads = min(max(psutil.cpu_count(logical=False) or 2, 2), 8)  # more wait for each other
     versions = "".join(f"  {name}: {stage.version}\n" for name, stage in STAGES.items())
     return (
