@@ -98,11 +98,13 @@ def shares(norms: Terms) -> Terms:
 
 @torch.no_grad()
 def blending(fake: Generated) -> Terms:
-    """Compares the frames before and after blending. Where nothing could be warped, the mask is 1, which says nothing: NaN."""
+    """Compares the frames before and after blending. Both results are NaN if no pixel was blended, as in the first frame of a video."""
     blended = (fake.mask < 1).sum()
     sharpness = [video.diff(dim=-1).square().mean() for video in (fake.image, fake.raw)]
     return {
+        # 4 m (1 - m) is 0 if the mask m is 0 or 1, and 1 if it is 0.5.
         "mask_decided": 1 - 4 * (fake.mask * (1 - fake.mask)).sum() / blended,
+        # blended / blended is 1, or NaN if no pixel was blended.
         "blend_sharpness": sharpness[0] / sharpness[1].clamp(min=1e-12) * (blended / blended),
     }
 

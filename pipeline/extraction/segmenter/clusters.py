@@ -121,11 +121,14 @@ def _joined(
     """Joins the two parts that are most alike, until `count` are left. Returns the part that each belongs to."""
     new = np.arange(len(confusion))
     while (left := pairs.diagonal() > 0).sum() > count:
+        # Similarity: how often two parts are confused, relative to the rarer one. Outlines between them lower it.
+        # It is 0 for parts that are empty or already joined. The 1e-9 lets parts that are never confused be joined, too.
         seen = confusion.sum(axis=1) + 1e-6
         alike = (confusion + 1e-9) / np.minimum(seen[:, None], seen) * np.exp(-SEPARATION * separated / (pairs + 1)) * np.outer(left, left)
         np.fill_diagonal(alike, 0)
         kept, other = np.unravel_index(alike.argmax(), alike.shape)
         new[new == other] = kept
+        # Add the row and the column of `other` to those of `kept`. The transposed matrices are views.
         for sums in (confusion, confusion.T, pairs, pairs.T, separated, separated.T):
             sums[kept] += sums[other]
             sums[other] = 0
