@@ -1,4 +1,4 @@
-"""The multi-scale PatchGAN discriminator of pix2pixHD, and its inputs."""
+"""The multi-scale PatchGAN discriminator of pix2pixHD, and its inputs: D_I in equation 6, and D_V in equation 7."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass

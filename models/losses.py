@@ -1,5 +1,7 @@
 """The loss terms, before `total` multiplies them by their weights. Docstrings name the weights that the reference uses.
 
+The sum is the objective of equation 5, with further terms. Least squares or a hinge replace the logarithms of equations 6 and 7.
+
 All frames of a video are in the batch axis. `confidence` is 1 where the stored optical flow is reliable, otherwise 0.
 """
 
@@ -37,7 +39,7 @@ def temporal_warp_term(fake: Image, fake_previous: Image, reference: Flow, confi
 def warping_terms(
     *, real: Image, real_previous: Image, predicted: Flow, reference: Flow, mask: Mask, confidence: Mask, scales: int
 ) -> dict[str, Scalar]:
-    """Terms for generators that warp. Weights 10, 10 and 1; the first two are L_W of the paper.
+    """Terms for generators that warp. Weights 10, 10 and 1; the first two are L_W of equation 8.
 
     `optical_flow` compares the `predicted` flow with the stored one (`reference`). Each finer scale doubles the image size
     and so the flow in pixels, therefore the term is halved for each. `flow_warp` compares the real frame with the previous

@@ -1,4 +1,4 @@
-"""The recurrent generator: makes a video from maps, frame by frame, each frame from coarse to fine."""
+"""The recurrent generator: makes a video from maps, frame by frame, each frame from coarse to fine (equation 3)."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -141,7 +141,7 @@ class VideoGenerator(nn.Module):
     ) -> Generated:
         """Generates a video. The first `past_frames` of `maps` and `foreground` belong to the frames before it.
 
-        `foreground` is the mask M of the paper: 1 on pixels of the foreground. `past` is either the frames before the video, the
+        `foreground` is 1 - m_B of equation 9: 1 on pixels of the foreground. `past` is either the frames before the video, the
         state of an earlier call, or None.
 
         `gradient_frames`: backpropagate through this many frames. `scales`: use only this many of the coarsest scales, for smaller

@@ -1,4 +1,4 @@
-"""Warps images by optical flow."""
+"""Warps images by optical flow: w(x) in equations 4 and 8."""
 
 from typing import Literal
 
