@@ -8,7 +8,12 @@ import cv2
 import numpy as np
 import pytest
 
+import vid2vid
+from docs import settings_table
+from pipeline import params
 from pipeline.__main__ import _parser
+from pipeline.conditions.edges import Edges
+from pipeline.conditions.finding import Finding
 from pipeline.conditions.instances import Instances
 from pipeline.conditions.labels import Labels
 from pipeline.conditions.maps import MapKind
@@ -49,8 +54,35 @@ def test_the_graph_in_the_readme_has_the_stages_of_dvc_yaml():
     assert set(re.findall(r"\w+", graph)) == set(STAGES) - {"methods", "tables"}  # these are in tables/dvc.yaml
 
 
+def test_the_table_of_settings_is_current():
+    is_current = settings_table.PAGE.read_text(encoding="utf-8") == settings_table.page()
+    assert is_current, "docs/reference/all-settings.md is out of date: run `python -m docs.settings_table`"
+
+
+def save_model_of_edges_and_video(name: str) -> None:
+    """Writes an exported model with random weights, and in.mp4."""
+    save_untrained(Path(name), MapKind(Edges()))
+    edges = params.Edges(backend="canny", options={}, carry=0, missing="cut", smooth=0.0)
+    finding = Finding(width=32, height=32, face_crop=None, stages={"edges": edges.model_dump()})
+    Path(name, "networks/finding.json").write_text(finding.model_dump_json())
+    video.write_mp4(Path("in.mp4"), np.random.default_rng(0).integers(0, 256, (4, 64, 96, 3), np.uint8), "60", crf=18)
+
+
+def assert_result_fits_video() -> None:
+    result = vid2vid.read_video("out.mp4")
+    assert (len(result), result.width, result.height, result.frames_per_second) == (4, 48, 32, 60)
+
+
+def test_the_python_example_in_the_readme(project):
+    save_model_of_edges_and_video("mine")
+    (code,) = examples("README.md", "python")
+    exec(code, {})
+    assert_result_fits_video()
+
+
 def test_python_examples(project):
     """With a smaller street."""
+    save_model_of_edges_and_video("anna")
     save_untrained(Path("data/mine/train"), MapKind(Labels(palettes.load("sample_street")), Instances()))
     clip, rgb = Path("data/mine/clips/CLIP"), np.random.default_rng(0).integers(0, 256, (12, 4, 6, 3)).astype(np.uint8)
     clip.mkdir(parents=True)
@@ -59,7 +91,9 @@ def test_python_examples(project):
     for code in examples("docs/reference/python.md", "python"):
         exec(code.replace("num_frames=60, width=256, height=128", "num_frames=3, width=128, height=64"), names)
 
+    assert_result_fits_video()
     street, frames = names["street"], names["frames"]
+    assert np.corrcoef(frames.flat, np.stack(list(vid2vid.read_video("street.mov"))).flat)[0, 1] > 0.98
     assert np.corrcoef(frames.flat, np.stack([frame.rgb for frame in street]).flat)[0, 1] > 0.7
     assert np.corrcoef(frames.flat, np.stack(list(video.frames(Path("street.mp4")))).flat)[0, 1] > 0.98
     assert synthesize("my-model", [street[0].label], [street[0].instance]).shape == (1, 64, 128, 3)

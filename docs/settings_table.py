@@ -1,0 +1,108 @@
+"""`python -m docs.settings_table` writes reference/all-settings.md from the classes in pipeline/params/ and the defaults in params.yaml."""
+
+import ast
+import inspect
+import json
+import textwrap
+from collections.abc import Iterator
+from functools import cache
+from itertools import pairwise
+from pathlib import Path
+from typing import Any, get_args
+
+from pipeline import params, paths
+from pipeline.params import yaml_file
+
+PAGE = Path(__file__).parent / "reference" / "all-settings.md"
+INTRODUCTION = """\
+<!-- Do not edit: `python -m docs.settings_table` writes this page from pipeline/params/. -->
+
+# All settings
+
+[Settings](settings.md) explains how to change them. The defaults are those of `params.yaml`;
+`vid2vid new` writes other values that suit your footage. Related settings, such as `width` and
+`height`, share the meaning in the last of their rows.
+"""
+TYPES = {"integer": "integer", "number": "number", "string": "text", "boolean": "`true`, `false`", "null": "`null`", "object": "dictionary"}
+BOUNDS = {"minimum": "≥", "exclusiveMinimum": ">", "maximum": "≤", "exclusiveMaximum": "<"}
+UNLIMITED = 1_000_000_000
+
+
+def page() -> str:
+    defaults = yaml_file.read(paths.release("params.yaml"))
+    sections: dict[str, type[params.Section]] = {"machine": params.Machine, **params.SECTIONS}
+    tables = [_table(f"`{name}`", section, defaults[name]) for name, section in sections.items()]
+    for source in get_args(params.Source):
+        (kind,) = get_args(source.model_fields["kind"].annotation)
+        tables.append(_table(f"`source` of the kind `{kind}`", source, {}))
+    return "\n".join([INTRODUCTION, *tables])
+
+
+def _table(title: str, section: type[params.Section], defaults: dict[str, Any]) -> str:
+    about = [textwrap.fill(_about(section), 100), ""] if section.__doc__ else []
+    return "\n".join(
+        [f"## {title}", "", *about, "| setting | default | values | meaning |", "|---|---|---|---|", *_rows(section, defaults), ""]
+    )
+
+
+def _rows(section: type[params.Section], defaults: dict[str, Any], prefix: str = "") -> Iterator[str]:
+    """Yields a row for each setting, and after a nested section the rows of its settings."""
+    schemas = section.model_json_schema()["properties"]
+    for name, field in section.model_fields.items():
+        inner = next((one for one in (field.annotation, *get_args(field.annotation)) if _is_section(one)), None)
+        value = defaults.get(name, ... if field.is_required() else field.default)
+        is_nested = inner is not None and isinstance(value, dict)
+        default = "" if value is ... or is_nested else _code(value)
+        meaning = " ".join(filter(None, [inner and _about(inner), _meanings(section).get(name)]))
+        yield f"| `{prefix}{name}` | {default} | {_values(schemas[name])} | {meaning} |"
+        if inner and schemas[name].get("type") == "array":  # an earlier phase: the other settings have their rows already
+            repeated = tuple(f"| `{name}[].{other}`" for other in section.model_fields)
+            yield from (row for row in _rows(inner, {"scales": ..., "only_finest": False}, f"{name}[].") if not row.startswith(repeated))
+        elif inner:
+            yield from _rows(inner, value if is_nested else {}, f"{prefix}{name}.")
+
+
+def _is_section(annotation: object) -> bool:
+    return type(annotation) is type(params.Section) and issubclass(annotation, params.Section)
+
+
+def _values(schema: dict[str, Any]) -> str:
+    """Describes what a JSON schema allows."""
+    if "anyOf" in schema:
+        return " or ".join(map(_values, schema["anyOf"]))
+    if "$ref" in schema:
+        return "section"
+    if "enum" in schema or "const" in schema:
+        return ", ".join(map(_code, schema.get("enum") or [schema["const"]]))
+    if schema["type"] == "array":
+        length = f" of {schema['maxItems']}" if "maxItems" in schema else ""
+        return f"list{length} ({_values(schema['items'])})"
+    bounds = [f"{sign} {schema[key]:g}" for key, sign in BOUNDS.items() if schema.get(key, UNLIMITED) != UNLIMITED]
+    return f"{TYPES[schema['type']]} {', '.join(bounds)}".strip()
+
+
+@cache
+def _meanings(section: type[params.Section]) -> dict[str, str]:
+    """Returns the docstring below each field, also of inherited ones."""
+    found = {}
+    for cls in filter(_is_section, reversed(section.__mro__)):
+        (definition,) = ast.parse(inspect.getsource(cls)).body
+        assert isinstance(definition, ast.ClassDef)
+        for pair in pairwise(definition.body):
+            match pair:
+                case ast.AnnAssign(ast.Name(name)), ast.Expr(ast.Constant(str(text))):
+                    found[name] = " ".join(text.split())
+    return found
+
+
+def _about(section: type[params.Section]) -> str:
+    """Returns the first paragraph of the docstring."""
+    return " ".join((section.__doc__ or "").split("\n\n")[0].split())
+
+
+def _code(value: object) -> str:
+    return "`" + json.dumps(value).replace('"', "") + "`"
+
+
+if __name__ == "__main__":
+    PAGE.write_text(page(), encoding="utf-8")
