@@ -8,7 +8,7 @@ export DO_NOT_TRACK = 1
 unexport PYTHONDONTWRITEBYTECODE  # without compiled files, each stage would compile its imports again
 
 .DEFAULT_GOAL := help
-.PHONY: help install demo demo-face demo-person tables train-demo pretrained smoke camvid test test-slow test-all check format server test-detectron2 gpu-check release-hashes
+.PHONY: help install demo demo-edit demo-face demo-person tables train-demo pretrained smoke camvid test test-slow test-all check format server test-detectron2 gpu-check release-hashes
 
 help:  ## list the targets
 	@grep -E '^[a-z0-9-]+:.*##' Makefile | sed -E 's/:.*## /\t/' | expand -t 18
@@ -26,6 +26,9 @@ install: .venv/installed  ## install Python 3.11 and all packages into .venv
 
 demo: install  ## run the whole pipeline on rendered streets: reports/sample-street/index.html
 	@vid2vid demo
+
+demo-edit: install  ## colour a grey video from three coloured frames, in minutes: reports/demo-edit/index.html
+	@vid2vid demo-edit
 
 demo-face: install  ## learn a face from a real video, in minutes: reports/demo-face/index.html
 	@vid2vid demo-face

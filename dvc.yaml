@@ -270,6 +270,7 @@ stages:
         - data/${key}/synthesize/manifest.csv
         - data/${item.segmentation.weights_from}/segmentation_model/manifest.csv
         - models
+        - pipeline/clips
         - pipeline/evaluation
         - pipeline/extraction
         - pipeline/io

@@ -80,7 +80,7 @@ def run_up_to(targets: list[str], dataset: str) -> State[Any]:
     rows = [_row(stage, state) for stage, state in states.items()]
     show_table(targets[0], dataset, "stages", rows=rows, description=f"Stages up to {targets[0]}@{dataset}")
     for stage in PAGES:
-        if (state := states.get(f"{stage}@{dataset}")) and state.is_completed():
+        if (state := states.get(f"{stage}@{dataset}")) and state.is_completed() and (paths.stage(dataset, stage) / "index.html").is_file():
             show_page(stage, dataset)
     if failed := [f"{row['stage']}: {row['why']}" for row in rows if row["result"] == "failed"]:
         return Failed(message="\n".join(failed))

@@ -10,7 +10,7 @@ from typing import Any
 
 from pipeline.errors import InputError, storage_problem
 
-TASKS = ("face", "person", "street", "edges")
+TASKS = ("edit", "face", "person", "street", "edges")
 
 
 def main(arguments: list[str] | None = None) -> None:
@@ -58,6 +58,7 @@ def _add_pipeline(commands: Any) -> None:
     """Commands that run stages."""
     for name, dataset, help in (
         ("demo", "sample-street", "run the whole pipeline on rendered streets, in minutes"),
+        ("demo-edit", "demo-edit", "colour a grey video from three coloured frames, in minutes"),
         ("demo-face", "demo-face", "learn a face from a real video, in minutes"),
         ("demo-person", "demo-person", "learn a walking person from a real video, in minutes"),
     ):
@@ -86,6 +87,11 @@ def _add_data_sets(commands: Any) -> None:
     label = _add(commands, "label", "flows.label:run", "open a web page to name and correct the labels that were found in your footage")
     label.add_argument("dataset")
     _add_page_options(label)
+    keys = _add(commands, "keys", "pipeline.project.new_edit:keys", "list the keys of an edit, or write more frames to edit")
+    keys.add_argument("dataset")
+    keys.add_argument("--add", type=int, default=0, metavar="N", help="write the N frames that the keys cover worst")
+    keys.add_argument("--frame", dest="frames", type=int, action="append", default=[], metavar="NUMBER", help="write this frame")
+
     new = _add(commands, "new", "pipeline.commands:new", "add a data set to params.yaml")
     new.add_argument("path", type=Path, nargs="?", help="a video, or a folder with the raw files")
     new.add_argument("--name", required=True, help="name of the new data set")
@@ -93,9 +99,11 @@ def _add_data_sets(commands: Any) -> None:
     what.add_argument(
         "--task",
         choices=TASKS,
-        help="what the videos show; `street`: a drive, or any place that the camera shows for a while; `edges`: anything",
+        help="`edit`: carry edited frames through a video. The others say what the videos show; "
+        "`street`: a drive, or any place that the camera shows for a while; `edges`: anything",
     )
     what.add_argument("--like", metavar="ENTRY", help="copy the settings of this entry of params.yaml: see `catalog`")
+    new.add_argument("--edited", type=Path, metavar="PATH", help="for an edit: a folder of edited frames, or the whole edited video")
     new.add_argument("--quick", action="store_true", help="train only briefly, for a first result")
     new.add_argument(
         "--weights-from",

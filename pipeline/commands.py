@@ -1,6 +1,7 @@
 """Short commands of `vid2vid`. Others are functions of the module that does the work: see pipeline/__main__.py."""
 
 from pathlib import Path
+from typing import Any
 
 from pipeline import paths, weights
 from pipeline.clips import clip_table
@@ -8,7 +9,7 @@ from pipeline.engine import preflight, store_admin
 from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError
 from pipeline.params.file import load, load_or_released
-from pipeline.project import new_dataset, new_from_footage
+from pipeline.project import new_dataset, new_edit, new_from_footage
 from pipeline.project.create import create_if_missing
 
 
@@ -39,7 +40,11 @@ def catalog() -> None:
         print(f"{name:16}{all_params.entry(name).source.kind:15}{state}")
 
 
-def new(name: str, path: Path | None, task: new_from_footage.Task | None, like: str | None, quick: bool, weights_from: str | None) -> None:
+def new(
+    name: str, path: Path | None, task: Any, like: str | None, quick: bool, weights_from: str | None, edited: Path | None = None
+) -> None:
+    if (edited and task != "edit") or (weights_from and task == "edit"):
+        raise InputError("--edited only works with --task edit, and --weights-from only without it")
     if like and quick:
         raise InputError("--quick only works with --task: the steps of --like are those of the copied entry")
     create_if_missing()
@@ -47,6 +52,10 @@ def new(name: str, path: Path | None, task: new_from_footage.Task | None, like: 
         new_dataset.run(name, path, like, weights_from)
         new_from_footage.use_gpu()
         print(f"{paths.PARAMS} has {name} now.")
+    elif path and task == "edit":
+        new_edit.run(name, path, edited, quick=quick)
+        if not quick:
+            new_from_footage.use_gpu()
     elif path and task:
         new_from_footage.run(name, path, task, quick=quick, weights_from=weights_from)
     else:

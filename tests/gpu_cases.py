@@ -13,11 +13,12 @@ from typing import Any
 import torch
 from torchvision import models
 
-from pipeline import paths, sample_world
+from pipeline import paths, sample_world, visualize
 from pipeline.engine import runner, store_admin
 from pipeline.engine.stages import STAGES
 from pipeline.io import video
 from pipeline.params import yaml_file
+from pipeline.project import recipes
 from tests.pipeline.extraction.backends.stand_ins import maskrcnn_of_cars
 
 
@@ -53,6 +54,11 @@ def segformer() -> None:
 def street_video() -> None:
     street = sample_world.render(city=2, seed=1, num_frames=2, width=128, height=64)
     video.write_mp4(Path("street.mp4"), [frame.rgb for frame in street], "15/1", 18)
+
+
+def street_key() -> None:
+    street_video()
+    visualize.save(Path("keys/0.png"), 255 - next(video.frames(Path("street.mp4"))))
 
 
 def maskrcnn() -> torch.nn.Module:
@@ -118,6 +124,17 @@ CASES = {
     ),
     "unlabelled": Case(
         ["segmentation_model"], {**FOOTAGE, "segmentation_model": {"architecture": "dinov2", "parts": 2}}, prepare=street_video
+    ),
+    "edit": Case(
+        ["train", "synthesize"],
+        {
+            "source": {"kind": "edit", "path": "street.mp4", "keys": "keys", "truth": None}
+            | {"truth_keys": 1, "frames_per_second": 25, "scene_threshold": None},
+            **{stage: {"backend": None} for stage in ("segmentation", "instances", "optical_flow")},
+            "train": {**recipes.GOOD_EDIT.train, "earlier_phases": [], "steps": 2, "batch_size": 1},
+        },
+        ["synthesize --model edit --video street.mp4 --out edit.mp4"],
+        prepare=street_key,
     ),
     "hed": Case(["edges"], {**TWO_FRAMES, "edges": {"backend": "hed"}}),
     "raft": Case(

@@ -16,14 +16,15 @@ if TYPE_CHECKING:
     from pipeline.errors import InputError
     from pipeline.io.video import Video as read_video
     from pipeline.io.video.writing import write_video
-    from pipeline.trained.model import Model, load
+    from pipeline.trained.loading import load
+    from pipeline.trained.model import Model
 
 __all__ = ["InputError", "Model", "load", "read_video", "write_video"]
 
 _PLACES = {
     "InputError": "pipeline.errors:InputError",
     "Model": "pipeline.trained.model:Model",
-    "load": "pipeline.trained.model:load",
+    "load": "pipeline.trained.loading:load",
     "read_video": "pipeline.io.video:Video",
     "write_video": "pipeline.io.video.writing:write_video",
 }

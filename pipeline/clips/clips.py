@@ -7,7 +7,7 @@ from typing import Any
 from pipeline import params, paths
 from pipeline.clips import clip_files
 from pipeline.clips.fit import fit
-from pipeline.clips.sources import Box, Footage, Item, SourceFrame, open_item
+from pipeline.clips.sources import Box, Footage, Item, SourceFrame, module_of, open_item
 from pipeline.clips.splits import TestFrames
 from pipeline.errors import InputError
 from pipeline.io import manifest
@@ -23,6 +23,8 @@ MOST_ENLARGED = 1.25
 
 def run_item(item: Item, root: Path, out: Path, p: params.Clips, made_by: dict[str, Any]) -> None:
     """Writes the clips of a source item. Clips that the source cannot crop, such as those without a face, are left out and listed."""
+    if write_clips := getattr(module_of(item.kind), "write_clips", None):
+        return manifest.write_table(paths.clips_table(out), write_clips(item, root, out, p, made_by), COLUMNS)
     footage = open_item(item, root)
     rows: list[dict[str, Any]] = []
     left_out: list[dict[str, Any]] = []

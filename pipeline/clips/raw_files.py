@@ -6,6 +6,7 @@ edit, but no program can set the time of the last change (ctime).
 
 import csv
 import json
+from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -21,8 +22,11 @@ OWN_LABELS = "/labels/"
 """Paths of raw files are relative, so they do not begin with a slash."""
 
 
-def run(dataset: str, path: Path | None) -> list[dict[str, Any]]:
-    """Writes the table and returns its rows. `path` is that of the source, or None if it has no files."""
+def run(dataset: str, path: Path | None, others: Mapping[str, Path] | None = None) -> list[dict[str, Any]]:
+    """Writes the table and returns its rows. `path` is that of the source, or None if it has no files.
+
+    `others`: further files or folders by the name of their setting. The table lists them as /SETTING/FILE.
+    """
     if path == Path() or (path and not path.exists()):
         has_clips = paths.manifest(paths.stage(dataset, "clips")).is_file()
         advice = f"; to continue with the clips that are there, run `dvc repro report@{dataset}`" if has_clips else ""
@@ -33,6 +37,10 @@ def run(dataset: str, path: Path | None) -> list[dict[str, Any]]:
         known = json.loads(cache.read_text())
     files: dict[str, list[Any]] = {}  # path -> [bytes, [modification time, time of the last change], sha256]
     found = {name: root(path) / name for name in names(path)} if path else {}
+    for setting, other in (others or {}).items():
+        if not other.exists():
+            raise InputError(f"datasets.{dataset}.source.{setting}: there is no folder or file {other}")
+        found |= {f"/{setting}/{name}": root(other) / name for name in names(other)}
     for name, file in found.items():
         try:
             name.encode()

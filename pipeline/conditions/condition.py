@@ -14,7 +14,7 @@ from pipeline.conditions.transform import Transform
 from pipeline.extraction.pose_map import Dropped
 from pipeline.io import arrays
 
-Picture = UInt8[np.ndarray, "h w 3"]
+Picture = UInt8[np.ndarray, "_ _ 3"]
 Camera = Callable[[Picture], tuple[dict[str, np.ndarray], Picture]]
 """Returns the maps of a picture by name, and a drawing of them. Raises InputError if it has no face or person."""
 Usual = dict[str, np.ndarray]

@@ -26,6 +26,8 @@ class Finding(Section):
     """null = the whole frame is used."""
     stages: dict[str, dict[str, Any]]
     """The stages that find the maps, in their order, with their sections of params.yaml."""
+    scene_threshold: PositiveFloat | None = None
+    """For edits: see params.VideoFiles."""
 
     def section(self, stage: str) -> Any:
         return params.SECTIONS[stage].model_validate(self.stages[stage])

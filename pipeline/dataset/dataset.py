@@ -24,12 +24,15 @@ def run_split(
     split: str,
     clips: Path,
     maps: Maps,
-    optical_flow: Path,
+    optical_flow: Path | None,
     out: Path,
     p: params.Dataset,
 ) -> None:
     """Writes `SPLIT.parquet` with the clips to use, `SPLIT_classes.csv` with the share of each class, and a table of the clips left out."""
-    rows, left_out = _select_frames(_included_clips(clips, split, p.exclude), maps, p.min_frames)
+    included = _included_clips(clips, split, p.exclude)
+    if split == "test" and "picture" in maps.folders:  # the parts of an edit have no files to check
+        return pd.DataFrame(included).assign(start=0).to_parquet(out / f"{split}.parquet", index=False)
+    rows, left_out = _select_frames(included, maps, p.min_frames)
     if left_out:
         pd.DataFrame(left_out).to_csv(paths.clips_left_out(out), index=False, lineterminator="\n")
     if not rows:
@@ -38,7 +41,8 @@ def run_split(
     pixels = np.zeros(256, np.int64)  # number of pixels of each label id
     for row in rows:
         clip, used = row["clip"], range(row["start"], row["start"] + row["num_frames"])
-        files = {"optical_flow": arrays.reading(optical_flow / clip / "optical_flow.zip"), **maps.of(clip).files()}
+        motion = {"optical_flow": arrays.reading(optical_flow / clip / "optical_flow.zip")} if optical_flow else {}
+        files = {**motion, **maps.of(clip).files()}
         _check_shapes(clip, arrays.reading(clips / clip / "frames.zip")["rgb"].shape[:3], files)
         if (found := maps.of(clip).kind) != kind:
             raise InputError(f"{clip}: the maps are {found}, but those of {rows[0]['clip']} are {kind}")

@@ -44,7 +44,7 @@ def run(dataset: str) -> int:
 
 def _problem(item: Item, root: Path, p: params.Clips) -> str:
     """Returns why the stage `clips` would refuse a sequence, or an empty string. Opens only its first file."""
-    if item.problem or not item.files:  # rendered clips have no files
+    if item.problem or not item.files or item.kind == "edit":  # rendered clips have no files, and edits no fixed length
         return item.problem
     first, num_frames = root / item.files[0], len(item.files)
     try:

@@ -91,7 +91,7 @@ def _plan_items(stage: Stage, dataset: str, all_params: Params, store: Store) ->
     check_data.check_items(items, dataset, all_params)
     if warning := check_data.missing_split(items, dataset):
         print(warning, file=sys.stderr, flush=True)
-    make_job, root = job_maker(stage, dataset, all_params, store), raw_files.root(path or Path()).resolve()
+    make_job = job_maker(stage, dataset, all_params, store)
     jobs = []
     for item in items:
         inputs = {
@@ -101,7 +101,7 @@ def _plan_items(stage: Stage, dataset: str, all_params: Params, store: Store) ->
             "parameters": item.parameters,
             "problem": item.problem,
         }
-        jobs.append(make_job(item.name, inputs, {"item": item, "root": root}))
+        jobs.append(make_job(item.name, inputs, {"item": item}))
     return jobs
 
 
@@ -163,6 +163,8 @@ def job_maker(stage: Stage, dataset: str, all_params: Params, store: Store) -> M
 
     other_device = {"device": "cpu" if machine.device == "cuda" else "cuda"} if uses_torch else {}
 
+    is_edit, root = isinstance(entry.source, params.Edit), raw_files.root(params.raw_path(entry.source) or Path()).resolve()
+
     def make_job(name: str, inputs: dict[str, Any], arguments: dict[str, Any]) -> Job:
         # Until `vid2vid update`, a project keeps results of an older version. It also keeps those of the other device. If none of the four
         # possible results is there, the installed version computes a new one on this device.
@@ -172,7 +174,8 @@ def job_maker(stage: Stage, dataset: str, all_params: Params, store: Store) -> M
         offered = {
             **arguments,
             **sections,
-            "maps": Maps(**{name: arguments.get(name) for name in MAPS}),
+            "maps": Maps(**{name: arguments.get(name) for name in MAPS}, picture=arguments.get("clips") if is_edit else None),
+            "root": root,
             "made_by": {"key": key, **shared, "version": stage.version, "libraries": libraries, "inputs": inputs},
             "watch": paths.watch(dataset, stage.name, key),
             "device": machine.device,

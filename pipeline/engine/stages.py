@@ -5,7 +5,8 @@ The parameters of a function say what the stage needs:
                                   If both stages work clip by clip, it is the folder of the clip.
     maps                          the folders of the stages in MAPS
     any name, type params.X       the section X of params.yaml
-    item and root, clip or split  what this call works on
+    item, clip or split           what this call works on
+    root                          the folder of the raw files
     own_labels                    the folder data/NAME.labels, which `vid2vid label` writes, or None
     method and seed               a method of pipeline/tables/methods.py and a random seed, if the stage trains each of them
     out                           the folder for the result
@@ -143,6 +144,8 @@ def is_unused(stage: str, dataset: str, all_params: Params) -> bool:
         return not has_own_model(dataset, all_params)
     if stage == "segmentation_scores":  # only predicted labels have scores
         return all_params.entry(dataset).segmentation.backend in (None, "given")
+    if stage in ("quality", "quality_page"):  # an edit has no maps that could be wrong
+        return isinstance(all_params.entry(dataset).source, params.Edit)
     section = getattr(all_params.entry(dataset), stage, None)
     if isinstance(section, params.OptionalBackend):
         return section.backend is None

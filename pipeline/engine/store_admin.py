@@ -19,7 +19,8 @@ def scan(dataset: str) -> list[dict[str, Any]]:
     all_params = load(paths.PARAMS)
     all_params.require(dataset)
     _adopt_outputs(dataset)
-    return raw_files.run(dataset, params.raw_path(all_params.entry(dataset).source))
+    source = all_params.entry(dataset).source
+    return raw_files.run(dataset, params.raw_path(source), params.other_paths(source))
 
 
 def show_size() -> None:

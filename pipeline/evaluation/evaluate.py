@@ -14,6 +14,7 @@ from jaxtyping import UInt8
 
 from pipeline import params, progress
 from pipeline.errors import InputError
+from pipeline.evaluation import edit_scores
 from pipeline.evaluation.metric_names import REAL
 from pipeline.evaluation.scoring import ReadFrame, RealClip, Videos, real_clips, rounded, score
 from pipeline.extraction.segmenter.iou import confusion, mean_iou
@@ -28,15 +29,20 @@ FrameAndLabel = tuple[UInt8[np.ndarray, "h w 3"], UInt8[np.ndarray, "h w"]]
 def run(
     clips: Path,
     segmentation: Path | None,
-    optical_flow: Path,
+    optical_flow: Path | None,
     segmentation_model: Path,
     dataset: Path,
     synthesize: Path,
     out: Path,
     p: params.Evaluate,
     device: str,
+    root: Path = Path(),
 ) -> None:
     """Writes metrics.json: the scores of the test clips, for vid2vid and for simple methods to compare with."""
+    if not optical_flow:  # only edits have none
+        scores = edit_scores.score([clips / name for name in read_index(dataset, "test")["clip"]], synthesize, root)
+        (out / "metrics.json").write_text(json.dumps(scores) + "\n")
+        return
     test = real_clips(clips, optical_flow, dataset, synthesize)
     colours = mean_colours(_training_frames(clips, segmentation, dataset)) if segmentation else None
 

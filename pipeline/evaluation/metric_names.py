@@ -27,6 +27,8 @@ METRICS = (  # the most important first
     Metric("resnet_distance", "distance", "lower", "How different the frames look to a trained network, ResNet-50. 0: the same."),
     Metric("flow_distance", "motion distance", "lower", "How different the movements are. 0: the same. 1: a still picture."),
     Metric("warping_error", "flicker", "lower", "How much colours change between frames. Blurred video also has little."),
+    Metric("change_flicker", "flicker of the edit", "lower", "The same for only what the edit adds to the footage."),
+    Metric("coverage", "coverage", "higher", "How much of the edit could be followed from a key. The network alone makes the rest."),
     Metric("sharpness", "sharpness", "near 1", "Amount of fine detail. 1: as much as in the real frames."),
     Metric("psnr", "PSNR", "higher", "How close each pixel is to the real one, in decibels."),
     Metric("miou", "mIoU", "higher", "How well a segmentation network finds the labels in the frames. 1: all of them."),
@@ -52,10 +54,13 @@ FAKE = "fake"
 REAL = "real"
 """The method whose videos are the real ones. Its scores show the best possible values."""
 
+UNEDITED = "unedited"
+"""The footage before an edit."""
 METHOD_LABELS = {
     "vid2vid": "vid2vid",
     "copy_first_frame": "copy first frame",
     "mean_colour_per_label": "mean colour per label",
+    UNEDITED: "unedited footage",
     FAKE: "fake video",
     REAL: "real video",
 }

@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import lru_cache
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any
 from zipfile import ZIP_STORED, ZipFile, ZipInfo
 
@@ -95,6 +96,16 @@ def reading(path: Path) -> "Clip":
     except FileNotFoundError:
         raise InputError(f"{path}: file not found") from None
     return _opened(path, state.st_ino, state.st_mtime_ns, os.getpid())  # a replaced file is opened again
+
+
+@contextmanager
+def temporary_folder() -> Iterator[Path]:
+    """For files that are opened with `reading`. They are closed at the end, or they would keep their space on the disk."""
+    with TemporaryDirectory(prefix="vid2vid-") as folder:
+        try:
+            yield Path(folder)
+        finally:
+            _opened.cache_clear()
 
 
 @lru_cache(maxsize=128)  # macOS allows a process 256 open files

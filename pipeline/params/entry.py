@@ -8,7 +8,7 @@ from pydantic import Field, model_validator
 
 from pipeline.params import preprocessing, results
 from pipeline.params.section import Section
-from pipeline.params.sources import Cityscapes, FaceForensics, Paired, SampleStreet, Source, has_labels
+from pipeline.params.sources import Cityscapes, Edit, FaceForensics, Paired, SampleStreet, Source, has_labels
 from pipeline.params.training import Train, TrainImageGenerator
 
 
@@ -34,7 +34,8 @@ class Entry(Section):
 
     @model_validator(mode="after")
     def _sections_fit_together(self) -> "Entry":
-        problems = [*_problems_of_maps(self), *_problems_of_training(self), *_problems_of_sizes(self)]
+        of_maps = _problems_of_edit if isinstance(self.source, Edit) else _problems_of_maps
+        problems = [*of_maps(self), *_problems_of_training(self), *_problems_of_sizes(self)]
         if problems:
             raise ValueError(problems[0])
         return self
@@ -64,6 +65,8 @@ def _problems_of_maps(e: Entry) -> Iterator[str]:
         yield f"instances.backend is given, but {e.source.kind} does not have the instances of every frame"
     if not (e.segmentation.backend or e.pose.backend or e.edges.backend):
         yield "segmentation, pose and edges all have backend null, but the model needs at least one of these maps"
+    if not e.optical_flow.backend:
+        yield "optical_flow.backend is null, but only an edit can be trained without optical flow"
     if 1 not in e.optical_flow.strides:
         yield "optical_flow.strides must contain 1"
     if e.optical_flow.backend == "given":
@@ -76,6 +79,17 @@ def _problems_of_maps(e: Entry) -> Iterator[str]:
         yield "pose.backend is given, but the source has no poses"
     if e.evaluate.stride not in e.optical_flow.strides:
         yield f"evaluate.stride is {e.evaluate.stride}: it must be one of optical_flow.strides {e.optical_flow.strides}"
+
+
+def _problems_of_edit(e: Entry) -> Iterator[str]:
+    """An edit sees the footage itself, and learns from single frames."""
+    for name in ("segmentation", "instances", "edges", "pose", "optical_flow"):
+        if getattr(e, name).backend:
+            yield f"{name}.backend must be null for an edit"
+    if any(phase.sequence_frames > 1 or phase.double_every for phase in e.train.phases()) or e.train.video_discriminator.strides:
+        yield "an edit learns from single frames: train needs window_frames 1, sequence_frames 1 and video_discriminator.strides []"
+    if e.train.generator.warping or e.train.generator.scales > 1 or e.train.initial_weights or e.train_image_generator.enabled:
+        yield "an edit needs train.generator with warping false and scales 1, no train.initial_weights, and no train_image_generator"
 
 
 def _problems_of_training(e: Entry) -> Iterator[str]:

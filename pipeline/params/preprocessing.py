@@ -98,7 +98,7 @@ class Instances(OptionalBackend):
     """Frames per batch."""
 
 
-class OpticalFlow(Backend):
+class OpticalFlow(OptionalBackend):
     strides: Annotated[list[Count], Field(min_length=1)]
     """For each k in this list, flow is computed from every frame to the one k frames earlier."""
     scale: Annotated[float, Field(ge=0.125, le=4)]

@@ -3,7 +3,7 @@
 from pathlib import Path
 from typing import Annotated, Literal
 
-from pydantic import Field, PositiveFloat
+from pydantic import Field, PositiveFloat, model_validator
 
 from pipeline.params.section import Count, CountOrZero, Fraction, Pixels, Rate, Section
 
@@ -124,7 +124,31 @@ class Apolloscape(Section):
     path: str
 
 
-Source = SampleStreet | Frames | Videos | FaceForensics | Paired | Cityscapes | Apolloscape
+class Edit(Section):
+    """Footage of which some or all frames have been edited. The model learns the edit, and applies it to the other frames."""
+
+    kind: Literal["edit"]
+    path: str
+    """A video, or a folder with its frames."""
+    keys: str | None
+    """Folder of edited frames; the last number in a name is the frame. null = take them from `truth`."""
+    truth: str | None
+    """The edited video, or a folder with all of its frames, to compare the result with; null = there is none."""
+    truth_keys: Count
+    """Without `keys`, this many frames of `truth` are learned from. They are spread over the first four fifths; the rest is scored."""
+    frames_per_second: Rate
+    """Only for a folder of frames."""
+    scene_threshold: PositiveFloat | None
+    """Nothing is carried across a cut: see VideoFiles."""
+
+    @model_validator(mode="after")
+    def _has_edited_frames(self) -> "Edit":
+        if self.keys is None and self.truth is None:
+            raise ValueError("keys and truth are both null, but one must name the edited frames")
+        return self
+
+
+Source = SampleStreet | Frames | Videos | FaceForensics | Paired | Cityscapes | Apolloscape | Edit
 
 
 def raw_path(source: Source) -> Path | None:
@@ -132,10 +156,16 @@ def raw_path(source: Source) -> Path | None:
     return None if isinstance(source, SampleStreet) else Path(source.path).expanduser()
 
 
+def other_paths(source: Source) -> dict[str, Path]:
+    """Returns the settings that name raw data outside of `path`."""
+    named = {"keys": source.keys, "truth": source.truth} if isinstance(source, Edit) else {}
+    return {setting: Path(path).expanduser() for setting, path in named.items() if path}
+
+
 def has_labels(source: Source) -> bool:
     """Returns whether the source has label images."""
     match source:
-        case VideoFiles() | Frames(labels=None) | Paired(palette=None):
+        case VideoFiles() | Edit() | Frames(labels=None) | Paired(palette=None):
             return False
         case _:
             return True

@@ -1,27 +1,37 @@
-"""`make demo-face` and `make demo-person`: data sets with real videos, which are downloaded when they are first needed."""
+"""`make demo-edit`, `demo-face` and `demo-person`: data sets with real videos, which are downloaded when they are first needed."""
 
 from dataclasses import dataclass
 from itertools import islice
+from pathlib import Path
+from typing import Literal
 
-from pipeline import paths, weights
+import cv2
+
+from pipeline import paths, visualize, weights
+from pipeline.clips.edits.keys import resized
 from pipeline.io import video
 from pipeline.params.file import load
-from pipeline.project import new_from_footage
+from pipeline.project import new_edit, new_from_footage
 
 
 @dataclass(frozen=True)
 class Demo:
     """The part of a video that shows only what the model should learn."""
 
-    task: new_from_footage.Task
+    task: new_from_footage.Task | Literal["edit"]
+    video: str
+    """Its name in weights.csv."""
     frames: range
     rows: slice
     columns: slice
+    size: tuple[int, int] | None = None
+    """Width and height to scale it to."""
 
 
 DEMOS = {
-    "demo-face": Demo("face", range(230, 388), slice(0, 360), slice(0, 640)),
-    "demo-person": Demo("person", range(55, 174), slice(500, 970), slice(0, 1500)),
+    "demo-edit": Demo("edit", "demo-person", range(55, 155), slice(None), slice(None), (960, 540)),
+    "demo-face": Demo("face", "demo-face", range(230, 388), slice(0, 360), slice(0, 640)),
+    "demo-person": Demo("person", "demo-person", range(55, 174), slice(500, 970), slice(0, 1500)),
 }
 
 
@@ -29,10 +39,24 @@ def add_missing(name: str) -> None:
     """Writes the video to data/NAME.mp4 and adds the data set to params.yaml, unless they are there."""
     demo, path = DEMOS[name], paths.DATA / f"{name}.mp4"
     if not path.is_file():
-        source = weights.path_of(name)
+        source = weights.path_of(demo.video)
         frames = islice(video.frames(source), demo.frames.start, demo.frames.stop)
         cropped = (rgb[demo.rows, demo.columns] for rgb in frames)
+        scaled = (resized(rgb, demo.size) if demo.size else rgb for rgb in cropped)
         path.parent.mkdir(exist_ok=True)
-        video.write_mp4(path, cropped, video.properties(source).frames_per_second, crf=18)
-    if name not in load(paths.PARAMS).datasets():
-        new_from_footage.run(name, path, demo.task, quick=True)
+        video.write_mp4(path, scaled, video.properties(source).frames_per_second, crf=18)
+    if name in load(paths.PARAMS).datasets():
+        return
+    if demo.task == "edit":
+        return _add_colouring(name, path)
+    new_from_footage.run(name, path, demo.task, quick=True)
+
+
+def _add_colouring(name: str, path: Path) -> None:
+    """Writes a grey copy of the video, and three of its frames in colour as the keys. The video itself only scores the result."""
+    coloured, grey = video.Video(path), path.with_suffix(".grey.mp4")
+    frames = (cv2.cvtColor(cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY), cv2.COLOR_GRAY2RGB) for rgb in coloured)
+    video.write_mp4(grey, frames, str(coloured.frames_per_second), crf=12)
+    for t in (round(place * (len(coloured) - 1)) for place in new_edit.PLACES):
+        visualize.save(paths.keys(name) / f"frame_{t:04d}.png", next(coloured.read(range(t, t + 1))))
+    new_edit.run(name, grey, paths.keys(name), quick=True, truth=path)

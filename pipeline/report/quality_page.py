@@ -158,9 +158,7 @@ def _save_maps(maps: Maps, clips: Path, media: Path, p: params.QualityPage) -> l
     return chosen
 
 
-def _save_pictures(
-    flaw: Flaw, ranked: pd.DataFrame, folders: dict[str, Path | None], media: Path, p: params.QualityPage
-) -> list[dict[str, Any]]:
+def _save_pictures(flaw: Flaw, ranked: pd.DataFrame, folders: dict[str, Path], media: Path, p: params.QualityPage) -> list[dict[str, Any]]:
     """Saves pictures of the worst frames of the worst clips. Returns the values that the page shows beside them."""
     key, limit = flaw.key, p.limits.model_dump()[flaw.key]
     captions = []

@@ -14,12 +14,13 @@ import numpy as np
 import pandas as pd
 
 from pipeline import params, paths, visualize
+from pipeline.clips.edits import parts
 from pipeline.conditions.maps import Maps
 from pipeline.evaluation.metric_names import METHOD_LABELS, METRICS, REAL
 from pipeline.io import arrays
 from pipeline.io.palettes import Class, Palette
 from pipeline.io.split_table import read_index
-from pipeline.report import page
+from pipeline.report import edit_report, page
 from pipeline.report.players import Video, name_of_real, write_videos
 
 STILLS = 5
@@ -40,27 +41,33 @@ def run(
     training: params.Train,
     dataset_name: str,
     made_by: dict[str, Any],
+    root: Path = Path(),
 ) -> None:
     """Writes `index.html`, and the videos and pictures that it shows."""
-    media = out / "media"
-    longest_first = read_index(dataset, "test").sort_values("num_frames", ascending=False, kind="stable").to_dict("records")
-    clip = longest_first[0]["clip"]
-    kind = maps.of(clip).kind
+    test, media = read_index(dataset, "test"), out / "media"
+    scores, remarks = json.loads((evaluate / "metrics.json").read_text()), train / "remarks.txt"
+    clip, methods = test["clip"].iloc[0], dict(METHOD_LABELS)
     made = arrays.reading(synthesize / clip / "frames.zip").attributes
-    scores = json.loads((evaluate / "metrics.json").read_text())
-    methods = {**METHOD_LABELS, REAL: name_of_real(arrays.reading(clips / clip / "frames.zip"))}
-    remarks = train / "remarks.txt"
-    values = {
+    if parts.is_part(clips / clip):
+        template, methods[REAL] = "edit_report.html.j2", "truth"
+        values = edit_report.write_media([clips / name for name in test["clip"]], synthesize, root, scores, out, p.crf)
+    else:
+        longest_first = test.sort_values("num_frames", ascending=False, kind="stable").to_dict("records")
+        template, methods[REAL] = "report.html.j2", name_of_real(arrays.reading(clips / clip / "frames.zip"))
+        kind = maps.of(clip).kind
+        values = {
+            "maps_are": " and ".join(kind.names()),
+            "given_frames": arrays.reading(synthesize / longest_first[0]["clip"] / "frames.zip").attributes["given_frames"],
+            "clips": [_write_videos(row, clips, maps, synthesize, media, p.crf) for row in longest_first[: p.clips]],
+            "live": "what you draw" if kind.palette else "what a camera sees",
+            "takes_video": not kind.palette,
+            "classes": _classes(dataset, kind.palette) if kind.palette else [],
+        }
+    values |= {
         "name": dataset_name,
-        "maps_are": " and ".join(kind.names()),
-        "given_frames": made["given_frames"],
-        "clips": [_write_videos(row, clips, maps, synthesize, media, p.crf) for row in longest_first[: p.clips]],
-        "live": "what you draw" if kind.palette else "what a camera sees",
-        "takes_video": not kind.palette,
         "metrics": METRICS,
         "methods": {key: name for key, name in methods.items() if key in scores},
         "scores": scores,
-        "classes": _classes(dataset, kind.palette) if kind.palette else [],
         "remarks": remarks.read_text().splitlines() if remarks.is_file() else [],
         "curves": loss_curves(pd.read_csv(paths.losses(train))),
         "previews": _copy_previews(train, media),
@@ -68,7 +75,7 @@ def run(
         "libraries": made["libraries"],
         "key": made_by["key"],
     }
-    page.write(out, "report.html.j2", values)
+    page.write(out, template, values)
 
 
 def _write_videos(row: Mapping[Hashable, Any], clips: Path, maps: Maps, synthesize: Path, media: Path, crf: int) -> dict[str, Any]:

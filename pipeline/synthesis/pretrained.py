@@ -12,7 +12,7 @@ from pipeline.errors import InputError
 from pipeline.io import outputs
 from pipeline.trained.folder import ModelFolder
 from pipeline.trained.generator import TrainedGenerator, TrainedImageGenerator
-from pipeline.trained.model import load
+from pipeline.trained.loading import load
 
 
 def synthesize(

@@ -23,7 +23,8 @@ from pipeline.synthesis import map_files
 from pipeline.trained.folder import networks_in
 from pipeline.trained.generate import generate_first_frames
 from pipeline.trained.generator import TrainedImageGenerator
-from pipeline.trained.model import Model, load
+from pipeline.trained.loading import load
+from pipeline.trained.model import Model
 
 
 @outputs.cleaning_up()
@@ -51,6 +52,16 @@ def run(
     results = _results(out, lossless, looks, [*([seen] if seen else []), *(footage(trained.name, entry) if entry else [])])
     if looks and not trained.generator.mixtures:
         raise InputError(f"--looks: {model} knows only one look; train a model with train.appearance")
+    crf = (entry.synthesize if entry else all_params.shared(params.Synthesize)).crf
+
+    def write(made: Iterable[np.ndarray], file: Path, images: Path | None) -> None:
+        with outputs.replacing(images) if images else nullcontext() as folder:
+            write_video(file, _save_images(made, folder) if folder else made, like=seen, frames_per_second=frames_per_second, crf=crf)
+
+    if refusal := trained.takes_only_video:
+        if not seen or first_frames or image_generator:
+            raise InputError(f"{model} only takes --video, without --first-frames and --image-generator: {refusal}")
+        return write(trained.translate(video.Video(seen)), *results[0])
     with TemporaryDirectory(dir=out.parent, prefix=outputs.UNFINISHED) as temporary:
         if seen:
             stored = trained.find_maps(video.Video(seen), Path(temporary))
@@ -70,11 +81,8 @@ def run(
             given = generate_first_frames(
                 TrainedImageGenerator(networks_in(image_generator), trained.device), stored, first, trained.device
             )
-        crf = (entry.synthesize if entry else all_params.shared(params.Synthesize)).crf
-        for look, (file, images) in enumerate(results, start=seed):
-            made = trained.frames_of(stored, name, seed=look, first_frames=given)
-            with outputs.replacing(images) if images else nullcontext() as folder:
-                write_video(file, _save_images(made, folder) if folder else made, like=seen, frames_per_second=frames_per_second, crf=crf)
+        for look, result in enumerate(results, start=seed):
+            write(trained.frames_of(stored, name, seed=look, first_frames=given), *result)
 
 
 def prepare_torch(machine: params.Machine, device: str | None) -> str:
@@ -89,7 +97,8 @@ def prepare_torch(machine: params.Machine, device: str | None) -> str:
 def footage(dataset: str, entry: params.Entry) -> list[Path]:
     """Returns the raw files of a data set, which no output may replace."""
     path, table = params.raw_path(entry.source), paths.files_table(dataset)
-    return [raw_files.root(path) / name for name in raw_files.read(table)] if path and table.is_file() else []
+    raw = [raw_files.root(path) / name for name in raw_files.read(table)] if path and table.is_file() else []
+    return [*raw, *params.other_paths(entry.source).values()]
 
 
 def _results(out: Path, lossless: Path | None, looks: int | None, needed: list[Path]) -> list[tuple[Path, Path | None]]:

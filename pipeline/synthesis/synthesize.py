@@ -5,10 +5,12 @@ from pathlib import Path
 from typing import Any
 
 from pipeline import params, paths
+from pipeline.clips.edits import parts
 from pipeline.conditions.maps import Maps
 from pipeline.io import arrays
 from pipeline.io.video.encoding import encoding
 from pipeline.prefetch import behind
+from pipeline.trained.edit.rendering import Look, render
 from pipeline.trained.generate import generate, generate_first_frames, read_one_by_one, require_suitable
 from pipeline.trained.generator import TrainedGenerator, TrainedImageGenerator
 from pipeline.weights import load_once
@@ -24,9 +26,12 @@ def run_clip(
     made_by: dict[str, Any],
     device: str,
     real_flow: Path | None = None,
+    root: Path = Path(),
 ) -> None:
     """Writes `video.mp4` and `frames.zip`. `real_flow`: the clip's optical flow, for the one method in `tables` that sees it."""
     generator = load_once(TrainedGenerator, paths.networks(train), device)
+    if parts.is_part(clips):
+        return _edit_part(clips, root, generator, out, made_by)
     require_suitable(maps, generator, str(clips))
     frames = maps.usable_frames(len(maps))
     if not frames:
@@ -53,3 +58,13 @@ def run_clip(
         for rgb in generate(generator, read_one_by_one(maps, frames, generator), device, first_frames, flows):
             save("rgb", rgb)
             show(rgb)
+
+
+def _edit_part(clip: Path, root: Path, generator: TrainedGenerator, out: Path, made_by: dict[str, Any]) -> None:
+    """Writes `frames.zip` at the size of the footage. Its attribute `coverage` says for each frame how well the keys cover it."""
+    part, coverage = parts.Part.read(clip), list[float]()
+    look, bar = Look(generator.network, parts.about(clip)["side"]), f"frames {part.frames.start} to {part.frames.stop - 1}"
+    with arrays.writing(out / "frames.zip", {**made_by, "coverage": coverage}) as writer:
+        for rgb, covered in render(part, parts.recording_of(clip, root).read, look, bar):
+            writer.append("rgb", rgb)
+            coverage.append(round(covered, 3))

@@ -2,7 +2,7 @@
 
 generator.safetensors, generator.json   the weights, and the conditions that they see: see generator.py
 finding.json                            how these are found in a video
-usual.npz                               the face or body of the training, to which those of other videos are fitted
+usual.npz                               the face or body of the training, to which those of other videos are fitted; the keys of an edit
 segmentation_model/                     the network that finds labels
 
 The model of a data set has only the first line in data/NAME/train. The rest is gathered from params.yaml and the other stages.
@@ -17,9 +17,9 @@ import numpy as np
 from pipeline import params, paths, weights
 from pipeline.conditions.condition import Usual
 from pipeline.conditions.finding import FaceCrop, Finding
-from pipeline.conditions.maps import MapKind
+from pipeline.conditions.maps import MapKind, Maps
 from pipeline.errors import InputError, did_you_mean, unreadable
-from pipeline.io import outputs
+from pipeline.io import manifest, outputs
 from pipeline.params.file import load
 from pipeline.progress import notice
 from pipeline.weights import hub
@@ -38,6 +38,7 @@ class ModelFolder:
     @classmethod
     def find(cls, model: str | Path) -> "ModelFolder":
         """`model` is a data set, `data/NAME/train`, another folder, or hf:OWNER/MODEL."""
+        model = Path(model).expanduser() if str(model).startswith("~") else model
         path = Path(model)
         dataset = path.parent.name if path.resolve() == paths.stage(path.parent.name, "train").resolve() else str(model)
         datasets = _datasets(required=not (path.is_dir() or str(model).startswith(hub.SHARED)))
@@ -45,7 +46,7 @@ class ModelFolder:
             networks = networks_in(paths.stage(dataset, "train"))
             if not (networks / "generator.json").is_file():
                 raise InputError(f"{dataset} has no trained model yet: `vid2vid run {dataset}` trains one")
-            return cls(dataset, networks, load(paths.PARAMS).entry(dataset))
+            return cls(dataset, networks, _as_stored(dataset, load(paths.PARAMS).entry(dataset)))
         networks = networks_in(model)
         if not networks.is_dir():
             raise InputError(f"{model} is neither a data set nor the folder of a model{did_you_mean(model, datasets)}")
@@ -60,7 +61,10 @@ class ModelFolder:
         if isinstance(source, params.FaceForensics):
             crop = FaceCrop(every=source.face_every, enlarge=source.face_enlarge, follow=source.face_follow)
         stages = {stage: section.model_dump() for one in kind for stage, section in one.stages(self.entry).items()}
-        return Finding(width=self.entry.clips.width, height=self.entry.clips.height, face_crop=crop, stages=stages)
+        threshold = source.scene_threshold if isinstance(source, params.Edit) else None
+        return Finding(
+            width=self.entry.clips.width, height=self.entry.clips.height, face_crop=crop, stages=stages, scene_threshold=threshold
+        )
 
     def usual(self, kind: MapKind) -> Usual:
         if self.entry:
@@ -105,6 +109,19 @@ def networks_in(model: str | Path) -> Path:
     folder = weights.newest_shared(model) if isinstance(model, str) and model.startswith(hub.SHARED) else paths.here_or_included(model)
     inside = paths.networks(folder)
     return inside if inside.is_dir() else folder
+
+
+def _as_stored(dataset: str, entry: params.Entry) -> params.Entry:
+    """Returns the settings with which the stages have made the maps. params.yaml may have been changed since."""
+    clips = paths.stage(dataset, "clips")
+    rows = manifest.clips(clips, "train") if paths.manifest(clips).is_file() else []
+    if not rows:
+        return entry
+    stored = {"clips": entry.clips.model_copy(update={side: rows[0][side] for side in ("width", "height") if side in rows[0]})}
+    for stage, file in Maps.of_clip(dataset, rows[0]["clip"]).files().items():
+        if section := file.attributes.get("parameters", {}).get("p"):
+            stored[stage] = getattr(entry, stage).model_copy(update=section)
+    return entry.model_copy(update=stored)
 
 
 def _datasets(*, required: bool) -> list[str]:

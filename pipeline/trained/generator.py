@@ -15,6 +15,7 @@ from safetensors.torch import load_file, save_file
 from torch import Tensor
 
 from models.baselines import Baseline
+from models.edit_network import EditNetwork
 from models.feature_encoder import FEATURES
 from models.image_generator import FrameByFrame
 from models.slim import slim_weights
@@ -22,7 +23,7 @@ from models.video_generator import VideoGenerator
 from pipeline.conditions.maps import MapKind
 from pipeline.errors import InputError, unreadable
 
-Network = VideoGenerator | FrameByFrame | Baseline
+Network = VideoGenerator | FrameByFrame | EditNetwork | Baseline
 CLASSES: dict[str, type[Network]] = {cls.__name__: cls for cls in get_args(Network)}
 
 

@@ -2,34 +2,28 @@
 
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
-from tempfile import TemporaryDirectory
 
 import numpy as np
 
-from pipeline import launch
 from pipeline.clips.frame_gaps import format_frames
 from pipeline.conditions.condition import Picture
 from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError
 from pipeline.io import arrays
+from pipeline.io.video import Video
 from pipeline.progress import notice, track
 from pipeline.trained import video_maps
 from pipeline.trained.folder import FINDING, ModelFolder
 from pipeline.trained.generate import FrameMaps, generate, read_one_by_one, require_large_enough, require_suitable, with_looks
 from pipeline.trained.generator import TrainedGenerator
 
-
-def load(model: str | Path, device: str = "cpu") -> "Model":
-    """`model` is a data set of the project in this folder, the folder of a model, or hf:OWNER/MODEL. `device`: cpu or cuda."""
-    if device not in ("cpu", "cuda"):
-        raise InputError(f"device is {device!r}, but must be cpu or cuda")
-    if device == "cuda":
-        launch.require_gpus(1)
-    folder = ModelFolder.find(model)
-    return Model(folder, TrainedGenerator(folder.networks, device), device)
+GivenMaps = Iterable[Mapping[str, np.ndarray] | np.ndarray] | Mapping[str, Iterable[np.ndarray]]
 
 
 class Model:
+    takes_only_video = ""
+    """If the model cannot begin with given frames or read stored maps, the reason."""
+
     def __init__(self, folder: ModelFolder, generator: TrainedGenerator, device: str) -> None:
         self.folder, self.generator, self.device = folder, generator, device
         self.name, self.kind = folder.name, generator.kind
@@ -37,24 +31,22 @@ class Model:
     def __repr__(self) -> str:
         return f"<model {self.name}: {self.kind} to video>"
 
-    def translate(self, frames: Iterable[Picture], *, seed: int = 0) -> Iterator[Picture]:
+    def translate(self, frames: Iterable[Picture] | str | Path, *, seed: int = 0) -> Iterator[Picture]:
         """Yields a generated frame for each RGB frame of a video. First finds the maps of all frames, in a temporary folder.
 
         `seed` changes how things look, if the model was trained with `train.appearance`.
         """
-        with TemporaryDirectory(prefix="vid2vid-") as temporary:
-            yield from self.frames_of(self.find_maps(frames, Path(temporary)), "the video", seed=seed)
+        return self._translate(Video(frames) if isinstance(frames, str | Path) else frames, seed)
 
-    def generate(
-        self, maps: Iterable[Mapping[str, np.ndarray] | np.ndarray] | Mapping[str, Iterable[np.ndarray]], *, seed: int = 0
-    ) -> Iterator[Picture]:
+    def _translate(self, frames: Iterable[Picture], seed: int) -> Iterator[Picture]:
+        with arrays.temporary_folder() as temporary:
+            yield from self.frames_of(self.find_maps(frames, temporary), "the video", seed=seed)
+
+    def generate(self, maps: GivenMaps, *, seed: int = 0) -> Iterator[Picture]:
         """Yields a frame for the maps of each frame: a dictionary such as {"label": ..., "edge": ...}, or the only map that is needed.
 
         `maps` may also be one dictionary with the maps of all frames.
         """
-        if isinstance(maps, Mapping):
-            names = list(maps)
-            maps = (dict(zip(names, one, strict=True)) for one in zip(*maps.values(), strict=True))
         checked: Iterable[FrameMaps] = self._checked(maps)
         if self.generator.mixtures:  # the looks are chosen for the whole video
             checked = list(checked)
@@ -89,8 +81,11 @@ class Model:
         stored = read_one_by_one(maps, range(len(maps)), self.generator, seed)
         return track(generate(self.generator, stored, self.device, first_frames), "generating", len(maps))
 
-    def _checked(self, video: Iterable[Mapping[str, np.ndarray] | np.ndarray]) -> Iterator[FrameMaps]:
+    def _checked(self, video: GivenMaps) -> Iterator[FrameMaps]:
         """Converts the maps of users to the types that the stages store."""
+        if isinstance(video, Mapping):
+            keys = list(video)
+            video = (dict(zip(keys, one, strict=True)) for one in zip(*video.values(), strict=True))
         names, blank = [one.name for one in self.kind], None
         for t, given in enumerate(video):
             maps = {name: np.asarray(one) for name, one in (given if isinstance(given, Mapping) else {names[0]: given}).items()}

@@ -14,15 +14,18 @@ from functools import partial
 from pathlib import Path
 from types import FrameType
 
+from models.edit_network import EditNetwork
 from models.video_generator import VideoGenerator
 from pipeline import params, paths
 from pipeline.conditions.maps import Maps
+from pipeline.conditions.picture import Picture
 from pipeline.errors import InputError, is_out_of_memory
 from pipeline.io.split_table import read_index
 from pipeline.trained.generator import Network
 from pipeline.training import appearance, diagnostics, memory_probe, setup
 from pipeline.training.batch import StepInput, batches, carry, start_of_sequence
 from pipeline.training.devices import Devices
+from pipeline.training.key_crops import KeyCrops
 from pipeline.training.monitor import Monitor, monitoring, preview
 from pipeline.training.schedule import Step
 from pipeline.training.trainer import Trainer
@@ -36,7 +39,7 @@ SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
 def run(
     clips: Path,
     maps: Maps,
-    optical_flow: Path,
+    optical_flow: Path | None,
     dataset: Path,
     out: Path,
     work: Path,
@@ -55,13 +58,14 @@ def run(
     devices = Devices(device)
     training_clips, validation_clips = hold_out(read_index(dataset, "train"), p.validation)
     kind = maps.of(training_clips["clip"].iloc[0]).kind
+    network, reader = (EditNetwork, KeyCrops) if kind.has(Picture) else (network, Windows)
     if devices.device.type == "cuda" and not image and not devices.any(paths.training_state(work).is_file()):
         memory_probe.require_memory(p, training_clips, kind, devices, network)
     trainer = setup.pix2pix_hd(p, image.generator, kind, devices) if image else setup.vid2vid(p, kind, devices, network)
     process = {"rank": devices.rank, "world_size": devices.world_size}
-    windows = Windows(clips, optical_flow, maps, training_clips, p, past_frames=trainer.generator.past_frames, **process)
+    windows = reader(clips, optical_flow, maps, training_clips, p, past_frames=trainer.generator.past_frames, **process)
     validation = Validation(windows, validation_clips, trainer)
-    test_windows = diagnostics.test_windows(windows, read_index(dataset, "test"))
+    test_windows = diagnostics.test_windows(windows, read_index(dataset, "test")) if reader is Windows else None
     same_windows = test_windows and diagnostics.same_windows(test_windows)
     if test_windows and test_windows.kind != kind:
         raise InputError(f"the maps of the test clips are {test_windows.kind}, but those of the training clips are {kind}")

@@ -86,7 +86,7 @@ class Windows(Dataset[Window]):
     def __init__(
         self,
         clips: Path,
-        optical_flow: Path,
+        optical_flow: Path | None,
         maps: Maps,
         index: pd.DataFrame,
         p: params.Train,
@@ -114,7 +114,7 @@ class Windows(Dataset[Window]):
 
     def of(self, index: pd.DataFrame, p: params.Train) -> "Windows":
         """Windows of other clips, for a single process."""
-        return Windows(self.clips, self.optical_flow, self.maps, index, p, past_frames=self.past_frames)
+        return type(self)(self.clips, self.optical_flow, self.maps, index, p, past_frames=self.past_frames)
 
     def __getitem__(self, number: int) -> Window:
         step = self.schedule[number]
@@ -176,6 +176,7 @@ class Windows(Dataset[Window]):
 
     def _flow(self, excerpt: Excerpt, step: Step, strides: Sequence[int]) -> Window:
         """Reads the optical flow between successive frames, and that between the frames of the discriminators' groups."""
+        assert self.optical_flow  # only edits have none
         stored = arrays.reading(self.optical_flow / excerpt.clip / "optical_flow.zip")
         end = step.first_frame + step.phase.window_frames
         frames = excerpt.frames(range(step.first_frame, end))

@@ -2,6 +2,8 @@
 
 items(source, files) -> list[Item]      finds the sequences from the names of the files
 open_item(item, root) -> Footage        reads the frames of a sequence one by one
+
+A source whose clips have another form has `write_clips` in place of `open_item`: see edit.py.
 """
 
 import hashlib
@@ -47,6 +49,8 @@ class Item:
     """Files with ground truth: field of SourceFrame -> frame number -> file."""
     problem: str = ""
     """An error found in the file names. Only this sequence fails."""
+    folders: dict[str, Path] = field(default_factory=dict)
+    """Where the files of `truth` are, if they are not in the source's path."""
 
 
 @dataclass(frozen=True)
@@ -100,7 +104,7 @@ class Footage:
 
 def items_of(source: params.Source, files: list[str]) -> list[Item]:
     """Finds the sequences of a source. `files` are sorted paths relative to the source's path."""
-    items: list[Item] = _module(source.kind).items(source, files)
+    items: list[Item] = module_of(source.kind).items(source, files)
     if isinstance(source, params.VideoFiles | params.Frames):  # other sources have folders with a fixed meaning
         return _without_links(items, folders.root(Path(source.path).expanduser()))
     return items
@@ -130,10 +134,10 @@ def open_item(item: Item, root: Path) -> Footage:
     """Opens a sequence. `root` is the source's path."""
     if item.problem:
         raise InputError(item.problem)
-    return _module(item.kind).open_item(item, root)
+    return module_of(item.kind).open_item(item, root)
 
 
-def _module(kind: str) -> ModuleType:
+def module_of(kind: str) -> ModuleType:
     return importlib.import_module(f"pipeline.clips.sources.{kind}")
 
 

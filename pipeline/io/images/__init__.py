@@ -47,6 +47,20 @@ def read_frames(files: Sequence[Path], pages: Sequence[int] = ()) -> Iterator[UI
         yield rgb
 
 
+def read_layer(path: Path) -> tuple[UInt8[np.ndarray, "h w 3"], UInt8[np.ndarray, "h w"] | None]:
+    """Returns the colours of an image, and its opacity if it has an alpha channel."""
+    ((rgb, alpha),) = _read([path], ())
+    if rgb.dtype.kind == "u":  # 16 bits have their whole range: a single dark image says nothing about the bits in use
+        return (rgb >> 8 * (rgb.itemsize - 1)).astype(np.uint8), alpha
+    return next(read_frames([path])), alpha
+
+
+def is_deep(path: Path) -> bool:
+    """Returns whether the image has more than 8 bits a channel. Reads only the header."""
+    with _open(path) as image:
+        return image.mode[0] in "IF" or any(";16" in str(tile.args) for tile in image.tile)
+
+
 def on_black(rgb: UInt8[np.ndarray, "h w 3"], alpha: UInt8[np.ndarray, "h w"]) -> UInt8[np.ndarray, "h w 3"]:
     """Returns a transparent image before a black background."""
     return (rgb * (alpha[..., None] / np.float32(255))).round().astype(np.uint8)

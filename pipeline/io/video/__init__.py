@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from fractions import Fraction
-from itertools import chain, islice
+from itertools import chain, dropwhile, islice
 from pathlib import Path, PurePath
 from typing import Any
 
@@ -91,7 +91,10 @@ class Video:
         with _open(self.path) as (container, stream):
             first = _first(self.path, _decode(container, stream))
             selected = timing.select(self.path, times, None, first.key_frame, as_filmed=True)
-            self.height, self.width = Display.of(first, stream).size
+            self._display = Display.of(first, stream)
+        self.height, self.width = self._display.size
+        self.bits: int = first.format.components[0].bits
+        self._can_seek = not first.interlaced_frame and not self._display.has_alpha
         self.frames_per_second = selected.rate
         """The usual rate, if it varies."""
         self.seconds = times.seconds[len(times.seconds) - len(selected.copies) :]
@@ -103,8 +106,29 @@ class Video:
     def __iter__(self) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
         return _frames(self.path, None, as_filmed=True)
 
+    def read(self, frames: range) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
+        """Yields successive frames. Jumps to the first one if the times of the file allow that, and otherwise decodes all before it."""
+        if frames and frames.start and self._can_seek:
+            with _open(self.path) as (container, stream):
+                if found := _from_time(container, stream, self.seconds[frames.start]):
+                    yield from map(self._display.rgb, _checked(self.path, next(found), islice(found, len(frames) - 1), len(frames)))
+                    return
+        yield from islice(self, frames.start, frames.stop)
+
     def __repr__(self) -> str:
         return f"<video {self.path}: {len(self)} frames of {self.width}x{self.height} at {float(self.frames_per_second):.4g} frames/s>"
+
+
+def _from_time(container: Any, stream: Any, seconds: float) -> Iterator[Any] | None:
+    """Returns the frames from the one that is shown at this time, or None if a jump does not reach it."""
+    if not any(name in container.format.name for name in ("mov", "matroska")):  # others have no index, or guess the times
+        return None
+    container.seek(round(seconds / stream.time_base), stream=stream)
+    later = dropwhile(lambda frame: frame.time is not None and frame.time < seconds - 1e-6, _decode(container, stream))
+    first = next(later, None)
+    if first is None or first.time is None or first.time > seconds + 1e-6:
+        return None
+    return chain([first], later)
 
 
 def _frames(path: Path, frames_per_second: float | None, *, as_filmed: bool) -> Iterator[UInt8[np.ndarray, "h w 3"]]:

@@ -1,4 +1,7 @@
-"""Takes the sound of one video into another. It is copied if the new file can hold its format, and otherwise encoded again."""
+"""Takes the sound and the timecode of one video into another.
+
+Sound is copied if the new file can hold its format, and otherwise encoded again.
+"""
 
 from collections.abc import Iterator
 from fractions import Fraction
@@ -32,13 +35,17 @@ class Sound:
     def add_to(self, container: Any, *, prores: bool) -> None:
         """Call it before the first frame is written."""
         self._container, self._copies, self._encoders = container, {}, {}
+        for part in (self._source, *self._source.streams):
+            if "timecode" in part.metadata:  # editors line videos up by it
+                container.metadata["timecode"] = part.metadata["timecode"]
         for track in self._tracks:
             if track.codec_context.codec.canonical_name in (IN_MOV if prores else IN_MP4):
-                self._copies[track.index] = container.add_stream_from_template(track, opaque=True)
-                continue
-            layout = av.AudioLayout(f"{track.codec_context.channels}c")  # the usual one with as many channels
-            encoder = container.add_stream("pcm_s24le" if prores else "aac", rate=SAMPLE_RATE, layout=layout)
-            encoder.bit_rate, self._encoders[track.index] = BITS_PER_CHANNEL * layout.nb_channels, encoder
+                new = self._copies[track.index] = container.add_stream_from_template(track, opaque=True)
+            else:
+                layout = av.AudioLayout(f"{track.codec_context.channels}c")  # the usual one with as many channels
+                new = self._encoders[track.index] = container.add_stream("pcm_s24le" if prores else "aac", rate=SAMPLE_RATE, layout=layout)
+                new.bit_rate = BITS_PER_CHANNEL * layout.nb_channels
+            new.metadata["language"] = track.metadata.get("language", "und")
 
     def write_until(self, seconds: Fraction | float) -> None:
         try:

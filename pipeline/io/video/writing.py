@@ -1,7 +1,7 @@
 """Writes a generated video that fits the one that it was made from: each frame at the same time, and with the same sound."""
 
-from collections.abc import Iterable, Iterator
-from contextlib import ExitStack
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import ExitStack, contextmanager
 from fractions import Fraction
 from math import inf
 from pathlib import Path
@@ -33,6 +33,16 @@ def write_video(
     `like`: the video whose times and sound to use. `frames_per_second` replaces its times; the sound is left out if the length changes.
     `crf`: the quality of H.264; lower values give better and larger files. If this is interrupted, `path` does not change.
     """
+    with writing_video(path, like=like, frames_per_second=frames_per_second, crf=crf) as append:
+        for rgb in checked_frames(frames):
+            append(rgb)
+
+
+@contextmanager
+def writing_video(
+    path: str | Path, *, like: str | Path | Video | None = None, frames_per_second: float | None = None, crf: int, generated: bool = True
+) -> Iterator[Callable[[UInt8[np.ndarray, "h w 3"]], None]]:
+    """Yields a function that appends a frame: see `write_video`."""
     path, original = Path(path).expanduser(), Video(like) if isinstance(like, str | Path) else like
     outputs.require_file("write_video", path, FORMATS, [original.path] if original is not None else [])
     if frames_per_second is not None and 0 < frames_per_second <= 1000:
@@ -43,13 +53,19 @@ def write_video(
         raise InputError(f"{path} needs a frame rate: give another video as `like`, or `frames_per_second` above 0 and up to 1000")
     with outputs.replacing(path) as unfinished, ExitStack() as stack:
         seconds, sound = ([], None) if original is None else _times_and_sound(original, rate if frames_per_second else None, stack)
-        append = stack.enter_context(
-            encoding(unfinished, rate, crf, generated=True, prores=path.suffix.lower() == ".mov", seconds=seconds, sound=sound)
+        encode = stack.enter_context(
+            encoding(unfinished, rate, crf, generated=generated, prores=path.suffix.lower() == ".mov", seconds=seconds, sound=sound)
         )
         written = 0
-        for rgb in checked_frames(frames):
-            append(rgb)
+
+        def append(rgb: UInt8[np.ndarray, "h w 3"]) -> None:
+            nonlocal written
+            if rgb.shape[0] % 2 or rgb.shape[1] % 2:
+                notice(f"{path.name} repeats the last row or column of {rgb.shape[1]}x{rgb.shape[0]}, because video needs even sizes")
+            encode(rgb)
             written += 1
+
+        yield append
         if original is not None and written != len(original):
             notice(f"{path} has {written} frames, but {original.path} has {len(original)}: they only match at the start")
         elif sound:

@@ -11,6 +11,7 @@ from pipeline.conditions.edges import Edges
 from pipeline.conditions.face import Face
 from pipeline.conditions.finding import Finding
 from pipeline.conditions.maps import MapKind
+from pipeline.conditions.picture import Picture
 from pipeline.errors import InputError
 from pipeline.io import outputs
 from pipeline.params.file import load_or_released
@@ -34,6 +35,10 @@ class TrainedModel:
             raise InputError(f"--size: {self.name} is played at {self.entry.clips.width}x{self.entry.clips.height}, the size of its clips")
         self.generator = TrainedGenerator(self.networks, "cpu")
         self.kind: MapKind = self.generator.kind
+        if self.kind.has(Picture):
+            raise InputError(
+                f"{self.name} is an edit, which needs a whole video: use `vid2vid synthesize --video`, or export it without --onnx"
+            )
         self.finding = self.folder.finding(self.kind)
         usual_size = (256, 256) if self.kind.has(Face) else examples.SIZE  # the clips of faces are squares
         trained_size = (self.finding.width, self.finding.height) if self.finding else usual_size

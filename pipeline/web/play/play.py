@@ -9,7 +9,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from threading import Thread
 
-from pipeline import launch, paths
+from pipeline import launch, params, paths
 from pipeline.errors import InputError
 from pipeline.io import outputs
 from pipeline.report import model_card
@@ -72,7 +72,9 @@ def export(model: str, folder: Path, onnx: bool, size: str | None, licence: str 
         found = ModelFolder.find(model)
         name = found.name
         pretrained.export(model, folder)
-        if found.entry and paths.stage(name, "clips").is_dir():
+        if found.entry and isinstance(found.entry.source, params.Edit):
+            print(f"{folder} is ready. It holds the keys, so whoever gets it can see these frames of your footage.")
+        elif found.entry and paths.stage(name, "clips").is_dir():
             model_card.write(name, TrainedGenerator(folder, "cpu").kind, folder, licence)
             print(f"{folder} is ready. To share it on the Hugging Face hub: hf upload OWNER/{name} {folder}")
             if not licence:

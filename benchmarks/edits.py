@@ -1,0 +1,81 @@
+"""How well an edit colours a grey copy of a video from three keys, beside the network alone and the optical flow alone.
+
+Takes the first 100 frames at 960x540, with frames 0, 50 and 99 as keys, and trains as `--quick` does. The PSNR is that of frames more than
+3 from a key. Flicker is that of the added colours, divided by that of the true ones. Times are divided by that of the optical flow alone.
+"""
+
+import argparse
+from contextlib import chdir
+from itertools import pairwise
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from time import process_time
+
+import cv2
+import numpy as np
+
+from benchmarks.measure import print_table
+from pipeline import paths, visualize
+from pipeline.__main__ import main as vid2vid
+from pipeline.clips.edits.keys import Key, resized
+from pipeline.clips.edits.parts import Part, between
+from pipeline.evaluation.edit_scores import NEAR_KEY, flicker
+from pipeline.evaluation.metric_names import REAL, UNEDITED
+from pipeline.io.video import Video
+from pipeline.trained.edit.rendering import Change, Look, render
+from pipeline.trained.generator import TrainedGenerator
+
+SIZE, FRAMES, KEYS = (960, 540), 100, (0, 50, 99)
+
+
+class NoNetwork(Look):
+    def change(self, rgb: np.ndarray) -> Change:
+        return np.zeros(rgb.shape, np.float32)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(prog="python -m benchmarks.edits", description=__doc__)
+    parser.add_argument("videos", type=Path, nargs="+")
+    rows = []
+    for path in parser.parse_args().videos:
+        true = [resized(rgb, SIZE) for rgb in Video(path).read(range(FRAMES))]
+        grey = [cv2.cvtColor(cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY), cv2.COLOR_GRAY2RGB) for rgb in true]
+        rows += [[path.stem, *row] for row in compared(grey, true, trained(grey, true))]
+    print_table(["video", "method", "PSNR", "flicker", "time"], rows)
+
+
+def trained(grey: list[np.ndarray], true: list[np.ndarray]) -> Look:
+    with TemporaryDirectory() as project, chdir(project):
+        for t, rgb in enumerate(grey):
+            visualize.save(Path(f"grey/{t}.png"), rgb)
+        for t in KEYS:
+            visualize.save(Path(f"keys/{t}.png"), true[t])
+        vid2vid(["new", "grey", "--task", "edit", "--name", "grey", "--edited", "keys", "--quick"])
+        vid2vid(["run", "grey", "--stage", "train"])
+        return Look(TrainedGenerator(paths.networks(paths.stage("grey", "train")), "cpu").network, max(SIZE))
+
+
+def compared(grey: list[np.ndarray], true: list[np.ndarray], look: Look) -> list[list[str]]:
+    keys, rows, seconds = {t: Key.of(grey[t], true[t]) for t in KEYS}, [], []
+    methods = {"flow alone": (NoNetwork(look.network, look.side), keys), "network alone": (look, {}), "both": (look, keys)}
+    for name, (used, given) in methods.items():
+        start, parts = process_time(), [Part(span, *map(given.get, ends)) for span, *ends in between([range(FRAMES)], given)]  # type: ignore[arg-type]
+        made = [rgb for part in parts for rgb, _ in render(part, lambda span: grey[span.start : span.stop], used)]
+        seconds.append(process_time() - start)
+        far = [t for t in range(FRAMES) if min(abs(t - key) for key in KEYS) > NEAR_KEY]
+        psnr = cv2.PSNR(np.concatenate([made[t] for t in far]), np.concatenate([true[t] for t in far]))
+        rows.append([name, f"{psnr:.1f} dB", f"{relative_flicker(made, grey, true):.2f}", f"{seconds[-1] / seconds[0]:.2f}"])
+    return rows
+
+
+def relative_flicker(made: list[np.ndarray], grey: list[np.ndarray], true: list[np.ndarray]) -> float:
+    small = [
+        {name: resized(rgb, (480, 270)) for name, rgb in zip(("made", UNEDITED, REAL), one, strict=True)}
+        for one in zip(made, grey, true, strict=True)
+    ]
+    steps = [flicker(now, before) for before, now in pairwise(small)]
+    return sum(step["made", "change_flicker"] for step in steps) / sum(step[REAL, "change_flicker"] for step in steps)
+
+
+if __name__ == "__main__":
+    main()

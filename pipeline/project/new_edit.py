@@ -1,0 +1,133 @@
+"""`vid2vid new PATH --task edit` adds the data set of an edit, and writes frames to edit. `vid2vid keys` writes more of them."""
+
+import json
+import shutil
+from pathlib import Path, PurePosixPath
+from typing import Any
+
+from pipeline import params, paths, visualize
+from pipeline.clips import raw_files
+from pipeline.clips.edits import parts
+from pipeline.clips.edits.keys import fitting_size, read_key, read_keys
+from pipeline.clips.edits.recording import Recording, files_of, last_number
+from pipeline.clips.sources.edit import require_same_frames
+from pipeline.clips.sources.frames import IMAGES
+from pipeline.errors import InputError
+from pipeline.io import outputs
+from pipeline.params.file import load
+from pipeline.progress import notice
+from pipeline.project import new_dataset, recipes
+
+PLACES = (0.1, 0.5, 0.9)
+"""Where the keys of a shot are."""
+SHORT_SHOT = 20
+"""A shot with fewer frames gets one key."""
+SCENE_THRESHOLD = 3.0
+
+
+def run(name: str, path: Path, edited: Path | None, *, quick: bool, truth: Path | None = None) -> None:
+    """`edited`: a folder of keys, or all frames after the edit. `truth`: all frames after the edit, only to score the result."""
+    new_dataset.require_new(name, load(paths.PARAMS))
+    path, folder = path.expanduser().resolve(), paths.keys(name)
+    if not edited and (path / "train_A").is_dir() and (path / "train_B").is_dir():  # the layout of NVIDIA's vid2vid
+        if (path / "test_A").is_dir():
+            notice(f"{path / 'test_A'} is not used: the last fifth of train_A is scored")
+        path, edited = path / "train_A", path / "train_B"
+    recording, edited = _open(path), edited and edited.expanduser().resolve()
+    recording.notice_depth()
+    is_pair = bool(edited and (edited.is_file() or _is_edited_throughout(_open(edited), recording)))
+    if edited and is_pair:
+        require_same_frames(_open(truth := edited), recording)
+        keys = "the first four fifths of the pair are learned from, and the rest is scored"
+    else:
+        keys = _copy_keys(edited, folder, recording) if edited else _choose_keys(folder, recording)
+    source = {"kind": "edit", "path": str(path), "keys": None if is_pair else str(folder), "truth": truth and str(truth.resolve())}
+    recipe = recipes.QUICK_EDIT if quick else recipes.GOOD_EDIT
+    source |= {"truth_keys": recipe.truth_keys, "frames_per_second": 25.0, "scene_threshold": SCENE_THRESHOLD}  # type: ignore[dict-item]
+    new_dataset.add(name, _settings(name, source, recipe, fitting_size(recording.size, recipe.side)))
+    rate = "; its rate is source.frames_per_second, now 25" if recording.video is None else ""
+    print(f"{paths.PARAMS} has {name} now:\n  footage   {len(recording)} frames of {recording.size[0]}x{recording.size[1]}{rate}")
+    print(f"  keys      {keys}\n  time      {recipes.expected_edit_time(recipe, len(recording), recording.size)}")
+
+
+def _settings(name: str, source: dict[str, Any], recipe: recipes.EditRecipe, size: tuple[int, int]) -> dict[str, Any]:
+    unused = {stage: {"backend": None} for stage in ("instances", "optical_flow", "edges", "pose")}
+    train = recipe.train | {"augmentation": {"crop": [min(recipes.EDIT_CROP, side) for side in size]}}
+    clips, segmentation = {"width": size[0], "height": size[1]}, {"backend": None, "weights_from": name}
+    return {"source": source, "clips": clips, "segmentation": segmentation, **unused, "train": train, "report": {"crf": 16}}
+
+
+def _open(path: Path) -> Recording:
+    if not path.exists():
+        raise InputError(f"{path}: no such folder or file")
+    if not (files := files_of(raw_files.names(path))) or (path.is_file() and path.suffix.lower() in IMAGES):
+        raise InputError(f"{path}: an edit needs one video, or a folder of images")
+    return Recording(raw_files.root(path), files)
+
+
+def _is_edited_throughout(edited: Recording, recording: Recording) -> bool:
+    """A folder with all frames may also have only a few edited ones."""
+    if edited.video is not None or len(edited) != len(recording) or len(edited) <= len(PLACES):
+        return edited.video is not None
+    some = [round(share * (len(edited) - 1)) for share in (0.13, 0.37, 0.61, 0.83, 0.94)]
+    return sum(bool(read_key(edited.root / edited.files[t], recording.frame(t)).changed.any()) for t in some) > len(some) / 2
+
+
+def _choose_keys(folder: Path, recording: Recording) -> str:
+    shots = recording.shots(SCENE_THRESHOLD)
+    chosen = [shot[round(place * (len(shot) - 1))] for shot in shots for place in (PLACES if len(shot) >= SHORT_SHOT else [0.5])]
+    names = [_write_frame(folder, recording, t).name for t in chosen]
+    listed = ", ".join(names) if len(names) <= 6 else f"{len(names)} frames of {len(shots)} shots"
+    return f"{folder}/ has {listed}: edit one or more in any program, and save them there"
+
+
+def _copy_keys(edited: Path, folder: Path, recording: Recording) -> str:
+    files, notices = read_keys(edited, _open(edited).files, recording)
+    for line in notices:
+        notice(line)
+    if not files:
+        raise InputError(f"--edited: {edited} has no edited frame of this footage, with the number of its frame in its name")
+    if folder.resolve() != edited:
+        outputs.require_new_folder("the folder for the keys", folder)
+        with outputs.replacing(folder) as unfinished:
+            unfinished.mkdir()
+            for file in files.values():
+                shutil.copyfile(file, unfinished / file.name)
+    return f"{len(files)}, copied to {folder}/: make further changes there"
+
+
+def _write_frame(folder: Path, recording: Recording, t: int) -> Path:
+    """Never replaces a file."""
+    file = folder / f"frame_{recording.numbers()[t]:04d}.png"
+    if not file.exists():
+        with outputs.replacing(file) as unfinished:
+            visualize.save(unfinished, recording.frame(t))
+    return file
+
+
+def keys(dataset: str, add: int, frames: list[int]) -> None:
+    """Writes the frames that the keys cover worst, or those that are named, and lists the keys."""
+    load(paths.PARAMS).require(dataset)
+    source = load(paths.PARAMS).entry(dataset).source
+    if not isinstance(source, params.Edit) or not source.keys:
+        raise InputError(f"{dataset} has no keys: `vid2vid new VIDEO --task edit` makes a data set with some")
+    folder, recording = params.other_paths(source)["keys"], _open(Path(source.path).expanduser())
+    numbers, names = recording.numbers(), [name for name in raw_files.names(folder) if PurePosixPath(name).suffix.lower() in IMAGES]
+    if add < 0 or not all(number in numbers for number in frames):
+        raise InputError(f"--add must be 0 or more, and --frame one of {numbers[0]} to {numbers[-1]}")
+    taken = [numbers.index(number) for name in names if (number := last_number(name)) is not None and number in numbers]
+    chosen = [numbers.index(number) for number in frames]
+    if add:
+        metrics = paths.stage(dataset, "evaluate") / "metrics.json"
+        if not metrics.is_file():
+            raise InputError(f"--add needs a result to see which frames are covered worst: first `vid2vid run {dataset}`, or use --frame")
+        coverage = dict(json.loads(metrics.read_text())["coverage"])
+        used = [t for t, value in coverage.items() if value == 1 and t in taken] or taken or [0]
+        waiting = {*taken, *chosen}  # some of them may not be edited yet
+        chosen += [t for t in parts.worst_covered(coverage, used, add + len(waiting)) if t not in waiting][:add]
+    for name in names:
+        print(f"{folder / name}")
+    for t in chosen:
+        print(f"{_write_frame(folder, recording, t)}: {'it is there already' if t in taken else 'new'}")
+    if chosen:
+        print(f"Edit the new frames, then: vid2vid run {dataset}")

@@ -1,0 +1,51 @@
+"""Training windows of an edit: small crops of its keys, turned and scaled at random, so that few keys show many views."""
+
+from functools import cached_property
+
+import cv2
+import numpy as np
+import torch
+
+from pipeline.io import arrays
+from pipeline.training.windows import Window, Windows
+
+NEEDED = 0.6
+"""This share of the crops is taken where the network is needed most. The others are anywhere."""
+DEGREES, ZOOM = 15.0, 1.22
+"""The largest rotation, and the largest factor by which a crop is enlarged or shrunk."""
+
+
+class KeyCrops(Windows):
+    @cached_property
+    def _keys(self) -> list[tuple[np.ndarray, ...]]:
+        """The frame, its edit, and where the network is needed."""
+        stored = {"picture": "picture", "frames": "rgb", "need": "need"}
+        folders = [self.clips / clip for clip in self.index["clip"]]
+        return [tuple(arrays.reading(folder / f"{file}.zip")[name][0] for file, name in stored.items()) for folder in folders]
+
+    def __getitem__(self, number: int) -> Window:
+        random = np.random.Generator(np.random.Philox(key=[self.p.seed, number]))
+        crops = [self._crop(random) for _ in range(self.schedule[number].phase.batch_size)]
+        own = crops[self.rank * len(crops) // self.world_size : (self.rank + 1) * len(crops) // self.world_size]
+        picture, real = (torch.from_numpy(np.stack(images))[:, None] for images in zip(*own, strict=True))
+        return {
+            "picture": picture,
+            "real": real,
+            "before": real[:, :0],
+            "faces": torch.full((len(own), 1, 2), -1, dtype=torch.int16),
+            "optical_flow": torch.zeros(*real.shape[:-1], 2, dtype=torch.float16),
+            "confidence": torch.zeros(real.shape[:-1], dtype=torch.uint8),
+        }
+
+    def _crop(self, random: np.random.Generator) -> list[np.ndarray]:
+        *images, need = self._keys[random.integers(len(self._keys))]
+        size = np.array(images[0].shape[1::-1])
+        crop = np.array(self.p.augmentation.crop or size)
+        centre = random.uniform(crop / 4, size - crop / 4)
+        if random.random() < NEEDED:
+            row, column = divmod(int(np.searchsorted(need.cumsum(dtype=np.float64), random.random() * need.sum())), need.shape[1])
+            centre = (np.array([column, row]) + random.uniform(-1, 2, 2)) * size / need.shape[::-1]
+        matrix = cv2.getRotationMatrix2D(centre.tolist(), random.uniform(-DEGREES, DEGREES), ZOOM ** random.uniform(-1, 1))
+        matrix[:, 2] = matrix[:, 2] + crop / 2 - centre
+        crops = [cv2.warpAffine(image, matrix, crop.tolist(), flags=cv2.INTER_CUBIC, borderMode=cv2.BORDER_REFLECT) for image in images]
+        return [one[:, ::-1] for one in crops] if random.random() < self.p.augmentation.flip else crops

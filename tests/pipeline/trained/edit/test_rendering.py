@@ -1,0 +1,42 @@
+"""With a network that changes nothing, the optical flow must carry an edit to where it truly is."""
+
+import cv2
+import numpy as np
+import pytest
+import torch
+
+from models.edit_network import EditNetwork
+from pipeline.clips.edits.keys import Key
+from pipeline.clips.edits.parts import Part, between
+from pipeline.trained.edit.rendering import Look, render
+from tests.pipeline.clips.edits.scene import painted, passing, wall
+
+LENGTH = 12
+FILMED, TRUE = (passing(picture, LENGTH) for picture in (wall(0, LENGTH), painted(wall(0, LENGTH))))
+
+
+def rendered(keys: list[int], network: EditNetwork, side: int = 160) -> list[np.ndarray]:
+    given = {t: Key.of(FILMED[t], TRUE[t]) for t in keys}
+    parts = [Part(span, *map(given.get, ends)) for span, *ends in between([range(LENGTH)], given)]
+    return [rgb for part in parts for rgb, _ in render(part, lambda span: FILMED[span.start : span.stop], Look(network, side))]
+
+
+def network(tint: float = 0.0) -> EditNetwork:
+    made = EditNetwork(width=4, downsamplings=2, blocks=1)
+    torch.nn.init.constant_(made.head.bias, tint / 127.5 / 0.3)
+    return made
+
+
+@pytest.mark.parametrize("keys", [[0], [6], [11], [0, 11]], ids=str)
+@pytest.mark.parametrize(("tint", "side"), [(0, 160), (9, 80)], ids=["idle network", "wrong and small network"])
+def test_a_painted_square_follows_the_wall_and_the_rest_stays(keys, tint, side):
+    made = rendered(keys, network(tint), side)
+    assert all(np.array_equal(made[t], TRUE[t]) for t in keys)
+    for rgb, true in zip(made, TRUE, strict=True):
+        assert cv2.PSNR(rgb[25:55, 50:105], true[25:55, 50:105]) > 30  # the unedited frames have 12 dB
+        assert cv2.PSNR(rgb[70:, 30:130], true[70:, 30:130]) > 45
+
+
+def test_without_keys_the_network_alone_changes_the_frames():
+    np.testing.assert_allclose(rendered([], network(tint=9)), np.array(FILMED) + 9.0, atol=1)
+    np.testing.assert_array_equal(rendered([], network(tint=0.6)), FILMED)  # too little to be an edit
