@@ -1,6 +1,7 @@
 """Makes the README's pictures.
 
 `python -m docs.picture street` uses the included model, and `python -m docs.picture NAME [--video]` the test clips of a finished data set.
+`python -m docs.picture demo-edit` uses the result of `make demo-edit`.
 """
 
 import sys
@@ -14,6 +15,7 @@ from pipeline import paths, sample_world, visualize
 from pipeline.conditions.maps import Maps
 from pipeline.io import arrays, palettes
 from pipeline.io.split_table import read_index
+from pipeline.io.video import Video
 from pipeline.synthesis.pretrained import synthesize
 
 FOLDER = Path(__file__).parent
@@ -31,6 +33,17 @@ def street() -> None:
         made = synthesize("pretrained/street", labels, [frame.instance for frame in drawn])
         columns.append([palettes.load("sample_street").paint(np.stack(labels)), made])
     animate("street", columns, num_frames=60, frames_per_second=15)
+
+
+def edit() -> None:
+    """Every second frame of the grey footage and of the result. A line wipes from one to the other, and back."""
+    grey, result = Video(paths.DATA / "demo-edit.grey.mp4"), Video(Path("reports/demo-edit/result.mp4"))
+    frames = []
+    for t, (before, after) in list(enumerate(zip(grey, result, strict=True)))[::2]:
+        x = round(grey.width * (0.3 + 0.22 * np.cos(2 * np.pi * t / len(grey))))
+        wiped = np.concatenate([before[:, :x], np.full_like(before[:, :GAP], 255), after[:, x + GAP :]], axis=1)
+        frames.append(Image.fromarray(wiped).resize((800, 450), Image.Resampling.LANCZOS))
+    frames[0].save(FOLDER / "demo-edit.webp", save_all=True, append_images=frames[1:], duration=67, loop=0, quality=70)
 
 
 def test_clip(dataset: str, *, as_video: bool) -> None:
@@ -60,4 +73,7 @@ def grid(columns: list[list[np.ndarray]]) -> Image.Image:
 
 
 if __name__ == "__main__":
-    street() if sys.argv[1] == "street" else test_clip(sys.argv[1], as_video="--video" in sys.argv)
+    if special := {"street": street, "demo-edit": edit}.get(sys.argv[1]):
+        special()
+    else:
+        test_clip(sys.argv[1], as_video="--video" in sys.argv)
