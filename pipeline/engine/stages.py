@@ -111,10 +111,10 @@ STAGES = {
         Stage("train", "pipeline.training.train:run", per="dataset", uses="train", distributed=True),
         Stage("train_image_generator", "pipeline.training.train:run", per="dataset", uses="train", distributed=True),
         Stage("synthesize", "pipeline.synthesis.synthesize:run_clip", per="clip", only_test=True),
-        Stage("evaluate", "pipeline.evaluation.evaluate:run", per="dataset", version=2),
+        Stage("evaluate", "pipeline.evaluation.evaluate:run", per="dataset", version=3),
         Stage("report", "pipeline.report.report:run", per="dataset"),
         Stage("methods", "pipeline.tables.methods:run", per="method"),
-        Stage("tables", "pipeline.tables.tables:run", per="dataset", version=2),
+        Stage("tables", "pipeline.tables.tables:run", per="dataset", version=3),
     )
 }
 
@@ -144,8 +144,8 @@ def is_unused(stage: str, dataset: str, all_params: Params) -> bool:
         return not has_own_model(dataset, all_params)
     if stage == "segmentation_scores":  # only predicted labels have scores
         return all_params.entry(dataset).segmentation.backend in (None, "given")
-    if stage in ("quality", "quality_page"):  # an edit has no maps that could be wrong
-        return isinstance(all_params.entry(dataset).source, params.Edit)
+    if stage in ("quality", "quality_page"):  # they compare maps along the optical flow, which edits and portraits do without
+        return all_params.entry(dataset).optical_flow.backend is None
     section = getattr(all_params.entry(dataset), stage, None)
     if isinstance(section, params.OptionalBackend):
         return section.backend is None

@@ -23,7 +23,7 @@ def score(clips: list[Path], synthesize: Path, root: Path) -> dict[str, Any]:
     """Returns the content of metrics.json. `clips` are the folders of the parts, and `root` that of the raw files."""
     recording, keys = parts.recording_of(clips[0], root), parts.about(clips[0])["keys"]
     found, coverage = defaultdict[tuple[str, str], list[float]](list), dict[int, float]()
-    before = None  # at a cut, the motion is wrong, so that it does not count
+    before: dict[str, Picture] = {}  # at a cut, the motion is wrong, so that it does not count
     with Bar("scores", sum(len(parts.frames_of(clip)) for clip in clips)) as bar:
         for clip in clips:
             frames, made = parts.frames_of(clip), arrays.reading(synthesize / clip.name / "frames.zip")
@@ -35,7 +35,7 @@ def score(clips: list[Path], synthesize: Path, root: Path) -> dict[str, Any]:
                     found[method, "squared"].append(cv2.norm(now[method], now[REAL], cv2.NORM_L2SQR) / rgb.size / 255**2)
                 size = motion.grey(rgb).shape[::-1]
                 small = {method: resized(one, size) for method, one in now.items()}
-                for key, value in (flicker(small, before) if before else {}).items():
+                for key, value in flicker(small, before).items() if before else ():
                     found[key].append(value)
                 before = small
                 bar.advance()

@@ -13,6 +13,7 @@ import numpy as np
 from jaxtyping import UInt8
 
 from pipeline import params, progress
+from pipeline.clips.edits import parts
 from pipeline.errors import InputError
 from pipeline.evaluation import edit_scores
 from pipeline.evaluation.metric_names import REAL
@@ -39,8 +40,9 @@ def run(
     root: Path = Path(),
 ) -> None:
     """Writes metrics.json: the scores of the test clips, for vid2vid and for simple methods to compare with."""
-    if not optical_flow:  # only edits have none
-        scores = edit_scores.score([clips / name for name in read_index(dataset, "test")["clip"]], synthesize, root)
+    folders = [clips / name for name in read_index(dataset, "test")["clip"]]
+    if parts.is_part(folders[0]):
+        scores = edit_scores.score(folders, synthesize, root)
         (out / "metrics.json").write_text(json.dumps(scores) + "\n")
         return
     test = real_clips(clips, optical_flow, dataset, synthesize)

@@ -1,11 +1,14 @@
 """Scores of single frames and of pairs of frames. Colours are scaled to [0, 1] before they are compared."""
 
+import cv2
 import numpy as np
 import torch
 from jaxtyping import Float16, UInt8
 from torch import Tensor
 
 from models.warp import warp
+from pipeline.clips.edits import motion
+from pipeline.clips.edits.keys import fitting_size, resized
 from pipeline.io.arrays import CONFIDENT
 
 
@@ -42,6 +45,14 @@ def warping_error(
     warped = warp(_image(earlier), torch.from_numpy(optical_flow.astype(np.float32)).movedim(-1, 0)[None])
     squared = (_image(frame) - warped)[0].double().square().mean(dim=0)  # h w
     return float(squared[confident].mean())
+
+
+def own_flicker(frame: UInt8[np.ndarray, "h w 3"], earlier: UInt8[np.ndarray, "h w 3"]) -> float:
+    """Like `warping_error`, but along the optical flow between these very frames, and in all pixels. Large frames are shrunk."""
+    size = fitting_size(frame.shape[1::-1], motion.SIDE)
+    frame, earlier = resized(frame, size), resized(earlier, size)
+    moved = motion.warped(earlier.astype(np.float32), motion.flow(motion.grey(frame), motion.grey(earlier)), cv2.INTER_CUBIC)
+    return float(np.square((frame - moved) / 255).mean())
 
 
 def _image(rgb: UInt8[np.ndarray, "h w 3"]) -> Tensor:

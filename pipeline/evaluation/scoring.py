@@ -12,7 +12,7 @@ from jaxtyping import Float64, UInt8
 from pipeline import params, progress
 from pipeline.errors import InputError
 from pipeline.evaluation import motion_distance, perceptual_distance
-from pipeline.evaluation.frame_metrics import gradient_energy, psnr, squared_error, warping_error
+from pipeline.evaluation.frame_metrics import gradient_energy, own_flicker, psnr, squared_error, warping_error
 from pipeline.evaluation.metric_names import METRICS, REAL
 from pipeline.evaluation.perceptual_distance import FrameFeatures
 from pipeline.evaluation.video_fid import VideoNetwork, frechet_distance
@@ -34,8 +34,8 @@ class RealClip:
     """Number of real frames that vid2vid started from."""
     folder: Path
     """Has frames.zip."""
-    optical_flow: Path
-    """The folder with optical_flow.zip."""
+    optical_flow: Path | None
+    """The folder with optical_flow.zip. Portraits have none."""
 
     @property
     def frames(self) -> arrays.Clip:
@@ -62,14 +62,15 @@ FRAMES_FOR_FID = 2000
 """With fewer single frames, the video FID mostly says which ones were chosen."""
 
 
-def real_clips(clips: Path, optical_flow: Path, dataset: Path, synthesize: Path) -> list[RealClip]:
+def real_clips(clips: Path, optical_flow: Path | None, dataset: Path, synthesize: Path) -> list[RealClip]:
     """Returns the test clips that have scored frames, in the order of the data set."""
     found = []
     for row in read_index(dataset, "test").to_dict("records"):
         name, start = row["clip"], row["start"]
         given = arrays.reading(synthesize / name / "frames.zip").attributes["given_frames"]
         if given < row["num_frames"]:
-            found.append(RealClip(name, range(start + given, start + row["num_frames"]), given, clips / name, optical_flow / name))
+            times = range(start + given, start + row["num_frames"])
+            found.append(RealClip(name, times, given, clips / name, optical_flow and optical_flow / name))
     if not found:
         raise InputError(
             "there is nothing to score: all frames of the test clips were given to vid2vid; "
@@ -165,20 +166,23 @@ def _distances(videos: Mapping[str, ReadFrame], clip: RealClip, network: FrameFe
 
 
 def _frame_scores(video: ReadFrame, clip: RealClip, stride: int) -> dict[str, float | None]:
-    """Computes PSNR, sharpness and warping error of one video. `stride`: the warping error compares frames that are this far apart."""
-    errors, energies, warping_errors = [], [], []
-    motion = arrays.reading(clip.optical_flow / "optical_flow.zip")
-    optical_flow, confidence = motion[f"optical_flow_{stride}"], motion[f"confidence_{stride}"]
+    """Computes PSNR, sharpness and flicker of one video. `stride`: the warping error compares frames that are this far apart."""
+    errors, energies, warping_errors, own_errors = [], [], [], []
+    motion = clip.optical_flow and arrays.reading(clip.optical_flow / "optical_flow.zip")
     for t, time in enumerate(clip.times):
         fake, real = video(t), clip.rgb(t)
         errors.append(squared_error(real, fake))
         energies.append([gradient_energy(fake), gradient_energy(real)])
-        if t >= stride:
-            warping_errors.append(warping_error(fake, video(t - stride), optical_flow=optical_flow[time], confidence=confidence[time]))
+        if t:
+            own_errors.append(own_flicker(fake, video(t - 1)))
+        if motion and t >= stride:
+            optical_flow, confidence = motion[f"optical_flow_{stride}"][time], motion[f"confidence_{stride}"][time]
+            warping_errors.append(warping_error(fake, video(t - stride), optical_flow=optical_flow, confidence=confidence))
     energy, real_energy = np.mean(energies, axis=0)
     known = [error for error in warping_errors if error is not None]
     return {
         "warping_error": float(np.mean(known)) if known else None,
+        "own_flicker": float(np.mean(own_errors)) if own_errors else None,
         "sharpness": energy / real_energy if real_energy else None,
         "psnr": psnr(float(np.mean(errors))),
     }
