@@ -10,7 +10,7 @@ from typing import Any
 
 from pipeline.errors import InputError, storage_problem
 
-TASKS = ("edit", "face", "person", "street", "edges")
+TASKS = ("edit", "portrait", "face", "person", "street", "edges")
 
 
 def main(arguments: list[str] | None = None) -> None:
@@ -59,6 +59,7 @@ def _add_pipeline(commands: Any) -> None:
     for name, dataset, help in (
         ("demo", "sample-street", "run the whole pipeline on rendered streets, in minutes"),
         ("demo-edit", "demo-edit", "colour a grey video from three coloured frames, in minutes"),
+        ("demo-portrait", "demo-portrait", "make a portrait, as sharp as its real video, in minutes"),
         ("demo-face", "demo-face", "learn a face from a real video, in minutes"),
         ("demo-person", "demo-person", "learn a walking person from a real video, in minutes"),
     ):
@@ -128,6 +129,8 @@ def _add_videos(commands: Any) -> None:
     first.add_argument("--image-generator", type=Path, metavar="FOLDER", help="model for the first frames: data/NAME/train_image_generator")
     first.add_argument("--first-frames", type=Path, metavar="FOLDER", help="images of the first frames")
     video.add_argument("--frames-per-second", type=float, metavar="RATE", help="play all frames at this rate; required for --maps")
+    video.add_argument("--face", type=int, metavar="N", help="follow the Nth face from the left in --video; default: the largest")
+    video.add_argument("--whole-frame", action="store_true", help="for a portrait: put the face into the whole picture of its footage")
     video.add_argument("--looks", type=int, metavar="N", help="write N videos in which things look different: OUT-1.mp4, OUT-2.mp4, ...")
     video.add_argument("--seed", type=int, default=0, help="random seed for how things look; default: 0")
     video.add_argument("--device", choices=["cpu", "cuda"], help="default: machine.device in params.yaml")

@@ -9,7 +9,7 @@ from pipeline.engine import preflight, store_admin
 from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError
 from pipeline.params.file import load, load_or_released
-from pipeline.project import new_dataset, new_edit, new_from_footage
+from pipeline.project import new_dataset, new_edit, new_from_footage, new_portrait
 from pipeline.project.create import create_if_missing
 
 
@@ -43,8 +43,8 @@ def catalog() -> None:
 def new(
     name: str, path: Path | None, task: Any, like: str | None, quick: bool, weights_from: str | None, edited: Path | None = None
 ) -> None:
-    if (edited and task != "edit") or (weights_from and task == "edit"):
-        raise InputError("--edited only works with --task edit, and --weights-from only without it")
+    if (edited and task != "edit") or (weights_from and task in ("edit", "portrait")):
+        raise InputError("--edited only works with --task edit, and --weights-from only with --task street or --like")
     if like and quick:
         raise InputError("--quick only works with --task: the steps of --like are those of the copied entry")
     create_if_missing()
@@ -56,8 +56,12 @@ def new(
         new_edit.run(name, path, edited, quick=quick)
         if not quick:
             new_from_footage.use_gpu()
+    elif path and task == "portrait":
+        new_portrait.run(name, path, quick=quick)
     elif path and task:
         new_from_footage.run(name, path, task, quick=quick, weights_from=weights_from)
+        if task == "face":
+            print("For the video of one person, --task portrait is faster, and as sharp as the footage.")
     else:
         raise InputError("--task needs the path of a video, or of a folder of videos")
     all_params = load(paths.PARAMS)

@@ -1,6 +1,8 @@
 """Cuts source videos into clips. All have the same frame size; training clips also have the same length."""
 
-from itertools import islice, pairwise
+from collections.abc import Iterator
+from dataclasses import astuple
+from itertools import chain, islice, pairwise
 from pathlib import Path
 from typing import Any
 
@@ -10,7 +12,7 @@ from pipeline.clips.fit import fit
 from pipeline.clips.sources import Box, Footage, Item, SourceFrame, module_of, open_item
 from pipeline.clips.splits import TestFrames
 from pipeline.errors import InputError
-from pipeline.io import manifest
+from pipeline.io import arrays, manifest
 from pipeline.progress import notice
 
 COLUMNS = ["clip", "split", "sequence", "first_frame", "frames_per_second", "num_frames", "labelled", "height", "width"]
@@ -37,10 +39,15 @@ def run_item(item: Item, root: Path, out: Path, p: params.Clips, made_by: dict[s
             left_out.append({**about, "reason": str(reason)})
             continue
         about |= {"sequence": item.name, "first_frame": frames.start, "frames_per_second": footage.frames_per_second}
-        clip = islice(footage.frames, frames.start - next_frame, frames.stop - next_frame)
+        clip: Iterator[SourceFrame] = islice(footage.frames, frames.start - next_frame, frames.stop - next_frame)
         next_frame = frames.stop
+        if footage.box:
+            whole = next(clip)
+            clip, about["box"] = chain([whole], clip), astuple(footage.box)
         fitted = (fit_to_clip(frame, p, item.name, boxes[t] if boxes else None) for t, frame in enumerate(clip))
         labelled = clip_files.write(fitted, out / about["clip"], footage, {**made_by, **about, "source_kind": item.kind})
+        if footage.box:
+            arrays.write(out / about["clip"] / "whole.zip", about, rgb=[whole.rgb])
         rows.append({**about, "labelled": labelled, "height": p.height, "width": p.width})
     manifest.write_table(paths.clips_table(out), rows, COLUMNS)
     if left_out:

@@ -8,8 +8,9 @@ from pipeline.conditions.edges import Edges
 from pipeline.conditions.face import Face
 from pipeline.conditions.instances import Instances
 from pipeline.conditions.labels import Labels
+from pipeline.conditions.landmarks import Landmarks
 from pipeline.conditions.picture import Picture
 from pipeline.conditions.pose import Pose
 
-KINDS: tuple[type[Condition], ...] = (Labels, Instances, Edges, Face, Pose, Picture)
+KINDS: tuple[type[Condition], ...] = (Labels, Instances, Edges, Face, Landmarks, Pose, Picture)
 """In the order of their channels in the networks' input."""

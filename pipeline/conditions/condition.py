@@ -96,7 +96,10 @@ class Condition:
         return {}
 
     def fit(self, found: arrays.Clip, finding: Finding, usual: Usual, out: Path) -> str | None:
-        """May write the maps of a new video to the file `out`, adapted to the training. Then returns a sentence that says how."""
+        """May write the maps of a new video to the file `out`, adapted to the training. Then returns a sentence that says how.
+
+        frames.zip in the same folder has the frames, and the attribute `cuts`.
+        """
         return None
 
     def in_picture(self, finding: Finding, usual: Usual) -> Callable[[Picture], np.ndarray] | None:

@@ -49,7 +49,7 @@ class Face(Condition):
 
     @classmethod
     def stored_in(cls, file: arrays.Clip) -> Condition | None:
-        return cls() if "landmarks" in file else None
+        return cls() if "landmarks" in file and "edge" in file else None
 
     def augmented(self, maps: np.ndarray, transform: Transform) -> np.ndarray:
         """Enlarging the image also enlarges the distances. Flipping it swaps the channels of left and right lines."""
@@ -79,7 +79,8 @@ class Face(Condition):
         if not usual:
             return None
         trained = usual["face_landmarks"]
-        moved = moved_to(found["landmarks"][:], trained)
+        cuts = arrays.reading(out.with_name("frames.zip")).attributes["cuts"]  # what is usual differs from shot to shot
+        moved = np.concatenate([moved_to(shot, trained) for shot in np.split(found["landmarks"][:], cuts)])
         chosen = zip(moved, most_alike(moved[:, HEAD], trained[:, HEAD]), strict=True)
         with arrays.writing(out, found.attributes) as writer:
             for points, number in track(chosen, "drawing sketches", len(moved)):
@@ -109,6 +110,8 @@ class Face(Condition):
 
 def moved_to(landmarks: Float32[np.ndarray, "t 68 2"], trained: Float32[np.ndarray, "n 68 2"]) -> Float32[np.ndarray, "t 68 2"]:
     """Returns the movements of the landmarks around their median places in the training. Frames without a face stay NaN."""
+    if np.isnan(landmarks).all():
+        return landmarks
     usual, usual_trained = np.nanmedian(landmarks, axis=0), np.median(trained, axis=0)
     scale = np.ptp(usual_trained[:, 0]) / np.ptp(usual[:, 0])
     return (usual_trained + scale * (landmarks - usual)).astype(np.float32)

@@ -25,6 +25,8 @@ def check(stage: Stage, dataset: str, all_params: Params) -> None:
 
     if stage.name in ("methods", "tables") and isinstance(entry.source, params.Edit):
         raise InputError(f"{dataset} is an edit, but the paper's tables compare models of maps: its report has the scores")
+    if stage.name in ("methods", "tables") and entry.is_portrait:
+        raise InputError(f"{dataset} is a portrait, but the paper's tables compare models of sketches: make a data set with --task face")
     ahead = STAGES.keys() - upstream(stage)  # the others have run already
     used = {cls for name in ahead for cls in STAGES[name].sections().values()}
     missing = [line for name, cls in params.SECTIONS.items() if cls in used for line in _missing(dataset, entry, name)]

@@ -29,6 +29,9 @@ def run_clip(clips: Path, out: Path, p: params.Edges, made_by: dict[str, Any], d
         refuse_gaps(missing, clips.name, p)
         interpolated = np.flatnonzero(present(landmarks) & ~present(found)).tolist()
         attributes = {**made_by, "missing": missing, "carried": interpolated}
+        if not backend.sketches:
+            height, width = frames["rgb"].shape[1:3]
+            return arrays.write(out / "edges.zip", {**attributes, "width": width, "height": height}, landmarks=landmarks)
     with arrays.writing(out / "edges.zip", attributes) as writer, behind(writer.append) as append:
         for t, rgb in enumerate(track(ahead(frames["rgb"]), bar, len(frames["rgb"]))):
             if isinstance(backend, Landmarks):

@@ -32,6 +32,10 @@ class Entry(Section):
     report: results.Report
     tables: results.Tables
 
+    @property
+    def is_portrait(self) -> bool:
+        return self.edges.backend == "face_landmarks"
+
     @model_validator(mode="after")
     def _sections_fit_together(self) -> "Entry":
         of_maps = _problems_of_edit if isinstance(self.source, Edit) else _problems_of_maps
@@ -65,8 +69,14 @@ def _problems_of_maps(e: Entry) -> Iterator[str]:
         yield f"instances.backend is given, but {e.source.kind} does not have the instances of every frame"
     if not (e.segmentation.backend or e.pose.backend or e.edges.backend):
         yield "segmentation, pose and edges all have backend null, but the model needs at least one of these maps"
-    if not e.optical_flow.backend:
-        yield "optical_flow.backend is null, but only an edit can be trained without optical flow"
+    if e.is_portrait:
+        yield from _problems_of_single_frames(e, "a portrait", ("segmentation", "instances", "pose", "optical_flow"))
+        if not (isinstance(e.source, FaceForensics) and e.source.one_crop) or e.clips.width != e.clips.height:
+            yield "edges.backend is face_landmarks, which needs square clips of the source faceforensics with one_crop true"
+        if e.synthesize.first_frame != "itself":
+            yield "synthesize.first_frame must be itself for a portrait: only the task face begins with given frames"
+    elif not e.optical_flow.backend:
+        yield "optical_flow.backend is null, but only edits and portraits can be trained without optical flow"
     if 1 not in e.optical_flow.strides:
         yield "optical_flow.strides must contain 1"
     if e.optical_flow.backend == "given":
@@ -82,14 +92,17 @@ def _problems_of_maps(e: Entry) -> Iterator[str]:
 
 
 def _problems_of_edit(e: Entry) -> Iterator[str]:
-    """An edit sees the footage itself, and learns from single frames."""
-    for name in ("segmentation", "instances", "edges", "pose", "optical_flow"):
+    return _problems_of_single_frames(e, "an edit", ("segmentation", "instances", "edges", "pose", "optical_flow"))
+
+
+def _problems_of_single_frames(e: Entry, what: str, unused: tuple[str, ...]) -> Iterator[str]:
+    for name in unused:
         if getattr(e, name).backend:
-            yield f"{name}.backend must be null for an edit"
+            yield f"{name}.backend must be null for {what}"
     if any(phase.sequence_frames > 1 or phase.double_every for phase in e.train.phases()) or e.train.video_discriminator.strides:
-        yield "an edit learns from single frames: train needs window_frames 1, sequence_frames 1 and video_discriminator.strides []"
+        yield f"{what} learns from single frames: train needs window_frames 1, sequence_frames 1 and video_discriminator.strides []"
     if e.train.generator.warping or e.train.generator.scales > 1 or e.train.initial_weights or e.train_image_generator.enabled:
-        yield "an edit needs train.generator with warping false and scales 1, no train.initial_weights, and no train_image_generator"
+        yield f"{what} needs train.generator with warping false and scales 1, no train.initial_weights, and no train_image_generator"
 
 
 def _problems_of_training(e: Entry) -> Iterator[str]:

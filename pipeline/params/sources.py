@@ -96,6 +96,8 @@ class FaceForensics(VideoFiles):
     """Clips are cropped to a square around the face. Its side is this many times the width of the face."""
     face_follow: PositiveFloat | None
     """The square follows the face, smoothed by a Gaussian of this many frames; null = it does not move."""
+    one_crop: bool = False
+    """Use only the longest shot of a video, with the same square for all of its clips, as a portrait needs."""
 
 
 class Paired(Section):

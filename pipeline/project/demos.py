@@ -1,4 +1,4 @@
-"""`make demo-edit`, `demo-face` and `demo-person`: data sets with real videos, which are downloaded when they are first needed."""
+"""The demos, such as `make demo-edit`: data sets with real videos, which are downloaded when they are first needed."""
 
 from dataclasses import dataclass
 from itertools import islice
@@ -11,14 +11,14 @@ from pipeline import paths, visualize, weights
 from pipeline.clips.edits.keys import resized
 from pipeline.io import video
 from pipeline.params.file import load
-from pipeline.project import new_edit, new_from_footage
+from pipeline.project import new_edit, new_from_footage, new_portrait
 
 
 @dataclass(frozen=True)
 class Demo:
     """The part of a video that shows only what the model should learn."""
 
-    task: new_from_footage.Task | Literal["edit"]
+    task: new_from_footage.Task | Literal["edit", "portrait"]
     video: str
     """Its name in weights.csv."""
     frames: range
@@ -30,6 +30,7 @@ class Demo:
 
 DEMOS = {
     "demo-edit": Demo("edit", "demo-person", range(55, 155), slice(None), slice(None), (960, 540)),
+    "demo-portrait": Demo("portrait", "demo-face", range(388), slice(None), slice(None)),
     "demo-face": Demo("face", "demo-face", range(230, 388), slice(0, 360), slice(0, 640)),
     "demo-person": Demo("person", "demo-person", range(55, 174), slice(500, 970), slice(0, 1500)),
 }
@@ -49,6 +50,8 @@ def add_missing(name: str) -> None:
         return
     if demo.task == "edit":
         return _add_colouring(name, path)
+    if demo.task == "portrait":
+        return new_portrait.run(name, path, quick=True)
     new_from_footage.run(name, path, demo.task, quick=True)
 
 

@@ -1,6 +1,6 @@
 """How much `vid2vid new` lets a data set compute, and how long that takes."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from time import process_time
 from typing import Any
 
@@ -44,6 +44,17 @@ ON_GPU = Recipe(
 )
 
 
+PORTRAIT_TRAINING: dict[str, Any] = {
+    "generator": {"width": 16, "blocks": 2, "warping": False},
+    **{"earlier_phases": [], "steps": 500, "learning_rate": 0.002, "optimizer": "muon", "discriminators": False},
+    **{"window_frames": 1, "sequence_frames": 1, "batch_size": 1, "video_discriminator": {"strides": []}},
+    **{"weights": {"reconstruction": 10.0}, "save_every": 100, "preview_every": 250},
+}
+QUICK_PORTRAIT = Recipe(pixels=0, train_frames=600, test_frames=60, train=PORTRAIT_TRAINING)
+GOOD_PORTRAIT = replace(QUICK_PORTRAIT, train_frames=3000)
+"""The same training; from long footage, more frames are looked at. The size is that of the footage."""
+
+
 @dataclass(frozen=True)
 class EditRecipe:
     side: int
@@ -63,7 +74,7 @@ def _edit_training(plain_steps: int, sharp_steps: int) -> dict[str, Any]:
         **{"window_frames": 1, "sequence_frames": 1, "batch_size": 4, "learning_rate": 0.003, "optimizer": "muon"},
         "video_discriminator": {"strides": []},
         "weights": {"perceptual": 5.0 if sharp_steps else 0.0, "image_gan": 0.1},
-        **{"save_every": 200, "preview_every": 200},
+        **{"save_every": 100, "preview_every": 250},
     }
 
 
@@ -105,7 +116,12 @@ def expected_edit_time(recipe: EditRecipe, num_frames: int, size: tuple[int, int
     """Two cores take 0.06 seconds for a plain step, and 0.2 with the perceptual loss. Starting the stages takes 40 seconds."""
     steps = recipe.train["steps"] + sum(phase["steps"] for phase in recipe.train["earlier_phases"])
     seconds = 40 + steps * (0.2 if recipe.train["weights"]["perceptual"] else 0.06) + num_frames * (0.3 + 0.25 * size[0] * size[1] / 1e6)
-    return f"about {max(1, round(seconds / 60 * CORE_SPEED / core_speed()))} minutes on 2 CPU cores"
+    return f"about {max(2, round(seconds / 60 * CORE_SPEED / core_speed()))} minutes on 2 CPU cores"
+
+
+def expected_portrait_time(num_frames: int, side: int) -> str:
+    seconds = 140 + num_frames * (0.1 + 0.2 * side**2 / 1e6)
+    return f"about {max(2, round(seconds / 60 * CORE_SPEED / core_speed()))} minutes on 2 CPU cores"
 
 
 def expected_time(entry: params.Entry, num_frames: int, machine: params.Machine) -> str:

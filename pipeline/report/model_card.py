@@ -14,6 +14,7 @@ from jinja2 import Environment, StrictUndefined
 from PIL import Image
 
 from pipeline import paths, visualize
+from pipeline.conditions.landmarks import Landmarks
 from pipeline.conditions.maps import MapKind, Maps
 from pipeline.evaluation.metric_names import METRICS
 from pipeline.io import arrays, manifest, outputs
@@ -28,7 +29,8 @@ COLUMNS = 4
 def write(dataset: str, kind: MapKind, folder: Path, licence: str | None) -> None:
     """Adds the files to `folder`, which has the model of this data set. Without test videos, the card has no picture and no scores."""
     example = examples.of_dataset(dataset, kind)
-    example.save(folder)
+    if not kind.has(Landmarks):  # a portrait plays the landmarks that its references have
+        example.save(folder)
     if (generated := paths.stage(dataset, "synthesize")).is_dir():
         with outputs.replacing(folder / "picture.jpg") as file:
             Image.fromarray(_picture(dataset, generated)).save(file, quality=90)
@@ -48,6 +50,7 @@ def write(dataset: str, kind: MapKind, folder: Path, licence: str | None) -> Non
         "classes": list(kind.palette.names().values()) if kind.palette else [],
         "metrics": [metric for metric in METRICS if scores["vid2vid"].get(metric.key) is not None],
         "scores": scores,
+        "has_photographs": kind.has(Landmarks),
         "shows_person": kind.shows_person,
     }
     template = Environment(trim_blocks=True, lstrip_blocks=True, keep_trailing_newline=True, undefined=StrictUndefined)

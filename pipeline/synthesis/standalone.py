@@ -42,6 +42,8 @@ def run(
     looks: int | None,
     seed: int,
     device: str | None,
+    face: int | None = None,
+    whole_frame: bool = False,
 ) -> None:
     """The arguments are the options of the command; `seen` is --video. All other settings are from params.yaml, or the defaults."""
     all_params, name = load_or_released(), str(seen or clip or maps)
@@ -52,6 +54,7 @@ def run(
     results = _results(out, lossless, looks, [*([seen] if seen else []), *(footage(trained.name, entry) if entry else [])])
     if looks and not trained.generator.mixtures:
         raise InputError(f"--looks: {model} knows only one look; train a model with train.appearance")
+    trained.options(seed, face, whole_frame)
     crf = (entry.synthesize if entry else all_params.shared(params.Synthesize)).crf
 
     def write(made: Iterable[np.ndarray], file: Path, images: Path | None) -> None:
@@ -61,10 +64,10 @@ def run(
     if refusal := trained.takes_only_video:
         if not seen or first_frames or image_generator:
             raise InputError(f"{model} only takes --video, without --first-frames and --image-generator: {refusal}")
-        return write(trained.translate(video.Video(seen)), *results[0])
+        return write(trained.translate(seen, face=face, whole_frame=whole_frame), *results[0])
     with TemporaryDirectory(dir=out.parent, prefix=outputs.UNFINISHED) as temporary:
         if seen:
-            stored = trained.find_maps(video.Video(seen), Path(temporary))
+            stored = trained.find_maps(video.Video(seen), Path(temporary), face)
         elif maps:
             size = (entry.clips.width, entry.clips.height) if entry and model == trained.name else None
             instances = entry.instances if entry else all_params.shared(params.Instances)

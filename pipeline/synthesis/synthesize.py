@@ -6,13 +6,17 @@ from typing import Any
 
 from pipeline import params, paths
 from pipeline.clips.edits import parts
+from pipeline.conditions.landmarks import Landmarks
 from pipeline.conditions.maps import Maps
+from pipeline.extraction import face_shape
 from pipeline.io import arrays
 from pipeline.io.video.encoding import encoding
 from pipeline.prefetch import behind
 from pipeline.trained.edit.rendering import Look, render
 from pipeline.trained.generate import generate, generate_first_frames, read_one_by_one, require_suitable
 from pipeline.trained.generator import TrainedGenerator, TrainedImageGenerator
+from pipeline.trained.portrait.animation import Animation
+from pipeline.trained.portrait.references import References
 from pipeline.weights import load_once
 
 
@@ -55,7 +59,12 @@ def run_clip(
         behind(encode) as show,
     ):
         flows = None if motion is None else (motion[t] for t in frames)
-        for rgb in generate(generator, read_one_by_one(maps, frames, generator), device, first_frames, flows):
+        if generator.kind.has(Landmarks):
+            points = face_shape.from_pixels(maps.files()["edges"]["landmarks"].take(frames), real["rgb"].shape[1])
+            made = Animation(generator.network, References.load(paths.networks(train))).frames(points)
+        else:
+            made = generate(generator, read_one_by_one(maps, frames, generator), device, first_frames, flows)
+        for rgb in made:
             save("rgb", rgb)
             show(rgb)
 

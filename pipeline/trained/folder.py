@@ -1,11 +1,12 @@
 """Where the parts of a trained model are. An exported model has all of them in one folder:
 
 generator.safetensors, generator.json   the weights, and the conditions that they see: see generator.py
+references.npz                          the real frames that a portrait is made of
 finding.json                            how these are found in a video
 usual.npz                               the face or body of the training, to which those of other videos are fitted; the keys of an edit
 segmentation_model/                     the network that finds labels
 
-The model of a data set has only the first line in data/NAME/train. The rest is gathered from params.yaml and the other stages.
+The model of a data set has only the first two lines in data/NAME/train. The rest is gathered from params.yaml and the other stages.
 """
 
 import shutil
@@ -25,6 +26,7 @@ from pipeline.progress import notice
 from pipeline.weights import hub
 
 FINDING, USUAL, LABELLER = "finding.json", "usual.npz", "segmentation_model/network.safetensors"
+REFERENCES = "references.npz"
 
 
 @dataclass(frozen=True)
@@ -83,8 +85,12 @@ class ModelFolder:
         """Adds all that finds the maps of a video to the exported model in `out`."""
         has_data = not self.entry or paths.stage(self.name, "clips").is_dir()
         finding, usual = (self.finding(kind), self.usual(kind)) if has_data else (None, {})
-        for name in (FINDING, USUAL, LABELLER):  # of another model that was exported here
+        for name in (FINDING, USUAL, LABELLER, REFERENCES):  # of another model that was exported here
             (out / name).unlink(missing_ok=True)
+        if (self.networks / REFERENCES).is_file():
+            with outputs.replacing(out / REFERENCES) as file:
+                shutil.copyfile(self.networks / REFERENCES, file)
+            notice(f"{out / REFERENCES} holds photographs of a real person: only share the model with their consent")
         if not finding:
             return notice(f"{out} takes maps, but no video: that needs the data set of the model, with its clips")
         if usual:

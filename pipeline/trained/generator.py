@@ -18,12 +18,13 @@ from models.baselines import Baseline
 from models.edit_network import EditNetwork
 from models.feature_encoder import FEATURES
 from models.image_generator import FrameByFrame
+from models.portrait_network import PortraitNetwork
 from models.slim import slim_weights
 from models.video_generator import VideoGenerator
 from pipeline.conditions.maps import MapKind
 from pipeline.errors import InputError, unreadable
 
-Network = VideoGenerator | FrameByFrame | EditNetwork | Baseline
+Network = VideoGenerator | FrameByFrame | EditNetwork | PortraitNetwork | Baseline
 CLASSES: dict[str, type[Network]] = {cls.__name__: cls for cls in get_args(Network)}
 
 

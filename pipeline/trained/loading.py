@@ -3,12 +3,16 @@
 from pathlib import Path
 
 from models.edit_network import EditNetwork
+from models.portrait_network import PortraitNetwork
 from pipeline import launch
 from pipeline.errors import InputError
 from pipeline.trained.edit.model import EditModel
 from pipeline.trained.folder import ModelFolder
 from pipeline.trained.generator import TrainedGenerator
 from pipeline.trained.model import Model
+from pipeline.trained.portrait.model import PortraitModel
+
+CLASSES: dict[type, type[Model]] = {EditNetwork: EditModel, PortraitNetwork: PortraitModel}
 
 
 def load(model: str | Path, device: str = "cpu") -> Model:
@@ -19,4 +23,4 @@ def load(model: str | Path, device: str = "cpu") -> Model:
         launch.require_gpus(1)
     folder = ModelFolder.find(model)
     generator = TrainedGenerator(folder.networks, device)
-    return (EditModel if isinstance(generator.network, EditNetwork) else Model)(folder, generator, device)
+    return CLASSES.get(type(generator.network), Model)(folder, generator, device)

@@ -1,6 +1,7 @@
 """A trained model that turns videos or maps into frames: what `vid2vid.load` returns."""
 
 from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
 from pathlib import Path
 
 import numpy as np
@@ -20,7 +21,17 @@ from pipeline.trained.generator import TrainedGenerator
 GivenMaps = Iterable[Mapping[str, np.ndarray] | np.ndarray] | Mapping[str, Iterable[np.ndarray]]
 
 
+@dataclass(frozen=True)
+class Options:
+    """See `Model.translate`."""
+
+    seed: int
+    face: int | None
+    whole_frame: bool
+
+
 class Model:
+    has_whole_frame = False
     takes_only_video = ""
     """If the model cannot begin with given frames or read stored maps, the reason."""
 
@@ -31,16 +42,27 @@ class Model:
     def __repr__(self) -> str:
         return f"<model {self.name}: {self.kind} to video>"
 
-    def translate(self, frames: Iterable[Picture] | str | Path, *, seed: int = 0) -> Iterator[Picture]:
+    def translate(
+        self, frames: Iterable[Picture] | str | Path, *, seed: int = 0, face: int | None = None, whole_frame: bool = False
+    ) -> Iterator[Picture]:
         """Yields a generated frame for each RGB frame of a video. First finds the maps of all frames, in a temporary folder.
 
-        `seed` changes how things look, if the model was trained with `train.appearance`.
+        `seed` changes how things look, if the model was trained with `train.appearance`. `face`: which of several faces to follow, counted
+        from 1 on the left; None = the largest. `whole_frame`: put the face of a portrait into the whole picture of its footage.
         """
-        return self._translate(Video(frames) if isinstance(frames, str | Path) else frames, seed)
+        return self._translate(Video(frames) if isinstance(frames, str | Path) else frames, self.options(seed, face, whole_frame))
 
-    def _translate(self, frames: Iterable[Picture], seed: int) -> Iterator[Picture]:
+    def options(self, seed: int, face: int | None, whole_frame: bool) -> Options:
+        """Raises InputError for those that this model does not have."""
+        if whole_frame and not self.has_whole_frame:
+            raise InputError(f"--whole-frame is for portraits, but {self.name} was trained on {self.kind}")
+        if face is not None and not ((finding := self.folder.finding(self.kind)) and finding.face_crop):
+            raise InputError(f"--face is for models that follow a face, but {self.name} does not")
+        return Options(seed, face, whole_frame)
+
+    def _translate(self, frames: Iterable[Picture], options: Options) -> Iterator[Picture]:
         with arrays.temporary_folder() as temporary:
-            yield from self.frames_of(self.find_maps(frames, temporary), "the video", seed=seed)
+            yield from self.frames_of(self.find_maps(frames, temporary, options.face), "the video", seed=options.seed)
 
     def generate(self, maps: GivenMaps, *, seed: int = 0) -> Iterator[Picture]:
         """Yields a frame for the maps of each frame: a dictionary such as {"label": ..., "edge": ...}, or the only map that is needed.
@@ -52,7 +74,7 @@ class Model:
             checked = list(checked)
         return generate(self.generator, with_looks(lambda: checked, self.generator, seed), self.device)
 
-    def find_maps(self, frames: Iterable[Picture], out: Path) -> Maps:
+    def find_maps(self, frames: Iterable[Picture], out: Path, face: int | None = None) -> Maps:
         """Writes the maps of a video to the empty folder `out`. A face or person is fitted to the one in the training."""
         finding = self.folder.finding(self.kind)
         if not finding:
@@ -62,7 +84,7 @@ class Model:
             )
         video_maps.require_finders(finding, self.folder.labeller, self.name)
         usual = self.folder.usual(self.kind)
-        video_maps.write_clip(frames, self.kind, finding, out)
+        video_maps.write_clip(frames, self.kind, finding, out, face)
         maps = video_maps.find_maps(out, finding, self.folder.labeller, self.device)
         if (only := self.kind.only) and len(maps.missing()) < len(maps):
             file, fitted = out / f"{only.stage}.zip", out / "fitted.zip"
@@ -74,12 +96,16 @@ class Model:
     def frames_of(self, maps: Maps, name: str, *, seed: int = 0, first_frames: np.ndarray | None = None) -> Iterator[Picture]:
         """Returns a frame for each of the stored maps. `name` says in messages where they are from."""
         require_suitable(maps, self.generator, name)
+        self.report_missing(maps, name)
+        stored = read_one_by_one(maps, range(len(maps)), self.generator, seed)
+        return track(generate(self.generator, stored, self.device, first_frames), "generating", len(maps))
+
+    @staticmethod
+    def report_missing(maps: Maps, name: str) -> None:
         if len(missing := maps.missing()) == len(maps):
             raise InputError(f"{name}: a face or person is missing in every frame")
         if missing:
             notice(f"{name}: no face or person was found in frames {format_frames(missing, most=10)}, so the last one is held")
-        stored = read_one_by_one(maps, range(len(maps)), self.generator, seed)
-        return track(generate(self.generator, stored, self.device, first_frames), "generating", len(maps))
 
     def _checked(self, video: GivenMaps) -> Iterator[FrameMaps]:
         """Converts the maps of users to the types that the stages store."""

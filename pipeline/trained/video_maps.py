@@ -3,13 +3,12 @@
 import importlib
 import inspect
 from collections.abc import Iterable, Iterator, Sized
-from itertools import chain, repeat
+from itertools import chain
 from pathlib import Path
 
-from pipeline.clips.fit import fit
-from pipeline.clips.sources import Box, SourceFrame
+from pipeline.clips.fit import scaled
 from pipeline.conditions.condition import Picture
-from pipeline.conditions.finding import FaceCrop, Finding
+from pipeline.conditions.finding import Finding
 from pipeline.conditions.maps import MapKind, Maps
 from pipeline.errors import InputError
 from pipeline.extraction import backends
@@ -18,19 +17,22 @@ from pipeline.io.video.writing import checked_frames
 from pipeline.progress import track
 
 
-def write_clip(frames: Iterable[Picture], kind: MapKind, finding: Finding, out: Path) -> None:
-    """Crops and scales all frames for the model, and writes them to frames.zip in the folder `out`."""
-    boxes: Iterable[Box | None] = repeat(None)
+def write_clip(frames: Iterable[Picture], kind: MapKind, finding: Finding, out: Path, face: int | None = None) -> None:
+    """Crops and scales all frames for the model, and writes them to frames.zip in the folder `out`. `face`: see `Model.translate`."""
+    cuts: tuple[int, ...] = ()
     if finding.face_crop:
+        from pipeline.trained.face_crops import cropped_to_face  # slow to import
+
         frames = rereadable(frames, out)
-        boxes = _face_boxes(frames, finding.face_crop)
-    remaining = checked_frames(track(frames, "reading the video", len(frames) if isinstance(frames, Sized) else None))
+        cropped, cuts = cropped_to_face(frames, finding.face_crop, face)
+    else:
+        cropped = checked_frames(frames)
+    remaining = track(cropped, "reading the video", len(frames) if isinstance(frames, Sized) else None)
     first = next(remaining)
-    whole = Box(0, 0, first.shape[1], first.shape[0])
-    sizes = {one.frame_size(whole.width / whole.height, finding) for one in kind}
-    size = sizes.pop() if len(sizes) == 1 and not finding.face_crop else (finding.width, finding.height)
-    fitted = (fit(SourceFrame(rgb), box or whole, *size).rgb for rgb, box in zip(chain([first], remaining), boxes, strict=False))
-    arrays.write(out / "frames.zip", {}, rgb=fitted)
+    aspect_ratio = finding.width / finding.height if finding.face_crop else first.shape[1] / first.shape[0]
+    sizes = {one.frame_size(aspect_ratio, finding) for one in kind}
+    size = sizes.pop() if len(sizes) == 1 else (finding.width, finding.height)
+    arrays.write(out / "frames.zip", {"cuts": cuts}, rgb=(scaled(rgb, *size) for rgb in chain([first], remaining)))
 
 
 def rereadable(frames: Iterable[Picture], folder: Path) -> Iterable[Picture]:
@@ -39,23 +41,6 @@ def rereadable(frames: Iterable[Picture], folder: Path) -> Iterable[Picture]:
         return frames
     arrays.write(folder / "given.zip", {}, rgb=checked_frames(track(frames, "storing the frames", None)))
     return arrays.reading(folder / "given.zip")["rgb"]
-
-
-def _face_boxes(frames: Iterable[Picture], crop: FaceCrop) -> list[Box]:
-    from pipeline.clips import face_tracking  # slow to import
-    from pipeline.clips.sources.faceforensics import crop_boxes
-
-    shapes = []
-
-    def seen() -> Iterator[Picture]:
-        for rgb in checked_frames(track(frames, "finding the face", len(frames) if isinstance(frames, Sized) else None)):
-            shapes.append(rgb.shape[:2])
-            yield rgb
-
-    face = face_tracking.main_track(face_tracking.detect_faces(seen(), crop.every))
-    if not face:
-        raise InputError("no face was found in the video, but this model needs one")
-    return crop_boxes(face, range(len(shapes)), crop.follow, crop.enlarge, *shapes[0])
 
 
 def find_maps(clip: Path, finding: Finding, labeller: Path, device: str) -> Maps:

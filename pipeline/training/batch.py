@@ -2,7 +2,7 @@
 
 import os
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 import torch
 from jaxtyping import Float, Int16, Integer, UInt8
@@ -61,6 +61,8 @@ class Batch:
     """The real frames of `maps`, for the encoder. None if there is no encoder."""
     instance: Integer[Tensor, "b past_and_t h w"] | None = None
     """The instances in `seen`."""
+    extra: dict[str, Tensor] = field(default_factory=dict)
+    """Further arguments of the generator, such as the references of a portrait."""
 
     @classmethod
     def of(cls, window: Window, step: Step, kind: MapKind, device: torch.device, halvings: int) -> "Batch":
@@ -84,6 +86,7 @@ class Batch:
             confidence=(confidence >= 0.5).float(),  # halving gives values between 0 and 1
             groups={stride: VideoGroups(frame_groups(step, stride), _halved_flow(flow, halvings)) for stride, flow in group_flows.items()},
             faces=faces,
+            extra={name.removeprefix("extra/"): x for name, x in window.items() if name.startswith("extra/")},
             seen=_halved_frames(window["seen"], halvings) if "seen" in window else None,
             instance=window["appearance_id"][..., :: 2**halvings, :: 2**halvings] if "appearance_id" in window else None,
         )

@@ -7,7 +7,7 @@ import numpy as np
 import torch
 
 from pipeline.io import arrays
-from pipeline.training.windows import Window, Windows
+from pipeline.training.windows import Window, Windows, single_frames
 
 NEEDED = 0.6
 """This share of the crops is taken where the network is needed most. The others are anywhere."""
@@ -26,16 +26,8 @@ class KeyCrops(Windows):
     def __getitem__(self, number: int) -> Window:
         random = np.random.Generator(np.random.Philox(key=[self.p.seed, number]))
         crops = [self._crop(random) for _ in range(self.schedule[number].phase.batch_size)]
-        own = crops[self.rank * len(crops) // self.world_size : (self.rank + 1) * len(crops) // self.world_size]
-        picture, real = (torch.from_numpy(np.stack(images))[:, None] for images in zip(*own, strict=True))
-        return {
-            "picture": picture,
-            "real": real,
-            "before": real[:, :0],
-            "faces": torch.full((len(own), 1, 2), -1, dtype=torch.int16),
-            "optical_flow": torch.zeros(*real.shape[:-1], 2, dtype=torch.float16),
-            "confidence": torch.zeros(real.shape[:-1], dtype=torch.uint8),
-        }
+        picture, real = (torch.from_numpy(np.stack(images))[:, None] for images in zip(*self.own_part(crops), strict=True))
+        return single_frames({"picture": picture, "real": real})
 
     def _crop(self, random: np.random.Generator) -> list[np.ndarray]:
         *images, need = self._keys[random.integers(len(self._keys))]

@@ -73,7 +73,7 @@ def generate(generator: Network, step_input: StepInput, p: params.Train) -> Gene
     if batch.seen is not None and batch.instance is not None:
         assert isinstance(generator, VideoGenerator) and generator.encoder is not None
         maps = torch.cat([maps, generator.encoder(batch.seen, batch.instance)], dim=2)
-    extra = {"optical_flow": batch.optical_flow} if generator.sees_real_flow else {}
+    extra = {"optical_flow": batch.optical_flow} if generator.sees_real_flow else batch.extra
     generated: Generated = generator(
         maps,
         batch.foreground if generator.foreground else None,

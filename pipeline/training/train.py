@@ -15,8 +15,10 @@ from pathlib import Path
 from types import FrameType
 
 from models.edit_network import EditNetwork
+from models.portrait_network import PortraitNetwork
 from models.video_generator import VideoGenerator
 from pipeline import params, paths
+from pipeline.conditions.landmarks import Landmarks
 from pipeline.conditions.maps import Maps
 from pipeline.conditions.picture import Picture
 from pipeline.errors import InputError, is_out_of_memory
@@ -27,12 +29,18 @@ from pipeline.training.batch import StepInput, batches, carry, start_of_sequence
 from pipeline.training.devices import Devices
 from pipeline.training.key_crops import KeyCrops
 from pipeline.training.monitor import Monitor, monitoring, preview
+from pipeline.training.portrait_windows import PortraitWindows
 from pipeline.training.schedule import Step
 from pipeline.training.trainer import Trainer
 from pipeline.training.training_state import Row, TrainingState
 from pipeline.training.validation import Validation, hold_out
 from pipeline.training.windows import Windows
 
+OWN_NETWORKS: dict[type, tuple[type[Network], type[Windows]]] = {
+    Picture: (EditNetwork, KeyCrops),
+    Landmarks: (PortraitNetwork, PortraitWindows),
+}
+"""Conditions with a network of their own, and what reads its training data."""
 SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
 
 
@@ -58,8 +66,8 @@ def run(
     devices = Devices(device)
     training_clips, validation_clips = hold_out(read_index(dataset, "train"), p.validation)
     kind = maps.of(training_clips["clip"].iloc[0]).kind
-    network, reader = (EditNetwork, KeyCrops) if kind.has(Picture) else (network, Windows)
-    if devices.device.type == "cuda" and not image and not devices.any(paths.training_state(work).is_file()):
+    network, reader = OWN_NETWORKS.get(type(kind.only), (network, Windows))
+    if devices.device.type == "cuda" and reader is Windows and not image and not devices.any(paths.training_state(work).is_file()):
         memory_probe.require_memory(p, training_clips, kind, devices, network)
     trainer = setup.pix2pix_hd(p, image.generator, kind, devices) if image else setup.vid2vid(p, kind, devices, network)
     process = {"rank": devices.rank, "world_size": devices.world_size}
@@ -114,9 +122,11 @@ def run(
     # Write the trained generator.
     if devices.is_main:
         _write_result(out, trainer, state, p, stage)
-        if p.appearance:
-            for networks in (paths.networks(out), *paths.checkpoints(out).glob("*")):
+        for networks in (paths.networks(out), *paths.checkpoints(out).glob("*")):
+            if p.appearance:
                 appearance.fit(networks, clips, maps, training_clips, device)
+            if isinstance(windows, PortraitWindows):
+                windows.references.save(networks)
     devices.wait()
 
 

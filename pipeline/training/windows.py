@@ -7,6 +7,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
+from typing import TypeVar
 
 import numpy as np
 import pandas as pd
@@ -37,6 +38,7 @@ from pipeline.training.augmentation import (
 )
 from pipeline.training.schedule import Schedule, Step
 
+T = TypeVar("T")
 Window = dict[str, Tensor]
 """A batch with the data types of the stored files. `batch.py` converts it to floats on the training device.
 
@@ -48,6 +50,7 @@ group_flow/STRIDE          float16 b groups 2 h w 2   between the three frames o
 label, edge, ...           maps of `real` and of the past frames that the generator sees, see `maps_as_tensors`
 seen, appearance_id        real frames (uint8 b _ h w 3) and instance ids (int32 b _ h w) of all maps; only for `train.appearance`
 faces                      int16 b t 2         (x, y) of the main person's face, -1 if there is none
+extra/NAME                 a further argument of the generator
 """
 
 
@@ -121,12 +124,15 @@ class Windows(Dataset[Window]):
         random = np.random.Generator(np.random.Philox(key=[self.p.seed, step.sequence_start]))
         from_nothing = random.random() < self.p.start_from_nothing
         excerpts = [self._random_excerpt(random, step, from_nothing=from_nothing) for _ in range(step.phase.batch_size)]
-        first, end = (rank * len(excerpts) // self.world_size for rank in (self.rank, self.rank + 1))
-        parts = [self._read(excerpt, step) for excerpt in excerpts[first:end]]
+        parts = [self._read(excerpt, step) for excerpt in self.own_part(excerpts)]
         if len(parts) == 1:
             return {name: x[None] for name, x in parts[0].items()}  # without a copy
         batch: Window = default_collate(parts)
         return batch
+
+    def own_part(self, batch: list[T]) -> list[T]:
+        """Returns what this process takes of a batch."""
+        return batch[self.rank * len(batch) // self.world_size : (self.rank + 1) * len(batch) // self.world_size]
 
     def _random_excerpt(self, random: np.random.Generator, step: Step, *, from_nothing: bool) -> Excerpt:
         """Every possible first frame, in any clip, has the same probability: `chosen` counts through those of all clips."""
@@ -213,6 +219,17 @@ class Windows(Dataset[Window]):
         pose = self.maps.of(excerpt.clip).files()["pose"]
         positions = excerpt.transform.points(face_positions(pose, frames))
         return torch.from_numpy(np.where(np.isnan(positions), -1, np.rint(positions)).astype(np.int16))
+
+
+def single_frames(window: Window) -> Window:
+    """Adds what a window has beside `real` and the maps, for frames without a past."""
+    real = window["real"]
+    return window | {
+        "before": real[:, :0],
+        "faces": torch.full((len(real), 1, 2), -1, dtype=torch.int16),
+        "optical_flow": torch.zeros(*real.shape[:-1], 2, dtype=torch.float16),
+        "confidence": torch.zeros(real.shape[:-1], dtype=torch.uint8),
+    }
 
 
 def frame_groups(step: Step, stride: int) -> list[tuple[int, ...]]:

@@ -30,7 +30,7 @@ SETTINGS = ("config.json", "preprocessor_config.json")
 FILES = (
     *(*SETTINGS, "model.safetensors", "model.safetensors.index.json", "model-*-of-*.safetensors"),
     *("generator.json", "generator.safetensors", "image_generator.json", "image_generator.safetensors", "example.npz"),
-    *("finding.json", "usual.npz", "segmentation_model/network.safetensors"),
+    *("finding.json", "usual.npz", "references.npz", "segmentation_model/network.safetensors"),
 )
 """What is downloaded: first the files of transformers, then those of vid2vid. Other formats of weights can run code when they are read."""
 

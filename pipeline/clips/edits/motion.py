@@ -36,7 +36,7 @@ def warped(image: np.ndarray, motion: Flow, interpolation: int = cv2.INTER_LINEA
     if motion.shape[:2] != image.shape[:2]:
         scale = np.divide(image.shape[1::-1], motion.shape[1::-1], dtype=np.float32)
         motion = resized(motion * scale, image.shape[1::-1])
-    places = motion + _places(*image.shape[:2])
+    places = motion + pixel_places(*image.shape[:2])
     return cv2.remap(image, places, None, interpolation, borderMode=cv2.BORDER_REPLICATE)  # type: ignore[call-overload]
 
 
@@ -53,7 +53,7 @@ def unstretched(to_key: Flow) -> Share:
 
 
 @lru_cache(maxsize=4)
-def _places(height: int, width: int) -> Flow:
+def pixel_places(height: int, width: int) -> Flow:
     return np.stack(np.meshgrid(np.arange(width, dtype=np.float32), np.arange(height, dtype=np.float32)), axis=-1)
 
 
@@ -81,7 +81,7 @@ class Path:
             to_key = rest + warped(to_key, rest)
         agreement = np.exp(-_squared(back + warped(forth, back)) / (4 + 0.2 * _squared(back)))
         unbroken = warped(self.unbroken, back) * np.where(agreement > 0.8, 1, agreement)
-        inside = cv2.inRange(to_key + _places(*frame.shape), (-1, -1), frame.shape[::-1]) > 0  # type: ignore[call-overload]
+        inside = cv2.inRange(to_key + pixel_places(*frame.shape), (-1, -1), frame.shape[::-1]) > 0  # type: ignore[call-overload]
         trust = np.maximum(unbroken, LEAST_UNBROKEN) * inside * similarity(warped(self.key, to_key), frame, blur=2.5, levels=12)
         return Path(self.key, to_key, unbroken, cv2.GaussianBlur(trust, (0, 0), 1.5), self.length + 1)
 

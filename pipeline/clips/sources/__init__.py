@@ -100,6 +100,8 @@ class Footage:
     """Whether an instance id means the same object in all frames."""
     crop: Callable[[range], list[Box]] | None = None
     """Returns how to crop each frame of a clip. All boxes have the same size. Raises InputError if the clip cannot be used."""
+    box: Box | None = None
+    """The crop, if all clips have the same. It is stored with them, together with one whole frame."""
 
 
 def items_of(source: params.Source, files: list[str]) -> list[Item]:

@@ -10,6 +10,7 @@ import hashlib
 import re
 from collections import Counter
 from dataclasses import replace
+from itertools import islice, pairwise
 from pathlib import Path, PurePosixPath
 
 import numpy as np
@@ -19,6 +20,7 @@ from pipeline.clips import face_tracking, splits
 from pipeline.clips.sources import Box, Footage, Item, item_name, videos
 from pipeline.errors import InputError
 from pipeline.io import folders, video
+from pipeline.progress import notice
 
 MANIPULATED = {"manipulated_sequences", "altered", "mask", "masks"}
 """Names of folders with manipulated videos."""
@@ -33,6 +35,7 @@ def items(source: params.FaceForensics, files: list[str]) -> list[Item]:
         for file in _originals(source, videos.video_files(files, folders.root(Path(source.path).expanduser())))
     }
     face = source.model_dump(include={"face_every", "face_lost", "face_enlarge", "face_follow"})
+    face |= {"one_crop": True} if source.one_crop else {}
     stems = Counter(PurePosixPath(file).stem for file in default)
     names = {file: path.stem if stems[path.stem] == 1 else str(path.with_suffix("")) for file in default if (path := PurePosixPath(file))}
     return [
@@ -50,7 +53,23 @@ def open_item(item: Item, root: Path) -> Footage:
         track = face_tracking.track_in_clip(faces, frames, values["face_lost"])
         return crop_boxes(track, frames, values["face_follow"], values["face_enlarge"], size.height, size.width)
 
-    return replace(videos.open_item(item, root), crop=crop)
+    footage = videos.open_item(item, root)
+    return _longest_shot(footage, faces, item, size) if values.get("one_crop") else replace(footage, crop=crop)
+
+
+def _longest_shot(footage: Footage, faces: face_tracking.Faces, item: Item, size: video.VideoProperties) -> Footage:
+    """Returns the longest shot that mostly shows a face, with one square around it."""
+    shots = [range(*ends) for ends in pairwise([0, *footage.shots, footage.num_frames])]
+    tracks = {shot: face_tracking.main_track({t: found for t, found in faces.items() if t in shot}) for shot in shots}
+    shot = max(shots, key=lambda shot: (2 * len(tracks[shot]) * item.parameters["face_every"] >= len(shot), len(shot)))
+    if not tracks[shot]:
+        raise InputError(f"{item.files[0]}: no face was found, but a portrait needs one")
+    if len(shots) > 1:
+        notice(f"{item.files[0]} has {len(shots)} shots; a portrait uses the longest with a face, frames {shot.start} to {shot[-1]}")
+    box = crop_boxes(tracks[shot], shot, None, item.parameters["face_enlarge"], size.height, size.width)[0]
+    box = replace(box, width=box.width // 2 * 2, height=box.height // 2 * 2)  # video needs even sizes
+    frames = islice(footage.frames, shot.start, shot.stop)
+    return Footage(frames, len(shot), footage.frames_per_second, crop=lambda clip: [box] * len(clip), box=box)
 
 
 def person(file: str) -> str:

@@ -16,7 +16,7 @@ from pipeline.io.video.writing import checked_frames
 from pipeline.progress import notice, track
 from pipeline.trained.edit.rendering import Look, render
 from pipeline.trained.folder import FINDING
-from pipeline.trained.model import GivenMaps, Model
+from pipeline.trained.model import GivenMaps, Model, Options
 from pipeline.trained.video_maps import rereadable
 
 THUMBNAIL = 128, 128
@@ -27,7 +27,7 @@ MEAN_DIFFERENCE, LARGEST_DIFFERENCE = 2.5, 24
 class EditModel(Model):
     takes_only_video = "it is an edit, which changes the frames of a video"
 
-    def _translate(self, frames: Iterable[Picture], seed: int) -> Iterator[Picture]:
+    def _translate(self, frames: Iterable[Picture], options: Options) -> Iterator[Picture]:
         """Yields each frame edited, at its own size."""
         if not (finding := self.folder.finding(self.kind)):
             raise InputError(f"{self.name} is not complete ({FINDING} is missing): export it again in its project with `vid2vid export`")

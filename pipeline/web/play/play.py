@@ -10,6 +10,7 @@ from tempfile import TemporaryDirectory
 from threading import Thread
 
 from pipeline import launch, params, paths
+from pipeline.conditions.landmarks import Landmarks
 from pipeline.errors import InputError
 from pipeline.io import outputs
 from pipeline.report import model_card
@@ -17,9 +18,12 @@ from pipeline.synthesis import pretrained
 from pipeline.trained.folder import ModelFolder
 from pipeline.trained.generator import TrainedGenerator
 from pipeline.trained.onnx.run_model import Model
+from pipeline.trained.portrait.animation import Animation
+from pipeline.trained.portrait.references import References
 from pipeline.web import local_page
 from pipeline.web.play import page
 from pipeline.web.play.model import TrainedModel
+from pipeline.web.play.portrait import LivePortrait
 from pipeline.web.play.server import Player, application
 
 
@@ -31,6 +35,11 @@ def play(model: str, size: str | None, port: int | None, browser: bool) -> None:
             raise InputError(f"--size: {model} is an exported model of one size: export it again with another --size")
         return local_page.serve(application(folder, None), listener, does, browser)
     trained = TrainedModel(model, _size(size))
+    if trained.kind.has(Landmarks):
+        with TemporaryDirectory() as described:
+            animation = Animation(trained.generator.network, References.load(trained.networks))
+            live = LivePortrait(trained.name, animation, Path(described))
+            return local_page.serve(application(Path(described), live.camera, Player(live)), listener, does, browser)
     if exported := trained.exported():
         return local_page.serve(application(exported, trained.camera(exported)), listener, does, browser)
     with TemporaryDirectory() as described:
@@ -83,9 +92,12 @@ def export(model: str, folder: Path, onnx: bool, size: str | None, licence: str 
     if licence:
         raise InputError("--licence is for the model card, which --onnx does not write")
     outputs.require_new_folder("FOLDER", folder)
+    trained = TrainedModel(model, _size(size))
+    if trained.kind.has(Landmarks):
+        raise InputError(f"{model} is a portrait, which has no ONNX form: export it without --onnx, or train a model with --task face")
     print("converting the model to ONNX takes about a minute", flush=True)
     with outputs.replacing(folder) as unfinished:
-        TrainedModel(model, _size(size)).write(unfinished)
+        trained.write(unfinished)
         page.write(unfinished)
     print(f"{folder} is ready. Try it: python -m http.server --directory {folder}, then open http://localhost:8000")
 

@@ -16,6 +16,7 @@ from pipeline.errors import InputError
 from pipeline.trained.onnx.run_model import Model
 from pipeline.trained.onnx.step_module import StepByStep
 from pipeline.web.local_page import GUARD
+from pipeline.web.play.portrait import LivePortrait
 
 KEPT_VIDEOS = 8
 """Each open page has a video of its own. Those that nobody has continued for longest are forgotten."""
@@ -24,7 +25,7 @@ KEPT_VIDEOS = 8
 class Player:
     """Runs one step after another, for several pages."""
 
-    def __init__(self, model: Model | StepByStep) -> None:
+    def __init__(self, model: Model | StepByStep | LivePortrait) -> None:
         self.model, self.lock = model, Lock()
         self.states: dict[str, dict[str, np.ndarray]] = {}
         """By video."""

@@ -38,6 +38,7 @@ def test_a_face_makes_the_movements_of_another_one(project):
     found[4] = np.nan  # no face
     write(project / "new", found, missing=[4])
     (project / "fitted").mkdir()
+    arrays.write(project / "fitted/frames.zip", {"cuts": []})
     source = load_or_released().example("faceforensics").source
     assert source.test_share and not Face().usual("anna", source)  # many people
     usual = Face().usual("anna", source.model_copy(update={"test_share": 0.0}))

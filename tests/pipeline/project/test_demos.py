@@ -1,4 +1,4 @@
-"""The videos of `make demo-face` and `make demo-person`."""
+"""The videos of the demos."""
 
 import shutil
 
@@ -14,8 +14,9 @@ from tests.conftest import REPOSITORY
 
 @pytest.mark.parametrize("name", demos.DEMOS)
 def test_the_videos_have_the_chosen_parts(name):
-    demo, found = demos.DEMOS[name], video.properties(weights.path_of(name))
-    assert found.num_frames >= demo.frames.stop and found.height >= demo.rows.stop and found.width >= demo.columns.stop
+    demo = demos.DEMOS[name]
+    found = video.properties(weights.path_of(demo.video))
+    assert found.num_frames >= demo.frames.stop and found.height >= (demo.rows.stop or 0) and found.width >= (demo.columns.stop or 0)
 
 
 def test_the_data_set_is_added_once_with_the_chosen_part_of_the_video(project, monkeypatch):
@@ -24,7 +25,7 @@ def test_the_data_set_is_added_once_with_the_chosen_part_of_the_video(project, m
     frames = [np.full((64, 96, 3), 4 * t, np.uint8) for t in range(60)]
     video.write_mp4(project / "packaged.mp4", frames, "25/1", crf=1)
     monkeypatch.setattr(weights, "path_of", lambda name: project / "packaged.mp4")
-    monkeypatch.setitem(demos.DEMOS, "demo", demos.Demo("edges", range(10, 50), slice(0, 48), slice(16, 80)))
+    monkeypatch.setitem(demos.DEMOS, "demo", demos.Demo("edges", "demo", range(10, 50), slice(0, 48), slice(16, 80)))
     demos.add_missing("demo")
     demos.add_missing("demo")
     entry = load(paths.PARAMS).entry("demo")

@@ -19,3 +19,5 @@ class Landmarks:
 
     locate: Callable[[Frames], Float32[np.ndarray, "t 68 2"]]
     """(x, y) in pixels, in the order of the 300-W annotation; NaN in frames without the face."""
+    sketches: bool = True
+    """Whether the stage draws them. Otherwise it only stores them."""

@@ -32,7 +32,7 @@ const model = await Model.open(say).catch(error => {
 const { about, arrays } = model, { width, height } = about;
 const paintable = 'label' in about.inputs || about.inputs.edge?.shape[2] === 1;
 const classes = 'label' in about.inputs ? about.classes : LINES;
-const drawnMaps = (arrays.label ?? arrays.edge ?? arrays.pose).map((ids, t) => ({ ids, instances: arrays.instance?.[t] ?? new Int32Array(width * height) }));
+const drawnMaps = (arrays.label ?? arrays.edge ?? arrays.pose ?? arrays.landmarks).map((ids, t) => ({ ids, instances: paintable && (arrays.instance?.[t] ?? new Int32Array(width * height)) }));
 const painting = paintable && new Painting(width, height, classes, drawnMaps, arrays.label && arrays.edge, model.things);
 const film = new Film($('film'), width, height, about.people ? 'generated' : '');
 const camera = new Camera();
@@ -81,7 +81,8 @@ async function next() {
   if (!now.camera) {
     const rgb = await model.frame(mapsNow(), now.video, now.look);
     if (now.shown !== now.time) showMap();
-    if (!paintable) map.putImageData(asImage(arrays.edge?.[now.time % drawnMaps.length] ?? arrays.pose[now.time % drawnMaps.length]), 0, 0);
+    if (arrays.landmarks) showPoints(arrays.landmarks[now.time % drawnMaps.length]);
+    else if (!paintable) map.putImageData(asImage(arrays.edge?.[now.time % drawnMaps.length] ?? arrays.pose[now.time % drawnMaps.length]), 0, 0);
     return rgb;
   }
   if (!about.server) {
@@ -94,6 +95,14 @@ async function next() {
   map.putImageData(asImage(drawing), 0, 0);
   now.shown = null;
   return rgb;
+}
+
+// The landmarks of a portrait: x and y, from -1 to 1.
+function showPoints(points) {
+  map.fillStyle = 'black';
+  map.fillRect(0, 0, width, height);
+  map.fillStyle = 'white';
+  for (let at = 0; at < points.length; at += 2) map.fillRect((points[at] + 1) * width / 2, (points[at + 1] + 1) * height / 2, width / 120, width / 120);
 }
 
 // The first channel of maps that nobody draws, or their first three, as a picture.

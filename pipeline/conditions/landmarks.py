@@ -1,0 +1,63 @@
+"""The landmarks of a face alone, which a portrait sees as masks of its parts: uint8 `h w 6`. See pipeline/trained/portrait/."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any
+
+import numpy as np
+from jaxtyping import Float32
+
+from pipeline.conditions.condition import Condition, Picture
+from pipeline.conditions.finding import Finding
+from pipeline.errors import InputError
+from pipeline.extraction import face_shape
+from pipeline.extraction.pose_map import Dropped
+from pipeline.io import arrays
+
+SIDE = 384
+"""The faces of other videos are cropped to this size to find their landmarks."""
+COLOURS = np.array([(70, 80, 110), (150, 10, -10), (-200, -70, -80), (180, 170, 140)])
+"""What the first masks add to a picture."""
+
+
+@dataclass(frozen=True)
+class Landmarks(Condition):
+    stage, name, title, finder = "edges", "landmarks", "face landmarks", "face_landmarks"
+    shows_person = True
+
+    @property
+    def channels(self) -> int:
+        return face_shape.MASKS
+
+    @classmethod
+    def stored_in(cls, file: arrays.Clip) -> Condition | None:
+        return None if "edge" in file else cls()
+
+    def read(self, file: arrays.Clip, frames: Sequence[int], dropped: Dropped) -> np.ndarray:
+        side = file.attributes["width"]
+        return np.stack([face_shape.masks(face_shape.from_pixels(points, side), side) for points in file[self.name].take(frames)])
+
+    def description(self) -> dict[str, Any]:
+        return {"landmarks": True}
+
+    @classmethod
+    def described_by(cls, description: dict[str, Any]) -> Condition | None:
+        return cls() if description.get("landmarks") else None
+
+    def draw(self, one: np.ndarray) -> list[Picture]:
+        return [(one[..., : len(COLOURS)] / 255 @ COLOURS).clip(0, 255).astype(np.uint8)]
+
+    def frame_size(self, aspect_ratio: float, finding: Finding) -> tuple[int, int]:
+        return SIDE, SIDE
+
+    @staticmethod
+    def of_largest_face(rgb: Picture) -> Float32[np.ndarray, "68 2"]:
+        """For a camera. Returns x and y in pixels."""
+        from pipeline.clips import face_tracking  # slow to import
+        from pipeline.extraction import face_mesh
+
+        faces = face_tracking.detect_faces([rgb], every=1)[0]
+        points = face_mesh.landmarks(rgb, max(faces, key=lambda one: one.right - one.left)) if faces else None
+        if points is None:
+            raise InputError("There is no face in the picture.")
+        return points

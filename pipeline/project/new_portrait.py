@@ -1,0 +1,42 @@
+"""`vid2vid new VIDEO --task portrait`: finds the face's crop, and adds a data set that stores it at its own size."""
+
+from pathlib import Path
+
+from pipeline import params, paths
+from pipeline.clips import raw_files
+from pipeline.clips.sources import items_of, open_item
+from pipeline.errors import InputError
+from pipeline.params.file import load
+from pipeline.project import footage_source, new_dataset, recipes
+from pipeline.project.new_from_footage import fitting_clips
+
+LARGEST = 1024
+
+
+def run(name: str, path: Path, *, quick: bool) -> None:
+    all_params, path = load(paths.PARAMS), path.expanduser().resolve()
+    new_dataset.require_new(name, all_params)
+    if not path.exists():
+        raise InputError(f"{path}: no such folder or file")
+    files = raw_files.names(path)
+    source = footage_source.with_face(footage_source.find(name, path, files, "face", all_params), all_params)
+    source = source.model_copy(update={"one_crop": True})
+    if len(items := items_of(source, files)) > 1:
+        raise InputError(f"{path} has {len(items)} videos, but a portrait is made of one: name that file, or use --task face")
+    print("finding the face", flush=True)
+    footage, recipe = open_item(items[0], raw_files.root(path)), recipes.QUICK_PORTRAIT if quick else recipes.GOOD_PORTRAIT
+    assert footage.box
+    clips, test_frames = fitting_clips({items[0].name: footage}, recipe, all_params.shared(params.Clips))
+    side = max(32, min(footage.box.width, LARGEST))
+    settings = {
+        "source": {"kind": source.kind, **source.model_dump(), "test_frames": test_frames},
+        "clips": {**clips.model_dump(exclude_none=True), "width": side, "height": side},
+        "segmentation": {"backend": None, "weights_from": name},
+        **{stage: {"backend": None} for stage in ("instances", "optical_flow")},
+        "edges": {"backend": "face_landmarks", "smooth": 0.7},  # more would hide blinks
+        "train": recipe.train,
+    }
+    new_dataset.add(name, settings)
+    print(f"{paths.PARAMS} has {name} now:\n  footage   {footage.num_frames} frames; the last {test_frames} are for testing")
+    print(f"  result    {side}x{side}\n  time      {recipes.expected_portrait_time(min(footage.num_frames, recipe.train_frames), side)}")
+    print("A portrait holds photographs of a real person: ask for their consent.")

@@ -1,0 +1,73 @@
+"""Crops a video to the face that drives a model. Each shot has its own crop, because a cut may lead to a closer view."""
+
+from collections.abc import Iterable, Iterator, Sized
+from itertools import pairwise
+
+import numpy as np
+
+from pipeline.clips import face_tracking, scene_cuts, tracking
+from pipeline.clips.face_tracking import Track
+from pipeline.clips.sources import Box
+from pipeline.clips.sources.faceforensics import crop_boxes
+from pipeline.conditions.condition import Picture
+from pipeline.conditions.finding import FaceCrop
+from pipeline.errors import InputError
+from pipeline.io.video.writing import checked_frames
+from pipeline.progress import notice, track
+
+SCENE_THRESHOLD = 3.0
+TOGETHER = 0.3
+"""Another face counts if it is seen in this share of the frames of the largest one."""
+
+
+def cropped_to_face(frames: Iterable[Picture], crop: FaceCrop, face: int | None) -> tuple[Iterator[Picture], tuple[int, ...]]:
+    """Returns squares around the face, and the first frame after each cut. `frames` are read twice. `face` counts from 1 on the left."""
+    faces, shapes = face_tracking.Faces(), list[tuple[int, ...]]()
+
+    def searched() -> Iterator[Picture]:
+        for t, rgb in enumerate(checked_frames(track(frames, "finding the face", len(frames) if isinstance(frames, Sized) else None))):
+            shapes.append(rgb.shape[:2])
+            if t % crop.every == 0:
+                faces[t] = face_tracking.detect_faces([rgb], every=1)[0]
+            yield rgb
+
+    cuts = scene_cuts.shots(searched(), SCENE_THRESHOLD)
+    shots = [range(*ends) for ends in pairwise([0, *cuts, len(shapes)])]
+    people = {shot: _people({t: faces[t] for t in shot if t in faces}) for shot in shots}
+    if not (most := max(map(len, people.values()))):
+        raise InputError("no face was found in the video, but this model needs one")
+    if face is not None and not 1 <= face <= most:
+        raise InputError(f"--face is {face}, but the video shows {most} {'face' if most == 1 else 'faces'} at a time, counted from 1")
+    boxes: list[Box | None] = []
+    others: dict[int, list[np.ndarray]] = {}
+    for shot, tracks in people.items():
+        chosen = _chosen(tracks, face)
+        boxes += crop_boxes(chosen, shot, crop.follow, crop.enlarge, *shapes[0]) if chosen else [None] * len(shot)
+        followed = [face_tracking.smooth_track(one, shot, len(shot), 0.0) for one in tracks if one is not chosen]
+        others |= {t: [one[t] for one in followed] for t in shot if followed}
+    return (_cropped(rgb, boxes[t], others.get(t, [])) for t, rgb in enumerate(checked_frames(frames))), cuts
+
+
+def _people(faces: face_tracking.Faces) -> list[Track]:
+    """Returns the largest face of a shot, then those that are seen together with it."""
+    largest, *others = tracking.track(faces) or [{}]
+    return [largest, *(one for one in others if len(one.keys() & largest.keys()) > TOGETHER * len(largest))] if largest else []
+
+
+def _chosen(tracks: list[Track], face: int | None) -> Track:
+    if len(tracks) < 2:
+        return tracks[0] if tracks else {}
+    from_left = sorted(tracks, key=lambda one: float(np.mean([found.left for found in one.values()])))
+    number = min(face or 1 + from_left.index(tracks[0]), len(tracks))
+    notice(f"the video shows {len(tracks)} faces; number {number} from the left is followed, and --face chooses another")
+    return from_left[number - 1]
+
+
+def _cropped(rgb: Picture, box: Box | None, others: list[face_tracking.Face]) -> Picture:
+    """Covers the other faces, which could be taken for the chosen one. A shot without a face is black."""
+    if box is None:
+        return np.zeros((16, 16, 3), np.uint8)
+    rgb = rgb.copy() if others else rgb
+    for (left, top), (right, bottom) in (np.maximum(one.points, 0).astype(int) for one in others):
+        rgb[top:bottom, left:right] = 128
+    return rgb[box.top : box.top + box.height, box.left : box.left + box.width]

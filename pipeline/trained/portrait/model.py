@@ -1,0 +1,53 @@
+"""The model of a portrait: another face drives it."""
+
+from collections.abc import Iterable, Iterator, Mapping
+from functools import cached_property
+from itertools import pairwise
+
+import numpy as np
+
+from pipeline.conditions.condition import Picture
+from pipeline.errors import InputError
+from pipeline.extraction import face_shape
+from pipeline.io import arrays
+from pipeline.progress import notice, track
+from pipeline.trained.model import GivenMaps, Model, Options
+from pipeline.trained.portrait.animation import Animation
+from pipeline.trained.portrait.driving import Driving, measures
+from pipeline.trained.portrait.references import References
+from pipeline.trained.portrait.whole_frame import in_whole_frame
+
+
+class PortraitModel(Model):
+    takes_only_video = "it is a portrait, which is made of its own footage; a model of the task face takes maps and first frames"
+    has_whole_frame = True
+
+    @cached_property
+    def animation(self) -> Animation:
+        return Animation(self.generator.network, References.load(self.folder.networks))
+
+    def _translate(self, frames: Iterable[Picture], options: Options) -> Iterator[Picture]:
+        references = self.animation.references
+        with arrays.temporary_folder() as temporary:
+            maps = self.find_maps(frames, temporary, options.face)
+            self.report_missing(maps, "the video")
+            theirs = measures(maps.files()["edges"]["landmarks"][:].astype(np.float64))
+            cuts = arrays.reading(temporary / "frames.zip").attributes["cuts"]
+        driving, found = Driving(references.filmed), np.isfinite(theirs).all(axis=1)
+        shots = (theirs[start:stop][found[start:stop]] for start, stop in pairwise([0, *cuts, len(theirs)]))
+        landmarks = np.concatenate([driving.landmarks(shot, shot) for shot in shots if len(shot)])
+        if advice := driving.advice():
+            notice(advice)
+        made = self.animation.frames(landmarks[n] for n in np.maximum(found.cumsum() - 1, 0))  # a missing face is held
+        yield from track(in_whole_frame(made, references) if options.whole_frame else made, "generating", len(theirs))
+
+    def generate(self, maps: GivenMaps, *, seed: int = 0) -> Iterator[Picture]:
+        """The map of a frame is the person's own 68 landmarks, as x and y in pixels of the result."""
+        each = maps["landmarks"] if isinstance(maps, Mapping) else (one["landmarks"] if isinstance(one, Mapping) else one for one in maps)
+        return self.animation.frames(face_shape.from_pixels(_checked(points), self.animation.side) for points in each)
+
+
+def _checked(points: np.ndarray) -> np.ndarray:
+    if np.shape(points) != (68, 2) or not np.isfinite(points).all():
+        raise InputError(f"a portrait needs 68 landmarks (x, y) for each frame, without NaN, but these have the shape {np.shape(points)}")
+    return np.asarray(points, np.float64)

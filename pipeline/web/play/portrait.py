@@ -1,0 +1,60 @@
+"""A portrait on the page of `vid2vid play`. It runs in PyTorch and OpenCV, and needs no conversion."""
+
+import json
+import zlib
+from collections import deque
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+
+from pipeline import visualize
+from pipeline.clips.edits.keys import resized
+from pipeline.conditions.condition import Picture
+from pipeline.conditions.landmarks import Landmarks
+from pipeline.extraction import face_shape
+from pipeline.trained.portrait.animation import Animation
+from pipeline.trained.portrait.driving import HEAD, Driving, measures
+
+EXAMPLE_FRAMES = 120
+REMEMBERED = 300
+"""Number of pictures of a camera that say what is usual for the face before it."""
+STEADY = 0.6
+"""How much the head keeps of its last place and turn in each picture. The expression follows at once."""
+
+
+class LivePortrait:
+    """Has the interface of an exported model: see run_model.py."""
+
+    def __init__(self, name: str, animation: Animation, folder: Path) -> None:
+        """Writes the description and the example to `folder`."""
+        self.animation, self.state = animation, dict[str, np.ndarray]()
+        self._driving, self._seen = Driving(animation.references.filmed), deque[np.ndarray](maxlen=REMEMBERED)
+        example = animation.references.filmed[:EXAMPLE_FRAMES].astype(np.float32)
+        inputs = {"landmarks": {"type": "float32", "count": len(example), "shape": [68, 2]}}
+        self.about: dict[str, Any] = {
+            "name": name,
+            "inputs": inputs,
+            "width": animation.side,
+            "height": animation.side,
+            "frames_per_second": 25,
+        }
+        self.about |= {"people": True, "still": True, "classes": [], "things": 0}
+        (folder / "landmarks.bin").write_bytes(zlib.compress(example.tobytes()))
+        (folder / "model.json").write_text(json.dumps(self.about))
+        usual = animation.references.distances(np.median(animation.references.filmed, axis=0)).sum(axis=0).argmin()
+        visualize.save(folder / "still.png", animation.references.rgb[usual])
+
+    def frame(self, **maps: np.ndarray) -> Picture:
+        points = maps["landmarks"].astype(np.float64)
+        self.state = {"choice": self.animation.chosen(points, self.state.get("choice"))}
+        return self.animation.composed(*self.animation.mixed(points, self.state["choice"]))
+
+    def camera(self, rgb: Picture) -> tuple[dict[str, np.ndarray], Picture]:
+        """Returns the portrait's landmarks for the face in the picture, and a drawing of them."""
+        now = measures(Landmarks.of_largest_face(rgb).astype(np.float64))
+        if self._seen:
+            now[HEAD] = STEADY * self._seen[-1][HEAD] + (1 - STEADY) * now[HEAD]
+        self._seen.append(now)
+        (points,) = self._driving.landmarks(now[None], np.stack(self._seen))
+        return {"landmarks": points}, resized(Landmarks().draw(face_shape.masks(points, 256))[0], (self.animation.side,) * 2)
