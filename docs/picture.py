@@ -1,7 +1,7 @@
 """Makes the README's pictures.
 
 `python -m docs.picture street` uses the included model, and `python -m docs.picture NAME [--video]` the test clips of a finished data set.
-`python -m docs.picture demo-edit` uses the result of `make demo-edit`.
+`python -m docs.picture demo-edit` and `demo-portrait` use the results of these demos.
 """
 
 import sys
@@ -46,6 +46,14 @@ def edit() -> None:
     frames[0].save(FOLDER / "demo-edit.webp", save_all=True, append_images=frames[1:], duration=67, loop=0, quality=70)
 
 
+def portrait() -> None:
+    """Every second frame of the first test clip, generated and real, at their full size."""
+    name = read_index(paths.stage("demo-portrait", "dataset"), "test").iloc[0]["clip"]
+    made, real = (arrays.reading(paths.stage("demo-portrait", stage) / name / "frames.zip")["rgb"] for stage in ("synthesize", "clips"))
+    frames = [grid([[made[t]], [real[t]]]) for t in range(0, len(made), 2)]
+    frames[0].save(FOLDER / "demo-portrait.webp", save_all=True, append_images=frames[1:], duration=67, loop=0, quality=80)
+
+
 def test_clip(dataset: str, *, as_video: bool) -> None:
     """The first test clip: maps, generated frames, real frames. As four frames below each other, or as videos side by side."""
     name, start = read_index(paths.stage(dataset, "dataset"), "test").iloc[0][["clip", "start"]]
@@ -73,7 +81,7 @@ def grid(columns: list[list[np.ndarray]]) -> Image.Image:
 
 
 if __name__ == "__main__":
-    if special := {"street": street, "demo-edit": edit}.get(sys.argv[1]):
+    if special := {"street": street, "demo-edit": edit, "demo-portrait": portrait}.get(sys.argv[1]):
         special()
     else:
         test_clip(sys.argv[1], as_video="--video" in sys.argv)
