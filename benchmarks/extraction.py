@@ -27,10 +27,9 @@ from ruamel.yaml import YAML
 
 from benchmarks.measure import PARAMS, print_table
 from pipeline import paths
-from pipeline.clips import face_tracking, raw_files
+from pipeline.clips import face_mesh, face_tracking, raw_files
 from pipeline.clips.face_tracking import Face
 from pipeline.engine import runner
-from pipeline.extraction import face_mesh
 from pipeline.extraction.backends.optical_flow import Measure, opencv_dis, torchvision_raft
 from pipeline.extraction.optical_flow import at_scale
 from pipeline.io.images import read_frames

@@ -91,8 +91,10 @@ class Face(Condition):
         return "the movements of the face are given to the person in the training"
 
     def in_picture(self, finding: Finding, usual: Usual) -> Callable[[Picture], np.ndarray]:
-        from pipeline.clips import face_tracking  # slow to import
-        from pipeline.extraction import face_mesh
+        from pipeline.clips import (
+            face_mesh,
+            face_tracking,  # slow to import
+        )
 
         follow = face_tracking.follower(finding.face_crop.enlarge if finding.face_crop else ENLARGE)
 

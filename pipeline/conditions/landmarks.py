@@ -53,8 +53,10 @@ class Landmarks(Condition):
     @staticmethod
     def of_largest_face(rgb: Picture) -> Float32[np.ndarray, "68 2"]:
         """For a camera. Returns x and y in pixels."""
-        from pipeline.clips import face_tracking  # slow to import
-        from pipeline.extraction import face_mesh
+        from pipeline.clips import (
+            face_mesh,
+            face_tracking,  # slow to import
+        )
 
         faces = face_tracking.detect_faces([rgb], every=1)[0]
         points = face_mesh.landmarks(rgb, max(faces, key=lambda one: one.right - one.left)) if faces else None

@@ -3,8 +3,7 @@
 import numpy as np
 from jaxtyping import Float32
 
-from pipeline.clips import face_tracking
-from pipeline.extraction import face_mesh
+from pipeline.clips import face_mesh, face_tracking
 from pipeline.extraction.backends.edges import Frames, Landmarks
 from pipeline.prefetch import ahead
 

@@ -7,8 +7,7 @@ import numpy as np
 import pytest
 
 from benchmarks import extraction
-from pipeline.clips import face_tracking
-from pipeline.extraction import face_mesh
+from pipeline.clips import face_mesh, face_tracking
 from pipeline.io import video
 
 MIRRORED = [*range(16, -1, -1), *range(26, 16, -1), *range(27, 31), *range(35, 30, -1), 45, 44, 43, 42, 47, 46, 39, 38, 37, 36, 41, 40]

@@ -1,0 +1,99 @@
+"""Finds the keypoints of body, hands and face in the frames of a video, with MediaPipe's networks."""
+
+from math import atan2, hypot
+from operator import itemgetter
+
+import numpy as np
+from jaxtyping import Float32, UInt8
+
+from pipeline.clips import face_mesh
+from pipeline.clips.face_tracking import Face
+from pipeline.io.keypoints import FACE, LEFT_HAND, RIGHT_HAND, person
+from pipeline.weights.mediapipe import Detector, Square, network
+
+DETECTOR = Detector("person_detector", layers=((28, 2), (14, 2), (7, 6)), min_score=0.3)
+
+MIN_SCORE = 0.5
+"""People and hands with a lower score are ignored, and points with a lower probability of being inside the frame."""
+
+BODY_25 = {0: 0, 2: 16, 5: 15, 7: 18, 8: 17, 11: 5, 12: 2, 13: 6, 14: 3, 15: 7, 16: 4, 23: 12, 24: 9, 25: 13, 26: 10, 27: 14, 28: 11}
+BODY_25 |= {29: 21, 30: 24, 31: 19, 32: 22}
+"""MediaPipe's number of a point -> its number in BODY_25. MediaPipe has no small toes."""
+
+SAME_PERSON = 0.2
+"""Regions show the same person if their centres are closer than this, relative to their size."""
+
+HEAD, EYES = slice(0, 11), (5, 2)
+HANDS = ((LEFT_HAND, [15, 17, 19]), (RIGHT_HAND, [16, 18, 20]))
+"""Wrist, base of the little finger and base of the index finger."""
+
+HIPS, CIRCLE = 33, 34
+"""Two more points: the middle of the hips, and the top of a circle around the whole person."""
+
+BODY_MARGIN, HAND_MARGIN = 1.25, 2.7
+"""Size of the networks' input regions, relative to a circle around the body, or around the palm."""
+
+
+class People:
+    """Finds the people in successive frames."""
+
+    def __init__(self) -> None:
+        self._last: list[Square] = []  # around the people in the frame before
+
+    def find(self, rgb: UInt8[np.ndarray, "h w 3"]) -> list[tuple[Float32[np.ndarray, "137 3"], float]]:
+        """Returns the keypoints and the score of each."""
+        found = [network("person_points").points(rgb, region, values=5) for region in _regions(rgb, self._last)]
+        found = [(points, score) for points, score in found if score >= MIN_SCORE]
+        self._last = [Square.between(points[HIPS, :2], points[CIRCLE, :2], BODY_MARGIN) for points, _ in found]
+        return [(_keypoints(rgb, points), score) for points, score in found]
+
+
+def _regions(rgb: UInt8[np.ndarray, "h w 3"], last: list[Square]) -> list[Square]:
+    """Finds a square around each person. People whom the detector misses are searched where they were in the frame before (`last`).
+
+    Searches wide frames in overlapping parts, because the detector misses people who are small.
+    """
+    height, width = rgb.shape[:2]
+    parts = 1 + max(0, round(2 * (width / height - 1)))
+    part = width if parts == 1 else height
+    found: list[tuple[float, Square]] = []  # with the distance from the middle of the part
+    for left in map(int, np.linspace(0, width - part, parts)):
+        offset = np.array([left, 0], np.float32)
+        for _, _, hips, circle, *_ in DETECTOR.detect(np.ascontiguousarray(rgb[:, left : left + part])):
+            region = Square.between(hips + offset, circle + offset, BODY_MARGIN)
+            found.append((abs(region.x - left - part / 2), region))
+    regions: list[Square] = []
+    for region in [*(region for _, region in sorted(found, key=itemgetter(0))), *last]:
+        if all(hypot(region.x - other.x, region.y - other.y) > SAME_PERSON * other.side for other in regions):
+            regions.append(region)
+    return regions
+
+
+def _keypoints(rgb: UInt8[np.ndarray, "h w 3"], points: Float32[np.ndarray, "39 5"]) -> Float32[np.ndarray, "137 3"]:
+    """`points` have x, y, depth, and logits of being visible and of being inside the frame."""
+    inside = 1 / (1 + np.exp(-points[:, 4].clip(-50, 50)))
+    body = np.column_stack([points[:, :2], np.where(inside >= MIN_SCORE, inside, 0)])
+    keypoints = person(body[list(BODY_25)], tuple(BODY_25.values()))
+    for place, palm in HANDS:
+        if body[palm, 2].all():
+            keypoints[place] = _hand(rgb, *body[palm, :2])
+    x, y = (body[EYES[1], :2] - body[EYES[0], :2]).tolist()
+    (left, top), (right, bottom) = body[HEAD, :2].min(axis=0).tolist(), body[HEAD, :2].max(axis=0).tolist()
+    face = face_mesh.landmarks(rgb, Face(left, top, right, bottom, atan2(y, x)))
+    if face is not None:
+        pupils = face[36:42].mean(axis=0), face[42:48].mean(axis=0)  # the middle of each eye, because the mesh has no pupils
+        keypoints[FACE] = np.column_stack([np.stack([*face, *pupils]), np.ones(70)])
+    return keypoints
+
+
+def _hand(
+    rgb: UInt8[np.ndarray, "h w 3"], wrist: Float32[np.ndarray, "2"], little: Float32[np.ndarray, "2"], index: Float32[np.ndarray, "2"]
+) -> Float32[np.ndarray, "21 3"]:
+    """Returns zeros if no hand is visible."""
+    middle = (2 * index + little) / 3  # the base of the middle finger
+    palm = Square.between(middle, 2 * middle - wrist, HAND_MARGIN)  # its upper side is where the fingers are
+    (centre, lower), _ = network("hand_region").points(rgb, palm, values=2)
+    points, score = network("hand_points").points(rgb, Square.between(centre, 2 * centre - lower))
+    if score < MIN_SCORE:
+        return np.zeros((21, 3), np.float32)
+    return np.column_stack([points[:, :2], np.full(21, score, np.float32)])
