@@ -14,8 +14,8 @@ from jaxtyping import Float
 
 from benchmarks.measure import print_table
 from pipeline import params, paths
+from pipeline.conditions.body_fit import body_points
 from pipeline.conditions.maps import Maps
-from pipeline.conditions.pose import body_points
 from pipeline.io import arrays, manifest
 from pipeline.params.file import load
 from pipeline.trained.folder import ModelFolder

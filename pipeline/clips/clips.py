@@ -48,6 +48,8 @@ def run_item(item: Item, root: Path, out: Path, p: params.Clips, made_by: dict[s
         labelled = clip_files.write(fitted, out / about["clip"], footage, {**made_by, **about, "source_kind": item.kind})
         if footage.box:
             arrays.write(out / about["clip"] / "whole.zip", about, rgb=[whole.rgb])
+        if footage.write_more:
+            footage.write_more(out / about["clip"], frames, split == "test")
         rows.append({**about, "labelled": labelled, "height": p.height, "width": p.width})
     manifest.write_table(paths.clips_table(out), rows, COLUMNS)
     if left_out:

@@ -10,6 +10,9 @@ from jaxtyping import UInt8
 DETECTOR_WIDTH = 256
 """Wider frames are scaled down to this width, in pixels. This saves time and removes noise."""
 
+USUAL_THRESHOLD = 3.0
+"""For videos that drive a model."""
+
 NEIGHBOURS = 2
 """Each frame is compared with this many before and after it."""
 

@@ -1,30 +1,26 @@
-"""Poses, as uint8 `h w c`: a body surface, a drawing of keypoints or both, and channels with the position (extraction/pose_map.py).
-
-In a new video, the person gets the height and the position of the feet that the person in the training had, in the median over all
-frames, as in "Everybody Dance Now" (arXiv:1808.07371).
-"""
+"""Poses, as uint8 `h w c`: a body surface, a drawing of keypoints or both, and channels with the position (extraction/pose_map.py)."""
 
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 import cv2
 import numpy as np
-from jaxtyping import Float, Float32
 
 from pipeline import params, paths
+from pipeline.clips.figure import boxes
+from pipeline.clips.figure.screen import FILE as SCENE
+from pipeline.clips.figure.screen import Scene
 from pipeline.clips.fit import scaled
+from pipeline.conditions.body_fit import Fit, body_points, find_fit, fit_shots, with_legs
 from pipeline.conditions.condition import Condition, Picture, Usual
 from pipeline.conditions.finding import Finding
 from pipeline.errors import InputError
 from pipeline.extraction import backends, pose_map
 from pipeline.io import arrays, manifest
-from pipeline.io.keypoints import BODY
 
-SEEN = 0.7
-"""Only points that are found in this share of the frames of both videos are compared. For example, the legs may be outside the picture."""
 REMEMBERED = 60
 """Number of pictures of a camera from which the size of a person is estimated."""
 
@@ -68,25 +64,45 @@ class Pose(Condition):
 
     def frame_size(self, aspect_ratio: float, finding: Finding) -> tuple[int, int]:
         """All of the video is searched. `fit` then moves the poses into the frame of the training."""
-        return round(finding.height * aspect_ratio), finding.height
+        height = finding.search_height or finding.height
+        return round(height * aspect_ratio), height
 
     def usual(self, dataset: str, source: params.Source) -> Usual:
-        clips = manifest.clips(paths.stage(dataset, "clips"), "train")
-        files = (arrays.reading(paths.stage(dataset, "pose") / row["clip"] / "pose.zip") for row in clips)
+        clips = [row["clip"] for row in manifest.clips(paths.stage(dataset, "clips"), "train")]
+        files = [arrays.reading(paths.stage(dataset, "pose") / clip / "pose.zip") for clip in clips]
         points = [body_points(file["keypoints"][:][:, 0]) for file in files if "keypoints" in file]
-        return {"body_points": np.concatenate(points)} if points else {}
+        usual: Usual = {"body_points": np.concatenate(points)} if points else {}
+        if points and (scene := Scene.of(paths.stage(dataset, "clips") / clips[0])):
+            around = [arrays.reading(paths.stage(dataset, "clips") / clip / SCENE).attributes["boxes"] for clip in clips]
+            size = np.array([files[0].attributes["width"], files[0].attributes["height"]])
+            usual |= {"background": scene.background, "screen": scene.screen, "boxes": np.concatenate(around), "box_size": size}
+        return usual
 
     def fit(self, found: arrays.Clip, finding: Finding, usual: Usual, out: Path) -> str:
-        fit = find_fit(body_points(found["keypoints"][:][:, 0]), usual["body_points"]) if usual and "keypoints" in found else None
-        how = f"scaled by {fit.scale:.2f}, and moved to where the person in the training stands" if fit else "not scaled"
-        fit = fit or Fit(1.0, (finding.width - found.attributes["width"]) // 2, 0.0)
-        matrix, size = np.array([[fit.scale, 0, fit.right], [0, fit.scale, fit.down]]), (finding.width, finding.height)
-        with arrays.writing(out, {**found.attributes, "width": finding.width, "height": finding.height}) as writer:
-            for name in found.names():
-                for one in found[name]:
-                    writer.append(
-                        name, fit.apply(one) if name == "keypoints" else cv2.warpAffine(one, matrix, size, flags=cv2.INTER_NEAREST)
-                    )
+        """For a cut-out person, the poses are those of a box, and its `Scene` is written beside `out`."""
+        size, attributes = (finding.width, finding.height), {**found.attributes, "width": finding.width, "height": finding.height}
+        trained, width = usual.get("body_points"), finding.width
+        if trained is not None and "background" in usual:
+            trained, width = boxes.out_of(trained, usual["boxes"], *usual["box_size"].tolist()), usual["background"].shape[1]
+        people, fits = found["keypoints"][:] if "keypoints" in found else None, None
+        if people is not None and trained is not None:
+            cuts = arrays.reading(out.with_name("frames.zip")).attributes["cuts"]
+            fits = fit_shots(body_points(people[:, 0]), cuts, trained, width)
+        how = _described(fits) if fits else "not scaled"
+        fits = fits or [Fit(1.0, (width - found.attributes["width"]) // 2, 0.0)] * len(found[found.names()[0]])
+        fitted: dict[str, Iterable[np.ndarray]] = {
+            name: map(lambda one, fit: cv2.warpAffine(one, fit.matrix, size, flags=cv2.INTER_NEAREST), found[name], fits)
+            for name in found.names()
+        }
+        if people is not None:
+            fitted["keypoints"] = people = np.stack([fit.apply(one) for one, fit in zip(people, fits, strict=True)])
+            if trained is not None:
+                people[:, 0] = with_legs(people[:, 0], trained)
+            if "background" in usual:
+                scene = Scene(usual["background"], usual["screen"], boxes.following(people[:, 0]))
+                scene.write(out.parent, range(len(people)))
+                fitted["keypoints"] = (boxes.keypoints_in(one, box, *size) for one, box in zip(people, scene.boxes, strict=True))
+        arrays.write(out, attributes, **fitted)
         return f"the person is {how}"
 
     def in_picture(self, finding: Finding, usual: Usual) -> Callable[[Picture], np.ndarray] | None:
@@ -101,47 +117,17 @@ class Pose(Condition):
             keypoints = max(people, key=lambda person: person.score).keypoints
             seen.append(body_points(keypoints))
             if usual and (fit := find_fit(np.stack(seen), usual["body_points"])):
-                keypoints = fit.apply(keypoints)
+                keypoints = with_legs(fit.apply(keypoints), usual["body_points"])
             size = finding.height, finding.width
             return np.concatenate([pose_map.draw_keypoints(keypoints[None], *size), pose_map.position(*size)], axis=-1)
 
         return find if poses.keypoints else None
 
 
-@dataclass(frozen=True)
-class Fit:
-    """x and y become scale * (x, y) + (right, down)."""
-
-    scale: float
-    right: float
-    down: float
-
-    def apply(self, keypoints: Float32[np.ndarray, "*people 137 3"]) -> Float32[np.ndarray, "*people 137 3"]:
-        """Points that were not found stay 0."""
-        places, score = keypoints[..., :2], keypoints[..., 2:]
-        return np.concatenate([np.where(score > 0, places * self.scale + (self.right, self.down), 0), score], axis=-1).astype(np.float32)
-
-
-def body_points(keypoints: Float32[np.ndarray, "*t 137 3"]) -> Float[np.ndarray, "*t 25 2"]:
-    """Returns x and y of the body; NaN = not found."""
-    body = keypoints[..., BODY, :]
-    return np.where(body[..., 2:] > 0, body[..., :2], np.nan).astype(np.float64)
-
-
-def find_fit(person: Float[np.ndarray, "t1 25 2"], trained: Float[np.ndarray, "t2 25 2"]) -> Fit | None:
-    person = person[np.isfinite(person).any(axis=(1, 2))]  # without the frames in which nobody was found
-    if not len(person):
-        return None
-    both = (np.isfinite(person).all(axis=2).mean(axis=0) > SEEN) & (np.isfinite(trained).all(axis=2).mean(axis=0) > SEEN)
-    whole = [points[:, both][np.isfinite(points[:, both]).all(axis=(1, 2))] for points in (person, trained)]
-    if both.sum() < 2 or not all(map(len, whole)):
-        return None
-    (height, x, feet), (trained_height, trained_x, trained_feet) = map(_measures, whole)
-    scale = trained_height / max(height, 1.0)
-    return Fit(scale, trained_x - scale * x, trained_feet - scale * feet)
-
-
-def _measures(points: Float[np.ndarray, "t n 2"]) -> tuple[float, float, float]:
-    """Returns the medians of a person's height, x position, and y position of the lowest point."""
-    x, y = points[..., 0], points[..., 1]
-    return float(np.median(np.ptp(y, axis=1))), float(np.median(x.mean(axis=1))), float(np.median(y.max(axis=1)))
+def _described(fits: list[Fit]) -> str:
+    scales = " and ".join(dict.fromkeys(f"{fit.scale:.2f}" for fit in fits))
+    is_held = len(set(fits)) > len({fit.scale for fit in fits})
+    return (
+        f"scaled by {scales}, and moved to where the person in the training stands"
+        + is_held * "; their way is shortened to fit the picture"
+    )

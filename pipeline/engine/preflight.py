@@ -14,6 +14,7 @@ from pipeline.errors import InputError
 from pipeline.extraction import backends
 from pipeline.fingerprint import reached
 from pipeline.params.file import Params
+from pipeline.params.sources import cuts_out
 from pipeline.weights import hub
 
 
@@ -66,7 +67,8 @@ def _unnamed_weights(dataset: str, all_params: Params) -> Iterator[str]:
         yield "efficientnet_lite0-imagenet"
     if architecture == "dinov2":
         yield from ("dinov2-small", *([] if params.has_labels(labelled_by.source) else ["detr-resnet-50", "sam2.1-hiera-tiny"]))
-    if entry.source.kind == "faceforensics" or entry.edges.backend == "face_sketch" or entry.pose.backend == "mediapipe":
+    finds_people = entry.pose.backend == "mediapipe" or cuts_out(entry.source)
+    if finds_people or entry.source.kind == "faceforensics" or entry.edges.backend in ("face_sketch", "face_landmarks"):
         yield from (name for name in weights.table() if name.startswith("mediapipe-"))
 
 

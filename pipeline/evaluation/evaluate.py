@@ -17,7 +17,7 @@ from pipeline.clips.edits import parts
 from pipeline.errors import InputError
 from pipeline.evaluation import edit_scores
 from pipeline.evaluation.metric_names import REAL
-from pipeline.evaluation.scoring import ReadFrame, RealClip, Videos, real_clips, rounded, score
+from pipeline.evaluation.scoring import ReadFrame, RealClip, Videos, WholeClip, real_clips, rounded, score
 from pipeline.extraction.segmenter.iou import confusion, mean_iou
 from pipeline.extraction.segmenter.network import Segmenter
 from pipeline.io import arrays
@@ -45,7 +45,7 @@ def run(
         scores = edit_scores.score(folders, synthesize, root)
         (out / "metrics.json").write_text(json.dumps(scores) + "\n")
         return
-    test = real_clips(clips, optical_flow, dataset, synthesize)
+    test = [WholeClip.of(clip) for clip in real_clips(clips, optical_flow, dataset, synthesize)]
     colours = mean_colours(_training_frames(clips, segmentation, dataset)) if segmentation else None
 
     def videos(clip: RealClip) -> dict[str, ReadFrame]:

@@ -3,6 +3,7 @@
 from collections import defaultdict
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
+from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
@@ -10,6 +11,7 @@ import numpy as np
 from jaxtyping import Float64, UInt8
 
 from pipeline import params, progress
+from pipeline.clips.figure.screen import Scene, real_frames
 from pipeline.errors import InputError
 from pipeline.evaluation import motion_distance, perceptual_distance
 from pipeline.evaluation.frame_metrics import gradient_energy, own_flicker, psnr, squared_error, warping_error
@@ -50,6 +52,25 @@ class RealClip:
         """Opens the video that a synthesis stage made of this clip."""
         rgb = arrays.reading(stage / self.name / "frames.zip")["rgb"]
         return lambda t: rgb[self.given + t]
+
+
+@dataclass(frozen=True)
+class WholeClip(RealClip):
+    """The clip of a cut-out person, whose whole frames are compared."""
+
+    scene: Scene
+
+    def rgb(self, t: int) -> UInt8[np.ndarray, "h w 3"]:
+        return real_frames(self.folder)[self.times[t]]
+
+    def synthesized(self, stage: Path) -> ReadFrame:
+        box = super().synthesized(stage)
+        return lru_cache(2)(lambda t: self.scene.whole(box(t), self.times[t]))
+
+    @classmethod
+    def of(cls, clip: RealClip) -> RealClip:
+        """Returns other clips as they are. The stored optical flow is that of the box, so it is left out."""
+        return cls(clip.name, clip.times, clip.given, clip.folder, None, scene) if (scene := Scene.of(clip.folder)) else clip
 
 
 Videos = Callable[[RealClip], Mapping[str, ReadFrame]]

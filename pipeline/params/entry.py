@@ -8,7 +8,7 @@ from pydantic import Field, model_validator
 
 from pipeline.params import preprocessing, results
 from pipeline.params.section import Section
-from pipeline.params.sources import Cityscapes, Edit, FaceForensics, Paired, SampleStreet, Source, has_labels
+from pipeline.params.sources import Cityscapes, Edit, FaceForensics, Paired, SampleStreet, Source, cuts_out, has_labels
 from pipeline.params.training import Train, TrainImageGenerator
 
 
@@ -85,8 +85,10 @@ def _problems_of_maps(e: Entry) -> Iterator[str]:
             yield f"optical_flow.backend is given, but the source has optical flow for strides {known}, not {e.optical_flow.strides}"
     if e.edges.backend == "face_sketch_given" and not isinstance(e.source, Paired):
         yield "edges.backend is face_sketch_given, but the source has no landmarks: face_sketch finds them"
-    if e.pose.backend == "given" and not isinstance(e.source, Paired):
+    if e.pose.backend == "given" and not (isinstance(e.source, Paired) or cuts_out(e.source)):
         yield "pose.backend is given, but the source has no poses"
+    if cuts_out(e.source) and e.pose.backend != "given":
+        yield "source.cut_out finds the poses itself: set pose.backend to given"
     if e.evaluate.stride not in e.optical_flow.strides:
         yield f"evaluate.stride is {e.evaluate.stride}: it must be one of optical_flow.strides {e.optical_flow.strides}"
 

@@ -78,6 +78,8 @@ class Videos(VideoFiles):
     kind: Literal["videos"]
     test_videos: list[str]
     """Files or folders for testing."""
+    cut_out: bool = False
+    """Clips show only the person, in a box that follows them; results put them before the real background. For one video of one shot."""
 
 
 class FaceForensics(VideoFiles):
@@ -162,6 +164,10 @@ def other_paths(source: Source) -> dict[str, Path]:
     """Returns the settings that name raw data outside of `path`."""
     named = {"keys": source.keys, "truth": source.truth} if isinstance(source, Edit) else {}
     return {setting: Path(path).expanduser() for setting, path in named.items() if path}
+
+
+def cuts_out(source: Source) -> bool:
+    return isinstance(source, Videos) and source.cut_out
 
 
 def has_labels(source: Source) -> bool:

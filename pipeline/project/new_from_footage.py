@@ -10,10 +10,12 @@ from typing import Any
 from pipeline import launch, params, paths
 from pipeline.clips import raw_files
 from pipeline.clips.clips import plan_cuts
-from pipeline.clips.sources import Footage, items_of, open_item
+from pipeline.clips.figure.boxes import ASPECT
+from pipeline.clips.sources import Footage, items_of, open_item, videos
 from pipeline.engine.stages import has_own_model
 from pipeline.errors import InputError
 from pipeline.params.file import Params, load
+from pipeline.params.sources import cuts_out
 from pipeline.progress import notice
 from pipeline.project import edit_params, footage_source, new_dataset
 from pipeline.project.footage_source import Task
@@ -24,6 +26,9 @@ CLIP_FRAMES = (range(40, 19, -1), range(19, 9, -1))
 
 MOST_CUTS = 5
 """In footage with more cuts, no labels are looked for: each scene would get its own."""
+
+BOX_PIXELS = 1.25
+"""The box of a cut-out person may have more pixels than a frame, because the generator has no branch for a background."""
 
 DINOV2 = {"architecture": "dinov2"}
 LIGHT_LINES = {"light_lines": True}
@@ -51,6 +56,12 @@ def run(name: str, path: Path, task: Task, *, quick: bool, weights_from: str | N
     height, width = next(next(iter(footage.values())).frames).rgb.shape[:2]
     frame = frame_size(1.0 if task == "face" else width / height, min(recipe.pixels, width * height))
     source = source.model_copy(update={"test_frames": test_frames})
+    if task == "person" and _can_cut_out(source, files, footage):
+        source, frame = (
+            source.model_copy(update={"cut_out": True}),
+            frame_size(ASPECT, int(min(BOX_PIXELS * recipe.pixels, height**2 * ASPECT))),
+        )
+        maps |= {"pose": {"backend": "given"}, "train": {"generator": {"warping": False}, "optimizer": "muon"}}
     chosen = footage_source.with_face(source, all_params) if task == "face" else source
     settings = {
         "source": {"kind": chosen.kind, **chosen.model_dump()},
@@ -62,6 +73,18 @@ def run(name: str, path: Path, task: Task, *, quick: bool, weights_from: str | N
     if gpu:
         use_gpu()
     _print_choices(name, footage, test_frames)
+
+
+def _can_cut_out(source: params.Videos | params.Frames, files: list[str], footage: Mapping[str, Footage]) -> bool:
+    """Returns whether the footage has one background, and says so if it has not."""
+    if not isinstance(source, params.Videos) or len(footage) > 1 or any(one.shots for one in footage.values()):
+        reason = "The footage is not one video without cuts"
+    elif videos.cut_out_of(items_of(source, files)[0], raw_files.root(Path(source.path))).only_sways():
+        return True
+    else:
+        reason = "The camera moves, or the background has too little detail to tell"
+    notice(f"{reason}, so the model will paint the whole picture, at a small size. For the real background, film one shot from one place.")
+    return False
 
 
 def _print_choices(name: str, footage: Mapping[str, Footage], test_frames: int) -> None:
@@ -83,6 +106,8 @@ def _print_choices(name: str, footage: Mapping[str, Footage], test_frames: int) 
     lines["training"] = (
         f"{num_clips} {'clip' if num_clips == 1 else 'clips'} of {entry.clips.frames} frames, at {entry.clips.width}x{entry.clips.height}"
     )
+    if cuts_out(entry.source):
+        lines["training"] += ", of a box around the person; results have the real background, at the size of the footage"
     lines["testing"] = f"the last {test_frames} frames" + (" of each sequence" if len(footage) > 1 else "")
     lines["time"] = expected_time(entry, sum(len(frames) for _, frames in planned), all_params.machine)
     print(f"{paths.PARAMS} has {name} now:")

@@ -15,6 +15,7 @@ import pandas as pd
 
 from pipeline import params, paths, visualize
 from pipeline.clips.edits import parts
+from pipeline.clips.figure.screen import Scene, real_frames
 from pipeline.conditions.maps import Maps
 from pipeline.evaluation.metric_names import METHOD_LABELS, METRICS, REAL
 from pipeline.io import arrays
@@ -86,13 +87,14 @@ def _write_videos(row: Mapping[Hashable, Any], clips: Path, maps: Maps, synthesi
     name, first, num_frames = row["clip"], row["start"], row["num_frames"]
     real = arrays.reading(clips / name / "frames.zip")
     made = arrays.reading(synthesize / name / "frames.zip")["rgb"]  # begins with frame `first` of the clip
-    clip_maps = maps.of(name)
+    clip_maps, scene, filmed = maps.of(name), Scene.of(clips / name), real_frames(clips / name)
+    whole, placed = (scene.whole, scene.on_black) if scene else (lambda rgb, t: rgb,) * 2
     videos = (
-        Video("made", "made by vid2vid", lambda t: made[t]),
-        Video("maps", f"from these {' and '.join(clip_maps.kind.names())}", lambda t: clip_maps.picture(first + t)),
-        Video("real", name_of_real(real), lambda t: real["rgb"][first + t]),
+        Video("made", "made by vid2vid", lambda t: whole(made[t], first + t)),
+        Video("maps", f"from these {' and '.join(clip_maps.kind.names())}", lambda t: placed(clip_maps.picture(first + t), first + t)),
+        Video("real", name_of_real(real), lambda t: filmed[first + t]),
     )
-    stills = [made[t] for t in np.linspace(0, num_frames - 1, STILLS).round().astype(int).tolist()]
+    stills = [videos[0].frame(t) for t in np.linspace(0, num_frames - 1, STILLS).round().astype(int).tolist()]
     visualize.save(media / f"{name}.stills.png", visualize.side_by_side(stills))
     rate = Fraction(real.attributes["frames_per_second"])
     half_speed = num_frames < 2 * rate  # less than two seconds

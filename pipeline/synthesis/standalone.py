@@ -12,6 +12,7 @@ from jaxtyping import UInt8
 
 from pipeline import launch, params, paths, visualize
 from pipeline.clips import raw_files
+from pipeline.clips.figure.screen import Scene
 from pipeline.clips.sources import image_files
 from pipeline.clips.sources.frames import IMAGES
 from pipeline.conditions.maps import Maps
@@ -77,6 +78,7 @@ def run(
         else:
             stored, own_rate = _maps_of_clip(trained, str(clip))
             frames_per_second = frames_per_second or own_rate
+        scene = Scene.of(paths.stage(trained.name, "clips") / clip if clip else Path(temporary))
         first, given = range(min(len(stored), trained.generator.network.past_frames)), None
         if first_frames:
             given = _read_first_frames(first_frames, len(first), stored.picture(0).shape)
@@ -85,7 +87,7 @@ def run(
                 TrainedImageGenerator(networks_in(image_generator), trained.device), stored, first, trained.device
             )
         for look, result in enumerate(results, start=seed):
-            write(trained.frames_of(stored, name, seed=look, first_frames=given), *result)
+            write(trained.frames_of(stored, name, seed=look, first_frames=given, scene=scene), *result)
 
 
 def prepare_torch(machine: params.Machine, device: str | None) -> str:

@@ -6,6 +6,7 @@ from typing import Any
 
 from pipeline import params, paths
 from pipeline.clips.edits import parts
+from pipeline.clips.figure.screen import Scene
 from pipeline.conditions.landmarks import Landmarks
 from pipeline.conditions.maps import Maps
 from pipeline.extraction import face_shape
@@ -64,9 +65,10 @@ def run_clip(
             made = Animation(generator.network, References.load(paths.networks(train))).frames(points)
         else:
             made = generate(generator, read_one_by_one(maps, frames, generator), device, first_frames, flows)
-        for rgb in made:
+        scene = Scene.of(clips)
+        for t, rgb in enumerate(made, start=frames.start):
             save("rgb", rgb)
-            show(rgb)
+            show(scene.whole(rgb, t) if scene else rgb)
 
 
 def _edit_part(clip: Path, root: Path, generator: TrainedGenerator, out: Path, made_by: dict[str, Any]) -> None:

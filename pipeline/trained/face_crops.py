@@ -15,7 +15,6 @@ from pipeline.errors import InputError
 from pipeline.io.video.writing import checked_frames
 from pipeline.progress import notice, track
 
-SCENE_THRESHOLD = 3.0
 TOGETHER = 0.3
 """Another face counts if it is seen in this share of the frames of the largest one."""
 
@@ -31,7 +30,7 @@ def cropped_to_face(frames: Iterable[Picture], crop: FaceCrop, face: int | None)
                 faces[t] = face_tracking.detect_faces([rgb], every=1)[0]
             yield rgb
 
-    cuts = scene_cuts.shots(searched(), SCENE_THRESHOLD)
+    cuts = scene_cuts.shots(searched(), scene_cuts.USUAL_THRESHOLD)
     shots = [range(*ends) for ends in pairwise([0, *cuts, len(shapes)])]
     people = {shot: _people({t: faces[t] for t in shot if t in faces}) for shot in shots}
     if not (most := max(map(len, people.values()))):
@@ -39,7 +38,7 @@ def cropped_to_face(frames: Iterable[Picture], crop: FaceCrop, face: int | None)
     if face is not None and not 1 <= face <= most:
         raise InputError(f"--face is {face}, but the video shows {most} {'face' if most == 1 else 'faces'} at a time, counted from 1")
     boxes: list[Box | None] = []
-    others: dict[int, list[np.ndarray]] = {}
+    others: dict[int, list[face_tracking.Face]] = {}
     for shot, tracks in people.items():
         chosen = _chosen(tracks, face)
         boxes += crop_boxes(chosen, shot, crop.follow, crop.enlarge, *shapes[0]) if chosen else [None] * len(shot)

@@ -22,6 +22,7 @@ from pipeline.conditions.maps import MapKind, Maps
 from pipeline.errors import InputError, did_you_mean, unreadable
 from pipeline.io import manifest, outputs
 from pipeline.params.file import load
+from pipeline.params.sources import cuts_out
 from pipeline.progress import notice
 from pipeline.weights import hub
 
@@ -64,9 +65,8 @@ class ModelFolder:
             crop = FaceCrop(every=source.face_every, enlarge=source.face_enlarge, follow=source.face_follow)
         stages = {stage: section.model_dump() for one in kind for stage, section in one.stages(self.entry).items()}
         threshold = source.scene_threshold if isinstance(source, params.Edit) else None
-        return Finding(
-            width=self.entry.clips.width, height=self.entry.clips.height, face_crop=crop, stages=stages, scene_threshold=threshold
-        )
+        size = {"width": self.entry.clips.width, "height": self.entry.clips.height, "search_height": 720 if cuts_out(source) else None}
+        return Finding.model_validate({**size, "face_crop": crop, "stages": stages, "scene_threshold": threshold})
 
     def usual(self, kind: MapKind) -> Usual:
         if self.entry:

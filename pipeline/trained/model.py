@@ -2,10 +2,12 @@
 
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
+from itertools import count
 from pathlib import Path
 
 import numpy as np
 
+from pipeline.clips.figure.screen import Scene
 from pipeline.clips.frame_gaps import format_frames
 from pipeline.conditions.condition import Picture
 from pipeline.conditions.maps import Maps
@@ -62,7 +64,8 @@ class Model:
 
     def _translate(self, frames: Iterable[Picture], options: Options) -> Iterator[Picture]:
         with arrays.temporary_folder() as temporary:
-            yield from self.frames_of(self.find_maps(frames, temporary, options.face), "the video", seed=options.seed)
+            maps = self.find_maps(frames, temporary, options.face)
+            yield from self.frames_of(maps, "the video", seed=options.seed, scene=Scene.of(temporary))
 
     def generate(self, maps: GivenMaps, *, seed: int = 0) -> Iterator[Picture]:
         """Yields a frame for the maps of each frame: a dictionary such as {"label": ..., "edge": ...}, or the only map that is needed.
@@ -93,12 +96,15 @@ class Model:
                 notice(how)
         return maps
 
-    def frames_of(self, maps: Maps, name: str, *, seed: int = 0, first_frames: np.ndarray | None = None) -> Iterator[Picture]:
-        """Returns a frame for each of the stored maps. `name` says in messages where they are from."""
+    def frames_of(
+        self, maps: Maps, name: str, *, seed: int = 0, first_frames: np.ndarray | None = None, scene: Scene | None = None
+    ) -> Iterator[Picture]:
+        """Returns a frame for each of the stored maps. `name` says in messages where they are from. `scene`: of a cut-out person."""
         require_suitable(maps, self.generator, name)
         self.report_missing(maps, name)
         stored = read_one_by_one(maps, range(len(maps)), self.generator, seed)
-        return track(generate(self.generator, stored, self.device, first_frames), "generating", len(maps))
+        made = generate(self.generator, stored, self.device, first_frames)
+        return track(map(scene.whole, made, count()) if scene else made, "generating", len(maps))
 
     @staticmethod
     def report_missing(maps: Maps, name: str) -> None:

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator, Sized
 from itertools import chain
 from pathlib import Path
 
+from pipeline.clips import scene_cuts
 from pipeline.clips.fit import scaled
 from pipeline.conditions.condition import Picture
 from pipeline.conditions.finding import Finding
@@ -26,6 +27,9 @@ def write_clip(frames: Iterable[Picture], kind: MapKind, finding: Finding, out: 
         frames = rereadable(frames, out)
         cropped, cuts = cropped_to_face(frames, finding.face_crop, face)
     else:
+        if kind.shows_person:
+            frames = rereadable(frames, out)
+            cuts = scene_cuts.shots(checked_frames(track(frames, "finding cuts", None)), scene_cuts.USUAL_THRESHOLD)
         cropped = checked_frames(frames)
     remaining = track(cropped, "reading the video", len(frames) if isinstance(frames, Sized) else None)
     first = next(remaining)

@@ -102,6 +102,8 @@ class Footage:
     """Returns how to crop each frame of a clip. All boxes have the same size. Raises InputError if the clip cannot be used."""
     box: Box | None = None
     """The crop, if all clips have the same. It is stored with them, together with one whole frame."""
+    write_more: Callable[[Path, range, bool], None] | None = None
+    """Adds files to a clip. Takes its folder, its frames, and whether it is for testing."""
 
 
 def items_of(source: params.Source, files: list[str]) -> list[Item]:

@@ -1,9 +1,11 @@
 """A folder of videos; each file is a sequence. No labels."""
 
 from contextlib import suppress
+from dataclasses import replace
 from fractions import Fraction
 from math import ceil
 from pathlib import Path, PurePosixPath
+from typing import TYPE_CHECKING
 
 from pipeline import params
 from pipeline.clips import scene_cuts, splits
@@ -11,6 +13,9 @@ from pipeline.clips.sources import Footage, Item, SourceFrame, item_name
 from pipeline.errors import InputError
 from pipeline.io import folders, video
 from pipeline.io.video.files import videos_among
+
+if TYPE_CHECKING:
+    from pipeline.clips.figure.cut_out import CutOut
 
 FASTEST = 31
 """Frames per second. Of faster videos, every second or third frame is enough."""
@@ -25,8 +30,11 @@ def items(source: params.Videos, files: list[str]) -> list[Item]:
 
     test = {file for file in found if any(PurePosixPath(file).is_relative_to(name) for name in source.test_videos)}
     default: dict[str, splits.TestFrames] = {file: "all" if file in test else source.test_frames for file in found}
+    if source.cut_out and len(found) > 1:
+        raise InputError(f"source.cut_out is for one video, but {source.path} has {len(found)}: name that file, or set it to false")
+    own = {"cut_out": True} if source.cut_out else {}
     return [
-        Item(item_name(PurePosixPath(file).with_suffix("").as_posix()), source.kind, (file,), parameters(source, file, test_frames))
+        Item(item_name(PurePosixPath(file).with_suffix("").as_posix()), source.kind, (file,), parameters(source, file, test_frames) | own)
         for file, test_frames in splits.test_frames(source, default).items()
     ]
 
@@ -34,12 +42,26 @@ def items(source: params.Videos, files: list[str]) -> list[Item]:
 def open_item(item: Item, root: Path) -> Footage:
     path, frames_per_second = root / item.files[0], item.parameters["frames_per_second"]
     threshold, properties = item.parameters["scene_threshold"], video.properties(path, frames_per_second)
-    return Footage(
+    footage = Footage(
         frames=(SourceFrame(rgb) for rgb in video.frames(path, frames_per_second)),
         num_frames=properties.num_frames,
         frames_per_second=properties.frames_per_second,
         shots=scene_cuts.shots(video.frames(path, frames_per_second), threshold) if threshold else (),
     )
+    if not item.parameters.get("cut_out"):
+        return footage
+    person = cut_out_of(item, root)
+    frames = (SourceFrame(rgb, keypoints=keypoints) for rgb, keypoints in person.in_boxes())
+    return replace(footage, frames=frames, truth=frozenset({"keypoints"}), write_more=person.write)
+
+
+def cut_out_of(item: Item, root: Path) -> "CutOut":
+    from pipeline.clips.figure.cut_out import CutOut  # slow to import
+
+    path, frames_per_second, test_frames = root / item.files[0], item.parameters["frames_per_second"], item.parameters["test_frames"]
+    num_frames = video.properties(path, frames_per_second).num_frames
+    train_frames = 0 if test_frames == "all" else num_frames - test_frames
+    return CutOut(item.files[0], lambda: video.frames(path, frames_per_second), num_frames, train_frames)
 
 
 def rate_to_use(paths: list[Path]) -> float | None:

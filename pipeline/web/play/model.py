@@ -2,10 +2,14 @@
 
 import json
 import shutil
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+import numpy as np
+
 from pipeline import fingerprint, params, paths, weights
+from pipeline.clips.figure import boxes, screen
 from pipeline.conditions.condition import Camera, Condition
 from pipeline.conditions.edges import Edges
 from pipeline.conditions.face import Face
@@ -96,6 +100,13 @@ class TrainedModel:
         used = ("generator.json", "generator.safetensors", *([examples.FILE] if self.shared else []))
         files = {name: fingerprint.file_sha256(self.networks / name) for name in used}
         return fingerprint.key_of({**code, **files, "size": self.size, "about": self._about()})
+
+    def backdrop(self) -> Callable[[np.ndarray], np.ndarray] | None:
+        """For a cut-out person, returns a function that replaces the screen by the background where they usually stand."""
+        if not self.kind.body_channels or "background" not in (usual := self.folder.usual(self.kind)):
+            return None
+        behind = boxes.cut(usual["background"], np.median(usual["boxes"], axis=0), *self.size)
+        return lambda rgb: screen.keyed(rgb, behind, usual["screen"])
 
     def camera(self, exported: Path) -> Camera | None:
         """Returns None for models that need maps that are not found in single pictures, such as labels."""

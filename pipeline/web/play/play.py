@@ -41,10 +41,12 @@ def play(model: str, size: str | None, port: int | None, browser: bool) -> None:
             live = LivePortrait(trained.name, animation, Path(described))
             return local_page.serve(application(Path(described), live.camera, Player(live)), listener, does, browser)
     if exported := trained.exported():
-        return local_page.serve(application(exported, trained.camera(exported)), listener, does, browser)
+        return local_page.serve(
+            application(exported, trained.camera(exported), Player(Model(exported), trained.backdrop())), listener, does, browser
+        )
     with TemporaryDirectory() as described:
         folder = Path(described)
-        player = Player(trained.start(folder))
+        player = Player(trained.start(folder), trained.backdrop())
         Thread(target=_convert, args=(player, model, _size(size)), daemon=True).start()
         does += ", and faster in a minute or two, when the model is converted to ONNX"
         local_page.serve(application(folder, trained.camera(folder), player), listener, does, browser)

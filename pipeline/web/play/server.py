@@ -1,5 +1,6 @@
 """The local web server of `vid2vid play`: the page, the exported model's files, and the model itself, run by ONNX Runtime."""
 
+from collections.abc import Callable
 from pathlib import Path
 from threading import Event, Lock
 
@@ -25,8 +26,9 @@ KEPT_VIDEOS = 8
 class Player:
     """Runs one step after another, for several pages."""
 
-    def __init__(self, model: Model | StepByStep | LivePortrait) -> None:
-        self.model, self.lock = model, Lock()
+    def __init__(self, model: Model | StepByStep | LivePortrait, finish: Callable[[np.ndarray], np.ndarray] | None = None) -> None:
+        """`finish` changes each frame before it is shown."""
+        self.model, self.finish, self.lock = model, finish, Lock()
         self.states: dict[str, dict[str, np.ndarray]] = {}
         """By video."""
         self.has_begun = Event()
@@ -41,7 +43,7 @@ class Player:
             if len(self.states) > KEPT_VIDEOS:
                 del self.states[next(iter(self.states))]
         self.has_begun.set()
-        return rgb.tobytes()
+        return (self.finish(rgb) if self.finish else rgb).tobytes()
 
 
 def application(folder: Path, camera: Camera | None, player: Player | None = None) -> Starlette:

@@ -3,8 +3,9 @@ from pathlib import Path
 import numpy as np
 
 from pipeline import paths
+from pipeline.conditions.body_fit import body_points, find_fit
 from pipeline.conditions.finding import Finding
-from pipeline.conditions.pose import Pose, body_points, find_fit
+from pipeline.conditions.pose import Pose
 from pipeline.extraction import backends, pose_map
 from pipeline.extraction.backends.pose import Person, Poses
 from pipeline.io import arrays, manifest
@@ -38,6 +39,7 @@ def test_a_person_gets_the_height_and_position_of_the_one_in_the_training(projec
         write_pose(paths.stage("dance", "pose") / clip, standing(x, feet=80, height=60))
     write_pose(project / "new", standing(10, feet=40, height=30))
     (project / "moved").mkdir()
+    arrays.write(project / "moved/frames.zip", {"cuts": []})
     usual = Pose(1).usual("dance", load_or_released().example("dance").source)
     assert "scaled by 2.00" in Pose(1).fit(arrays.reading(project / "new/pose.zip"), FINDING, usual, project / "moved/pose.zip")
     file = arrays.reading(project / "moved/pose.zip")

@@ -1,0 +1,97 @@
+"""A cut-out person stands before a screen of one colour, as in a film studio. So the three colours of a frame also hold their outline.
+
+Networks learn the screen at once, and all stages and exported models can treat these frames as any others.
+"""
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+from pathlib import Path
+
+import cv2
+import numpy as np
+from jaxtyping import Float, Float32, UInt8
+
+from pipeline.clips.edits.keys import Picture, as_levels
+from pipeline.clips.figure import boxes
+from pipeline.io import arrays
+
+Colour = UInt8[np.ndarray, "3"]
+SCREENS = np.array([(40, 200, 40), (200, 40, 200), (40, 40, 200)], np.uint8)
+"""Green, magenta and blue."""
+SURE = 0.15, 0.75
+"""A pixel is all person below the first share of the screen's colour, and all background above the second."""
+FILE = "scene.zip"
+
+
+def share_of(screen: Colour, rgb: np.ndarray) -> np.ndarray:
+    """Returns how much of the screen's colour is in each pixel: 1 for the screen itself, 0 or less for grey and for other colours."""
+    high = screen == screen.max()
+    return (rgb[..., high].min(axis=-1).astype(np.float32) - rgb[..., ~high].max(axis=-1)) / np.ptp(screen)
+
+
+def screen_for(colours: UInt8[np.ndarray, "n 3"]) -> Colour:
+    """Returns the screen that is least like these colours of a person."""
+    return min(SCREENS, key=lambda screen: round(float((share_of(screen, colours) > SURE[0]).mean()), 2))
+
+
+def before_screen(rgb: Picture, cover: Float32[np.ndarray, "h w"], screen: Colour) -> Picture:
+    return cv2.blendLinear(rgb, np.broadcast_to(screen, rgb.shape).copy(), cover, 1 - cover)
+
+
+def keyed(rgb: Picture, behind: Picture, screen: Colour) -> Picture:
+    """Replaces the screen, and takes its colour out of the person's outline."""
+    share = share_of(screen, rgb).clip(0, SURE[1])[..., None]
+    cover = np.interp(share[..., 0], SURE, (1, 0)).astype(np.float32)
+    colours, high = (rgb - share * screen) / (1 - share), screen == screen.max()
+    # Skin with a little green is not green, but yellow. So near the outline, the screen's channels may not exceed the mean of the others.
+    near_outline = 1 - cv2.erode(cover, np.ones((max(3, len(rgb) // 80 | 1),) * 2, np.uint8))
+    spill = near_outline * np.maximum(colours[..., high].min(axis=-1) - colours[..., ~high].mean(axis=-1), 0)
+    return cv2.blendLinear(as_levels(colours - spill[..., None] * high.astype(np.float32)), behind, cover, 1 - cover)
+
+
+def laid_over(background: Picture, rgb: Picture, box: boxes.Box, screen: Colour) -> Picture:
+    """Puts a picture of the box into the whole frame, without its screen."""
+    size, whole = rgb.shape[1::-1], background.copy()
+    back = cv2.invertAffineTransform(boxes.into(box, *size))
+    corners = np.array([(0, 0), size]) @ back[:, :2].T + back[:, 2]
+    (left, top), (right, bottom) = corners.astype(int).clip(0, background.shape[1::-1]).tolist()
+    if left < right and top < bottom:
+        back[:, 2] -= left, top
+        large = cv2.warpAffine(rgb, back, (right - left, bottom - top), flags=cv2.INTER_CUBIC, borderValue=screen.tolist())
+        whole[top:bottom, left:right] = keyed(large, whole[top:bottom, left:right], screen)
+    return whole
+
+
+@dataclass(frozen=True)
+class Scene:
+    """What a clip of a cut-out person needs to become whole frames again."""
+
+    background: Picture
+    screen: Colour
+    boxes: Float[np.ndarray, "t 3"]
+    """For each frame of the clip."""
+
+    @classmethod
+    def of(cls, clip: Path) -> "Scene | None":
+        """Returns None for other clips."""
+        if not (clip / FILE).is_file():
+            return None
+        file = arrays.reading(clip / FILE)
+        return cls(file["background"][0], np.array(file.attributes["screen"], np.uint8), np.array(file.attributes["boxes"]))
+
+    def write(self, clip: Path, frames: range, real: Iterable[Picture] = ()) -> None:
+        about = {"screen": self.screen.tolist(), "boxes": self.boxes[frames.start : frames.stop].round(3).tolist()}
+        arrays.write(clip / FILE, about, background=[self.background], rgb=real)
+
+    def whole(self, rgb: Picture, t: int) -> Picture:
+        return laid_over(self.background, rgb, self.boxes[t], self.screen)
+
+    def on_black(self, rgb: Picture, t: int) -> Picture:
+        """For the drawing of a pose."""
+        back = cv2.invertAffineTransform(boxes.into(self.boxes[t], *rgb.shape[1::-1]))
+        return cv2.warpAffine(rgb, back, self.background.shape[1::-1])
+
+
+def real_frames(clip: Path) -> arrays.ArrayView:
+    """Returns the frames of a test clip. Those of a cut-out person are whole and steadied."""
+    return arrays.reading(clip / (FILE if (clip / FILE).is_file() else "frames.zip"))["rgb"]

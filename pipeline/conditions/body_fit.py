@@ -1,0 +1,95 @@
+"""Fits the person of another video to the one in the training.
+
+In each shot, they get the height and the position of the feet that this one had, in the median over all frames, as in "Everybody Dance
+Now" (arXiv:1808.07371).
+"""
+
+from dataclasses import dataclass, replace
+
+import numpy as np
+from jaxtyping import Float, Float32
+from scipy.ndimage import gaussian_filter1d
+
+from pipeline.io.keypoints import BODY
+
+SEEN = 0.7
+"""Only points that are found in this share of the frames of both videos are compared. For example, the legs may be outside the picture."""
+LOWER_BODY = (1, 8), (8, 9), (9, 10), (10, 11), (11, 22), (11, 24), (8, 12), (12, 13), (13, 14), (14, 19), (14, 21)
+"""Limbs from the neck down to the toes and heels."""
+
+
+@dataclass(frozen=True)
+class Fit:
+    """x and y become scale * (x, y) + (right, down)."""
+
+    scale: float
+    right: float
+    down: float
+
+    @property
+    def matrix(self) -> Float[np.ndarray, "2 3"]:
+        return np.array([[self.scale, 0, self.right], [0, self.scale, self.down]])
+
+    def apply(self, keypoints: Float32[np.ndarray, "*people 137 3"]) -> Float32[np.ndarray, "*people 137 3"]:
+        """Points that were not found stay 0."""
+        places, score = keypoints[..., :2], keypoints[..., 2:]
+        return np.concatenate([np.where(score > 0, places * self.scale + (self.right, self.down), 0), score], axis=-1).astype(np.float32)
+
+
+def body_points(keypoints: Float32[np.ndarray, "*t 137 3"]) -> Float[np.ndarray, "*t 25 2"]:
+    """Returns x and y of the body; NaN = not found."""
+    body = keypoints[..., BODY, :]
+    return np.where(body[..., 2:] > 0, body[..., :2], np.nan).astype(np.float64)
+
+
+def find_fit(person: Float[np.ndarray, "t1 25 2"], trained: Float[np.ndarray, "t2 25 2"]) -> Fit | None:
+    person = person[np.isfinite(person).any(axis=(1, 2))]  # without the frames in which nobody was found
+    if not len(person):
+        return None
+    both = (np.isfinite(person).all(axis=2).mean(axis=0) > SEEN) & (np.isfinite(trained).all(axis=2).mean(axis=0) > SEEN)
+    whole = [points[:, both][np.isfinite(points[:, both]).all(axis=(1, 2))] for points in (person, trained)]
+    if both.sum() < 2 or not all(map(len, whole)):
+        return None
+    (height, x, feet), (trained_height, trained_x, trained_feet) = map(_measures, whole)
+    scale = trained_height / max(height, 1.0)
+    return Fit(scale, trained_x - scale * x, trained_feet - scale * feet)
+
+
+def _measures(points: Float[np.ndarray, "t n 2"]) -> tuple[float, float, float]:
+    """Returns the medians of a person's height, x position, and y position of the lowest point."""
+    x, y = points[..., 0], points[..., 1]
+    return float(np.median(np.ptp(y, axis=1))), float(np.median(x.mean(axis=1))), float(np.median(y.max(axis=1)))
+
+
+def fit_shots(person: Float[np.ndarray, "t1 25 2"], cuts: list[int], trained: Float[np.ndarray, "t2 25 2"], width: int) -> list[Fit] | None:
+    """Returns a fit for each frame. A shot without enough points has that of another one."""
+    shots = np.split(person, cuts)
+    found = [find_fit(shot, trained) for shot in shots]
+    if not (some := next(filter(None, found), None)):
+        return None
+    return [one for shot, fit in zip(shots, found, strict=True) for one in _kept_inside(shot, fit or some, width)]
+
+
+def _kept_inside(person: Float[np.ndarray, "t 25 2"], fit: Fit, width: int) -> list[Fit]:
+    """Shortens the way of somebody who would walk out of the picture."""
+    seen = np.flatnonzero(np.isfinite(person).any(axis=(1, 2)))
+    x = person[seen, :, 0] * fit.scale + fit.right
+    if not len(seen) or np.all((np.nanmin(x, axis=1) >= 0) & (np.nanmax(x, axis=1) < width)):
+        return [fit] * len(person)
+    middle = gaussian_filter1d(np.nanmean(x, axis=1), 2, mode="nearest")
+    margin = min(1.2 * float(np.nanmax(np.abs(x - middle[:, None]))), width / 2)
+    ends = np.array([middle.min(), middle.max()])
+    shifts = np.interp(range(len(person)), seen, np.interp(middle, ends, ends.clip(margin, width - margin)) - middle)
+    return [replace(fit, right=fit.right + shift) for shift in shifts.tolist()]
+
+
+def with_legs(keypoints: Float32[np.ndarray, "*t 137 3"], trained: Float[np.ndarray, "t2 25 2"]) -> Float32[np.ndarray, "*t 137 3"]:
+    """Adds missing hips and legs, as they usually stand in the training. The keypoints must have its size."""
+    keypoints = keypoints.copy()
+    for upper, lower in LOWER_BODY:
+        limbs = trained[:, lower] - trained[:, upper]
+        if np.isfinite(limbs).all(axis=1).mean() > SEEN:
+            is_missing = (keypoints[..., upper, 2:] > 0) & (keypoints[..., lower, 2:] == 0)
+            usual = keypoints[..., upper, :] + (*np.nanmedian(limbs, axis=0), 0)
+            keypoints[..., lower, :] = np.where(is_missing, usual, keypoints[..., lower, :])
+    return keypoints

@@ -1,0 +1,56 @@
+import cv2
+import numpy as np
+import pytest
+
+from pipeline.clips.figure import background, boxes, screen
+from pipeline.clips.figure.steady import Steady, moved
+from pipeline.io.keypoints import POINTS
+
+WALL = cv2.resize(np.random.default_rng(0).integers(0, 256, (45, 80, 3), np.uint8), (640, 360), interpolation=cv2.INTER_CUBIC)
+
+
+def test_a_sway_is_found_but_a_pan_and_an_empty_wall_are_not():
+    sway, steady = cv2.getRotationMatrix2D((300, 200), 1.5, 1.01), Steady(WALL)
+    places = np.array([[100.0, 100], [500, 300]])
+    found = steady.find(cv2.warpAffine(WALL, sway, (640, 360)))
+    np.testing.assert_allclose(moved(places @ sway[:, :2].T + sway[:, 2], found), places, atol=0.7)
+    assert steady.find(np.roll(WALL, 200, axis=1)) is None and steady.find(0 * WALL) is None
+
+
+def test_the_background_has_no_rest_of_somebody_who_mostly_stands_still():
+    def frame(left):
+        rgb, free = WALL.copy(), np.ones(WALL.shape[:2], np.uint8)
+        rgb[100:300, left - 2 : left + 42], free[100:300, left : left + 40] = 0, 0  # the outline misses two pixels
+        return rgb, cv2.distanceTransform(free, cv2.DIST_L2, 3) / 200
+
+    np.testing.assert_array_equal(background.background(map(frame, [300] * 18 + [400] * 2)), WALL)
+
+
+def test_what_is_never_seen_gets_the_pattern_around_it():
+    tiles, hidden = np.tile(WALL[:20, :20], (12, 16, 1)), np.zeros((240, 320), bool)
+    hidden[80:160, 140:170] = True
+    filled = background.filled(tiles * ~hidden[..., None], hidden)
+    assert np.abs(filled.astype(int) - tiles)[83:157, 143:167].mean() < 2
+
+
+@pytest.mark.parametrize("shirt", [(240, 240, 230), (30, 160, 60), (150, 40, 170)])
+def test_a_person_comes_back_from_the_screen_without_a_halo(shirt):
+    cover = cv2.GaussianBlur(cv2.circle(np.zeros((360, 640), np.float32), (300, 180), 50, 1, -1), (0, 0), 1).clip(0, 1)
+    person, box = np.full_like(WALL, shirt), np.array([300.0, 180, 200])
+    colour = screen.screen_for(person[0])
+    whole = screen.laid_over(WALL, boxes.cut(screen.before_screen(person, cover, colour), box, 96, 128), box, colour).astype(int)
+    np.testing.assert_array_equal(whole[cv2.dilate(cover, np.ones((5, 5))) == 0], WALL[cv2.dilate(cover, np.ones((5, 5))) == 0])
+    assert np.abs(whole[150:210, 275:325] - shirt).max() <= 2
+    on_grey = screen.laid_over(np.full_like(WALL, 128), boxes.cut(screen.before_screen(person, cover, colour), box, 96, 128), box, colour)
+    assert screen.share_of(colour, on_grey).max() < 0.05
+
+
+def test_the_box_holds_a_walker_and_glides_through_a_gap():
+    keypoints = np.zeros((40, POINTS, 3), np.float32)
+    for t in [*range(15), *range(20, 40)]:
+        keypoints[t, [0, 1, 8, 11]] = [(100 + 5 * t, y, 1) for y in (50, 80, 140, 250)]
+    around = boxes.following(keypoints)
+    np.testing.assert_allclose(around[10:30, 0], 100 + 5 * np.arange(10, 30), atol=0.1)
+    inside = boxes.keypoints_in(keypoints[25], around[25], 96, 128)[[0, 11]]
+    assert 8 < inside[0, 1] < 16 and 115 < inside[1, 1] < 124
+    np.testing.assert_allclose(boxes.out_of(inside[None, :, :2], around[25:26], 96, 128)[0], [(225, 50), (225, 250)], atol=1e-3)

@@ -1,0 +1,65 @@
+"""From `vid2vid new --task person` to a video that another person drives, with real footage and a few steps of training."""
+
+import json
+from pathlib import Path
+
+import cv2
+import numpy as np
+import pytest
+from starlette.testclient import TestClient
+
+import vid2vid
+from pipeline import paths, weights
+from pipeline.__main__ import main
+from pipeline.clips.figure.screen import Scene, share_of
+from pipeline.io import arrays, manifest, video
+from pipeline.params.file import load
+from pipeline.web import local_page
+from pipeline.web.play import play
+from tests.conftest import change_params
+from tests.gpu_cases import in_order, run
+
+pytestmark = pytest.mark.slow
+
+
+def walking(frames: range) -> list[np.ndarray]:
+    """From the video of the demos, at half its size."""
+    return [rgb[500:972:2, :1496:2].copy() for rgb in video.Video(weights.path_of("demo-person")).read(frames)]
+
+
+def test_a_moving_camera_gets_the_settings_for_the_whole_picture(project, capsys):
+    video.write_mp4(Path("pan.mp4"), [rgb[:, 12 * t : 12 * t + 256] for t, rgb in enumerate(walking(range(90, 130)))], "25/1", 14)
+    main(["new", "pan.mp4", "--task", "person", "--name", "pan", "--quick"])
+    assert "The camera moves" in capsys.readouterr().err and not load(paths.PARAMS).entry("pan").source.cut_out
+
+
+def test_a_person_is_cut_out_and_put_back(project, monkeypatch):
+    filmed = walking(range(70, 170))[::2]
+    video.write_mp4(Path("ben.mp4"), filmed, "25/1", 14)
+    main(["new", "ben.mp4", "--task", "person", "--name", "ben", "--quick"])
+    changes = {"clips": {"width": 72, "height": 96}, "train": {"earlier_phases": [], "steps": 1}, "evaluate": {"pairs": 1}}
+    change_params(paths.PARAMS, {"machine": {"workers": 1, "threads": 1}, "datasets": {"ben": changes}})
+    run("ben", *in_order(["report"]))
+
+    clips = paths.stage("ben", "clips")
+    clip = clips / manifest.clips(clips, "test")[0]["clip"]
+    scene, last = Scene.of(clip), arrays.reading(clip / "frames.zip")["rgb"][-1]
+    assert cv2.PSNR(scene.background, np.median(filmed, axis=0).astype(np.uint8)) > 30
+    assert cv2.PSNR(scene.whole(last, -1), filmed[-1]) > cv2.PSNR(scene.background, filmed[-1]) + 1
+    assert json.loads((paths.stage("ben", "evaluate") / "metrics.json").read_text())["vid2vid"]["psnr"] > 18
+    assert video.properties(paths.stage("ben", "synthesize") / clip.name / "video.mp4").width == 748
+
+    main(["export", "ben", "model"])
+    made = list(vid2vid.load("model").translate([rgb[:, ::-1].copy() for rgb in filmed[20:26]]))
+    changed = (made[-1] != scene.background).any(axis=(0, 2))
+    assert len(made) == 6 and 20 < changed.sum() < 250
+
+    def visit(application, listener, *_):
+        listener.close()
+        answer = TestClient(application, base_url="http://localhost").post("/frame?video=1", content=bytes(96 * 72 * 15))
+        made.append(np.frombuffer(answer.content, np.uint8).reshape(96, 72, 3))
+
+    monkeypatch.setattr(local_page, "serve", visit)
+    monkeypatch.setattr(play, "_convert", lambda *_: None)
+    main(["play", "model", "--port", "0"])
+    assert share_of(scene.screen, made[6]).max() < 0.3
