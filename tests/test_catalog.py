@@ -9,7 +9,7 @@ CATALOG = changed({})
 
 
 def test_the_catalog_has_an_entry_for_every_kind_of_source():
-    assert {CATALOG.entry(name).source.kind for name in CATALOG.catalog()} == SOURCE_KINDS
+    assert {CATALOG.entry(name).source.kind for name in CATALOG.catalog()} == SOURCE_KINDS - {"edit"}  # only `new` can size an edit
 
 
 @pytest.mark.parametrize(

@@ -64,7 +64,7 @@ def run(name: str, path: Path, task: Task, *, quick: bool, weights_from: str | N
         maps |= {"pose": {"backend": "given"}, "train": {"generator": {"warping": False}, "optimizer": "muon"}}
     chosen = footage_source.with_face(source, all_params) if task == "face" else source
     settings = {
-        "source": {"kind": chosen.kind, **chosen.model_dump()},
+        "source": {"kind": chosen.kind, **chosen.model_dump(exclude_defaults=True)},
         "clips": {**clips.model_dump(exclude_none=True), "width": frame[0], "height": frame[1]},
         **maps,
         "train": {**recipe.train, **maps.get("train", {})},

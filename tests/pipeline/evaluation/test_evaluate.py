@@ -29,7 +29,8 @@ def scores(tmp_path_factory) -> dict:
 
 def test_real_video_has_perfect_scores(scores):
     expected = {"resnet_distance": 0, "flow_distance": 0, "warping_error": 0, "sharpness": 1, "psnr": None}
-    assert scores["real"] == pytest.approx(expected, abs=1e-9)
+    assert {name: scores["real"][name] for name in expected} == pytest.approx(expected, abs=1e-9)
+    assert scores["copy_first_frame"]["own_flicker"] == 0 < scores["real"]["own_flicker"] < 0.001
 
 
 def test_slightly_noisy_frames_have_better_scores_than_trivial_methods(scores):
