@@ -1,7 +1,6 @@
 """Makes the frames of a portrait from landmarks, one after the other, at the size of its footage."""
 
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
 
 import cv2
 import numpy as np
@@ -28,17 +27,6 @@ Layers = tuple[list[int], np.ndarray, np.ndarray, np.ndarray]
 """The numbers of the references, and the parts of a `Mix` with the channels last."""
 
 
-@contextmanager
-def _one_thread() -> Iterator[None]:
-    """The network is small. Further threads of torch would mostly wait, on the core that puts the frames together."""
-    threads = torch.get_num_threads()
-    torch.set_num_threads(1)
-    try:
-        yield
-    finally:
-        torch.set_num_threads(threads)
-
-
 class Animation:
     def __init__(self, network: PortraitNetwork, references: References) -> None:
         self.network, self.references, self.side = network, references, len(references.still)
@@ -52,9 +40,7 @@ class Animation:
             choice = None
             for points in landmarks:
                 choice = self.chosen(points, choice)
-                with _one_thread():
-                    layers = self.mixed(points, choice)
-                yield layers
+                yield self.mixed(points, choice)
 
         return (self.composed(*layers) for layers in ahead(mixes()))
 
