@@ -54,6 +54,12 @@ def test_a_person_is_cut_out_and_put_back(project, monkeypatch):
     changed = (made[-1] != scene.background).any(axis=(0, 2))
     assert len(made) == 6 and 20 < changed.sum() < 250
 
+    first = filmed[20:26]
+    Path("maps").mkdir()
+    assert (
+        not vid2vid.load("model").find_maps([*first, *(np.roll(rgb, 250, axis=1) // 2 for rgb in first)], Path("maps")).missing()
+    )  # a cut
+
     def visit(application, listener, *_):
         listener.close()
         answer = TestClient(application, base_url="http://localhost").post("/frame?video=1", content=bytes(96 * 72 * 15))

@@ -1,11 +1,13 @@
 """Finds cuts in a video with PySceneDetect."""
 
 from collections.abc import Iterable, Iterator
-from itertools import repeat
+from itertools import pairwise, repeat
 
 import cv2
 import numpy as np
 from jaxtyping import UInt8
+
+from pipeline.io import arrays
 
 DETECTOR_WIDTH = 256
 """Wider frames are scaled down to this width, in pixels. This saves time and removes noise."""
@@ -32,6 +34,11 @@ def shots(frames: Iterable[UInt8[np.ndarray, "h w 3"]], threshold: float) -> tup
         # `_padded` adds NEIGHBOURS frames at the start. The frame rate does not matter.
         found.update(cut.frame_num - NEIGHBOURS for cut in detector.process_frame(FrameTimecode(t, fps=25.0), small))
     return tuple(sorted(found))
+
+
+def of_clip(frames: arrays.Clip) -> list[range]:
+    """Returns the shots in a frames.zip. Only that of a video which drives a model can have several."""
+    return [range(*ends) for ends in pairwise([0, *frames.attributes.get("cuts", []), len(frames["rgb"])])]
 
 
 def _padded(frames: Iterable[UInt8[np.ndarray, "h w 3"]]) -> Iterator[UInt8[np.ndarray, "h w 3"]]:

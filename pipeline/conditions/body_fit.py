@@ -43,8 +43,8 @@ def body_points(keypoints: Float32[np.ndarray, "*t 137 3"]) -> Float[np.ndarray,
 
 
 def find_fit(person: Float[np.ndarray, "t1 25 2"], trained: Float[np.ndarray, "t2 25 2"]) -> Fit | None:
-    person = person[np.isfinite(person).any(axis=(1, 2))]  # without the frames in which nobody was found
-    if not len(person):
+    person, trained = _with_somebody(person), _with_somebody(trained)
+    if not (len(person) and len(trained)):
         return None
     both = (np.isfinite(person).all(axis=2).mean(axis=0) > SEEN) & (np.isfinite(trained).all(axis=2).mean(axis=0) > SEEN)
     whole = [points[:, both][np.isfinite(points[:, both]).all(axis=(1, 2))] for points in (person, trained)]
@@ -53,6 +53,10 @@ def find_fit(person: Float[np.ndarray, "t1 25 2"], trained: Float[np.ndarray, "t
     (height, x, feet), (trained_height, trained_x, trained_feet) = map(_measures, whole)
     scale = trained_height / max(height, 1.0)
     return Fit(scale, trained_x - scale * x, trained_feet - scale * feet)
+
+
+def _with_somebody(points: Float[np.ndarray, "t 25 2"]) -> Float[np.ndarray, "fewer 25 2"]:
+    return points[np.isfinite(points).any(axis=(1, 2))]
 
 
 def _measures(points: Float[np.ndarray, "t n 2"]) -> tuple[float, float, float]:
@@ -85,7 +89,7 @@ def _kept_inside(person: Float[np.ndarray, "t 25 2"], fit: Fit, width: int) -> l
 
 def with_legs(keypoints: Float32[np.ndarray, "*t 137 3"], trained: Float[np.ndarray, "t2 25 2"]) -> Float32[np.ndarray, "*t 137 3"]:
     """Adds missing hips and legs, as they usually stand in the training. The keypoints must have its size."""
-    keypoints = keypoints.copy()
+    keypoints, trained = keypoints.copy(), _with_somebody(trained)
     for upper, lower in LOWER_BODY:
         limbs = trained[:, lower] - trained[:, upper]
         if np.isfinite(limbs).all(axis=1).mean() > SEEN:

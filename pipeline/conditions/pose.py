@@ -69,12 +69,12 @@ class Pose(Condition):
 
     def usual(self, dataset: str, source: params.Source) -> Usual:
         clips = [row["clip"] for row in manifest.clips(paths.stage(dataset, "clips"), "train")]
-        files = [arrays.reading(paths.stage(dataset, "pose") / clip / "pose.zip") for clip in clips]
+        files = (arrays.reading(paths.stage(dataset, "pose") / clip / "pose.zip") for clip in clips)
         points = [body_points(file["keypoints"][:][:, 0]) for file in files if "keypoints" in file]
         usual: Usual = {"body_points": np.concatenate(points)} if points else {}
         if points and (scene := Scene.of(paths.stage(dataset, "clips") / clips[0])):
             around = [arrays.reading(paths.stage(dataset, "clips") / clip / SCENE).attributes["boxes"] for clip in clips]
-            size = np.array([files[0].attributes["width"], files[0].attributes["height"]])
+            size = np.array(arrays.reading(paths.stage(dataset, "clips") / clips[0] / "frames.zip")["rgb"].shape[2:0:-1])
             usual |= {"background": scene.background, "screen": scene.screen, "boxes": np.concatenate(around), "box_size": size}
         return usual
 
@@ -99,7 +99,7 @@ class Pose(Condition):
             if trained is not None:
                 people[:, 0] = with_legs(people[:, 0], trained)
             if "background" in usual:
-                scene = Scene(usual["background"], usual["screen"], boxes.following(people[:, 0]))
+                scene = Scene(usual["background"], usual["screen"], boxes.following(_held(people[:, 0])))
                 scene.write(out.parent, range(len(people)))
                 fitted["keypoints"] = (boxes.keypoints_in(one, box, *size) for one, box in zip(people, scene.boxes, strict=True))
         arrays.write(out, attributes, **fitted)
@@ -122,6 +122,12 @@ class Pose(Condition):
             return np.concatenate([pose_map.draw_keypoints(keypoints[None], *size), pose_map.position(*size)], axis=-1)
 
         return find if poses.keypoints else None
+
+
+def _held(keypoints: np.ndarray) -> np.ndarray:
+    """Repeats the last pose in frames without one, so that its box stays in place, too."""
+    is_found = keypoints.any(axis=(1, 2))
+    return keypoints[is_found][np.maximum(is_found.cumsum() - 1, 0)]
 
 
 def _described(fits: list[Fit]) -> str:

@@ -4,12 +4,15 @@ For faces, the attribute `missing` lists the frames without a face, where edges 
 NaN. The attribute `carried` lists the frames with interpolated landmarks.
 """
 
+from collections.abc import Iterator
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 import numpy as np
 
 from pipeline import params
+from pipeline.clips import scene_cuts
 from pipeline.clips.frame_gaps import fill_gaps, present, refuse_gaps, smoothed
 from pipeline.extraction import backends, face_sketch
 from pipeline.extraction.backends.edges import Draw, Landmarks
@@ -18,13 +21,24 @@ from pipeline.prefetch import ahead, behind
 from pipeline.progress import Tracked, track
 
 
+@dataclass(frozen=True)
+class _Shot:
+    """Frames that can be read several times."""
+
+    rgb: arrays.ArrayView
+    frames: range
+
+    def __iter__(self) -> Iterator[np.ndarray]:
+        return (self.rgb[t] for t in self.frames)
+
+
 def run_clip(clips: Path, out: Path, p: params.Edges, made_by: dict[str, Any], device: str, bar: str = "") -> None:
     """Writes `edges.zip` with `edge`, and for faces also `landmarks`."""
     backend: Draw | Landmarks = backends.load(p, clips=clips, device=device)
     frames, attributes = arrays.reading(clips / "frames.zip"), made_by
     if isinstance(backend, Landmarks):
-        found = backend.locate(Tracked(frames["rgb"], bar, len(frames["rgb"])))
-        landmarks = smoothed(fill_gaps(found, p.carry), p.smooth)
+        shots = [backend.locate(Tracked(_Shot(frames["rgb"], shot), bar, len(shot))) for shot in scene_cuts.of_clip(frames)]
+        found, landmarks = np.concatenate(shots), np.concatenate([smoothed(fill_gaps(shot, p.carry), p.smooth) for shot in shots])
         missing = np.flatnonzero(~present(landmarks)).tolist()
         refuse_gaps(missing, clips.name, p)
         interpolated = np.flatnonzero(present(landmarks) & ~present(found)).tolist()

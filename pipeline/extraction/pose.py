@@ -16,6 +16,7 @@ import numpy as np
 from jaxtyping import Float, Float32, UInt8
 
 from pipeline import params, progress
+from pipeline.clips import scene_cuts
 from pipeline.clips.frame_gaps import refuse_gaps, runs
 from pipeline.clips.tracking import track
 from pipeline.extraction import backends
@@ -53,8 +54,10 @@ def run_clip(clips: Path, out: Path, p: params.Pose, made_by: dict[str, Any], de
     for rgb in progress.track(ahead(frames.batches("rgb", p.batch_size)), bar, len(frames["rgb"]), p.batch_size):
         for people in poses.find(rgb):
             detections.append([found for person in people if (found := detection(person, width, height))])
-    tracks = track(dict(enumerate(detections)))[: p.people]
-    tracks += [{} for _ in range(p.people - len(tracks))]  # if there are fewer people
+    tracks: list[dict[int, Detection]] = [{} for _ in range(p.people)]
+    for shot in scene_cuts.of_clip(frames):  # after a cut, people stand elsewhere
+        for whole, part in zip(tracks, track({t: detections[t] for t in shot}), strict=False):
+            whole |= part
     slots = [fill_gaps([person.get(t) for t in range(len(detections))], p.carry) for person in tracks]
     missing = [t for t, person in enumerate(slots[0]) if person is None]
     refuse_gaps(missing, clips.name, p)

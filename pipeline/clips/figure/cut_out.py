@@ -23,6 +23,8 @@ from pipeline.weights.mediapipe import Square, network
 
 EVERY = 2
 """The sway is measured in every second frame."""
+STEADIED = 0.9
+"""It must be found in this share of them. For example, a video may begin with black frames."""
 BACKGROUND_FRAMES = 40
 LARGEST = 720
 """Of the height of a box."""
@@ -50,20 +52,25 @@ class CutOut:
 
     def only_sways(self) -> bool:
         """Looks at a few frames."""
-        return all(self._steady.find(rgb) is not None for rgb in islice(self.read(), 0, None, max(1, self.num_frames // 20)))
+        some = islice(self.read(), 0, None, max(1, self.num_frames // 20))
+        return np.mean([self._sway(rgb, _main_person(People().find(rgb), None)) is not None for rgb in some]).item() >= STEADIED
+
+    def _sway(self, rgb: Picture, keypoints: np.ndarray) -> Homography | None:
+        return self._steady.find(rgb, boxes.following(keypoints[None])[0] if keypoints.any() else None)
 
     @cached_property
     def seen(self) -> list[Seen]:
         poses, people, found = People(), list[np.ndarray](), dict[int, Homography]()
-        frames = ahead((rgb, self._steady.find(rgb) if t % EVERY == 0 else None) for t, rgb in enumerate(self.read()))
-        for t, (rgb, homography) in enumerate(track(frames, "finding the person", self.num_frames)):
-            found |= {} if homography is None else {t: homography}
-            now = [keypoints for keypoints, _ in poses.find(rgb) if keypoints[BODY, 2].any()]
-            people.append(_main_person(now, next((one for one in reversed(people[-30:]) if one.any()), None)))
-        if len(found) < 0.9 * self.num_frames / EVERY:
+        for t, rgb in enumerate(track(ahead(self.read()), "finding the person", self.num_frames)):
+            people.append(_main_person(poses.find(rgb), next((one for one in reversed(people[-30:]) if one.any()), None)))
+            if t % EVERY == 0 and (homography := self._sway(rgb, people[t])) is not None:
+                found[t] = homography
+        if len(found) < (STEADIED - 0.1) * self.num_frames / EVERY:
             raise InputError(f"{self.name}: the camera moves too much: set source.cut_out to false, and pose.backend to mediapipe")
         if not any(one.any() for one in people[: self.train_frames]):
             raise InputError(f"{self.name}: no person was found: use footage that shows one from head to feet")
+        if self.train_frames < len(people) and not any(one.any() for one in people[self.train_frames :]):
+            raise InputError(f"{self.name}: nobody is in the last frames, which are for testing: cut them off, or raise source.test_frames")
         entries = np.reshape([one / one[2, 2] for one in found.values()], (-1, 9)).T
         homographies = np.stack([np.interp(range(len(people)), list(found), entry) for entry in entries], axis=1).reshape(-1, 3, 3)
         for keypoints, homography in zip(people, homographies, strict=True):
@@ -109,7 +116,7 @@ class CutOut:
             yield steadied(rgb, self.seen[t].homography, self.scene.background)
 
 
-def _main_person(people: list[np.ndarray], before: np.ndarray | None) -> np.ndarray:
+def _main_person(found: list[tuple[np.ndarray, float]], before: np.ndarray | None) -> np.ndarray:
     """Returns the one who is nearest to the person in the frames before, or else the tallest."""
 
     def body(keypoints: np.ndarray) -> np.ndarray:
@@ -118,7 +125,7 @@ def _main_person(people: list[np.ndarray], before: np.ndarray | None) -> np.ndar
     def cost(one: np.ndarray) -> float:
         return float(-np.ptp(body(one)[:, 1]) if before is None else np.linalg.norm(body(one).mean(axis=0) - body(before).mean(axis=0)))
 
-    return min(people, key=cost, default=np.zeros((POINTS, 3), np.float32))
+    return min((one for one, _ in found if one[BODY, 2].any()), key=cost, default=np.zeros((POINTS, 3), np.float32))
 
 
 def _square(rgb: Picture, homography: Homography, box: boxes.Box, height: int) -> tuple[Picture, np.ndarray, np.ndarray]:

@@ -31,7 +31,13 @@ def share_of(screen: Colour, rgb: np.ndarray) -> np.ndarray:
 
 def screen_for(colours: UInt8[np.ndarray, "n 3"]) -> Colour:
     """Returns the screen that is least like these colours of a person."""
-    return min(SCREENS, key=lambda screen: round(float((share_of(screen, colours) > SURE[0]).mean()), 2))
+    return min(SCREENS, key=lambda screen: round(float((_spill(screen, colours) > SURE[0] * np.ptp(screen)).mean()), 2))
+
+
+def _spill(screen: Colour, rgb: np.ndarray) -> np.ndarray:
+    """How much the screen's channels exceed the mean of the others. Skin with a little green is not green, but yellow, which this finds."""
+    high = screen == screen.max()
+    return np.maximum(rgb[..., high].min(axis=-1) - rgb[..., ~high].mean(axis=-1, dtype=np.float32), 0)
 
 
 def before_screen(rgb: Picture, cover: Float32[np.ndarray, "h w"], screen: Colour) -> Picture:
@@ -43,9 +49,8 @@ def keyed(rgb: Picture, behind: Picture, screen: Colour) -> Picture:
     share = share_of(screen, rgb).clip(0, SURE[1])[..., None]
     cover = np.interp(share[..., 0], SURE, (1, 0)).astype(np.float32)
     colours, high = (rgb - share * screen) / (1 - share), screen == screen.max()
-    # Skin with a little green is not green, but yellow. So near the outline, the screen's channels may not exceed the mean of the others.
     near_outline = 1 - cv2.erode(cover, np.ones((max(3, len(rgb) // 80 | 1),) * 2, np.uint8))
-    spill = near_outline * np.maximum(colours[..., high].min(axis=-1) - colours[..., ~high].mean(axis=-1), 0)
+    spill = near_outline * _spill(screen, colours)
     return cv2.blendLinear(as_levels(colours - spill[..., None] * high.astype(np.float32)), behind, cover, 1 - cover)
 
 

@@ -5,11 +5,14 @@ import numpy as np
 from jaxtyping import Float, UInt8
 
 from pipeline.clips.edits.keys import Picture, fitting_size, resized
+from pipeline.clips.figure.boxes import ASPECT, Box
 
 Homography = Float[np.ndarray, "3 3"]
 SIDE = 960
 """Frames are compared at this size."""
 LEAST_MATCHES = 30
+STILL = 8, 0.8
+"""Without enough features, the camera stands still if this share of the pixels differs by less than these levels."""
 MOST_SWAY = 0.15
 """A camera sways if the corners of its picture move by at most this share of the diagonal. Otherwise, it moves."""
 
@@ -18,11 +21,27 @@ class Steady:
     def __init__(self, reference: Picture) -> None:
         self.size: tuple[int, int] = reference.shape[1::-1]
         self._small = fitting_size(self.size, SIDE)
-        self._points, self._features = self._described(reference)
+        self._grey = self._scaled(reference)
+        self._points, self._features = self._described(self._grey, None)
 
-    def find(self, rgb: Picture) -> Homography | None:
-        """Returns how pixels move to the reference. None if the camera has moved too far, or the picture has too few features."""
-        points, features = self._described(rgb)
+    def find(self, rgb: Picture, person: Box | None = None) -> Homography | None:
+        """Returns how pixels move to the reference. None if the camera has moved too far, or the picture has too few features.
+
+        `person` is the box around somebody, whose movement would be taken for that of the camera.
+        """
+        grey, outside = self._scaled(rgb), np.ones(self._grey.shape, np.uint8)
+        if person is not None:
+            x, y, height = person * self._small[0] / self.size[0]
+            cv2.rectangle(
+                outside, (int(x - ASPECT * height / 2), int(y - height / 2)), (int(x + ASPECT * height / 2), int(y + height / 2)), 0, -1
+            )
+        found = self._matched(*self._described(grey, outside))
+        is_still = (cv2.absdiff(grey, self._grey)[outside > 0] < STILL[0]).sum() > STILL[
+            1
+        ] * outside.sum()  # for example, before a plain wall
+        return np.eye(3) if found is None and is_still else found
+
+    def _matched(self, points: np.ndarray, features: np.ndarray) -> Homography | None:
         if min(len(points), len(self._points)) < LEAST_MATCHES:
             return None
         pairs = cv2.BFMatcher(cv2.NORM_HAMMING, crossCheck=True).match(features, self._features)
@@ -35,9 +54,11 @@ class Steady:
         corners = np.array([[0.0, 0], [1, 0], [0, 1], [1, 1]]) * self.size
         return found if np.linalg.norm(moved(corners, found) - corners, axis=1).mean() <= MOST_SWAY * np.hypot(*self.size) else None
 
-    def _described(self, rgb: Picture) -> tuple[np.ndarray, np.ndarray]:
-        grey = cv2.cvtColor(resized(rgb, self._small), cv2.COLOR_RGB2GRAY)
-        points, features = cv2.ORB.create(1000, nlevels=3).detectAndCompute(grey, None)
+    def _scaled(self, rgb: Picture) -> np.ndarray:
+        return cv2.cvtColor(resized(rgb, self._small), cv2.COLOR_RGB2GRAY)
+
+    def _described(self, grey: np.ndarray, mask: np.ndarray | None) -> tuple[np.ndarray, np.ndarray]:
+        points, features = cv2.ORB.create(1000, nlevels=3).detectAndCompute(grey, mask)
         return (np.array([point.pt for point in points]).reshape(-1, 2) + 0.5) * self.size[0] / self._small[0] - 0.5, np.asarray(features)
 
 

@@ -21,6 +21,11 @@ def test_a_cut_to_a_closer_view_keeps_the_size():
     np.testing.assert_allclose(points[:, [0, 14], 1], [[20, 80]] * 10)
 
 
+def test_frames_of_the_training_without_anybody_do_not_count():
+    (fit, *_) = fit_shots(body_points(standing(10, feet=40, height=30)[:, 0]), [], np.concatenate([TRAINED, np.nan * TRAINED]), 128)
+    assert fit.scale == 2
+
+
 def test_missing_legs_stand_as_in_the_training():
     trained = TRAINED.copy()
     trained[:, [9, 10]] = trained[:, [8]] + [(-3, 0), (-4, 15)]

@@ -17,6 +17,15 @@ def test_a_sway_is_found_but_a_pan_and_an_empty_wall_are_not():
     assert steady.find(np.roll(WALL, 200, axis=1)) is None and steady.find(0 * WALL) is None
 
 
+def test_somebody_who_walks_before_a_plain_wall_is_no_sway():
+    def frame(left):
+        rgb = np.full_like(WALL, 200)
+        rgb[60:300, left : left + 100] = WALL[:240, :100]
+        return rgb
+
+    np.testing.assert_array_equal(Steady(frame(200)).find(frame(240), np.array([290.0, 180, 280])), np.eye(3))
+
+
 def test_the_background_has_no_rest_of_somebody_who_mostly_stands_still():
     def frame(left):
         rgb, free = WALL.copy(), np.ones(WALL.shape[:2], np.uint8)
@@ -33,7 +42,7 @@ def test_what_is_never_seen_gets_the_pattern_around_it():
     assert np.abs(filled.astype(int) - tiles)[83:157, 143:167].mean() < 2
 
 
-@pytest.mark.parametrize("shirt", [(240, 240, 230), (30, 160, 60), (150, 40, 170)])
+@pytest.mark.parametrize("shirt", [(240, 240, 230), (30, 160, 60), (150, 40, 170), (250, 220, 30)])
 def test_a_person_comes_back_from_the_screen_without_a_halo(shirt):
     cover = cv2.GaussianBlur(cv2.circle(np.zeros((360, 640), np.float32), (300, 180), 50, 1, -1), (0, 0), 1).clip(0, 1)
     person, box = np.full_like(WALL, shirt), np.array([300.0, 180, 200])
