@@ -2,7 +2,7 @@
 
 labels/      ids or colours of the palette
 instances/   instance ids (8 or 16 bits). Background is 0, and with 8 bits also 255.
-edges/       255 on a line, 0 elsewhere
+edges/       light lines on black, or dark lines on white or on nothing
 landmarks/   68 lines `x,y` of a face (.txt); also needs images/
 densepose/   DensePose's IUV images
 openpose/    OpenPose's .json files; also needs images/ or densepose/
@@ -29,7 +29,7 @@ from pipeline.extraction.instances import Tracker
 from pipeline.io import arrays
 from pipeline.io.annotations.instance_files import InstanceImages
 from pipeline.io.folders import is_hidden
-from pipeline.io.images import read_size
+from pipeline.io.images import read_layer, read_size
 from pipeline.io.palettes import Palette
 
 IMAGE_FOLDERS = ("images", "labels", "instances", "edges", "densepose")
@@ -70,12 +70,21 @@ def store(folder: Path, out: Path, trained_on: MapKind, size: tuple[int, int] | 
         edges.run_clip(clip, out, FACE_SKETCH, made_by={}, device="cpu")
     elif "edges" in files:
         with arrays.writing(out / "edges.zip", {}) as writer:
-            for rgb in image_files.sequence(Path(), files["edges"]):
-                lines = scaled(rgb, width, height)[..., :1] > LEAST_EDGE
+            for file, rgb in zip(files["edges"], image_files.sequence(Path(), files["edges"]), strict=True):
+                lines = scaled(_light_on_black(Path(file), rgb), width, height)[..., :1] > LEAST_EDGE
                 writer.append("edge", np.where(lines, 255, 0).astype(np.uint8))
     if (out / "edges.zip").is_file():
         (out / "edges.zip").replace(clip / "edges.zip")
     return Maps.in_folder(clip)
+
+
+def _light_on_black(file: Path, rgb: np.ndarray) -> np.ndarray:
+    """Takes a drawing as a frame, in which transparent parts are black. Turns dark lines, on white or on nothing, into light ones."""
+    alpha = read_layer(file)[1]
+    if alpha is not None and np.median(alpha) == 0:
+        return np.repeat(alpha[..., None], 3, axis=-1)
+    paper = int(np.median(rgb.min(axis=-1)))
+    return np.repeat(paper - rgb.min(axis=-1, keepdims=True).clip(0, paper), 3, axis=-1) if paper > 127 else rgb
 
 
 def sorted_files(folder: Path, endings: tuple[str, ...]) -> list[Path]:

@@ -65,6 +65,14 @@ def test_objects_without_instance_images_keep_their_ids(tmp_path):
     assert (second[CARS == CAR] == first[CARS == CAR]).all() and second[0, 44] == 3
 
 
+@pytest.mark.parametrize(
+    "drawing",
+    [255 - LINES, np.dstack([0 * LINES] * 3 + [LINES]), np.where(LINES[..., None], (200, 0, 0), (240, 235, 220)).astype(np.uint8)],
+)
+def test_dark_lines_on_paper_or_on_nothing_are_lines(tmp_path, drawing):
+    np.testing.assert_array_equal(read(write(tmp_path, {"edges/0.png": drawing})).read([0])["edge"][0, ..., 0], LINES)
+
+
 def test_frames_are_in_the_order_of_their_numbers(tmp_path):
     edges = read(write(tmp_path, {"edges/10.png": LINES, "edges/9.png": 0 * LINES})).read([0, 1])["edge"]
     np.testing.assert_array_equal(edges[..., 0], [0 * LINES, LINES])
