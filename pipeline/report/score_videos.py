@@ -15,6 +15,7 @@ from jaxtyping import UInt8
 from PIL import Image
 
 from pipeline import params
+from pipeline.clips.fit import scaled
 from pipeline.clips.sources import VIDEOS, short_name
 from pipeline.clips.sources.frames import IMAGES
 from pipeline.clips.sources.image_files import sequence
@@ -32,6 +33,9 @@ from pipeline.synthesis.standalone import prepare_torch
 
 IMAGES_PER_SECOND = "15/1"
 """The page plays folders of images at this rate."""
+
+OTHER_SHAPE = 1.1
+"""Videos whose aspect ratios differ by a larger factor show different views, and nothing says which."""
 
 Frames = Iterator[UInt8[np.ndarray, "h w 3"]]
 
@@ -123,9 +127,14 @@ def _aligned(pair: Pair) -> Iterator[tuple[np.ndarray, np.ndarray]]:
             notice(f"{pair.name}: the {REAL if fake is None else FAKE} video is longer; only the first {t} frames are compared")
             return
         height, width, _ = real.shape
-        if t == 0 and fake.shape != real.shape:
-            notice(f"{pair.name}: the fake video is scaled from {fake.shape[1]}x{fake.shape[0]} to {width}x{height}")
-        yield real, np.asarray(Image.fromarray(fake).resize((width, height)))  # does nothing if the size is the same
+        sizes, wider = f"{fake.shape[1]}x{fake.shape[0]}", fake.shape[1] / fake.shape[0] / (width / height)
+        if max(wider, 1 / wider) > OTHER_SHAPE:
+            raise InputError(f"{pair.name}: the fake video is {sizes}, the real one {width}x{height}: crop both to the same view")
+        real = scaled(real, round(width * min(wider, 1)), round(height / max(wider, 1)))  # only cuts off, as the stage clips does
+        if t == 0 and fake.shape[:2] != (height, width):
+            middle = "" if real.shape[:2] == (height, width) else ", the middle of the real one"
+            notice(f"{pair.name}: the fake video is scaled from {sizes} to {real.shape[1]}x{real.shape[0]}{middle}")
+        yield real, np.asarray(Image.fromarray(fake).resize(real.shape[1::-1]))  # does nothing if the size is the same
 
 
 def _write_page(out: Path, clips: list[RealClip], fakes: Path, scores: dict[str, Any], p: params.Report, real: Path, fake: Path) -> None:

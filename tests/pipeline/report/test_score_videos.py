@@ -11,8 +11,10 @@ import pytest
 from PIL import Image
 
 from pipeline import __main__, paths
+from pipeline.errors import InputError
 from pipeline.evaluation import scoring
 from pipeline.io import video
+from pipeline.report.score_videos import Pair, _aligned
 from tests.conftest import PARAMS_TEXT
 from tests.pipeline.report.test_report import Page
 
@@ -137,3 +139,10 @@ def test_bad_input_raises_one_sentence_and_leaves_no_files(arguments, problem, m
     with pytest.raises(SystemExit, match=f"^error: {problem}.*$"):
         run(monkeypatch, *arguments)
     assert sorted(Path().rglob("*")) == before
+
+
+def test_a_video_of_another_shape_is_never_stretched():
+    ((real, fake),) = _aligned(Pair("a", "25/1", iter([MOVING[0]]), iter([MOVING[0][:, 2:-2]])))
+    np.testing.assert_array_equal(real, fake)
+    with pytest.raises(InputError, match="the fake video is 64x64, the real one 80x64: crop both"):
+        list(_aligned(Pair("a", "25/1", iter([MOVING[0]]), iter([MOVING[0][:, :64]]))))
