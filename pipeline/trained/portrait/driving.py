@@ -77,7 +77,7 @@ class Driving:
             return None
         most = " and ".join([what for what, _ in self.further.most_common() if what][:2])
         often = f"in {self.further['']} of {self.frames} frames"
-        return f"{often}, the face goes further than the portrait was filmed, and is held back: film {most}"
+        return f"{often}, the face goes further than the portrait was filmed, and is held back: next time, also film the person {most}"
 
     def _count(self, outside: Float[np.ndarray, "t 12"]) -> None:
         self.frames += len(outside)

@@ -32,4 +32,4 @@ def test_the_mouth_closes_and_blinks_arrive():
 def test_movements_stay_within_the_footage_and_a_notice_says_what_to_film():
     made, driving = driven(*[{"roll": 0.8}] * 3)
     assert 0.05 < measures(made)[-1, 3] <= 0.1
-    assert driving.advice().startswith("in 3 of 23 frames") and driving.advice().endswith("film tilting the head")
+    assert driving.advice().startswith("in 3 of 23 frames") and driving.advice().endswith("film the person tilting the head")
