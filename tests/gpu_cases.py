@@ -139,17 +139,17 @@ CASES = {
     "portrait": Case(
         ["train", "synthesize"],
         {
-            "source": {"kind": "faceforensics", "path": "face.mp4", "folders": ["."], "test_share": 0, "test_frames": 2, "one_crop": True}
+            "source": {"kind": "faceforensics", "path": "face.mp4", "folders": ["."], "test_share": 0, "test_frames": 3, "one_crop": True}
             | {"face_every": 1, "face_lost": 0, "face_enlarge": 2.5}
             | dict.fromkeys(["frames_per_second", "scene_threshold", "splits", "face_follow"]),
-            "clips": {"width": 128, "height": 128, "frames": 2},
+            "clips": {"width": 128, "height": 128, "frames": 3},
             **{stage: {"backend": None} for stage in ("segmentation", "instances", "optical_flow")},
             "edges": {"backend": "face_landmarks"},
             "dataset": {"min_frames": 2},
             "train": {**recipes.PORTRAIT_TRAINING, "steps": 1},
         },
         ["synthesize --model portrait --video face.mp4 --out portrait.mp4"],
-        prepare=lambda: video.write_mp4(Path("face.mp4"), video.Video(weights.path_of("demo-face")).read(range(280, 284)), "25/1", 18),
+        prepare=lambda: video.write_mp4(Path("face.mp4"), video.Video(weights.path_of("demo-face")).read(range(280, 286)), "25/1", 18),
     ),
     "hed": Case(["edges"], {**TWO_FRAMES, "edges": {"backend": "hed"}}),
     "raft": Case(

@@ -80,7 +80,7 @@ def _write(folder: Path, text: str) -> None:
 
 class TinyStage(Stage):
     def parameters(self) -> dict[str, str]:
-        return dict.fromkeys(inspect.signature(self.load()).parameters, "")
+        return dict.fromkeys(inspect.signature(self.load()).parameters, "object")
 
 
 # At import, so that worker processes have the same stages.

@@ -161,6 +161,9 @@ def test_edges(backend, clip):
         options[backend] = {"predictor_weights": str(stand_ins.shape_predictor(clip.parent / "points.dat"))}
     p = params.Edges(backend=backend, options=options.get(backend, {}), carry=1, missing="cut", smooth=1.0)
     result = made_twice(clip, "edges", lambda out: edges.run_clip(clip, out, p, {}, "cpu"))
+    if backend == "face_landmarks":
+        assert result.names() == ["landmarks"] and result.attributes["missing"] == list(range(LENGTH))
+        return
     assert (result["edge"].shape, result["edge"].dtype) == ((LENGTH, *SIZE, 15 if backend.startswith("face_sketch") else 1), np.uint8)
     assert set(np.unique(result["edge"][:][..., 0])) <= {0, 255}
     if backend.startswith("face_sketch"):
