@@ -145,7 +145,7 @@ CASES = {
             "clips": {"width": 128, "height": 128, "frames": 3},
             **{stage: {"backend": None} for stage in ("segmentation", "instances", "optical_flow")},
             "edges": {"backend": "face_landmarks"},
-            "dataset": {"min_frames": 2},
+            "dataset": {"min_frames": 3},
             "train": {**recipes.PORTRAIT_TRAINING, "steps": 1},
         },
         ["synthesize --model portrait --video face.mp4 --out portrait.mp4"],
