@@ -24,10 +24,10 @@ from pipeline.weights.mediapipe import Square, network
 EVERY = 2
 """The sway is measured in every second frame."""
 STEADIED = 0.9
-"""It must be found in this share of them. For example, a video may begin with black frames."""
+"""The share of frames in which the sway must be found. It is below 1 because a video may begin with black frames."""
 BACKGROUND_FRAMES = 40
 LARGEST = 720
-"""Of the height of a box."""
+"""Pictures of the box are at most this many pixels high."""
 EDGE = 0.3, 0.7
 """Between these probabilities of the person, a pixel is mixed with the screen."""
 
@@ -129,9 +129,9 @@ def _main_person(found: list[tuple[np.ndarray, float]], before: np.ndarray | Non
 
 
 def _square(rgb: Picture, homography: Homography, box: boxes.Box, height: int) -> tuple[Picture, np.ndarray, np.ndarray]:
-    """Returns a steadied square around the box, in which that has this height; the probability of the person; and the affine map to it.
+    """Returns a steadied square around the box, the probability of the person in each pixel, and the affine map to the square.
 
-    MediaPipe's network for the points of a body also gives the probability.
+    `height` is the height of the box in the square. The probability comes from MediaPipe's network for the points of a body.
     """
     net, side = network("person_points"), height + 2 * (height // 14)
     matrix = Square(box[0], box[1], box[2] * side / height).to_input(side)

@@ -35,7 +35,7 @@ def screen_for(colours: UInt8[np.ndarray, "n 3"]) -> Colour:
 
 
 def _spill(screen: Colour, rgb: np.ndarray) -> np.ndarray:
-    """How much the screen's channels exceed the mean of the others. Skin with a little green is not green, but yellow, which this finds."""
+    """Returns how much the screen's channels exceed the mean of the others. This also finds skin that a green screen tints yellow."""
     high = screen == screen.max()
     return np.maximum(rgb[..., high].min(axis=-1) - rgb[..., ~high].mean(axis=-1, dtype=np.float32), 0)
 

@@ -11,8 +11,10 @@ Homography = Float[np.ndarray, "3 3"]
 SIDE = 960
 """Frames are compared at this size."""
 LEAST_MATCHES = 30
-STILL = 8, 0.8
-"""Without enough features, the camera stands still if this share of the pixels differs by less than these levels."""
+NOISE = 8
+"""A pixel is unchanged if its brightness differs by less than this."""
+UNCHANGED = 0.8
+"""A plain wall has too few features. Then the camera is taken to stand still if this share of the pixels is unchanged."""
 MOST_SWAY = 0.15
 """A camera sways if the corners of its picture move by at most this share of the diagonal. Otherwise, it moves."""
 
@@ -32,13 +34,11 @@ class Steady:
         grey, outside = self._scaled(rgb), np.ones(self._grey.shape, np.uint8)
         if person is not None:
             x, y, height = person * self._small[0] / self.size[0]
-            cv2.rectangle(
-                outside, (int(x - ASPECT * height / 2), int(y - height / 2)), (int(x + ASPECT * height / 2), int(y + height / 2)), 0, -1
-            )
+            half_width, half_height = ASPECT * height / 2, height / 2
+            cv2.rectangle(outside, (int(x - half_width), int(y - half_height)), (int(x + half_width), int(y + half_height)), 0, -1)
         found = self._matched(*self._described(grey, outside))
-        is_still = (cv2.absdiff(grey, self._grey)[outside > 0] < STILL[0]).sum() > STILL[
-            1
-        ] * outside.sum()  # for example, before a plain wall
+        unchanged = cv2.absdiff(grey, self._grey)[outside > 0] < NOISE
+        is_still = unchanged.sum() > UNCHANGED * outside.sum()
         return np.eye(3) if found is None and is_still else found
 
     def _matched(self, points: np.ndarray, features: np.ndarray) -> Homography | None:
