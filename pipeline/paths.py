@@ -3,6 +3,7 @@
 data/<dataset>.files.csv              raw files with hashes (in git)
 data/<dataset>.clips.csv              clips with their splits (in git)
 data/<dataset>.labels/                pictures that somebody has labelled with `vid2vid label` (in git)
+data/<dataset>.palette.yaml           the classes of a labelling tool (in git)
 data/<dataset>.keys/                  frames that somebody has edited (in git)
 data/<dataset>/<stage>/manifest.csv   results of a stage, with their keys in the store
 data/<dataset>/<stage>/<clip>/        files of a clip, hard links to the store
@@ -59,6 +60,11 @@ def files_table(dataset: str) -> Path:
 def own_labels(dataset: str) -> Path:
     """Pictures that somebody has labelled, as `images/`, `labels/` and `palette.yaml`."""
     return DATA / f"{dataset}.labels"
+
+
+def palette(dataset: str) -> Path:
+    """The classes that `vid2vid new` has taken from the files of a labelling tool."""
+    return DATA / f"{dataset}.palette.yaml"
 
 
 def keys(dataset: str) -> Path:

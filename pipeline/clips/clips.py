@@ -32,13 +32,14 @@ def run_item(item: Item, root: Path, out: Path, p: params.Clips, made_by: dict[s
     left_out: list[dict[str, Any]] = []
     next_frame = 0  # of `footage.frames`, which is read in order
     for split, frames in plan_cuts(footage, item.parameters["test_frames"], p, item.name):
-        about: dict[str, Any] = {"clip": f"{item.name}_{frames.start:06d}", "split": split, "num_frames": len(frames)}
+        first = footage.numbers[frames.start] if footage.numbers else frames.start
+        about: dict[str, Any] = {"clip": f"{item.name}_{first:06d}", "split": split, "num_frames": len(frames)}
         try:
             boxes = footage.crop(frames) if footage.crop else None
         except InputError as reason:
             left_out.append({**about, "reason": str(reason)})
             continue
-        about |= {"sequence": item.name, "first_frame": frames.start, "frames_per_second": footage.frames_per_second}
+        about |= {"sequence": item.name, "first_frame": first, "frames_per_second": footage.frames_per_second}
         clip: Iterator[SourceFrame] = islice(footage.frames, frames.start - next_frame, frames.stop - next_frame)
         next_frame = frames.stop
         if footage.box:

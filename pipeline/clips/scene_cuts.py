@@ -1,12 +1,14 @@
 """Finds cuts in a video with PySceneDetect."""
 
 from collections.abc import Iterable, Iterator
+from dataclasses import replace
 from itertools import pairwise, repeat
 
 import cv2
 import numpy as np
 from jaxtyping import UInt8
 
+from pipeline.clips.sources import Footage
 from pipeline.io import arrays
 
 DETECTOR_WIDTH = 256
@@ -34,6 +36,11 @@ def shots(frames: Iterable[UInt8[np.ndarray, "h w 3"]], threshold: float) -> tup
         # `_padded` adds NEIGHBOURS frames at the start. The frame rate does not matter.
         found.update(cut.frame_num - NEIGHBOURS for cut in detector.process_frame(FrameTimecode(t, fps=25.0), small))
     return tuple(sorted(found))
+
+
+def with_cuts(footage: Footage, threshold: float | None) -> Footage:
+    """Adds the cuts that its pictures show to those that are known."""
+    return replace(footage, shots=tuple(sorted({*footage.shots, *shots(footage.pictures(), threshold)}))) if threshold else footage
 
 
 def of_clip(frames: arrays.Clip) -> list[range]:

@@ -30,6 +30,8 @@ class Finding(Section):
     """For edits: see params.VideoFiles."""
     search_height: Pixels | None = None
     """Poses are found in frames of this height; null = that of the clips."""
+    cut_bars: bool = False
+    """See params.VideoFiles."""
 
     def section(self, stage: str) -> Any:
         return params.SECTIONS[stage].model_validate(self.stages[stage])

@@ -55,6 +55,14 @@ class Frames(Section):
     """Frame rate after `take_every`."""
     scene_threshold: PositiveFloat | None
     """Split sequences at cuts: see VideoFiles."""
+    cut_bars: bool = False
+    """Cut off black bars that all frames of a sequence have."""
+    skip_fades: bool = False
+    """Leave out empty frames, and fades from and to them."""
+    masks: bool = False
+    """Whether `labels` has a black-and-white mask for each class of a frame, in place of one label image."""
+    background: Annotated[int, Field(ge=0, le=254)] | None = None
+    """Id of the class of all pixels that nobody has marked. A label image without any other class counts as missing."""
 
 
 class VideoFiles(Section):
@@ -70,6 +78,10 @@ class VideoFiles(Section):
     """CSV file in `path` with the columns sequence and split (train, test or none). It replaces the settings that begin with `test`."""
     test_frames: CountOrZero
     """Number of frames for testing at the end of all other videos."""
+    cut_bars: bool = False
+    """Cut off black bars that all frames of a file have."""
+    skip_fades: bool = False
+    """Leave out empty frames, and fades from and to them."""
 
 
 class Videos(VideoFiles):
@@ -163,6 +175,10 @@ def raw_path(source: Source) -> Path | None:
 def other_paths(source: Source) -> dict[str, Path]:
     """Returns the settings that name raw data outside of `path`."""
     named = {"keys": source.keys, "truth": source.truth} if isinstance(source, Edit) else {}
+    if (
+        isinstance(source, Frames) and source.palette and source.palette.endswith(".palette.yaml")
+    ):  # `vid2vid new` writes it, people edit it
+        named = {"palette": source.palette}
     return {setting: Path(path).expanduser() for setting, path in named.items() if path}
 
 

@@ -1,60 +1,107 @@
-"""Finds out what a folder of footage contains: videos, images, or images with labels."""
+"""Finds out what a folder of footage contains: videos, images, or images with labels; and whether it has bars and fades."""
 
-import shlex
-from collections.abc import Sequence
-from pathlib import Path
+from collections.abc import Collection, Sequence
+from itertools import islice
+from os.path import commonpath
+from pathlib import Path, PurePosixPath
 from typing import Any, Literal, TypeVar
 
 import numpy as np
+from jaxtyping import UInt8
 
 from pipeline import params
-from pipeline.clips import raw_files
-from pipeline.clips.sources.frames import by_folder
+from pipeline.clips import raw_files, trimming
+from pipeline.clips.frame_gaps import format_frames
+from pipeline.clips.sources import items_of, masks, open_item
+from pipeline.clips.sources.frames import IMAGES, by_folder
 from pipeline.clips.sources.videos import rate_to_use, video_files
 from pipeline.errors import InputError
-from pipeline.io import palettes
-from pipeline.io.annotations.label_files import LabelImages, some
-from pipeline.io.palettes import VOID
 from pipeline.io.video.files import say_left_out
 from pipeline.params.file import Params
+from pipeline.progress import notice, track
+from pipeline.project.label_source import with_labels
 
 T = TypeVar("T", bound=params.Source)
 Task = Literal["face", "person", "street", "edges"]
 
-FRAMES, LABELS = ("images", "frames"), "labels"
-"""Names of the folders of a street with labels. The first one has one of two names."""
+FRAMES = ("images", "frames", "jpegimages")
+LABELS = ("labels", "segmentationclasspng", "segmentationclass", "masks")
+"""Names of the folders of a street with labels, in small letters. The first one that has images is used."""
 
-PALETTES = ("camvid", "cityscapes_train", "cityscapes")
-"""The first one that has all ids of the label images is used."""
+FEW_COLOURS, FLAT = 24, 0.97
+"""In a label image, FEW_COLOURS cover at least the share FLAT of the pixels, also if it was saved as JPEG."""
 
 
 def find(name: str, path: Path, files: list[str], task: Task, all_params: Params) -> params.Videos | params.Frames:
     """Returns where the frames are, and their labels, if there are any. Other settings are as in the catalog."""
-    has_labels = task == "street" and by_folder(files, LABELS) and any(by_folder(files, folder) for folder in FRAMES)
+    source = _files_of(name, path, files, task, all_params)
+    found = {"cut_bars": False, "skip_fades": False}
+    for item in items_of(source.model_copy(update={"scene_threshold": None}), files):
+        footage = open_item(item, raw_files.root(path))
+        trim = trimming.find(track(footage.pictures(), "finding bars and fades", footage.num_frames))
+        found["cut_bars"] |= trim.picture != trim.whole
+        found["skip_fades"] |= not trim.kept.all()
+        if trim.other_bars:
+            frames = format_frames(trim.other_bars, most=10)
+            notice(f"{item.name}: black bars stay in frames {frames}, because others have none: save these shots as a file of their own")
+        if _is_flat(next(trimming.cropped(islice(footage.pictures(), int(trim.kept.argmax()), None), trim.picture))):
+            notice(
+                f"{item.name} has a few flat colours, as label images do, but is taken for footage. "
+                "If these are labels, put them into labels/ and their frames into images/, and use --task street."
+            )
+    return source.model_copy(update=found)
+
+
+def _files_of(name: str, path: Path, files: list[str], task: Task, all_params: Params) -> params.Videos | params.Frames:
+    folder, labels = _frames_and_labels(files)
+    has_labels = task == "street" and folder and labels
     videos = video_files(files, raw_files.root(path))
+    if task == "street" and not has_labels and (shapes := [file for file in files if file.lower().endswith((".json", ".xml"))]):
+        notice(f"{shapes[0]} is not read. If it has labels, export them as images: see docs/guide/own-data.md.")
     if videos and not has_labels:
+        if task == "street" and labels:
+            notice(f"The labels in {labels} are not used, because their frames are missing: put these into images/.")
         rate = rate_to_use([raw_files.root(path) / file for file in videos])
         return _from_catalog(params.Videos, "videos", all_params, path=str(path), frames_per_second=rate)
-    folder = next((name for name in (*FRAMES, ".") if by_folder(files, name)), "")
+    if labels and not folder and set(by_folder(files, ".")) <= {labels, "SegmentationObject"} and task == "street":
+        raise InputError(f"{path}: has label images, but no frames: put these into images/, or export the labels together with them")
+    folder = folder or ("." if by_folder(files, ".") else "")
     if task == "face" or not folder:
         if path.is_file():
             raise InputError(f"{path} is not a video (mp4, mov, mkv, avi, webm, mts and others)")
         images = "" if task == "face" else ", and no images in this folder, in images/ or in frames/"
         raise InputError(f"{path}: there are no videos (mp4, mov, mkv, avi, webm, mts and others){images}")
     threshold = _from_catalog(params.Videos, "videos", all_params).scene_threshold
+    without = {"frames": folder, "labels": None, "labels_cover": "some", "palette": None}
+    source = _from_catalog(params.Frames, "camvid", all_params, path=str(path), **without, scene_threshold=threshold)
     if not has_labels:
-        without = {"frames": folder, "labels": None, "labels_cover": "some", "palette": None}
-        return _from_catalog(params.Frames, "camvid", all_params, path=str(path), **without, scene_threshold=threshold)
+        return source
     say_left_out(path, videos, "the frames with labels are used")  # beside them, a video is mostly a preview
-    frames, labels = by_folder(files, folder), by_folder(files, LABELS)
-    whole = all(len(labels.get(folder, [])) == len(images) for folder, images in frames.items())
-    command = f"vid2vid new {shlex.quote(str(path))} --like camvid --name {name}"
-    own = path / "palette.yaml"  # `vid2vid label` writes one
-    known = [str(own)] if own.is_file() else PALETTES
-    palette, have_labels = _palette([path / file for group in labels.values() for file in group], known, command)
-    cover = "all" if whole and have_labels else "some"
-    changes = {"path": str(path), "frames": folder, "labels": LABELS, "labels_cover": cover, "palette": palette}
-    return _from_catalog(params.Frames, "camvid", all_params, **changes, scene_threshold=threshold)
+    return with_labels(name, source, files, labels)
+
+
+def _frames_and_labels(files: list[str]) -> tuple[str, str]:
+    """Returns both folders, or an empty name for one that is missing. They may be inside the folder that an archive unpacks to."""
+    images = [file for file in files if PurePosixPath(file).suffix.lower() in IMAGES]
+    tasks = {PurePosixPath(file).parent.as_posix() for file in images if masks.of_label_studio(file)}
+    parents = {PurePosixPath(file).parent for file in images if not masks.of_label_studio(file)}
+    top = PurePosixPath(commonpath(parents) if parents else "")
+    folders = {parent.parts[0] for parent in parents if parent.parts}
+    inside = {(top / parent.relative_to(top).parts[0]).as_posix() for parent in parents if parent != top}
+    frames, labels = _named(folders, FRAMES) or _named(inside, FRAMES), _named(folders, LABELS) or _named(inside, LABELS)
+    if tasks:  # the masks of Label Studio are known by their own names
+        return frames or (top.as_posix() if parents else ""), commonpath(tasks) or "."
+    return frames, labels
+
+
+def _named(folders: Collection[str], names: Sequence[str]) -> str:
+    return next((folder for name in names for folder in sorted(folders) if PurePosixPath(folder).name.lower() == name), "")
+
+
+def _is_flat(rgb: UInt8[np.ndarray, "h w 3"]) -> bool:
+    """Grey or dim footage also has few colours, but its neighbouring pixels differ."""
+    counts = np.sort(np.bincount(((rgb >> 3) @ np.array([1 << 10, 1 << 5, 1])).ravel()))
+    return bool(counts[-FEW_COLOURS:].sum() >= FLAT * counts.sum() and (rgb[:, 1:] == rgb[:, :-1]).all(axis=-1).mean() > 0.7)
 
 
 def with_face(source: params.Videos | params.Frames, all_params: Params) -> params.FaceForensics:
@@ -68,30 +115,3 @@ def _from_catalog(cls: type[T], name: str, all_params: Params, **changes: Any) -
     source = all_params.example(name).source
     assert isinstance(source, cls)
     return source.model_copy(update=changes)
-
-
-def _palette(labels: list[Path], known: Sequence[str], other_command: str) -> tuple[str, bool]:
-    """Returns the one of the `known` palettes that has all classes in some of the label images, and whether most of these have labels.
-
-    `other_command` accepts any palette.
-    """
-    images = {name: LabelImages(some(labels), palettes.load(name)) for name in known}
-    problems = []
-    # All palettes have small ids, so first try those that have the colours of the images.
-    for name, one in sorted(images.items(), key=lambda item: len(item[1].unknown_colours)):
-        try:
-            found = [one.read(path) for path in one.files]
-        except InputError as problem:
-            problems.append(problem)
-            continue
-        classes = {id_ for label in found for id_ in np.unique(label).tolist()} - {VOID}
-        if len(classes) < 2:
-            raise InputError(
-                f"{labels[0].parent}: too few classes to choose a palette: the label images have {len(classes)} (255 means no label); "
-                f"add the data set with `{other_command}`, and set source.palette"
-            )
-        blank = [label for label in found if label.min() == VOID]
-        return name, len(blank) < len(found) / 2
-    if len({str(problem) for problem in problems}) == 1:  # it has nothing to do with the palette
-        raise problems[0]
-    raise InputError(f"{problems[0]}; no built-in palette fits: add the data set with `{other_command}`, and set source.palette")

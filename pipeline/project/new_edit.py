@@ -6,7 +6,7 @@ from pathlib import Path, PurePosixPath
 from typing import Any
 
 from pipeline import params, paths, visualize
-from pipeline.clips import raw_files
+from pipeline.clips import raw_files, trimming
 from pipeline.clips.edits import parts
 from pipeline.clips.edits.keys import fitting_size, read_key, read_keys
 from pipeline.clips.edits.recording import Recording, files_of, last_number
@@ -15,7 +15,7 @@ from pipeline.clips.sources.frames import IMAGES
 from pipeline.errors import InputError
 from pipeline.io import outputs
 from pipeline.params.file import load
-from pipeline.progress import notice
+from pipeline.progress import notice, track
 from pipeline.project import new_dataset, recipes
 
 PLACES = (0.1, 0.5, 0.9)
@@ -74,7 +74,9 @@ def _is_edited_throughout(edited: Recording, recording: Recording) -> bool:
 
 
 def _choose_keys(folder: Path, recording: Recording) -> str:
-    shots = recording.shots(SCENE_THRESHOLD)
+    """No key is an empty frame or one of a fade."""
+    kept = trimming.find(track(recording.read(range(len(recording))), "finding fades", len(recording))).kept
+    shots = [clear for shot in recording.shots(SCENE_THRESHOLD) if (clear := [t for t in shot if kept[t]])]
     chosen = [shot[round(place * (len(shot) - 1))] for shot in shots for place in (PLACES if len(shot) >= SHORT_SHOT else [0.5])]
     names = [_write_frame(folder, recording, t).name for t in chosen]
     listed = ", ".join(names) if len(names) <= 6 else f"{len(names)} frames of {len(shots)} shots"

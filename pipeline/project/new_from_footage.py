@@ -14,6 +14,7 @@ from pipeline.clips.figure.boxes import ASPECT
 from pipeline.clips.sources import Footage, items_of, open_item, videos
 from pipeline.engine.stages import has_own_model
 from pipeline.errors import InputError
+from pipeline.io import palettes
 from pipeline.params.file import Params, load
 from pipeline.params.sources import cuts_out
 from pipeline.progress import notice
@@ -79,7 +80,7 @@ def _can_cut_out(source: params.Videos | params.Frames, files: list[str], footag
     """Returns whether the footage has one background, and says so if it has not."""
     if not isinstance(source, params.Videos) or len(footage) > 1 or any(one.shots for one in footage.values()):
         reason = "The footage is not one video without cuts"
-    elif videos.cut_out_of(items_of(source, files)[0], raw_files.root(Path(source.path))).only_sways():
+    elif videos.cut_out_of(items_of(source, files)[0], *footage.values()).only_sways():
         return True
     else:
         reason = "The camera moves, or the background has too little detail to tell"
@@ -95,7 +96,7 @@ def _print_choices(name: str, footage: Mapping[str, Footage], test_frames: int) 
     if isinstance(entry.source, params.Frames):
         lines["footage"] += f", {entry.source.frames_per_second:g} frames per second"
     if params.has_labels(entry.source):
-        lines["labels"] = f"ids of the palette {entry.source.palette}"  # type: ignore[union-attr]
+        lines["labels"] = _described(str(entry.source.palette))  # type: ignore[union-attr]
     elif pretrained := entry.segmentation_model.pretrained_weights:
         lines["labels"] = f"the classes of {pretrained.partition('@')[0]} that occur"
     elif entry.segmentation.weights_from != name:
@@ -113,6 +114,13 @@ def _print_choices(name: str, footage: Mapping[str, Footage], test_frames: int) 
     print(f"{paths.PARAMS} has {name} now:")
     for what, text in lines.items():
         print(f"  {what:10}{text}")
+
+
+def _described(palette: str) -> str:
+    if Path(palette).parent != paths.DATA:
+        return f"ids of the palette {palette}"
+    names = [one.name + " (a thing)" * one.thing for one in palettes.load(palette).classes]
+    return f"{', '.join(names[:8])}{' ...' * (len(names) > 8)}; you can change them in {palette}"
 
 
 def frame_size(aspect_ratio: float, pixels: int) -> tuple[int, int]:
@@ -180,7 +188,7 @@ def _maps(
         case "edges":
             return {**no_labels, "edges": {"backend": "canny"}}
     # Labels alone give blurred frames, so a street also has edges. What people draw may have none, and can stand anywhere.
-    augmentation = {"flip": 0.5, "drop_edges": 0.3, "add_things": 12}
+    augmentation = {"flip": 0.5, "drop_edges": 0.3, "add_things": 12, "whole_things": True}
     street: dict[str, dict[str, Any]] = {"edges": {"backend": "canny"}, "train": {"optimizer": "muon", "augmentation": augmentation}}
     if isinstance(source, params.Frames) and source.labels_cover == "all":
         return {"segmentation": {"backend": "given", "weights_from": name}, **street}
@@ -197,7 +205,7 @@ def _maps(
         return {**no_labels, "edges": {"backend": "canny"}}
     # DINOv2 sees about a third of the frames of a large batch.
     segmentation = {"weights_from": name, "batch_size": 16, "options": LIGHT_LINES}
-    return {"segmentation_model": DINOV2, "segmentation": segmentation, **street}
+    return {"segmentation_model": {**DINOV2, "join_kinds": True}, "segmentation": segmentation, **street}
 
 
 def _check_labeller(name: str, task: Task, source: params.Videos | params.Frames, all_params: Params) -> str | None:
@@ -212,9 +220,13 @@ def _check_labeller(name: str, task: Task, source: params.Videos | params.Frames
     if isinstance(source, params.Frames) and params.has_labels(source):
         if pretrained or source.labels_cover == "all":
             raise InputError(f"--weights-from {name}: leave it out, because the frames have label images")
-        if isinstance(theirs, params.Frames) and theirs.palette != source.palette:
+        if isinstance(theirs, params.Frames) and _classes(theirs) != _classes(source):
             raise InputError(f"--weights-from {name}: its palette is {theirs.palette}, but the label images here have {source.palette}")
     return pretrained
+
+
+def _classes(source: params.Frames) -> tuple[palettes.Class, ...]:
+    return palettes.load(source.palette).classes if source.palette else ()
 
 
 def _labeller(all_params: Params) -> str | None:

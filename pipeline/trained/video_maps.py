@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Sized
 from itertools import chain
 from pathlib import Path
 
-from pipeline.clips import scene_cuts
+from pipeline.clips import scene_cuts, trimming
 from pipeline.clips.fit import scaled
 from pipeline.conditions.condition import Picture
 from pipeline.conditions.finding import Finding
@@ -15,7 +15,7 @@ from pipeline.errors import InputError
 from pipeline.extraction import backends
 from pipeline.io import arrays
 from pipeline.io.video.writing import checked_frames
-from pipeline.progress import track
+from pipeline.progress import notice, track
 
 
 def write_clip(frames: Iterable[Picture], kind: MapKind, finding: Finding, out: Path, face: int | None = None) -> None:
@@ -27,16 +27,24 @@ def write_clip(frames: Iterable[Picture], kind: MapKind, finding: Finding, out: 
         frames = rereadable(frames, out)
         cropped, cuts = cropped_to_face(frames, finding.face_crop, face)
     else:
+        frames = rereadable(frames, out) if kind.shows_person or finding.cut_bars else frames
         if kind.shows_person:
-            frames = rereadable(frames, out)
             cuts = scene_cuts.shots(checked_frames(track(frames, "finding cuts", None)), scene_cuts.USUAL_THRESHOLD)
-        cropped = checked_frames(frames)
+        cropped = _without_bars(frames) if finding.cut_bars else checked_frames(frames)
     remaining = track(cropped, "reading the video", len(frames) if isinstance(frames, Sized) else None)
     first = next(remaining)
     aspect_ratio = finding.width / finding.height if finding.face_crop else first.shape[1] / first.shape[0]
     sizes = {one.frame_size(aspect_ratio, finding) for one in kind}
     size = sizes.pop() if len(sizes) == 1 else (finding.width, finding.height)
     arrays.write(out / "frames.zip", {"cuts": cuts}, rgb=(scaled(rgb, *size) for rgb in chain([first], remaining)))
+
+
+def _without_bars(frames: Iterable[Picture]) -> Iterator[Picture]:
+    """Reads the frames twice."""
+    trim = trimming.find(checked_frames(track(frames, "finding bars", None)))
+    if trim.picture != trim.whole:
+        notice(f"black bars are cut off, as in the training, which leaves {trim.picture.width}x{trim.picture.height} pixels")
+    return trimming.cropped(checked_frames(frames), trim.picture)
 
 
 def rereadable(frames: Iterable[Picture], folder: Path) -> Iterable[Picture]:

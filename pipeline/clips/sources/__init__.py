@@ -10,7 +10,7 @@ import hashlib
 import importlib
 import os
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from fractions import Fraction
 from pathlib import Path
@@ -104,6 +104,10 @@ class Footage:
     """The crop, if all clips have the same. It is stored with them, together with one whole frame."""
     write_more: Callable[[Path, range, bool], None] | None = None
     """Adds files to a clip. Takes its folder, its frames, and whether it is for testing."""
+    pictures: Callable[[], Iterator[UInt8[np.ndarray, "h w 3"]]] = lambda: iter(())
+    """Reads the frames of a video or of image files once more, without their ground truth."""
+    numbers: Sequence[int] = ()
+    """If frames of the file are left out, the number that each of the others has in it."""
 
 
 def items_of(source: params.Source, files: list[str]) -> list[Item]:

@@ -52,7 +52,7 @@ def open_item(item: Item, root: Path) -> Footage:
         "label": labels.read,
         "instance": partial(instance_files.instance_ids, single=SINGLE_OBJECTS),
     }
-    return image_files.footage(item, root, readers, tuple(item.parameters["shots"]))
+    return image_files.footage(item, root, readers)
 
 
 def _item(source: params.Apolloscape, name: str, images: list[re.Match[str]], all_files: set[str], palette: dict[str, object]) -> Item:

@@ -19,7 +19,7 @@ from pipeline import params
 from pipeline.clips import face_tracking, splits
 from pipeline.clips.sources import Box, Footage, Item, item_name, videos
 from pipeline.errors import InputError
-from pipeline.io import folders, video
+from pipeline.io import folders
 from pipeline.progress import notice
 
 MANIPULATED = {"manipulated_sequences", "altered", "mask", "masks"}
@@ -45,19 +45,18 @@ def items(source: params.FaceForensics, files: list[str]) -> list[Item]:
 
 
 def open_item(item: Item, root: Path) -> Footage:
-    path, values = root / item.files[0], item.parameters
-    faces = face_tracking.detect_faces(video.frames(path, values["frames_per_second"]), values["face_every"])
-    size = video.properties(path, values["frames_per_second"])
+    footage, values = videos.open_item(item, root), item.parameters
+    faces = face_tracking.detect_faces(footage.pictures(), values["face_every"])
+    height, width = next(footage.pictures()).shape[:2]
 
     def crop(frames: range) -> list[Box]:
         track = face_tracking.track_in_clip(faces, frames, values["face_lost"])
-        return crop_boxes(track, frames, values["face_follow"], values["face_enlarge"], size.height, size.width)
+        return crop_boxes(track, frames, values["face_follow"], values["face_enlarge"], height, width)
 
-    footage = videos.open_item(item, root)
-    return _longest_shot(footage, faces, item, size) if values.get("one_crop") else replace(footage, crop=crop)
+    return _longest_shot(footage, faces, item, height, width) if values.get("one_crop") else replace(footage, crop=crop)
 
 
-def _longest_shot(footage: Footage, faces: face_tracking.Faces, item: Item, size: video.VideoProperties) -> Footage:
+def _longest_shot(footage: Footage, faces: face_tracking.Faces, item: Item, height: int, width: int) -> Footage:
     """Returns the longest shot that mostly shows a face, with one square around it."""
     shots = [range(*ends) for ends in pairwise([0, *footage.shots, footage.num_frames])]
     tracks = {shot: face_tracking.main_track({t: found for t, found in faces.items() if t in shot}) for shot in shots}
@@ -65,8 +64,9 @@ def _longest_shot(footage: Footage, faces: face_tracking.Faces, item: Item, size
     if not tracks[shot]:
         raise InputError(f"{item.files[0]}: no face was found, but a portrait needs one")
     if len(shots) > 1:
-        notice(f"{item.files[0]} has {len(shots)} shots; a portrait uses the longest with a face, frames {shot.start} to {shot[-1]}")
-    box = crop_boxes(tracks[shot], shot, None, item.parameters["face_enlarge"], size.height, size.width)[0]
+        first, last = (footage.numbers[t] if footage.numbers else t for t in (shot.start, shot[-1]))
+        notice(f"{item.files[0]} has {len(shots)} shots; a portrait uses the longest with a face, frames {first} to {last}")
+    box = crop_boxes(tracks[shot], shot, None, item.parameters["face_enlarge"], height, width)[0]
     box = replace(box, width=box.width // 2 * 2, height=box.height // 2 * 2)  # video needs even sizes
     frames = islice(footage.frames, shot.start, shot.stop)
     return Footage(frames, len(shot), footage.frames_per_second, crop=lambda clip: [box] * len(clip), box=box)

@@ -1,11 +1,12 @@
 """Folders of images. Each folder is a sequence. All, some or none of the frames have label images."""
 
+from dataclasses import replace
 from pathlib import Path, PurePosixPath
 from typing import Any
 
 from pipeline import params
-from pipeline.clips import scene_cuts, splits
-from pipeline.clips.sources import Footage, Item, image_files, item_name, rate
+from pipeline.clips import scene_cuts, splits, trimming
+from pipeline.clips.sources import Footage, Item, image_files, item_name, masks, rate
 from pipeline.clips.sources.file_order import in_order, two_for_one_number
 from pipeline.errors import InputError
 from pipeline.io import palettes, tables
@@ -24,33 +25,66 @@ def items(source: params.Frames, files: list[str]) -> list[Item]:
     """A frame and its label image have the same folder and file name, except for the extension."""
     if source.labels is not None and source.palette is None:
         raise InputError("source.labels is given without source.palette: name the palette of the label ids")
-    images = by_folder(files, source.frames)
-    labels = by_folder(files, source.labels) if source.labels is not None else {}
+    images = by_folder([file for file in files if not (source.masks and masks.of_label_studio(file))], source.frames)
+    labels = by_folder(files, source.labels) if source.labels is not None and not source.masks else {}
     if missing := [folder for folder in source.test_sequences if folder not in images]:
         there = ", ".join(sorted(images)[:10])
         raise InputError(f"source.test_sequences: there is no folder {missing[0]} in {source.frames}; there are {there}")
     palette = palettes.load(source.palette).as_attributes() if source.palette else None
     common = {"frames_per_second": rate(source.frames_per_second), "scene_threshold": source.scene_threshold, "palette": palette}
+    common |= trimming.parameters(source) | ({} if source.background is None else {"background": source.background})
     default: dict[str, splits.TestFrames] = {
         folder: "all" if folder in source.test_sequences else source.test_frames for folder in sorted({**images, **labels})
     }
-    return [
+    found = [
         _item(source, folder, images.get(folder, []), labels.get(folder, []), {**common, "test_frames": test_frames})
         for folder, test_frames in splits.test_frames(source, default).items()
     ]
+    if not (source.masks and source.labels and source.palette):
+        return found
+    of_frames = masks_in(Path(source.path).expanduser(), files, source.frames, source.labels)
+    return [_with_masks(item, of_frames, source) for item in found]
 
 
 def open_item(item: Item, root: Path) -> Footage:
-    threshold = item.parameters["scene_threshold"]
-    cuts = scene_cuts.shots(image_files.sequence(root, item.files, item.parameters.get("pages", ())), threshold) if threshold else ()
-    return image_files.footage(item, root, shots=cuts)
+    readers, background = {}, item.parameters.get("background")
+    if of_first := item.parameters.get("masks"):
+        item = replace(item, truth={"label": item.truth["label"]})
+        of_path = {root / first: [(root / file, id_) for file, id_ in all_masks] for first, all_masks in of_first.items()}
+        readers["label"] = lambda path: masks.read(of_path[path], palettes.VOID if background is None else background)
+    footage = image_files.footage(item, root, readers)
+    if background is not None:  # tools also write label images for the frames that nobody has labelled
+        frames = (one if one.label is None or (one.label != background).any() else replace(one, label=None) for one in footage.frames)
+        footage = replace(footage, frames=frames)
+    return scene_cuts.with_cuts(trimming.trimmed(footage, item), item.parameters["scene_threshold"])
+
+
+def masks_in(root: Path, files: list[str], frames: str, labels: str) -> masks.Masks:
+    """`frames` and `labels` are folders in `root`."""
+    without_masks = [file for file in files if not masks.of_label_studio(file)]
+    return masks.by_frame(root, files, by_name(without_masks, frames), by_name(files, labels))
+
+
+def _with_masks(item: Item, of_frames: masks.Masks, source: params.Frames) -> Item:
+    """The first mask of a frame stands for its label image. The ground truth `masks` lists all, so that they count in the key."""
+    ids = {tables.comparable(one["name"]): one["id"] for one in item.parameters["palette"]["classes"]}
+    own = {t: of_frames[file] for t, file in enumerate(item.files) if file in of_frames}
+    every = [mask for found in own.values() for mask in found]
+    problems = [f"{file}: its class {name} is not in the palette {source.palette}: add it there" for file, name in every if name not in ids]
+    if source.labels_cover == "all":
+        advice = "if this is intended, set source.labels_cover to some"
+        problems += [f"{file}: has no mask; {advice}" for file in item.files if file not in of_frames]
+    truth = {"label": {t: found[0][0] for t, found in own.items()}, "masks": {n: file for n, (file, _) in enumerate(every)}}
+    of_first = {found[0][0]: [(file, ids.get(name)) for file, name in found] for found in own.values()}
+    problem = item.problem or next(iter(problems), "")
+    return replace(item, truth=truth, parameters=item.parameters | {"masks": of_first}, problem=problem)
 
 
 def _item(source: params.Frames, folder: str, images: list[str], labels: list[str], parameters: dict[str, Any]) -> Item:
     # Without subfolders, the sequence is named after the folder of images.
     name = item_name(folder if folder != "." else PurePosixPath(source.frames).name or Path(source.path).name)
     order, pages = in_order(images), list[int]()
-    if not labels:  # a label image belongs to a whole file
+    if not labels and not source.masks:  # a label image belongs to a whole file
         order, pages = image_files.with_pages(source.path, order)
     order, pages = order[:: source.take_every], pages[:: source.take_every]
     label_of = {_stem(label): label for label in labels}
@@ -72,7 +106,7 @@ def _problem(source: params.Frames, folder: str, images: list[str], labels: list
         if _stem(label) not in frame_names:
             return f"{label}: has no frame with the same name {counts}"
     for image in images:
-        if _stem(image) not in label_names and source.labels is not None and source.labels_cover == "all":
+        if _stem(image) not in label_names and source.labels is not None and source.labels_cover == "all" and not source.masks:
             return f"{image}: has no label image {counts}; if this is intended, set source.labels_cover to some"
     return ""
 
@@ -98,6 +132,12 @@ def by_folder(files: list[str], below: str, endings: tuple[str, ...] = IMAGES) -
     if missing := photos.keys() - copied:
         raise InputError(f"{photos[min(missing)]}: this format cannot be read: convert the photos to JPEG or PNG")
     return folders
+
+
+def by_name(files: list[str], below: str) -> dict[str, str]:
+    """Returns the images in `below` in their order, by their path in it without the extension."""
+    groups = sorted(by_folder(files, below).items())
+    return {tables.comparable(f"{folder}/{_stem(file)}".removeprefix("./")): file for folder, group in groups for file in in_order(group)}
 
 
 def _stem(file: str) -> str:

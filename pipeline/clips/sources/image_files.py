@@ -47,11 +47,10 @@ def with_pages(folder: str, files: list[str]) -> tuple[list[str], list[int]]:
     return [file for file, _ in found], [page for _, page in found]
 
 
-def footage(item: Item, root: Path, readers: Readers | None = None, shots: tuple[int, ...] = ()) -> Footage:
+def footage(item: Item, root: Path, readers: Readers | None = None) -> Footage:
     """Opens a sequence of images.
 
-    `shots`: cuts in addition to those in the parameters of the item. By default, the ground truth is in the formats of label_files.py
-    and keypoint_files.py.
+    By default, the ground truth is in the formats of label_files.py and keypoint_files.py.
     """
     palette = Palette(**item.parameters["palette"]) if item.parameters["palette"] else None
     default: Readers = {
@@ -66,7 +65,8 @@ def footage(item: Item, root: Path, readers: Readers | None = None, shots: tuple
         frames_per_second=item.parameters["frames_per_second"],
         truth=frozenset(name for name, files in item.truth.items() if files),
         palette=palette,
-        shots=tuple(sorted({*shots, *item.parameters.get("shots", ())})),
+        shots=tuple(item.parameters.get("shots", ())),
+        pictures=lambda: sequence(root, item.files, item.parameters.get("pages", ())),
     )
 
 

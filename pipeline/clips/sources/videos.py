@@ -3,12 +3,13 @@
 from contextlib import suppress
 from dataclasses import replace
 from fractions import Fraction
+from functools import partial
 from math import ceil
 from pathlib import Path, PurePosixPath
 from typing import TYPE_CHECKING
 
 from pipeline import params
-from pipeline.clips import scene_cuts, splits
+from pipeline.clips import scene_cuts, splits, trimming
 from pipeline.clips.sources import Footage, Item, SourceFrame, item_name
 from pipeline.errors import InputError
 from pipeline.io import folders, video
@@ -41,27 +42,21 @@ def items(source: params.Videos, files: list[str]) -> list[Item]:
 
 def open_item(item: Item, root: Path) -> Footage:
     path, frames_per_second = root / item.files[0], item.parameters["frames_per_second"]
-    threshold, properties = item.parameters["scene_threshold"], video.properties(path, frames_per_second)
-    footage = Footage(
-        frames=(SourceFrame(rgb) for rgb in video.frames(path, frames_per_second)),
-        num_frames=properties.num_frames,
-        frames_per_second=properties.frames_per_second,
-        shots=scene_cuts.shots(video.frames(path, frames_per_second), threshold) if threshold else (),
-    )
+    properties, pictures = video.properties(path, frames_per_second), partial(video.frames, path, frames_per_second)
+    whole = Footage((SourceFrame(rgb) for rgb in pictures()), properties.num_frames, properties.frames_per_second, pictures=pictures)
+    footage = scene_cuts.with_cuts(trimming.trimmed(whole, item), item.parameters["scene_threshold"])
     if not item.parameters.get("cut_out"):
         return footage
-    person = cut_out_of(item, root)
+    person = cut_out_of(item, footage)
     frames = (SourceFrame(rgb, keypoints=keypoints) for rgb, keypoints in person.in_boxes())
     return replace(footage, frames=frames, truth=frozenset({"keypoints"}), write_more=person.write)
 
 
-def cut_out_of(item: Item, root: Path) -> "CutOut":
+def cut_out_of(item: Item, footage: Footage) -> "CutOut":
     from pipeline.clips.figure.cut_out import CutOut  # slow to import
 
-    path, frames_per_second, test_frames = root / item.files[0], item.parameters["frames_per_second"], item.parameters["test_frames"]
-    num_frames = video.properties(path, frames_per_second).num_frames
-    train_frames = 0 if test_frames == "all" else num_frames - test_frames
-    return CutOut(item.files[0], lambda: video.frames(path, frames_per_second), num_frames, train_frames)
+    test_frames = item.parameters["test_frames"]
+    return CutOut(item.files[0], footage.pictures, footage.num_frames, 0 if test_frames == "all" else footage.num_frames - test_frames)
 
 
 def rate_to_use(paths: list[Path]) -> float | None:
@@ -95,4 +90,4 @@ def parameters(source: params.VideoFiles, file: str, test_frames: splits.TestFra
     """
     conversion = video.read_conversion(folders.root(Path(source.path).expanduser()) / file)
     found = {"test_frames": test_frames, "frames_per_second": source.frames_per_second, "scene_threshold": source.scene_threshold}
-    return {**found, **({"conversion": conversion} if conversion else {})}
+    return {**found, **trimming.parameters(source), **({"conversion": conversion} if conversion else {})}

@@ -19,6 +19,7 @@ from PIL import Image
 from pipeline.errors import InputError
 from pipeline.io.images import is_lossy, read_exact, read_mode
 from pipeline.io.palettes import VOID, Palette
+from pipeline.io.palettes.colours import of_voc
 
 RULE = "a label image has the id or the colour of a class at each pixel"
 
@@ -78,7 +79,7 @@ class LabelImages:
         """Returns whether all indices have the colours of their classes, those of Pascal VOC, or evenly spaced greys."""
         step = max([0, *_greys(colour for _, colour in entries)]) / max([1, *(index for index, _ in entries)])
         return all(
-            colour in (self._colour_of.get(index), _voc_colour(index)) or max(abs(value - index * step) for value in colour) <= 1
+            colour in (self._colour_of.get(index), of_voc(index)) or max(abs(value - index * step) for value in colour) <= 1
             for index, colour in entries
         )
 
@@ -92,6 +93,11 @@ class LabelImages:
     def unknown_colours(self) -> set[Colour]:
         """Colours in some of the images that the palette does not have."""
         return {colour for _, colour in self._entries} - {c.colour for c in self.palette.classes} - {BLACK}
+
+    @property
+    def have_colours_of_classes(self) -> bool:
+        """False if only their ids fit the palette."""
+        return bool({colour for _, colour in self._entries} - {BLACK}) and not self.unknown_colours
 
     @cached_property
     def _entries(self) -> set[tuple[int, Colour]]:
@@ -163,9 +169,3 @@ def _colours(image: Image.Image, path: Path) -> set[tuple[int, Colour]]:
         return {(NO_TABLE, colour) for _, colour in used}
     table = np.reshape(image.getpalette() or [], (-1, 3)).tolist()
     return {(index, tuple(table[index]) if index < len(table) else BLACK) for _, index in used}
-
-
-def _voc_colour(index: int) -> Colour:
-    """Returns a colour in the table of Pascal VOC. Many programs use it for the ids of any classes."""
-    bits = [[index >> (3 * n + channel) & 1 for n in range(3)] for channel in range(3)]
-    return tuple(sum(bit << (7 - n) for n, bit in enumerate(of_channel)) for of_channel in bits)

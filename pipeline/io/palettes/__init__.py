@@ -3,6 +3,7 @@
 It is a YAML file: a built-in one in this folder, or one given by its path in params.yaml.
 """
 
+import json
 from dataclasses import asdict
 from pathlib import Path
 from typing import Annotated, Any
@@ -13,7 +14,7 @@ from pydantic import ConfigDict, Field, ValidationError
 from pydantic.dataclasses import dataclass
 
 from pipeline.errors import InputError
-from pipeline.io import tables
+from pipeline.io import outputs, tables
 from pipeline.params import yaml_file
 
 VOID = 255
@@ -98,7 +99,7 @@ class Palette:
 
 def load(name: str) -> Palette:
     """Loads a built-in palette by its name, or a .yaml file by its path."""
-    path = Path(name) if name.endswith((".yaml", ".yml")) else Path(__file__).parent / f"{name}.yaml"
+    path = Path(name) if name.lower().endswith((".yaml", ".yml")) else Path(__file__).parent / f"{name}.yaml"
     if not path.is_file():
         built_in = ", ".join(sorted(p.stem for p in Path(__file__).parent.glob("*.yaml")))
         raise InputError(f"palette {name}: there is no such palette; built in are {built_in}, or give the path of a .yaml file")
@@ -116,3 +117,9 @@ def load(name: str) -> Palette:
     if not palette.learned:
         raise InputError(f"{path}: learned is false for all classes: a segmentation model would have none to predict")
     return palette
+
+
+def save(palette: Palette, path: Path) -> None:
+    lines = [f"  - {json.dumps(asdict(one), ensure_ascii=False)}\n" for one in palette.classes]  # JSON is YAML, too
+    with outputs.replacing(path) as file:
+        file.write_text(f"classes:\n{''.join(lines)}void: {list(palette.void)}\n", encoding="utf-8")

@@ -37,6 +37,12 @@ def resembling(real: Integer[np.ndarray, "n 3"]) -> list[Colour]:
     return chosen
 
 
+def of_voc(index: int) -> Colour:
+    """Returns a colour in the table of Pascal VOC. Many programs use it for the ids of any classes."""
+    red, green, blue = (sum((index >> (3 * n + channel) & 1) << (7 - n) for n in range(3)) for channel in range(3))
+    return red, green, blue
+
+
 def _pleasant() -> tuple[Integer[np.ndarray, "n 3"], Float32[np.ndarray, "n 3"]]:
     """Returns colours that are neither dark nor grey nor glaring, in RGB and in CIELAB."""
     levels = np.arange(0, 256, 17)

@@ -53,3 +53,8 @@ def test_invalid_palette_file_raises(tmp_path, text, problem):
 def test_unknown_palette_raises_with_the_built_in_names():
     with pytest.raises(InputError, match="built in are apolloscape, camvid, cityscapes, cityscapes_train, sample_street"):
         palettes.load("citys")
+
+
+def test_the_ending_may_have_capital_letters(tmp_path):
+    palettes.save(palettes.load("camvid"), tmp_path / "palette.YAML")
+    assert palettes.load(str(tmp_path / "palette.YAML")).classes == palettes.load("camvid").classes

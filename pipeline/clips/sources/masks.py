@@ -1,0 +1,111 @@
+"""Labels that are saved as one black-and-white mask for each class of a frame. Their names have one of these forms:
+
+CLASS/FRAME.png
+FRAME_CLASS.png
+task-7-annotation-9-by-USER-TAG-CLASS-0.png    Label Studio, which names the frame of a task only in its export as JSON
+"""
+
+import json
+import re
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path, PurePosixPath
+from urllib.parse import unquote
+
+import numpy as np
+from jaxtyping import UInt8
+
+from pipeline.errors import InputError
+from pipeline.io import tables
+from pipeline.io.images import read_layer
+from pipeline.progress import notice
+
+LABEL_STUDIO = re.compile(r"task-(?P<task>\d+)-annotation-(?P<annotation>\d+)-by-[^-]*-[^-]+-(?P<name>.+)-\d+\.png")
+
+Masks = dict[str, list[tuple[str, str]]]
+"""Frame -> its masks, each with the name of its class. All are files of the source."""
+
+
+def of_label_studio(file: str) -> re.Match[str] | None:
+    return LABEL_STUDIO.fullmatch(PurePosixPath(file).name)
+
+
+def by_frame(root: Path, files: list[str], frames: dict[str, str], masks: dict[str, str]) -> Masks:
+    """Raises InputError if a mask has no frame.
+
+    `files`: all files in `root`. `frames`, in their order, and `masks`: name in their folder, without the extension -> file.
+    """
+    if tasks := {file: match for file in masks.values() if (match := of_label_studio(file))}:
+        return _by_task(root, files, [*frames.values()], tasks)
+    found: Masks = {}
+    for name, file in masks.items():
+        parts = name.split("/")
+        options = [("/".join(parts[:n] + parts[n + 1 :]), parts[n]) for n in range(len(parts) - 1)]
+        options += [(name[:n], name[n + 1 :]) for n in reversed(range(len(name) - 1)) if name[n] in "_-. "]
+        if not (known := [(frames[frame], class_) for frame, class_ in options if frame in frames]):
+            raise InputError(f"{file}: no frame belongs to this mask: name it CLASS/FRAME.png or FRAME_CLASS.png")
+        found.setdefault(known[0][0], []).append((file, known[0][1]))
+    return found
+
+
+def _by_task(root: Path, files: list[str], frames: list[str], masks: dict[str, re.Match[str]]) -> Masks:
+    """Of several annotations of a task, the newest counts."""
+    newest = dict(sorted((int(match["task"]), int(match["annotation"])) for match in masks.values()))
+    frame_of = _named_frames(root, files, frames) or _counted_frames(root, frames, sorted(newest))
+    found: Masks = {}
+    for file, match in masks.items():
+        if (task := int(match["task"])) not in frame_of:
+            raise InputError(f"{file}: the JSON export in {root} names no frame of this folder for task {task}: add that frame")
+        if int(match["annotation"]) == newest[task]:
+            found.setdefault(frame_of[task], []).append((file, tables.comparable(match["name"])))
+    return found
+
+
+def _named_frames(root: Path, files: list[str], frames: list[str]) -> dict[int, str]:
+    """Returns the frame of each task in Label Studio's exports JSON and JSON-MIN."""
+    by_name: dict[str, list[str]] = {}
+    for frame in frames:
+        by_name.setdefault(_as_uploaded(frame), []).append(frame)
+    found: dict[int, str] = {}
+    for file in (file for file in files if file.lower().endswith(".json")):
+        with suppress(ValueError, TypeError, KeyError, AttributeError):  # the file of another program
+            for task in json.loads(tables.read_text(root / file)):
+                for address in (unquote(value) for value in task.get("data", task).values() if isinstance(value, str)):
+                    same = by_name.get(_as_uploaded(address), [])
+                    same = same if len(same) == 1 else [frame for frame in same if address.endswith(frame)]
+                    if same:
+                        found[task["id"]] = same[0]
+    return found
+
+
+def _as_uploaded(path: str) -> str:
+    """Label Studio puts a random number before the name of a file, and replaces some characters."""
+    return re.sub(r"^[0-9a-f]{8}-|[\W_]", "", tables.comparable(PurePosixPath(path.rpartition("?d=")[2]).stem))
+
+
+def _counted_frames(root: Path, frames: list[str], tasks: list[int]) -> dict[int, str]:
+    """In the first project of Label Studio, tasks are counted from 1. If 1, 2 and 3 have masks, they may be any three frames."""
+    advice = f"export the project from Label Studio as JSON, too, and put that file into {root}"
+    if tasks[0] != 1 or tasks[-1] > len(frames) or len(tasks) == tasks[-1] < len(frames):
+        raise InputError(f"{root}: the names of the masks do not say which frames they belong to: {advice}")
+    example = f"task {tasks[-1]} is {frames[tasks[-1] - 1]}"
+    notice(f"The tasks of the masks are taken to be the frames in their order: {example}. If that is wrong, {advice}.")
+    return dict(enumerate(frames, start=1))
+
+
+def read(masks: Sequence[tuple[Path, int]], background: int) -> UInt8[np.ndarray, "h w"]:
+    """Takes the masks of a frame, each with the id of its class. Where they overlap, the smaller one is in front."""
+    marked = sorted(((_marked(path), id_, path) for path, id_ in masks), key=lambda one: -one[0].sum())
+    label = np.full(marked[0][0].shape, background, np.uint8)
+    for pixels, id_, path in marked:
+        if pixels.shape != label.shape:
+            raise InputError(f"{path}: has another size than {marked[0][2].name}: save all masks of a frame in one size")
+        label[pixels] = id_
+    return label
+
+
+def _marked(path: Path) -> np.ndarray:
+    """A mask is light on black, or has any colour on nothing. Its outline may be soft, and its values may be 0 and 1."""
+    rgb, alpha = read_layer(path)
+    values = alpha if alpha is not None and alpha.min() < 255 else rgb.max(axis=-1)
+    return np.asarray(values > values.max() / 2)

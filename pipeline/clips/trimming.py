@@ -1,0 +1,151 @@
+"""Finds what a video editor adds to footage, and a model must not learn: black bars, fades and empty frames."""
+
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, replace
+from itertools import compress, pairwise
+
+import cv2
+import numpy as np
+from jaxtyping import Bool, Float, UInt8
+
+from pipeline import params
+from pipeline.clips.fit import fit
+from pipeline.clips.frame_gaps import format_frames
+from pipeline.clips.sources import Box, Footage, Item
+from pipeline.progress import notice, track
+
+BLACK, LIT = 20, 8
+"""A bar has a grey value of at most BLACK. Pixels that are LIT brighter belong to the picture, or to a subtitle."""
+SMALLEST = 0.2
+"""The picture between the bars has at least this share of the width and of the height."""
+EXCERPT = 24
+"""Bars that only some shots have are looked for in excerpts of this many frames."""
+
+THUMBNAIL = 32
+EMPTY = 8
+"""In the thumbnail of an empty frame, grey values differ by at most this much."""
+DEEPEST, SLOWEST = 0.25, 0.3
+"""A fade takes the contrast below the share DEEPEST. It ends where the contrast rises by less than SLOWEST of its pace so far."""
+
+
+@dataclass(frozen=True)
+class Trim:
+    whole: Box
+    picture: Box
+    """The part of a frame between the bars."""
+    kept: Bool[np.ndarray, " t"]
+    """False for empty frames and those of a fade."""
+    other_bars: list[int]
+    """The frames that still have bars inside of `picture`."""
+
+
+def find(frames: Iterable[UInt8[np.ndarray, "h w 3"]]) -> Trim:
+    """Reads the frames once."""
+    thumbnails, boxes = list[np.ndarray](), list[Box]()
+    for t, rgb in enumerate(frames):
+        grey = cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY)
+        if t == 0:
+            total, excerpt = np.zeros(grey.shape), np.zeros(grey.shape, np.float32)
+        cv2.accumulate(grey, excerpt)
+        thumbnails.append(cv2.resize(grey, (THUMBNAIL, THUMBNAIL), interpolation=cv2.INTER_AREA))
+        if (t + 1) % EXCERPT == 0:
+            boxes.append(_between_bars(excerpt / EXCERPT, BLACK))
+            total += excerpt
+            excerpt[:] = 0
+    whole = Box(0, 0, grey.shape[1], grey.shape[0])
+    # In the mean of all frames, a fade to white makes bars grey.
+    picture = _between_bars((total + excerpt) / len(thumbnails), BLACK if {*boxes} <= {whole} else 255)
+    rows, columns = _inside(picture.top, picture.height, whole.height), _inside(picture.left, picture.width, whole.width)
+    smaller = [n for n, box in enumerate(boxes) if box.width * box.height < 0.9 * picture.width * picture.height]
+    other_bars = [t for n in smaller for t in range(n * EXCERPT, (n + 1) * EXCERPT)]
+    return Trim(whole, picture, _without_fades([one[rows, columns] for one in thumbnails]), other_bars)
+
+
+def _inside(start: int, length: int, side: int) -> slice:
+    """Returns the rows or columns of a thumbnail that show nothing of a bar."""
+    return slice(-(-start * THUMBNAIL // side), (start + length) * THUMBNAIL // side)
+
+
+def _between_bars(grey: Float[np.ndarray, "h w"], lightest: int) -> Box:
+    """Takes the mean of some frames, and the highest grey value that a bar may have in it."""
+    height, width = grey.shape
+    (top, bottom), (left, right) = _bars(grey, lightest), _bars(grey.T, lightest)
+    box = Box(left, top, width - left - right, height - top - bottom)
+    return box if box.width >= SMALLEST * width and box.height >= SMALLEST * height else Box(0, 0, width, height)
+
+
+def _bars(grey: Float[np.ndarray, "h w"], lightest: int) -> tuple[int, int]:
+    """Returns the heights of both bars. Where the picture is black, a bar has no edge, and is taken to be like the other one."""
+    top, bottom = _bar(grey, lightest), _bar(grey[::-1], lightest)
+    if min(top, bottom) == 0 and (height := top + bottom) and np.ptp([grey[: height - 1], grey[::-1][: height - 1]]) <= LIT:
+        return height, height
+    return top, bottom
+
+
+def _bar(grey: Float[np.ndarray, "h w"], lightest: int) -> int:
+    """Returns the height of the bar at the top. Unlike a night sky or a black backdrop, it ends at a straight, sharp edge."""
+    black = np.median(grey[0])
+    lit = (grey > black + LIT).mean(axis=1)
+    if black > lightest or not lit.any():
+        return 0
+    lit, taller_than_text = lit / lit.max(), max(3, len(grey) // 12)
+    edge = next((y for y in range(len(grey)) if lit[y : y + taller_than_text].min() > 0.3), 0)
+    if not 2 <= edge < len(grey) - 3 or max(lit[max(0, edge - 3)], np.median(lit[:edge])) > 0.03 or lit[edge + 1] < 0.85 * lit[edge + 3]:
+        return 0
+    brightness = grey[edge : edge + 3].mean(axis=1)
+    return edge + int(np.argmax(brightness >= 0.85 * brightness[-1]))  # scaling blurs the edge
+
+
+def _without_fades(thumbnails: list[np.ndarray]) -> Bool[np.ndarray, " t"]:
+    contrast, kept = np.array([one.std() for one in thumbnails]), np.array([np.ptp(one) > EMPTY for one in thumbnails])
+    if not kept.any():
+        return ~kept  # nothing would be left
+    for values, stay, is_empty in ((contrast, kept, ~kept), (contrast[::-1], kept[::-1], ~kept[::-1])):  # fades in, then fades out
+        for t in range(len(values) - 1):
+            is_lowest = is_empty[t] or t == 0 or values[t] <= values[t - 1]
+            if is_lowest and not is_empty[t + 1] and (end := _end_of_rise(values, t)) > t + 1 and values[t] < DEEPEST * values[end]:
+                stay[t:end] = False
+    return kept
+
+
+def _end_of_rise(contrast: Float[np.ndarray, " t"], start: int) -> int:
+    """Returns the first frame with the full contrast. Looks two frames ahead, because videos may show each frame twice."""
+    end = start + 1
+    while (pace := (contrast[end] - contrast[start]) / (end - start)) > 0 and end + 1 < len(contrast):
+        if contrast[end + 1 : end + 3].max() - contrast[end] < SLOWEST * pace:
+            break
+        end += 1
+    return end
+
+
+def parameters(source: params.VideoFiles | params.Frames) -> dict[str, bool]:
+    """Returns those of an Item. Settings that are off are left out, so that they do not change the keys of results."""
+    return {name: True for name in ("cut_bars", "skip_fades") if getattr(source, name)}
+
+
+def trimmed(footage: Footage, item: Item) -> Footage:
+    """Crops the frames and leaves some out, as the parameters of the item say. A cut takes the place of each gap."""
+    if not item.parameters.keys() & {"cut_bars", "skip_fades"}:
+        return footage
+    trim = find(track(footage.pictures(), "finding bars and fades", footage.num_frames))
+    box = trim.picture if "cut_bars" in item.parameters else trim.whole
+    kept = trim.kept | ("skip_fades" not in item.parameters)
+    if box != trim.whole:
+        sizes = f"{box.width}x{box.height} of {trim.whole.width}x{trim.whole.height}"
+        notice(f"{item.name}: black bars are cut off, which leaves {sizes} pixels; source.cut_bars: false keeps them")
+    if not kept.all():
+        frames = format_frames(np.flatnonzero(~kept).tolist(), most=10)
+        notice(f"{item.name}: frames {frames} are empty or fade, and are left out; source.skip_fades: false keeps them")
+    numbers, cuts = np.flatnonzero(kept).tolist(), set(footage.shots)
+    return replace(
+        footage,
+        frames=(fit(frame, box, box.width, box.height) for frame in compress(footage.frames, kept)),
+        pictures=lambda: cropped(compress(footage.pictures(), kept), box),
+        num_frames=len(numbers),
+        numbers=numbers,
+        shots=tuple(t for t, (before, now) in enumerate(pairwise(numbers), start=1) if now in cuts or now > before + 1),
+    )
+
+
+def cropped(frames: Iterable[UInt8[np.ndarray, "h w 3"]], box: Box) -> Iterator[UInt8[np.ndarray, "height width 3"]]:
+    return (np.ascontiguousarray(rgb[box.top : box.top + box.height, box.left : box.left + box.width]) for rgb in frames)

@@ -1,0 +1,191 @@
+"""Exports of labelling tools: `vid2vid new`, then the labels that the stage `clips` would store."""
+
+import json
+import shutil
+from pathlib import Path
+
+import numpy as np
+import pytest
+from PIL import Image
+
+from pipeline import paths
+from pipeline.clips import raw_files
+from pipeline.clips.sources import items_of, open_item
+from pipeline.engine import store_admin
+from pipeline.errors import InputError
+from pipeline.io.palettes.colours import of_voc
+from pipeline.params.file import load
+from pipeline.progress import notice
+from pipeline.project import new_from_footage
+from tests.conftest import REPOSITORY
+
+NAMES = np.array(["background", "Straße", "race-car"])
+COLOURS = np.array([(0, 0, 0), (250, 50, 83), (36, 179, 83)], np.uint8)
+LABELMAP = "# label:color_rgb:parts:actions\nrace-car:36,179,83::\nbackground:0,0,0::\nStraße:250,50,83::\n"
+FRAMES, SOME = 20, (0, 4, 9)
+
+
+def truth(t: int) -> np.ndarray:
+    """A car drives over a road."""
+    ids = np.zeros((32, 48), np.uint8)
+    ids[16:], ids[12:20, t : t + 8] = 1, 2
+    return ids
+
+
+def save(pixels: np.ndarray | Image.Image, path: Path) -> None:
+    path.parent.mkdir(parents=True, exist_ok=True)
+    (pixels if isinstance(pixels, Image.Image) else Image.fromarray(pixels)).save(path)
+
+
+def indexed(ids: np.ndarray) -> Image.Image:
+    image = Image.fromarray(ids)
+    image.putpalette([value for index in range(256) for value in of_voc(index)])
+    return image
+
+
+def write_frames(folder: Path) -> None:
+    noise = np.random.default_rng(0).integers(0, 255, (32, 48, 3)).astype(np.uint8)
+    for t in range(FRAMES):
+        save(noise, folder / f"frame {t}.jpg")
+
+
+@pytest.fixture
+def raw(project):
+    shutil.copy(REPOSITORY / "params.yaml", paths.PARAMS)
+    notice.cache_clear()
+    return project / "raw"
+
+
+def labels_read(raw: Path) -> dict[int, list]:
+    """Returns the name of the class at each pixel of the labelled frames."""
+    new_from_footage.run("mine", raw, "street", quick=True)
+    (item,) = items_of(load(paths.PARAMS).entry("mine").source, raw_files.names(raw))
+    footage = open_item(item, raw)
+    assert footage.num_frames == FRAMES
+    names = np.array([one.name for one in footage.palette.classes])
+    return {t: names[frame.label].tolist() for t, frame in enumerate(footage.frames) if frame.label is not None}
+
+
+def expected(frames) -> dict[int, list]:
+    return {t: NAMES[truth(t)].tolist() for t in frames}
+
+
+@pytest.mark.parametrize(
+    ("inside", "encoding", "labelled"), [("", "utf-8", range(FRAMES)), ("job_7", "utf-16", SOME), ("", "cp1252", range(FRAMES - 1))]
+)
+def test_an_export_of_cvat(raw, inside, encoding, labelled):
+    """Frames that nobody has labelled have black masks."""
+    write_frames(raw / inside / "JPEGImages")
+    for t in range(FRAMES):
+        for folder in ("SegmentationClass", "SegmentationObject"):
+            save(COLOURS[truth(t) * (t in labelled)], raw / inside / folder / f"frame {t}.png")
+    (raw / inside / "labelmap.txt").write_text(LABELMAP, encoding=encoding, newline="\r\n")
+    assert labels_read(raw) == expected(labelled)
+    assert load(paths.PARAMS).entry("mine").segmentation.backend == ("given" if len(labelled) == FRAMES else "trained")
+
+
+@pytest.mark.parametrize("folder", ["SegmentationClass", "SegmentationClassPNG"])
+def test_an_export_of_labelme(raw, folder):
+    write_frames(raw / "JPEGImages")
+    for t in SOME:
+        save(indexed(truth(t)), raw / folder / f"frame {t}.png")
+        save(COLOURS[truth(t)], raw / "SegmentationClassVisualization" / f"frame {t}.jpg")
+    (raw / "class_names.txt").write_text("_background_\nStraße\nrace-car", encoding="utf-8")
+    assert labels_read(raw) == expected(SOME)
+
+
+def test_dvc_sees_an_edit_of_the_palette(raw):
+    test_an_export_of_labelme(raw, "SegmentationClass")
+    before = store_admin.scan("mine")
+    paths.palette("mine").write_text(paths.palette("mine").read_text().replace("race-car", "car"))
+    assert [row["path"] for row in store_admin.scan("mine") if row not in before] == ["/palette/mine.palette.yaml"]
+
+
+@pytest.mark.parametrize(
+    ("folder", "as_image", "names"), [("SegmentationClass", indexed, "voc: background, aero"), ("labels", np.asarray, "camvid: sky")]
+)
+def test_guessed_names_are_announced(raw, capsys, folder, as_image, names):
+    write_frames(raw / "images")
+    for t in SOME:
+        save(as_image(truth(t)), raw / folder / f"frame {t}.png")
+    assert [*labels_read(raw)] == [*SOME]
+    said = capsys.readouterr().err
+    assert "guessed" in said and names in said and "class_names.txt" in said
+
+
+@pytest.mark.parametrize("form", ["labels/{name}/frame {t}.png", "Masks/frame {t}_{name}.png"])
+@pytest.mark.parametrize("white", [1, 255])
+def test_one_mask_for_each_class(raw, form, white):
+    """The road goes on behind the car."""
+    write_frames(raw / "images")
+    for t in SOME:
+        save((np.indices((32, 48))[0] >= 16) * np.uint8(white), raw / form.format(name=NAMES[1], t=t))
+        save((truth(t) == 2) * np.uint8(white), raw / form.format(name=NAMES[2], t=t))
+    assert labels_read(raw) == expected(SOME)
+
+
+def write_tasks(folder: Path, task_of: dict[int, int]) -> None:
+    """The road has two regions, and an older annotation has everything as a car."""
+    for t, task in task_of.items():
+        left = np.arange(48) < 20
+        regions = {"Straße-0": (truth(t) == 1) & left, "Straße-1": (truth(t) == 1) & ~left, "race-car-0": truth(t) == 2}
+        for name, pixels in regions.items():
+            save(pixels * np.uint8(255), folder / f"task-{task}-annotation-{task + 90}-by-a@b.example-brush-{name}.png")
+        save(np.full((32, 48), 255, np.uint8), folder / f"task-{task}-annotation-9-by-1-brush-race-car-0.png")
+
+
+@pytest.mark.parametrize(("frames", "masks", "short"), [("images", "labels", False), ("images", ".", True), (".", ".", False)])
+def test_masks_of_label_studio_with_its_list_of_tasks(raw, frames, masks, short):
+    write_frames(raw / frames)
+    write_tasks(raw / masks, task_of := dict(zip(SOME, (712, 711, 3), strict=True)))
+    images = {task: {"image": f"/data/upload/2/0a1b2c3d-frame_{t}.jpg"} for t, task in task_of.items()}
+    (raw / "project-2.json").write_text(json.dumps([{"id": task, **(one if short else {"data": one})} for task, one in images.items()]))
+    (raw / "camera.json").write_text('{"lens": 35}')
+    assert labels_read(raw) == expected(SOME)
+
+
+def test_tasks_of_a_first_project_are_the_frames_in_their_order(raw, capsys):
+    write_frames(raw / "images")
+    write_tasks(raw / "labels", {t: t + 1 for t in SOME})
+    assert labels_read(raw) == expected(SOME)
+    assert "task 10 is images/frame 9.jpg" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("tasks", [(1, 2, 3), (7, 9, 12), (1, 5, 400)])
+def test_other_tasks_need_their_list(raw, tasks):
+    write_frames(raw / "images")
+    write_tasks(raw / "labels", dict(zip(SOME, tasks, strict=True)))
+    with pytest.raises(InputError, match="do not say which frames they belong to: export the project from Label Studio as JSON"):
+        labels_read(raw)
+
+
+@pytest.mark.parametrize(
+    ("frames", "form", "labelmap", "sentence"),
+    [
+        ("JPEGImages", "SegmentationClass/{t}.png", LABELMAP, "0 of 3 label images have the name of a frame"),
+        ("images", "labels/frame {t}_mask.png", LABELMAP, "0 of 3 label images have the name of a frame"),
+        (None, "SegmentationClass/frame {t}.png", LABELMAP, "has label images, but no frames"),
+        ("JPEGImages", "SegmentationClass/frame {t}.png", LABELMAP + "bus:36,179,83::", "race-car and bus both have the colour"),
+        ("JPEGImages", "SegmentationClass/frame {t}.png", LABELMAP + "bus 1 2 3", "names no class"),
+        ("JPEGImages", "SegmentationClass/frame {t}.png", LABELMAP.replace("250", "251"), r"the colour \(250, 50, 83\) is not in"),
+    ],
+)
+def test_exports_that_cannot_be_read(raw, frames, form, labelmap, sentence):
+    if frames:
+        write_frames(raw / frames)
+    for t in SOME:
+        save(COLOURS[truth(t)], raw / form.format(t=t))
+    (raw / "labelmap.txt").write_text(labelmap, encoding="utf-8")
+    with pytest.raises(InputError, match=sentence):
+        labels_read(raw)
+    assert "mine" not in load(paths.PARAMS).datasets()
+
+
+@pytest.mark.parametrize("ending", ["png", "jpg"])
+def test_flat_colours_are_not_taken_for_footage_without_a_word(raw, capsys, ending):
+    write_frames(raw / "camera")
+    for t in range(FRAMES):
+        save(COLOURS[truth(t)].repeat(8, axis=0).repeat(8, axis=1), raw / "painted" / f"frame {t}.{ending}")
+    new_from_footage.run("mine", raw, "edges", quick=True)
+    said = capsys.readouterr().err
+    assert "painted has a few flat colours" in said and "camera has" not in said
