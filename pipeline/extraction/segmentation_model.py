@@ -39,7 +39,7 @@ def run(clips: Path, own_labels: Path | None, out: Path, work: Path, p: params.S
     elif p.pretrained_weights:
         segmenter = pretrained_model.from_frames(p.pretrained_weights, clips, device)
     elif p.architecture == "dinov2" and not labelled:
-        segmenter = patch_model.from_frames(clips, p.parts, p.balance, device)
+        segmenter = patch_model.from_frames(clips, p.parts, p.balance, device, join_kinds=p.join_kinds)
     else:
         seen = _chosen(labelled, p, dataset_name)
         if p.architecture == "dinov2":

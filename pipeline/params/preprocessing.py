@@ -34,8 +34,8 @@ class SegmentationModel(Section):
         Literal["dinov2", "efficientnet_lite0", "deeplabv3_mobilenet_v3_large", "deeplabv3_resnet50", "deeplabv3_resnet101"] | None
     )
     """`dinov2` and `efficientnet_lite0` train a small head on a frozen network, in a minute. Others take hours on a GPU.
-    Without any labels, `dinov2` finds the parts of the scene. Of the settings below, it uses `label_every`, `parts` and `balance`.
-    null = no model, for data sets with given labels. Then `evaluate` does not compute the mIoU."""
+    Without any labels, `dinov2` finds the parts of the scene. Of the settings below, it uses `label_every`, `parts`, `join_kinds` and
+    `balance`. null = no model, for data sets with given labels. Then `evaluate` does not compute the mIoU."""
     pretrained_weights: str | None = None
     """A finished model that replaces `architecture` and the training: OWNER/MODEL@COMMIT on the Hugging Face hub, or a folder that
     `save_pretrained` of transformers has written. Only its classes that occur in the data set are used."""
@@ -48,6 +48,8 @@ class SegmentationModel(Section):
     """The model learns from the labels of frames 0, n, 2n, ... of each training sequence."""
     parts: Few = 16
     """The number of parts that `dinov2` finds if there are no labels. Cars, people and other things that it knows come in addition."""
+    join_kinds: bool = False
+    """Whether kinds of things that look alike in the footage, such as a cup that is also taken for a bottle, become one class."""
     crop: Size | None
     """Size of the training images in pixels, before `enlarge`; null = the stored size."""
     scale_range: Annotated[list[PositiveFloat], Field(min_length=2, max_length=2), Ascending]

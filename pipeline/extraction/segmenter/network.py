@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from math import isqrt
 from pathlib import Path
+from typing import Any
 
 import numpy as np
 import torch
@@ -101,8 +102,7 @@ class Segmenter:
     @classmethod
     def load(cls, path: Path, device: str) -> "Segmenter":
         """Loads a checkpoint that `save` has written, for inference."""
-        with unreadable(f"{path} is not a checkpoint of the stage segmentation_model"), safe_open(path, framework="pt") as file:
-            metadata = json.loads(file.metadata()[METADATA_KEY])
+        metadata = _metadata(path)
         if metadata["architecture"] == "transformers":
             pretrained = PretrainedNetwork.unpacked(path, metadata["settings"], metadata["channels"])
             return cls(pretrained.to(device).requires_grad_(False), Palette(**metadata["palette"]), "transformers", metadata["enlarge"])
@@ -188,6 +188,15 @@ class PatchSegmenter(Segmenter):
     def _outputs(self, rgb: UInt8[np.ndarray, "b h w 3"]) -> Float[Tensor, "b n _ _"]:
         outputs = super()._outputs(rgb)  # older layers, of side 1, give shares instead of logits
         return outputs if self.network.get_submodule("classifier").side == 1 else outputs.softmax(dim=1)
+
+
+def palette_in(checkpoint: Path) -> Palette:
+    return Palette(**_metadata(checkpoint)["palette"])
+
+
+def _metadata(checkpoint: Path) -> dict[str, Any]:
+    with unreadable(f"{checkpoint} is not a checkpoint of the stage segmentation_model"), safe_open(checkpoint, framework="pt") as file:
+        return dict(json.loads(file.metadata()[METADATA_KEY]))
 
 
 def normalised(rgb: UInt8[np.ndarray, "b h w 3"], device: torch.device | str) -> Float[Tensor, "b 3 h w"]:

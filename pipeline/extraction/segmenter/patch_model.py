@@ -10,7 +10,7 @@ from jaxtyping import Float, UInt8
 from torch import Tensor
 
 from pipeline.errors import InputError
-from pipeline.extraction.segmenter import clusters, parts
+from pipeline.extraction.segmenter import clusters, kinds, parts
 from pipeline.extraction.segmenter.labelled_frames import LabelledFrame, LabelledPicture
 from pipeline.extraction.segmenter.network import Segmenter, normalised
 from pipeline.extraction.segmenter.outlines import OutlineFinder, Outlines
@@ -39,8 +39,8 @@ def from_labels(labelled: Sequence[LabelledFrame | LabelledPicture], palette: Pa
     return Segmenter.linear(backbone, palette, fitted(features, shares, balance))
 
 
-def from_frames(clips: Path, count: int, balance: float, device: str) -> Segmenter:
-    """Finds about `count` parts, and the cars, people and other things that DETR knows."""
+def from_frames(clips: Path, count: int, balance: float, device: str, *, join_kinds: bool = False) -> Segmenter:
+    """Finds about `count` parts, and the cars, people and other things that DETR knows. `join_kinds`: see kinds.py."""
     backbone, find_outlines = PatchFeatures().to(device), OutlineFinder(device)
     features, views, shown, outlines = list[Tensor](), list[clusters.View](), list[np.ndarray](), list[Outlines]()
     frames = spread(clips)
@@ -52,7 +52,9 @@ def from_frames(clips: Path, count: int, balance: float, device: str) -> Segment
         size = _size(features[-1], 2 * CELLS)
         shown.append(cv2.resize(rgb, size[::-1], interpolation=cv2.INTER_AREA))
         outlines.append(find_outlines(rgb, size))
-    scene = parts.find(torch.stack(features).cpu(), views, np.stack(shown), outlines, count)
+    stacked = torch.stack(features).cpu()
+    scene = parts.find(stacked, views, np.stack(shown), kinds.joined(outlines, stacked) if join_kinds else outlines, count)
+    scene = kinds.with_missed_things(scene, stacked) if join_kinds else scene
     palette = _palette(scene, np.stack(shown))
     shares = shares_of(scene.label, palette.learned, _size(features[0], CELLS))
     mirrored = [backbone(normalised(rgb[None], device).flip(-1))["out"][0] for rgb, _ in frames]  # more examples of outlines
