@@ -1,15 +1,13 @@
 """Cars, people and other things of the training, which somebody can add to the map with a click. Trainings add them, too."""
 
-from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass
 from pathlib import Path
+from typing import Literal
 
 import numpy as np
-from jaxtyping import Bool
-from scipy.ndimage import binary_dilation, binary_fill_holes
 
 from pipeline.conditions.maps import Maps
+from pipeline.conditions.whole_things import Thing, different, surely_whole, things_in
 from pipeline.io import arrays
 from pipeline.io.palettes import Palette
 
@@ -17,89 +15,54 @@ CLIPS, FRAMES = 24, 3
 """How many training clips are searched, and how many frames of each."""
 LEAST_EXCERPTS = 8
 """If there are fewer clips, they are searched in several places."""
+MORE_FRAMES = 144
+"""About this many frames in all are searched for whole things: a juggler is seldom free of the ball."""
 EACH = 3
 """Maximum number of things of a class. A short training learns few things better than many."""
-LEAST_PIXELS = 40
-LONGEST = 3.0
-"""Longer things, such as a row of cars, are mostly several."""
-PEOPLE, WIDEST = ("person", "pedestrian", "rider"), 0.8
-"""People who are wider, relative to their height, are mostly a group."""
-MOST_COVERED = 1.02
-"""Pixels of a thing and of its holes, relative to the thing alone."""
+
+Whole = Literal["any", "only", "of_any"]
+"""`only`: choose among the things that are surely whole. `of_any`: choose as for `any`, then leave out those that are not."""
 
 
-@dataclass(frozen=True)
-class Thing:
-    label: int
-    score: float
-    """The higher, the better to add. Large things are better, and those that no other thing touches, which could cover a part of them."""
-    maps: dict[str, np.ndarray]
-    """The maps of its frame, with zeros around it."""
-
-
-def of_clips(clips: Path, names: Sequence[str], maps_of: Callable[[str], Maps], palette: Palette) -> dict[str, np.ndarray]:
+def of_clips(clips: Path, names: Sequence[str], maps_of: Callable[[str], Maps], palette: Palette, whole: Whole) -> dict[str, np.ndarray]:
     """Searches the clips with these names: see `choose`. The result also has their colours, `rgb`."""
     used = [names[n] for n in _spread(len(names), CLIPS)]
     excerpts = -(-LEAST_EXCERPTS // max(1, len(used)))  # rounded up
-    return choose((part for name in used for part in _excerpts(clips / name, maps_of(name), excerpts)), palette)
+    length = MORE_FRAMES // max(1, excerpts * len(used)) if whole == "only" else FRAMES
+    return choose((part for name in used for part in _excerpts(clips / name, maps_of(name), excerpts, length)), palette, whole=whole)
 
 
-def choose(clips: Iterable[dict[str, np.ndarray]], palette: Palette, each: int = EACH) -> dict[str, np.ndarray]:
+def choose(clips: Iterable[dict[str, np.ndarray]], palette: Palette, each: int = EACH, whole: Whole = "any") -> dict[str, np.ndarray]:
     """Takes maps of some frames of each clip. Returns maps with one thing in each frame.
 
-    Prefers large things that no other one touches. Those of a class are from different excerpts, so they differ if the footage is long.
+    Unless `whole` is `any`, the maps need `rgb`, and the largest thing comes first.
     """
-    found = defaultdict[int, list[Thing]](list)
-    for maps in clips:
-        largest: dict[int, Thing] = {}
-        for thing in _whole_things(maps, palette):
-            if thing.label not in largest or thing.score > largest[thing.label].score:
-                largest[thing.label] = thing
-        for label, thing in largest.items():
-            found[label].append(thing)
-    best = [thing.maps for things in found.values() for thing in sorted(things, key=lambda thing: -thing.score)[:each]]
-    return {name: np.stack([maps[name] for maps in best]) for name in best[0]} if best else {}
+    seen = [thing for excerpt, maps in enumerate(clips) for thing in things_in(maps, excerpt, palette)]
+    chosen = list[Thing]()
+    for label in dict.fromkeys(thing.label for thing in seen if thing.is_single):
+        same = [thing for thing in seen if thing.label == label]
+        single = sorted((thing for thing in same if thing.is_single), key=lambda thing: -thing.area * (1 - thing.touched))
+        best = _one_of_each_excerpt(single)[:each]
+        chosen += best if whole == "any" else different([one for one in surely_whole(same) if whole == "only" or one in best], each)
+    maps = [thing.alone() for thing in (chosen if whole == "any" else sorted(chosen, key=lambda thing: -thing.area))]
+    return {name: np.stack([one[name] for one in maps]) for name in maps[0]} if maps else {}
 
 
-def _whole_things(maps: dict[str, np.ndarray], palette: Palette) -> Iterator[Thing]:
-    names = {c.id: c.name for c in palette.classes if c.thing and c.name != "building"}  # those of the built-in street count as things
-    classes = [*names]
-    for t, instance in enumerate(maps.get("instance", ())):
-        for number in np.unique(instance[instance > 0]):
-            inside = instance == number
-            labels = maps["label"][t][inside]
-            labels = labels[np.isin(labels, classes)]  # without the windows of a car
-            if not len(labels):
-                continue
-            label = int(np.bincount(labels).argmax())
-            if _is_whole(inside, widest=WIDEST if names[label] in PEOPLE else LONGEST):
-                alone = {name: values[t].copy() for name, values in maps.items()}
-                for values in alone.values():
-                    values[~inside] = 0
-                around = binary_dilation(inside) & ~inside
-                touched = np.isin(maps["label"][t][around], classes).mean()
-                yield Thing(label, inside.sum() * (1 - touched), alone)
+def _one_of_each_excerpt(things: list[Thing]) -> list[Thing]:
+    """These differ if the footage is long."""
+    first: dict[int, Thing] = {}
+    for thing in things:
+        first.setdefault(thing.excerpt, thing)
+    return [*first.values()]
 
 
-def _is_whole(inside: Bool[np.ndarray, "h w"], widest: float) -> bool:
-    """Whether these pixels look like one whole thing: not cut off by the border of the picture, without holes, and no group of several.
-
-    `widest`: width / height.
-    """
-    rows, columns = np.nonzero(inside)
-    height, width = np.ptp(rows) + 1, np.ptp(columns) + 1
-    at_border = columns.min() == 0 or columns.max() == inside.shape[1] - 1 or rows.max() == inside.shape[0] - 1
-    has_holes = binary_fill_holes(inside).sum() > MOST_COVERED * len(rows)
-    return len(rows) >= LEAST_PIXELS and not at_border and not has_holes and bool(1 / LONGEST <= width / height <= widest)
-
-
-def _excerpts(clip: Path, maps: Maps, count: int) -> Iterator[dict[str, np.ndarray]]:
-    """Returns FRAMES frames of each part of a clip: the maps, and `rgb`."""
+def _excerpts(clip: Path, maps: Maps, count: int, length: int) -> Iterator[dict[str, np.ndarray]]:
+    """Returns `length` frames of each of `count` parts of a clip: the maps, and `rgb`."""
     usable = maps.usable_frames(len(maps))
-    frames = [usable[n] for n in _spread(len(usable), count * FRAMES)]
+    frames = [usable[n] for n in _spread(len(usable), count * length)]
     found = {**maps.read(frames), "rgb": arrays.reading(clip / "frames.zip")["rgb"].take(frames)} if frames else {}
-    for start in range(0, min(len(usable), count * FRAMES), FRAMES):
-        yield {name: values[start : start + FRAMES] for name, values in found.items()}
+    for start in range(0, min(len(usable), count * length), length):
+        yield {name: values[start : start + length] for name, values in found.items()}
 
 
 def _spread(count: int, most: int) -> list[int]:

@@ -98,6 +98,8 @@ class Augmentation(Section):
     """Probability of leaving out a body part, limb, hand or face of a pose."""
     add_things: Annotated[int, Field(ge=0, le=100)] = 0
     """Each sequence gets up to this many of the cars, people and other things that `vid2vid play` can add. Needs `instances`."""
+    whole_things: bool = False
+    """Whether only things are added that are surely whole. `vid2vid play` offers no others, so false leaves it fewer."""
     drop_edges: Fraction = 0.0
     """Probability of leaving out the edges inside of a class, for data sets with labels and edges. The model then also knows
     what a thing looks like that somebody has drawn with `vid2vid play`."""

@@ -15,6 +15,7 @@ from pipeline.conditions.instances import Instances
 from pipeline.conditions.maps import MapKind, Maps
 from pipeline.errors import unreadable
 from pipeline.io import arrays, manifest
+from pipeline.params.file import load
 
 CITY, SEED = 2, 9001
 """A street of the city on which the included model was trained, which it has not seen."""
@@ -67,7 +68,11 @@ def of_dataset(dataset: str, kind: MapKind) -> Example:
     read = maps.read(maps.usable_frames(len(maps))[:FRAMES] or range(1))
     still = arrays.reading(clips / train / "frames.zip")["rgb"][0]
     names = [row["clip"] for row in manifest.clips(clips, "train")]
-    added = things.of_clips(clips, names, partial(Maps.of_clip, dataset), kind.palette) if kind.palette and kind.has(Instances) else {}
+    trained = load(paths.PARAMS).entry(dataset).train.augmentation  # a model is best at the things that its training has added
+    whole: things.Whole = "of_any" if trained.add_things and not trained.whole_things else "only"
+    added = (
+        things.of_clips(clips, names, partial(Maps.of_clip, dataset), kind.palette, whole) if kind.palette and kind.has(Instances) else {}
+    )
     added.pop("rgb", None)
     return Example({one.name: read[one.name] for one in kind}, still, float(Fraction(real.attributes["frames_per_second"])), added)
 

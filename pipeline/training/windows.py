@@ -159,7 +159,8 @@ class Windows(Dataset[Window]):
         """The things that are added."""
         if not (self.p.augmentation.add_things and self.kind.palette and self.kind.has(Instances)):
             return []
-        return cut_out(things.of_clips(self.clips, list(self.index["clip"]), self.maps.of, self.kind.palette))
+        whole: things.Whole = "only" if self.p.augmentation.whole_things else "any"
+        return cut_out(things.of_clips(self.clips, list(self.index["clip"]), self.maps.of, self.kind.palette, whole))
 
     def _rgb(self, excerpt: Excerpt, frames: list[int]) -> Tensor:
         stored = arrays.reading(self.clips / excerpt.clip / "frames.zip")["rgb"].take(frames)

@@ -43,7 +43,7 @@ export function drawWith({ canvas, ring, painting, size, hint, toolbar, palette,
     if (painting.lines && painting.things.has(id) && !adds) hint.textContent = NOT_WHOLE;
   };
   const sorted = inOrder(painting), chooseClass = radios(palette, sorted.map(c => [c.id, [swatch(c.colour), c.name]]), 'id', fitTool);
-  const visible = sorted.find(c => painting.stock.some(one => one.id === c.id)) ?? sorted.find(c => c.foreground); // at once in the video
+  const visible = painting.stock[0] ?? sorted.find(c => c.foreground); // the best thing, or a class that shows at once in the video
   chooseClass((visible ?? painting.classes[0]).id);
 
   const at = place => pixel(place, painting.width, painting.height);

@@ -1,8 +1,10 @@
 from dataclasses import replace
 
 import numpy as np
+import pytest
 
 from pipeline.conditions import things
+from pipeline.io.palettes import Class
 from tests.pipeline.dataset.mapped_clips import CAR, PALETTE, ROAD
 
 
@@ -39,3 +41,29 @@ def test_a_group_of_people_is_not_one_thing():
 
 def test_without_things_nothing_can_be_added():
     assert things.choose([maps(), {"label": np.zeros((1, 4, 4), np.uint8)}], PALETTE) == {}
+
+
+TABLE, HAND = 5, 6
+KITCHEN = replace(
+    PALETTE, classes=(*PALETTE.classes, Class(TABLE, "table", (1, 1, 1), thing=True), Class(HAND, "person", (2, 2, 2), thing=True))
+)
+
+
+def kitchen(t: int) -> dict[str, np.ndarray]:
+    """Two cups stand on a table. The nearer and larger one is behind a finger, except in the last frame."""
+    found = maps((10, 4, 16, 12) if t < 7 else (10, 4, 14, 11), (14, 24, 12, 9))
+    label, instance = found["label"][0], found["instance"][0]
+    label[instance == 0], instance[instance == 0] = TABLE, 3
+    for number, at in enumerate([np.s_[:20, 40:], np.s_[28:38, 44:50], *[np.s_[15:19, 11:18]] * (t < 7)], start=4):  # body, hand, finger
+        label[at], instance[at] = HAND, number
+    return {**found, "rgb": np.where(instance == 1, 250, 10).astype(np.uint8)[None, ..., None].repeat(3, axis=-1)}
+
+
+@pytest.mark.parametrize(("whole", "areas"), [("any", [172] * 3 + [60] * 3), ("only", [14 * 11, 12 * 9]), ("of_any", [])])
+def test_only_whole_things_are_offered_and_the_largest_first(whole, areas):
+    found = things.choose(map(kitchen, range(8)), KITCHEN, whole=whole)
+    assert [(one > 0).sum() for one in found.get("instance", ())] == areas
+
+
+def test_a_thing_that_is_hardly_ever_seen_is_not_offered():
+    assert things.choose([kitchen(7)], KITCHEN, whole="only") == {}
