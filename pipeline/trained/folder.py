@@ -20,6 +20,8 @@ from pipeline.conditions.condition import Usual
 from pipeline.conditions.finding import FaceCrop, Finding
 from pipeline.conditions.maps import MapKind, Maps
 from pipeline.errors import InputError, did_you_mean, unreadable
+from pipeline.extraction.segmenter import lines
+from pipeline.extraction.segmenter.network import palette_in
 from pipeline.io import manifest, outputs
 from pipeline.params.file import load
 from pipeline.params.sources import cuts_out
@@ -66,7 +68,8 @@ class ModelFolder:
         stages = {stage: section.model_dump() for one in kind for stage, section in one.stages(self.entry).items()}
         threshold = source.scene_threshold if isinstance(source, params.Edit) else None
         size = {"width": self.entry.clips.width, "height": self.entry.clips.height, "search_height": 720 if cuts_out(source) else None}
-        return Finding.model_validate({**size, "face_crop": crop, "stages": stages, "scene_threshold": threshold})
+        bars = isinstance(source, params.VideoFiles | params.Frames) and source.cut_bars
+        return Finding.model_validate({**size, "face_crop": crop, "stages": stages, "scene_threshold": threshold, "cut_bars": bars})
 
     def usual(self, kind: MapKind) -> Usual:
         if self.entry:
@@ -81,8 +84,16 @@ class ModelFolder:
         """The file of the segmentation model. It may be missing."""
         return (paths.DATA / self.entry.segmentation.weights_from if self.entry else self.networks) / LABELLER
 
+    def require_same_classes(self, kind: MapKind) -> None:
+        """Raises InputError if the segmentation model of the data set has got other classes since the training."""
+        if self.entry and kind.palette and self.entry.segmentation.backend == "trained" and self.labeller.is_file():
+            now = palette_in(self.labeller)
+            if kind.palette not in (now, lines.with_class(now)):
+                raise InputError(f"the labels of {self.name} have changed since it was trained: run `vid2vid run {self.name}`")
+
     def complete(self, kind: MapKind, out: Path) -> None:
         """Adds all that finds the maps of a video to the exported model in `out`."""
+        self.require_same_classes(kind)
         has_data = not self.entry or paths.stage(self.name, "clips").is_dir()
         finding, usual = (self.finding(kind), self.usual(kind)) if has_data else (None, {})
         for name in (FINDING, USUAL, LABELLER, REFERENCES):  # of another model that was exported here

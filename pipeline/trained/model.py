@@ -85,6 +85,7 @@ class Model:
                 f"{self.name} does not say how its {' and '.join(self.kind.names())} are found in a video ({FINDING} is missing): "
                 "export it again in its project with `vid2vid export`, or give it maps with --maps or `generate`"
             )
+        self.folder.require_same_classes(self.kind)
         video_maps.require_finders(finding, self.folder.labeller, self.name)
         usual = self.folder.usual(self.kind)
         video_maps.write_clip(frames, self.kind, finding, out, face)

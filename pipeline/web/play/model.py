@@ -59,6 +59,7 @@ class TrainedModel:
 
     def _example(self) -> Example:
         if self.entry:
+            self.folder.require_same_classes(self.kind)
             return examples.of_dataset(self.name, self.kind)
         return self.shared or examples.without_dataset(self.kind, *self.size)
 

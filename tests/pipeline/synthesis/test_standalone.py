@@ -11,7 +11,7 @@ from pipeline import __main__, paths
 from pipeline.clips import raw_files
 from pipeline.conditions.face import Face
 from pipeline.conditions.maps import MapKind
-from pipeline.io import video
+from pipeline.io import palettes, video
 from pipeline.params.file import load
 from pipeline.project import new_dataset
 from pipeline.synthesis.pretrained import synthesize
@@ -128,3 +128,14 @@ def test_bad_input_raises_an_error_and_leaves_no_files(street, monkeypatch, opti
     with pytest.raises(SystemExit, match=f"error: .*{problem}"):
         run(monkeypatch, *options)
     assert sorted(Path().rglob("*")) == before
+
+
+@pytest.mark.parametrize("command", [("synthesize", *CLIP, "--out", "out.mp4"), ("export", "mine", "shared")])
+def test_after_new_labels_the_message_says_to_train_again(street, monkeypatch, command):
+    labeller = paths.stage("mine", "segmentation_model") / "network.safetensors"
+    labeller.parent.mkdir()
+    labeller.touch()
+    monkeypatch.setattr("pipeline.trained.folder.palette_in", lambda _: palettes.load("voc"))
+    monkeypatch.setattr(sys, "argv", ["pipeline", *command])
+    with pytest.raises(SystemExit, match="the labels of mine have changed since it was trained: run `vid2vid run mine`"):
+        __main__.main()
