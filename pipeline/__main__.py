@@ -122,13 +122,15 @@ def _add_videos(commands: Any) -> None:
     what = video.add_mutually_exclusive_group(required=True)
     what.add_argument("--video", dest="seen", type=Path, help="video whose edges, poses or other maps to use")
     what.add_argument("--clip", help="name of a clip of the data set, to use its maps")
-    what.add_argument("--maps", type=Path, help="folder of map files: see docs/reference/command-line.md")
+    what.add_argument("--maps", type=Path, help="a map that `play` has saved, or a folder of maps: see docs/reference/command-line.md")
     video.add_argument("--out", type=Path, required=True, help=".mp4 file to write, or .mov for ProRes")
     video.add_argument("--lossless", type=Path, metavar="FOLDER", help="also save the frames as PNG images in this new folder")
     first = video.add_mutually_exclusive_group()
     first.add_argument("--image-generator", type=Path, metavar="FOLDER", help="model for the first frames: data/NAME/train_image_generator")
     first.add_argument("--first-frames", type=Path, metavar="FOLDER", help="images of the first frames")
-    video.add_argument("--frames-per-second", type=float, metavar="RATE", help="play all frames at this rate; required for --maps")
+    video.add_argument(
+        "--frames-per-second", type=float, metavar="RATE", help="play all frames at this rate; required for a folder of maps"
+    )
     video.add_argument("--face", type=int, metavar="N", help="follow the Nth face from the left in --video; default: the largest")
     video.add_argument("--whole-frame", action="store_true", help="for a portrait: put the face into the whole picture of its footage")
     video.add_argument("--looks", type=int, metavar="N", help="write N videos in which things look different: OUT-1.mp4, OUT-2.mp4, ...")

@@ -8,7 +8,7 @@ densepose/   DensePose's IUV images
 openpose/    OpenPose's .json files; also needs images/ or densepose/
 images/      the frames of the video
 
-The n-th file of each folder belongs to the n-th frame.
+The n-th file of each folder belongs to the n-th frame. Maps that `vid2vid play` has saved need no folder of their own.
 """
 
 from pathlib import Path
@@ -21,6 +21,7 @@ from pipeline.clips.fit import fit, scaled
 from pipeline.clips.sources import Box, Footage, Item, SourceFrame, image_files
 from pipeline.clips.sources.file_order import in_order
 from pipeline.clips.sources.frames import IMAGES
+from pipeline.conditions.edges import Edges
 from pipeline.conditions.instances import Instances
 from pipeline.conditions.maps import MapKind, Maps
 from pipeline.errors import InputError
@@ -31,6 +32,9 @@ from pipeline.io.annotations.instance_files import InstanceImages
 from pipeline.io.folders import is_hidden
 from pipeline.io.images import read_layer, read_size
 from pipeline.io.palettes import Palette
+from pipeline.progress import notice
+from pipeline.synthesis import saved_maps
+from pipeline.training.augmentation import borders
 
 IMAGE_FOLDERS = ("images", "labels", "instances", "edges", "densepose")
 ENDINGS = {**dict.fromkeys(IMAGE_FOLDERS, IMAGES), "landmarks": (".txt",), "openpose": (".json",)}
@@ -40,6 +44,9 @@ FIELDS = {"labels": "label", "instances": "instance", "landmarks": "landmarks", 
 """Folder -> field of SourceFrame."""
 
 FACE_SKETCH = params.Edges(backend="face_sketch_given", options={}, carry=0, missing="cut", smooth=0.0)
+
+STILL_FRAMES, STILL_RATE = 50, 25.0
+"""The video of a single map has this many frames, at this rate unless another is given."""
 
 LEAST_EDGE = 32
 """Thin lines become grey when they are scaled down. Brighter pixels than this are a line."""
@@ -51,8 +58,7 @@ def store(folder: Path, out: Path, trained_on: MapKind, size: tuple[int, int] | 
     `trained_on`: the maps that the generator needs. Without instance files, each connected region of at least `min_pixels` in a
     countable class becomes an instance. `size`: width and height to scale the maps to; None = their own size.
     """
-    unused = {"labels": not trained_on.palette, "instances": not trained_on.has(Instances) or not (folder / "labels").is_dir()}
-    files = _find(folder, [name for name in ENDINGS if not unused.get(name)])
+    files = _files(folder, trained_on, out)
     images = next(files[name] for name in IMAGE_FOLDERS if name in files)  # without images/, a folder of maps stands in
     own_size = read_size(Path(images[0]))
     width, height = size or own_size
@@ -73,9 +79,30 @@ def store(folder: Path, out: Path, trained_on: MapKind, size: tuple[int, int] | 
             for file, rgb in zip(files["edges"], image_files.sequence(Path(), files["edges"]), strict=True):
                 lines = scaled(_light_on_black(Path(file), rgb), width, height)[..., :1] > LEAST_EDGE
                 writer.append("edge", np.where(lines, 255, 0).astype(np.uint8))
+    elif "labels" in files and trained_on.has(Edges):
+        notice(f"{folder} has no edges, so the borders of the classes are used: the video will have less detail")
+        lines_of_labels = (borders(label)[..., None] * np.uint8(255) for label in arrays.reading(clip / "segmentation.zip")["label"])
+        arrays.write(out / "edges.zip", {}, edge=lines_of_labels)
     if (out / "edges.zip").is_file():
         (out / "edges.zip").replace(clip / "edges.zip")
     return Maps.in_folder(clip)
+
+
+def _files(given: Path, trained_on: MapKind, out: Path) -> dict[str, list[str]]:
+    """Returns the files of each kind of map. `given` is a folder, or one image, which is repeated."""
+    unused = {"labels": not trained_on.palette, "instances": not trained_on.has(Instances) or not (given / "labels").is_dir()}
+    drawn = "labels" if trained_on.palette else "edges" if trained_on.has(Edges) else None
+    if drawn and given.is_file():
+        files = {drawn: [str(given)]}
+    elif drawn and not any((given / name).is_dir() for name in ENDINGS) and any(map(saved_maps.is_saved, given.glob("*.png"))):
+        files = {drawn: [str(path) for path in sorted_files(given, IMAGES)]}
+    else:
+        files = _find(given, [name for name in ENDINGS if not unused.get(name)])
+    if trained_on.palette and "labels" in files:
+        saved = saved_maps.unpacked(files["labels"], trained_on.palette, out)
+        needed = {"labels": True, "instances": trained_on.has(Instances), "edges": trained_on.has(Edges)}
+        files |= {kind: found for kind, found in saved.items() if needed[kind] and (kind == "labels" or kind not in files)}
+    return {kind: found * (STILL_FRAMES if given.is_file() else 1) for kind, found in files.items()}
 
 
 def _light_on_black(file: Path, rgb: np.ndarray) -> np.ndarray:

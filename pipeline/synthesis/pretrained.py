@@ -48,5 +48,6 @@ def export(train: str | Path, folder: Path) -> None:
         shutil.copyfile(networks / f"{name}.json", about)
         whole = load_file(networks / f"{name}.safetensors")
         save_file({name: weight.half() for name, weight in whole.items()}, smaller)
+        shutil.copymode(about, smaller)  # safetensors lets only the owner read the file
         if name == "generator":
             model.complete(kind, folder)

@@ -61,6 +61,7 @@ def run(
     def write(made: Iterable[np.ndarray], file: Path, images: Path | None) -> None:
         with outputs.replacing(images) if images else nullcontext() as folder:
             write_video(file, _save_images(made, folder) if folder else made, like=seen, frames_per_second=frames_per_second, crf=crf)
+        print(f"{file} is ready.")
 
     if refusal := trained.takes_only_video:
         if not seen or first_frames or image_generator:
@@ -73,7 +74,7 @@ def run(
             size = (entry.clips.width, entry.clips.height) if entry and model == trained.name else None
             instances = entry.instances if entry else all_params.shared(params.Instances)
             stored = map_files.store(maps, Path(temporary), trained.kind, size, instances.min_pixels)
-            if not frames_per_second:
+            if not (frames_per_second := frames_per_second or (map_files.STILL_RATE if maps.is_file() else None)):
                 raise InputError("--frames-per-second is needed for a folder of maps")
         else:
             stored, own_rate = _maps_of_clip(trained, str(clip))
@@ -129,6 +130,7 @@ def _maps_of_clip(model: Model, clip: str) -> tuple[Maps, float]:
     """Returns the maps that the stages have made, and the frame rate."""
     if not model.folder.entry:
         raise InputError(f"--model {model.name}: --clip needs the name of a data set in {paths.PARAMS}")
+    model.folder.require_same_classes(model.kind)
     clips = paths.stage(model.name, "clips")
     if clip not in manifest.keys(clips):
         test_clips = ", ".join(row["clip"] for row in manifest.clips(clips, "test"))

@@ -1,5 +1,5 @@
 // Saves maps as PNG images in the colours of the classes, and opens them again. `vid2vid synthesize --maps` reads them, too.
-// The numbers of the things follow after the image, where other programs ignore them.
+// The numbers of the things and the edges follow after the image, where other programs ignore them.
 
 const PNG_END = [0x49, 0x45, 0x4e, 0x44, 0xae, 0x42, 0x60, 0x82];
 
@@ -15,20 +15,21 @@ export function toImage(ids, width, height, classes) {
   return image;
 }
 
-export async function toFile(canvas, instances) {
+export async function toFile(canvas, instances, lines = '') {
   const png = await new Promise(resolve => canvas.toBlob(resolve));
-  return new Blob([png, await through(new CompressionStream('deflate'), new Blob([instances]))], { type: 'image/png' });
+  return new Blob([png, await through(new CompressionStream('deflate'), new Blob([instances, lines]))], { type: 'image/png' });
 }
 
 const through = (stream, blob) => new Response(blob.stream().pipeThrough(stream)).arrayBuffer();
 
-// Returns the numbers of the things in a file of this page, or null for other files.
-export async function readInstances(file, count) {
+// Returns the numbers of the things and the edges, as far as the file has them.
+export async function readMore(file, count) {
   const bytes = new Uint8Array(await file.arrayBuffer());
   const end = 8 + bytes.findIndex((_, at) => PNG_END.every((one, place) => bytes[at + place] === one));
-  if (end < 8 || end >= bytes.length) return null;
+  if (end < 8 || end >= bytes.length) return {};
   const found = await through(new DecompressionStream('deflate'), new Blob([bytes.subarray(end)])).catch(() => new ArrayBuffer(0));
-  return found.byteLength === 4 * count ? new Int32Array(found) : null;
+  if (![4 * count, 5 * count].includes(found.byteLength)) return {};
+  return { instances: new Int32Array(found, 0, count), lines: found.byteLength > 4 * count && new Uint8Array(found, 4 * count) };
 }
 
 // Returns the id of the class with the nearest colour, or undefined if none is nearly the same.

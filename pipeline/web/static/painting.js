@@ -83,9 +83,9 @@ export class Painting {
   }
 
   // Shows a saved map.
-  open(ids, instances) {
+  open(ids, { instances, lines }) {
     this.remember();
-    this.begin([{ ids, instances: instances ?? this.numbered(ids) }]);
+    this.begin([{ ids, instances: instances ?? this.numbered(ids), lines }]);
     this.nextThing = this.instances.reduce((most, one) => Math.max(most, one + 1), this.nextThing);
   }
 
@@ -231,7 +231,7 @@ export class Painting {
   // Returns a function that gives the line at a pixel that somebody has drawn. A thing has those of a known one, stretched to its size.
   details() {
     const boxes = boxesOf(this.instances, this.width);
-    const isDrawn = at => this.drawn[at] === DRAWN || this.frames !== this.example; // or from a saved map
+    const isDrawn = at => this.drawn[at] === DRAWN || (this.frames !== this.example && !this.frames[0].lines); // or from a file without edges
     const known = at => isDrawn(at) && this.instances[at] && this.like(this.instances[at], this.ids[at]);
     return at => {
       const one = known(at);
@@ -249,7 +249,7 @@ export class Painting {
   // Edges for models that need them beside labels: those of the example, and those of things that somebody has moved. What is drawn has
   // borders and details.
   edges() {
-    const lines = this.frames === this.example && this.lines[this.time % this.lines.length];
+    const lines = this.frames === this.example ? this.lines[this.time % this.lines.length] : this.frames[0].lines;
     const { instances } = this.frames[this.time % this.frames.length];
     const inside = this.details();
     const changed = at => !lines || this.drawn[at] || this.removed.has(instances[at]);

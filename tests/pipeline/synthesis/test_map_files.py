@@ -1,11 +1,13 @@
 """Writes maps as plain files, reads them, and compares the result."""
 
+import zlib
 from pathlib import Path
 
 import numpy as np
 import pytest
 from PIL import Image
 
+from pipeline.conditions.edges import Edges
 from pipeline.conditions.instances import Instances
 from pipeline.conditions.labels import Labels
 from pipeline.conditions.maps import MapKind, Maps
@@ -108,3 +110,27 @@ def test_bad_files_raise_an_error(tmp_path, files, problem):
     write(tmp_path, files)
     with pytest.raises(InputError, match=problem):
         read(tmp_path)
+
+
+STREET = MapKind(Labels(PALETTE), Instances(), Edges())
+
+
+@pytest.mark.parametrize(("name", "given", "frames"), [("a.png", "a.png", 50), ("a.png", ".", 1), ("labels/a.png", ".", 1)])
+def test_a_map_of_play_has_its_things_and_edges(tmp_path, name, given, frames):
+    """The browser has changed the colours a little."""
+    instance, edge = np.where(CARS, 20_000 + (np.arange(48) > 4), 0).astype("<i4"), np.where(RGB[..., 0] > 200, 255, 0).astype(np.uint8)
+    with (write(tmp_path, {name: PALETTE.paint(CARS) ^ 1}) / name).open("ab") as file:
+        file.write(zlib.compress(instance.tobytes() + edge.tobytes()))
+    (tmp_path / "stored").mkdir()
+    maps = map_files.store(tmp_path / given, tmp_path / "stored", STREET, size=None, min_pixels=2)
+    found = maps.read([frames - 1])
+    assert (len(maps), maps.kind) == (frames, STREET)
+    assert (found["label"] == CARS).all() and (found["edge"][..., 0] == edge).all()
+    assert (found["instance"] == np.where(CARS, instance - 19_999, 0)).all()
+
+
+def test_without_edges_the_borders_of_the_classes_are_used(tmp_path):
+    label = np.where(np.indices(SIZE)[1] > 9, CAR, 0).astype(np.uint8)
+    (write(tmp_path, {"labels/0.png": label}) / "stored").mkdir()
+    edge = map_files.store(tmp_path, tmp_path / "stored", STREET, size=None, min_pixels=2).read([0])["edge"]
+    assert (edge[0, ..., 0] == np.where(np.arange(48) == 9, 255, 0)).all()

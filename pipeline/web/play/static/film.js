@@ -1,12 +1,13 @@
 // Shows the generated video, records it and saves pictures.
 
+import { Clip } from './clip.js';
+
 const [SHOWN, SAVED] = [512, 1024]; // largest widths. Without a GPU, enlarging every frame to SAVED slows the video down.
-const FORMATS = ['video/mp4;codecs=avc1.42E01E', 'video/webm;codecs=vp9', 'video/webm'];
 
 export class Film {
   // `note` is written into the pictures themselves, so that saved ones have it, too.
   constructor(canvas, width, height, note) {
-    Object.assign(this, { canvas, note, small: new OffscreenCanvas(width, height), large: document.createElement('canvas'), recording: false });
+    Object.assign(this, { canvas, note, small: new OffscreenCanvas(width, height), large: document.createElement('canvas'), clip: null });
     for (const [one, widest] of [[canvas, SHOWN], [this.large, SAVED]]) {
       const scale = Math.max(1, Math.floor(widest / width));
       [one.width, one.height] = [width * scale, height * scale];
@@ -16,14 +17,18 @@ export class Film {
     this.times = [];
   }
 
-  show(rgb) {
+  // `seconds`: how long a clip shows the frame; null = as long as the page does.
+  show(rgb, seconds) {
     for (let from = 0, to = 0; from < rgb.length; from += 3, to += 4) {
       this.image.data[to] = rgb[from];
       this.image.data[to + 1] = rgb[from + 1];
       this.image.data[to + 2] = rgb[from + 2];
     }
     this.small.getContext('2d').putImageData(this.image, 0, 0);
-    if (this.recording) this.drawOn(this.large);
+    if (this.clip) {
+      this.drawOn(this.large);
+      this.clip.add(this.large, seconds);
+    }
     setTimeout(() => this.drawOn(this.canvas)); // while the model makes the next frame
     this.times.push(performance.now());
     if (this.times.length > 12) this.times.shift();
@@ -50,19 +55,12 @@ export class Film {
     return count > 2 ? (1000 * count) / (this.times[count] - this.times[0]) : null;
   }
 
-  // Returns a function that ends the clip and saves it.
-  record(name) {
-    this.recording = true;
-    this.drawOn(this.large);
-    const type = FORMATS.find(one => MediaRecorder.isTypeSupported(one));
-    const recorder = new MediaRecorder(this.large.captureStream(), { mimeType: type, videoBitsPerSecond: 8e6 }), parts = [];
-    recorder.ondataavailable = ({ data }) => parts.push(data);
-    recorder.onstop = () => save(new Blob(parts, { type }), `${name}.${type.slice(6).split(';')[0]}`);
-    recorder.start();
-    return () => {
-      this.recording = false;
-      recorder.stop();
-    };
+  async record() { this.clip = await Clip.begin(this.large.width, this.large.height); }
+
+  async saveClip(name) {
+    const { clip } = this;
+    this.clip = null;
+    save(await clip.finish(), `${name}.mp4`);
   }
 
   savePicture(name) {

@@ -4,7 +4,7 @@ import { Camera } from './camera.js';
 import { canny } from './canny.js';
 import { drawWith, partNumber } from './drawing.js';
 import { Film, save } from './film.js';
-import { readInstances, readMap, toFile, toImage } from './map-file.js';
+import { readMap, readMore, toFile, toImage } from './map-file.js';
 import { Model } from './model.js';
 import { Painting } from './painting.js';
 
@@ -39,7 +39,7 @@ const camera = new Camera();
 const map = $('map').getContext('2d', { willReadFrequently: true });
 [$('map').width, $('map').height] = [width, height];
 
-const now = { time: 0, shown: null, speedShown: -Infinity, driving: drawnMaps.length > 1, video: 0, look: 0, still: 0, camera: false, stopRecording: null };
+const now = { time: 0, shown: null, speedShown: -Infinity, driving: drawnMaps.length > 1, video: 0, look: 0, still: 0, camera: false };
 let wake = () => {};
 
 function changed() {
@@ -117,7 +117,7 @@ async function run() {
   for (;;) {
     const started = performance.now();
     try {
-      film.show(await next());
+      film.show(await next(), now.camera ? null : 1 / about.frames_per_second);
       if (now.camera) say('');
     } catch (error) {
       say(error.message, true);
@@ -129,11 +129,11 @@ async function run() {
       now.speedShown = started;
     }
     now.still++;
-    if (!now.driving && !now.camera && !now.stopRecording && now.still > SETTLED) {
+    if (!now.driving && !now.camera && !film.clip && now.still > SETTLED) {
       film.pause();
       await new Promise(resolve => (wake = resolve));
     }
-    const wait = now.driving ? 1000 / about.frames_per_second - (performance.now() - started) : 0;
+    const wait = now.driving || film.clip ? 1000 / about.frames_per_second - (performance.now() - started) : 0;
     if (wait > 0) await new Promise(resolve => setTimeout(resolve, wait));
     if (now.driving && !now.camera) advance();
   }
@@ -192,14 +192,14 @@ if (paintable) {
       $(event.shiftKey ? 'redo' : 'undo').click();
     }
   };
-  $('save-map').onclick = async () => save(await toFile($('map'), painting.instances), `${about.name}-map.png`);
+  $('save-map').onclick = async () => save(await toFile($('map'), painting.instances, painting.lines && painting.edges()), `${about.name}-map.png`);
   $('map-file').onchange = attempt(async ({ target }) => {
     const [file] = target.files;
     target.value = '';
-    const ids = await readMap(file, width, height, classes), instances = await readInstances(file, ids.length);
+    const ids = await readMap(file, width, height, classes), more = await readMore(file, ids.length);
     if (now.camera) stopCamera();
     setDriving(false);
-    painting.open(ids, instances);
+    painting.open(ids, more);
     say('');
     redraw();
   });
@@ -224,13 +224,14 @@ $('anew').onclick = () => {
   now.video++;
   changed();
 };
-$('record').onclick = () => {
-  now.stopRecording = now.stopRecording ? now.stopRecording() : film.record(about.name);
-  $('record').textContent = now.stopRecording ? 'Save the clip' : 'Record a clip';
-  $('record').classList.toggle('on', Boolean(now.stopRecording));
+$('record').onclick = attempt(async () => {
+  const saving = film.clip ? film.saveClip(`${about.name}-generated`) : await film.record();
+  $('record').textContent = film.clip ? 'Save the clip' : 'Record a clip';
+  $('record').classList.toggle('on', Boolean(film.clip));
   changed();
-};
-$('save-picture').onclick = () => film.savePicture(about.name);
+  await saving;
+});
+$('save-picture').onclick = () => film.savePicture(`${about.name}-generated`);
 for (const look of (arrays.looks ?? []).keys()) $('look').append(new Option(look + 1, look));
 $('looks').hidden = !arrays.looks;
 $('look').onchange = ({ target }) => {

@@ -27,6 +27,7 @@ from pipeline.conditions.edges import Edges
 from pipeline.conditions.face import Face
 from pipeline.conditions.finding import Finding
 from pipeline.io import video
+from pipeline.synthesis import saved_maps
 from pipeline.trained.examples import Example
 from pipeline.trained.onnx.export import write
 from pipeline.trained.onnx.run_model import Model, stored
@@ -209,14 +210,27 @@ def test_unusable_maps_are_explained(chromium, street, serve, tmp_path):
     page.close()
 
 
-def test_a_clip_can_be_recorded(chromium, street, serve, tmp_path):
+@pytest.mark.parametrize("codec", ["avc1", "vp09"])
+def test_the_clip_of_a_slow_machine_has_the_speed_of_the_footage(chromium, street, serve, codec):
     page = opened(chromium, serve(application(street, None)))
+    page.evaluate(
+        """codec => {
+            const [fetch, isSupported] = [window.fetch, VideoEncoder.isConfigSupported];
+            window.fetch = (...given) => new Promise(resolve => setTimeout(resolve, 200)).then(() => fetch(...given));
+            VideoEncoder.isConfigSupported = one => (codec === 'vp09' && !one.codec.startsWith(codec) ? {} : isSupported(one));
+        }""",
+        codec,
+    )
+    pause(page)
     page.get_by_role("button", name="Record a clip").click()
-    page.wait_for_timeout(1500)
-    clip = saved(page, "Save the clip")
-    frames = list(video.frames(clip))
-    assert len(frames) > 3 and frames[0].shape[1] / frames[0].shape[0] == WIDTH / HEIGHT
-    assert np.asarray(Image.open(saved(page, "Save the picture"))).shape[1] > 900
+    page.wait_for_timeout(2000)
+    with page.expect_download() as download:
+        page.get_by_role("button", name="Save the clip").click()
+    clip = video.Video(download.value.path())
+    assert (download.value.suggested_filename, clip.frames_per_second) == ("mine-generated.mp4", 15)
+    assert 3 < len(clip) < 15 and clip.width / clip.height == WIDTH / HEIGHT
+    picture = np.asarray(Image.open(saved(page, "Save the picture")).convert("RGB"))
+    assert picture.shape[1] > 900 and np.abs([*clip][-1].mean(axis=(0, 1)) - picture.mean(axis=(0, 1))).max() < 5
     page.close()
 
 
@@ -306,6 +320,21 @@ def test_what_is_drawn_has_the_edges_of_the_training_and_what_is_moved_keeps_its
     np.testing.assert_array_equal(moved[new], edge[old])
     np.testing.assert_array_equal(copied[old], edge[old])
     assert not moved[old].any()  # the road has grown there, and has no edges that somebody has drawn
+
+
+def test_a_saved_map_keeps_its_edges_for_the_page_and_for_synthesize(chromium, serve, tmp_path):
+    page = opened(chromium, serve(application(exported(tmp_path, {"labels", "canny"}, people=False), None)))
+    pause(page)
+    with page.expect_request("**/frame?*") as request:
+        page.get_by_role("button", name="Restart the video").click()
+    seen = np.frombuffer(request.value.post_data_buffer[-WIDTH * HEIGHT :], np.uint8).reshape(HEIGHT, WIDTH)
+    for _ in range(2):
+        file = saved(page, "Save the map")
+        (edges,) = saved_maps.unpacked([str(file)], PALETTE, tmp_path)["edges"]
+        assert seen.any() and np.array_equal(Image.open(edges), seen)
+        page.locator("#map-file").set_input_files(file)
+        page.wait_for_timeout(300)
+    page.close()
 
 
 def test_a_drawn_area_has_the_texture_of_its_class(chromium, street, serve):
