@@ -1,5 +1,7 @@
 """`vid2vid label`: a web page on which somebody names and corrects the labels that were found in the footage."""
 
+from pathlib import Path
+
 from flows.run import run as run_stages
 from pipeline import params, paths
 from pipeline.engine import store_admin
@@ -19,7 +21,7 @@ def run(dataset: str, port: int | None, browser: bool) -> int:
         return status
 
     from pipeline.web import local_page
-    from pipeline.web.label import pictures, server
+    from pipeline.web.label import footage, pictures, server
 
     def save(corrected: pictures.Pictures) -> str:
         pictures.save(corrected, own)
@@ -28,7 +30,10 @@ def run(dataset: str, port: int | None, browser: bool) -> int:
 
     listener = local_page.listen(port)
     shown = pictures.saved(own) if own.is_dir() else pictures.found(clips, model)
-    page = server.application(dataset, shown, _after(dataset, all_params), save)
+    entry, frames = all_params.entry(dataset), None
+    if isinstance(entry.source, params.Videos | params.Frames) and Path(entry.source.path).expanduser().exists():
+        frames = footage.Frames(entry.source, entry.clips)
+    page = server.application(dataset, shown, _after(dataset, all_params), save, frames)
     local_page.serve(page, listener, f"shows the labels of {dataset}", browser)
     return 0
 

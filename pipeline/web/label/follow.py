@@ -11,7 +11,7 @@ from torch import Tensor
 from torch.nn import functional as F
 
 from pipeline.extraction.segmenter.network import normalised
-from pipeline.extraction.segmenter.patches import PatchFeatures, shares_of, sharpened
+from pipeline.extraction.segmenter.patches import CELLS, PatchFeatures, fitted, shares_of, sharpened
 from pipeline.weights import dinov2
 
 REACH = 0.25
@@ -29,16 +29,32 @@ LEAST_GAIN = 0.1
 NEARBY = 0.05
 """Where a class already has this share, it only grows into classes that a stroke crosses. Otherwise, one stroke would widen all cars."""
 
+BALANCE = 0.5
+"""For the labels of a new picture: see `segmentation_model.balance`."""
+
 
 class Follower:
-    @torch.inference_mode()
     def __init__(self, rgb: UInt8[np.ndarray, "n h w 3"]) -> None:
-        backbone = PatchFeatures()
-        features = torch.cat([backbone(normalised(one[None], "cpu"))["out"][:, -dinov2.WIDTH :] for one in rgb])  # the last layer
-        self.size = features.shape[-2:]
-        points = _points(features)
+        self.backbone = PatchFeatures()
+        self._show(torch.cat([self._features(one) for one in rgb]), torch.from_numpy(rgb).movedim(-1, 1) / 255)
+
+    @torch.no_grad()
+    def _features(self, rgb: UInt8[np.ndarray, "h w 3"]) -> Float[Tensor, "1 c rows columns"]:
+        features: Tensor = self.backbone(normalised(rgb[None], "cpu"))["out"]
+        return features
+
+    def _show(self, features: Float[Tensor, "n c rows columns"], colours: Float[Tensor, "n 3 h w"]) -> None:
+        points = _points(features[:, -dinov2.WIDTH :])  # the last layer
+        self.features, self.colours, self.size = features, colours, features.shape[-2:]
         self.points = F.normalize(points - points.mean(dim=0), dim=1)
-        self.colours = torch.from_numpy(rgb).movedim(-1, 1) / 255
+
+    def add(self, rgb: UInt8[np.ndarray, "h w 3"], labels: UInt8[np.ndarray, "n h w"]) -> UInt8[np.ndarray, "h w"]:
+        """Adds a picture, and returns its labels. They are learned from the `labels` of the others, with all corrections so far."""
+        features, colours, ids = self._features(rgb), torch.from_numpy(rgb[None]).movedim(-1, 1) / 255, np.unique(labels)
+        shares = shares_of(labels, ids.tolist(), [CELLS * side for side in self.size])
+        scores = fitted(list(self.features), list(shares), BALANCE)(features).softmax(dim=1)
+        self._show(torch.cat([self.features, features]), torch.cat([self.colours, colours]))
+        return np.asarray(ids[sharpened(scores, colours).argmax(dim=1)[0].numpy()])
 
     @torch.inference_mode()
     def labels(

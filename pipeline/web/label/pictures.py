@@ -1,7 +1,6 @@
 """The pictures of `vid2vid label`: frames that differ, with the labels that were found in them, or that somebody has saved."""
 
-import json
-from dataclasses import asdict, dataclass, replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import cv2
@@ -11,7 +10,7 @@ from PIL import Image
 
 from pipeline.extraction.segmenter.labelled_frames import labelled_pictures
 from pipeline.extraction.segmenter.network import Segmenter
-from pipeline.io import arrays, manifest, outputs
+from pipeline.io import arrays, manifest, outputs, palettes
 from pipeline.io.palettes import VOID, Class, Palette
 
 COUNT = 6
@@ -51,7 +50,8 @@ def save(pictures: Pictures, folder: Path) -> None:
     for number, one in enumerate(pictures.classes):
         new_ids[one.id] = number
         classes.append(replace(one, id=number))
-    colours = Palette("own", tuple(classes), (VOID,)).paint(np.arange(256, dtype=np.uint8)[None])
+    palette = Palette("own", tuple(classes), (VOID,))
+    colours = palette.paint(np.arange(256, dtype=np.uint8)[None])
     with outputs.replacing(folder) as new:
         for name in ("images", "labels"):
             (new / name).mkdir(parents=True)
@@ -60,8 +60,7 @@ def save(pictures: Pictures, folder: Path) -> None:
             indexed = Image.fromarray(label)
             indexed.putpalette(colours.tobytes())
             indexed.save(new / "labels" / f"{number}.png")
-        lines = [f"  - {json.dumps(asdict(one), ensure_ascii=False)}\n" for one in classes]  # JSON is YAML, too
-        (new / "palette.yaml").write_text(f"classes:\n{''.join(lines)}void: [{VOID}]\n", encoding="utf-8")
+        palettes.save(palette, new / "palette.yaml")
 
 
 def _candidates(clips: Path) -> UInt8[np.ndarray, "n h w 3"]:

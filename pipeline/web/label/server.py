@@ -5,7 +5,9 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
+import cv2
 import numpy as np
+from jaxtyping import UInt8
 from PIL import Image
 from starlette.applications import Starlette
 from starlette.concurrency import run_in_threadpool
@@ -17,6 +19,7 @@ from starlette.staticfiles import StaticFiles
 from pipeline.io import palettes
 from pipeline.io.palettes import VOID, Class, colours
 from pipeline.web.label.follow import Follower
+from pipeline.web.label.footage import Frames
 from pipeline.web.label.pictures import Pictures
 from pipeline.web.local_page import GUARD
 
@@ -26,9 +29,9 @@ KNOWN = ("camvid", "cityscapes_train")
 """Palettes whose names of classes are suggested."""
 
 
-def application(name: str, pictures: Pictures, after: str, save: Callable[[Pictures], str]) -> Starlette:
-    """`after` says what `vid2vid run` then does. `save` returns a sentence for the page."""
-    follower, shape = Follower(pictures.rgb), pictures.label.shape
+def application(name: str, pictures: Pictures, after: str, save: Callable[[Pictures], str], frames: Frames | None = None) -> Starlette:
+    """`after` says what `vid2vid run` then does. `save` returns a sentence for the page. `frames` can be added to the pictures."""
+    follower, (height, width) = Follower(pictures.rgb), pictures.label.shape[1:]
     known = {one.name: one.thing for palette in KNOWN for one in palettes.load(palette).classes if one.learned}
     things = {name for name, thing in known.items() if thing} | {one.name for one in pictures.classes if one.thing}
 
@@ -37,38 +40,59 @@ def application(name: str, pictures: Pictures, after: str, save: Callable[[Pictu
         ids = [id_ for id_ in range(VOID) if id_ not in taken][: MOST_CLASSES - len(taken)]
         free = zip(ids, colours.distinct(len(ids), list(taken.values())), strict=True)
         answer = {
-            **{"name": name, "width": shape[2], "height": shape[1], "names": sorted(known), "run": f"vid2vid run {name}", "after": after},
+            **{"name": name, "width": width, "height": height, "names": sorted(known), "run": f"vid2vid run {name}", "after": after},
+            "frames": len(frames or ()),
             "classes": [_described(one.id, one.colour, name=one.name) for one in pictures.classes],
             "free": [_described(id_, colour) for id_, colour in free],
         }
         return JSONResponse(answer)
 
     def picture(request: Request) -> Response:
-        file = io.BytesIO()
-        Image.fromarray(pictures.rgb[request.path_params["number"]]).save(file, "png")
-        return Response(file.getvalue(), media_type="image/png")
+        return _png(pictures.rgb[request.path_params["number"]])
+
+    async def frame(request: Request) -> Response:
+        """Shows a frame. POST takes the ids of all pictures, adds the frame to them, and returns its ids."""
+        nonlocal pictures
+        if not frames or request.path_params["number"] >= len(frames):
+            return Response("The footage has no such frame.", 404)
+        rgb = cv2.resize(
+            await run_in_threadpool(frames.__getitem__, request.path_params["number"]), (width, height), interpolation=cv2.INTER_AREA
+        )
+        if request.method == "GET":
+            return _png(rgb)
+        label = await run_in_threadpool(follower.add, rgb, np.frombuffer(await request.body(), np.uint8).reshape(pictures.label.shape))
+        known_label = np.where(np.isin(label, [one.id for one in pictures.classes]), label, np.uint8(VOID))  # if the page is loaded again
+        pictures = replace(pictures, rgb=np.concatenate([pictures.rgb, [rgb]]), label=np.concatenate([pictures.label, [known_label]]))
+        return Response(label.tobytes())
 
     async def labels(request: Request) -> Response:
         """Takes the found ids, then the drawn ids, then where somebody has drawn. Returns the labels that follow."""
         if request.method == "GET":
             return Response(pictures.label.tobytes())
-        found, drawn, is_drawn = np.frombuffer(await request.body(), np.uint8).reshape(3, *shape)
+        found, drawn, is_drawn = np.frombuffer(await request.body(), np.uint8).reshape(3, *pictures.label.shape)
         return Response((await run_in_threadpool(follower.labels, found, drawn, is_drawn.astype(bool))).tobytes())
 
     async def store(request: Request) -> Response:
         given = await request.json()
-        label = np.array(given["ids"], np.uint8).reshape(shape)
+        label = np.array(given["ids"], np.uint8).reshape(pictures.label.shape)
         classes = tuple(Class(**one, thing=one["name"].lower() in things) for one in given["classes"] if one["id"] in label)
         return Response(await run_in_threadpool(save, replace(pictures, label=label, classes=classes)))
 
     routes = [
         Route("/about.json", about),
         Route("/pictures/{number:int}.png", picture),
+        Route("/frames/{number:int}.png", frame, methods=["GET", "POST"]),
         Route("/labels", labels, methods=["GET", "POST"]),
         Route("/save", store, methods=["POST"]),
         Mount("/", StaticFiles(packages=[("pipeline.web.label", "static"), ("pipeline.web", "static")], html=True)),
     ]
     return Starlette(routes=routes, middleware=[GUARD])
+
+
+def _png(rgb: UInt8[np.ndarray, "h w 3"]) -> Response:
+    file = io.BytesIO()
+    Image.fromarray(rgb).save(file, "png")
+    return Response(file.getvalue(), media_type="image/png")
 
 
 def _described(id_: int, colour: colours.Colour, **more: str) -> dict[str, Any]:

@@ -6,6 +6,7 @@ import { toImage } from './map-file.js';
 import { followPen, pixel } from './pen.js';
 
 const CLICK = 2; // A pointer that moves by fewer pixels has clicked.
+const SHORT_NAME = 8; // Longer names get a row of their own.
 const FAINT = 150; // how opaque the classes are that are not chosen, of 255
 
 const $ = id => document.getElementById(id);
@@ -78,11 +79,12 @@ function showClasses() {
 function row({ id, name, colour }) {
   const line = document.createElement('li'), swatch = document.createElement('button'), text = document.createElement('input');
   line.dataset.id = id;
+  line.classList.toggle('long', name.length > SHORT_NAME);
   swatch.style.background = `rgb(${colour})`;
   swatch.setAttribute('role', 'radio');
   swatch.ariaLabel = `Draw with ${name}`;
   swatch.onclick = () => choose(id);
-  Object.assign(text, { value: name, ariaLabel: 'Name', autocomplete: 'off', spellcheck: false, readOnly: id === NO_LABEL });
+  Object.assign(text, { value: name, title: name, ariaLabel: 'Name', autocomplete: 'off', spellcheck: false, readOnly: id === NO_LABEL });
   text.setAttribute('list', 'names');
   text.onfocus = () => id === chosen || choose(id);
   text.onkeydown = ({ key }) => {
@@ -115,7 +117,7 @@ function addPicture(n) {
   Object.assign(canvas, { width, height, ariaLabel: `Picture ${n + 1}: click a part, or draw` });
   Object.assign(ring, { className: 'ring', hidden: true });
   paper.append(picture, canvas, ring);
-  $('pictures').append(paper);
+  $('more').before(paper);
   views.push(canvas.getContext('2d'));
   const inAll = ([x, y]) => [x, y + n * height];
   let from = null, draws = false;
@@ -141,6 +143,36 @@ function addPicture(n) {
   });
 }
 
+// Loads one frame at a time, so that the slider never gets far ahead.
+function showFrame() {
+  const address = `frames/${$('time').value}.png`;
+  $('number').textContent = $('time').value;
+  if ($('frame').complete && $('frame').getAttribute('src') !== address) $('frame').src = address;
+}
+
+async function addFrame() {
+  $('app').inert = true;
+  say('Finding the labels of the frame…');
+  try {
+    await following;
+    const answer = await ask(`frames/${$('time').value}.png`, { method: 'POST', body: labels.ids });
+    labels.append(new Uint8Array(await answer.arrayBuffer()));
+  } finally {
+    $('app').inert = false;
+  }
+  addPicture(views.length);
+  isSaved = false;
+  say('');
+  show();
+}
+
+if (about.frames) {
+  $('time').max = about.frames - 1;
+  $('time').oninput = $('frame').onload = showFrame;
+  $('add').onclick = addFrame;
+  $('more').hidden = $('missing').hidden = false;
+  showFrame();
+}
 for (let n = 0; n < labels.height / height; n++) addPicture(n);
 for (const name of about.names) $('names').append(new Option(name));
 $('new').onclick = () => {

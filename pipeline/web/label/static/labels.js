@@ -26,6 +26,20 @@ export class Labels extends Painting {
     this.show();
   }
 
+  // Adds a picture with these ids. The steps before cannot be undone any more.
+  append(ids) {
+    const longer = (values, more) => {
+      const all = new values.constructor(values.length + this.pixels);
+      all.set(values);
+      all.set(more ?? [], values.length);
+      return all;
+    };
+    const [frame] = this.frames, instances = longer(this.instances);
+    Object.assign(this, { found: longer(this.found, ids), ids: longer(this.ids, ids), drawn: longer(this.drawn), instances, done: [], undone: [] });
+    this.frames = [{ ids: longer(frame.ids, ids), instances: instances.slice() }];
+    this.height = this.ids.length / this.width;
+  }
+
   add(one) {
     this.remember();
     this.classes = [...this.classes, one];

@@ -1,14 +1,20 @@
 """The page of `vid2vid label`, clicked through in a real browser."""
 
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 import numpy as np
 import pytest
+from PIL import Image
 
+from pipeline import params
 from pipeline.io.palettes import Class
+from pipeline.params.file import load
 from pipeline.sample_world import RenderedFrame, render
 from pipeline.web.label import pictures, server
+from pipeline.web.label.footage import Frames
 from pipeline.web.label.pictures import Pictures
+from tests.conftest import REPOSITORY
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -91,3 +97,30 @@ def test_a_part_is_named_corrected_and_saved(street, given, serve, chromium: "Br
         assert (label[frame.label == SKY] == ids["sky"]).mean() > 0.9
         assert (label[frame.label == ROAD] == ids["road"]).mean() > 0.9
         assert (label[frame.label == BUILDING] == ids["<b>house</b>"]).mean() > 0.6  # also where nobody has drawn
+
+
+@pytest.mark.browser
+def test_any_frame_can_be_added_and_gets_the_classes_of_the_page(street, given, serve, chromium: "Browser", tmp_path: "Path") -> None:
+    for t, frame in enumerate(street):
+        Image.fromarray(frame.rgb).save(tmp_path / f"{t}.png")
+    shared, saved = load(REPOSITORY / "params.yaml"), []
+    source = shared.example("camvid").source.model_copy(update={"path": str(tmp_path), "frames": ".", "labels": None, "palette": None})
+    frames = Frames(
+        source.model_copy(update={"test_sequences": []}), shared.shared(params.Clips).model_copy(update={"width": 208, "height": 104})
+    )
+    two = replace(given, rgb=given.rgb[:2], label=given.label[:2])
+    page = chromium.new_page(viewport={"width": 1280, "height": 900})
+    page.goto(serve(server.application("mine", two, "trains", lambda corrected: saved.append(corrected) or "Saved.", frames)))
+    page.locator(".paper canvas").nth(1).wait_for()
+    for x in (0.45, 0.55):
+        name(page, x, 0.2, "the sky above the houses")
+    assert page.evaluate("[...document.querySelectorAll('#classes input')].every(one => one.scrollWidth <= one.clientWidth)")
+    page.get_by_role("slider", name="Frame of the footage").fill("2")
+    page.get_by_role("button", name="Add frame 2").click()
+    page.locator(".paper canvas").nth(2).wait_for()
+    draw(page, 2, (0.45, 0.1), (0.55, 0.1))
+    page.get_by_role("button", name="Save").click()
+    page.get_by_text("Saved.").wait_for()
+    (sky,) = (one.id for one in saved[0].classes if "sky" in one.name)
+    assert np.array_equal(saved[0].rgb, given.rgb)
+    assert ((saved[0].label[2] == sky) == (street[2].label == SKY)).mean() > 0.9
