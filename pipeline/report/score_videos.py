@@ -2,6 +2,7 @@
 
 import json
 import shlex
+import sys
 from collections.abc import Iterator
 from dataclasses import dataclass
 from fractions import Fraction
@@ -67,7 +68,18 @@ def run(*, real: Path, fake: Path, out: Path | None, fid: bool = False) -> None:
         if out:
             with outputs.replacing(out) as new:
                 _write_page(new, clips, folder / FAKE, scores, report, real, fake)
-    print(json.dumps({key: values for key, values in scores.items() if key != "clips"}, indent=1))
+    if not sys.stdout.isatty():  # for programs
+        print(json.dumps({key: values for key, values in scores.items() if key != "clips"}, indent=1))
+    print(_table(scores), file=sys.stdout if sys.stdout.isatty() else sys.stderr)
+
+
+def _table(scores: dict[str, Any]) -> str:
+    """Has the names of the report."""
+    rows = [("", METHOD_LABELS[FAKE], METHOD_LABELS[REAL])]
+    for metric in (metric for metric in METRICS if scores[FAKE].get(metric.key) is not None):
+        fake, real = ("" if (value := scores[method].get(metric.key)) is None else f"{value:.3g}" for method in (FAKE, REAL))
+        rows.append((metric.label_and_arrow, fake, real))
+    return "\n".join(f"{name:32}{fake:>12}{real:>12}" for name, fake, real in rows)
 
 
 def open_pairs(real: Path, fake: Path) -> list[Pair]:

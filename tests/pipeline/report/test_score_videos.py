@@ -57,6 +57,15 @@ def test_scores_put_the_same_video_before_a_blurred_one_and_noise(monkeypatch, c
     assert blurred["psnr"] > noise["psnr"]
 
 
+@pytest.mark.parametrize("terminal", [True, False])
+def test_people_read_the_names_of_the_report(monkeypatch, capsys, terminal):
+    monkeypatch.setattr("sys.stdout.isatty", lambda: terminal)
+    run(monkeypatch, "real.mp4", "real.mp4")
+    output = capsys.readouterr()
+    assert ["distance", "↓", "0"] in [line.split()[:3] for line in (output.out if terminal else output.err).splitlines()]
+    assert ("resnet_distance" in output.out) != terminal
+
+
 def test_scores_need_no_project(monkeypatch, capsys):
     paths.PARAMS.unlink()
     run(monkeypatch, "real.mp4", "real.mp4")
