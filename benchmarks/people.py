@@ -12,12 +12,12 @@ import numpy as np
 from benchmarks.measure import print_table
 from pipeline import params, paths
 from pipeline.clips import raw_files
-from pipeline.clips.edits.keys import resized
 from pipeline.clips.figure import boxes
 from pipeline.clips.fit import scaled
 from pipeline.evaluation.metric_names import REAL
 from pipeline.evaluation.scoring import RealClip, WholeClip, real_clips, score
 from pipeline.io import arrays, video
+from pipeline.io.images.pixels import resized
 from pipeline.params.file import load
 
 SCORES = "resnet_distance", "sharpness", "psnr", "own_flicker"

@@ -8,11 +8,11 @@ import cv2
 import numpy as np
 
 from pipeline.clips.edits import motion, parts
-from pipeline.clips.edits.keys import Picture, resized
 from pipeline.evaluation.frame_metrics import psnr
 from pipeline.evaluation.metric_names import REAL, UNEDITED
 from pipeline.evaluation.scoring import rounded
 from pipeline.io import arrays
+from pipeline.io.images.pixels import Picture, resized
 from pipeline.progress import Bar
 
 NEAR_KEY = 3

@@ -8,8 +8,8 @@ from torch import Tensor
 
 from models.warp import warp
 from pipeline.clips.edits import motion
-from pipeline.clips.edits.keys import fitting_size, resized
 from pipeline.io.arrays import CONFIDENT
+from pipeline.io.images.pixels import fitting_size, resized
 
 
 def squared_error(real: UInt8[np.ndarray, "h w 3"], fake: UInt8[np.ndarray, "h w 3"]) -> float:

@@ -8,8 +8,8 @@ from typing import Literal
 import cv2
 
 from pipeline import paths, visualize, weights
-from pipeline.clips.edits.keys import resized
 from pipeline.io import video
+from pipeline.io.images.pixels import resized
 from pipeline.params.file import load
 from pipeline.project import new_edit, new_from_footage, new_portrait
 

@@ -8,12 +8,13 @@ from typing import Any
 from pipeline import params, paths, visualize
 from pipeline.clips import raw_files, trimming
 from pipeline.clips.edits import parts
-from pipeline.clips.edits.keys import fitting_size, read_key, read_keys
+from pipeline.clips.edits.keys import read_key, read_keys
 from pipeline.clips.edits.recording import Recording, files_of, last_number
 from pipeline.clips.sources.edit import require_same_frames
 from pipeline.clips.sources.frames import IMAGES
 from pipeline.errors import InputError
 from pipeline.io import outputs
+from pipeline.io.images.pixels import fitting_size
 from pipeline.params.file import load
 from pipeline.progress import notice, track
 from pipeline.project import new_dataset, recipes

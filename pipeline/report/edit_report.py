@@ -7,8 +7,8 @@ from typing import Any
 from PIL import Image
 
 from pipeline.clips.edits import parts
-from pipeline.clips.edits.keys import Picture, fitting_size, resized
 from pipeline.io import arrays
+from pipeline.io.images.pixels import Picture, fitting_size, resized
 from pipeline.io.video.writing import writing_video
 from pipeline.prefetch import ahead, behind
 from pipeline.progress import track

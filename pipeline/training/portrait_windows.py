@@ -5,8 +5,8 @@ from functools import cached_property
 import numpy as np
 from torch.utils.data import default_collate
 
-from pipeline.clips.edits.keys import resized
 from pipeline.extraction import face_shape
+from pipeline.io.images.pixels import resized
 from pipeline.trained.portrait.footage import Footage
 from pipeline.trained.portrait.references import References
 from pipeline.training.windows import Window, Windows, single_frames

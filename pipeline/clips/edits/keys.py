@@ -11,8 +11,8 @@ from jaxtyping import Float32, UInt8
 from pipeline.clips.edits.recording import Recording, last_number
 from pipeline.errors import InputError
 from pipeline.io import images
+from pipeline.io.images.pixels import Picture, as_levels, fitting_size, resized
 
-Picture = UInt8[np.ndarray, "_ _ 3"]
 NOISE, TINT = 9.0, 2.0
 """In levels of 255. Compression and scaling change single pixels by less than NOISE, and the colour of an area by less than TINT."""
 CLEAR = 1.7
@@ -130,18 +130,4 @@ def texture(rgb: Picture, blur: float = 2.0) -> Float32[np.ndarray, "h w"]:
     return cv2.GaussianBlur(np.hypot(*(strength(cv2.Sobel(rgb, cv2.CV_32F, dx, 1 - dx)) for dx in (0, 1))) / 4, (0, 0), blur)
 
 
-def fitting_size(size: tuple[int, ...], longest: int) -> tuple[int, int]:
-    """Shrinks width and height until none is above `longest`."""
-    scale = min(1, longest / max(size))
-    return max(16, round(size[0] * scale)), max(16, round(size[1] * scale))
-
-
-def resized(image: np.ndarray, size: tuple[int, ...]) -> np.ndarray:
-    """`size`: width and height."""
-    if image.shape[1::-1] == size:
-        return image.reshape(image.shape[:2]) if image.shape[2:] == (1,) else image  # as OpenCV would
-    return cv2.resize(image, size, interpolation=cv2.INTER_AREA if size[0] < image.shape[1] else cv2.INTER_LINEAR)
-
-
-def as_levels(values: np.ndarray) -> np.ndarray:
-    return cv2.convertScaleAbs(np.maximum(values, 0))  # it rounds, and ends at 255
+# it rounds, and ends at 255

@@ -10,7 +10,7 @@ import cv2
 import numpy as np
 from jaxtyping import Float32, UInt8
 
-from pipeline.clips.edits.keys import Picture, fitting_size, resized
+from pipeline.io.images.pixels import Picture, fitting_size, resized
 
 Grey = UInt8[np.ndarray, "_ _"]
 Flow = Float32[np.ndarray, "_ _ 2"]

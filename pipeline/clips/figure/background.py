@@ -6,7 +6,7 @@ import cv2
 import numpy as np
 from jaxtyping import Bool, Float32, UInt8
 
-from pipeline.clips.edits.keys import Picture
+from pipeline.io.images.pixels import Picture
 
 FAR, NEAR = 0.12, 0.02
 """Distances from the person, relative to their height. Far pixels are preferred: near ones may show a shadow, or a hand that was missed."""

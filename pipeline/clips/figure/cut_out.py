@@ -11,11 +11,11 @@ import numpy as np
 from jaxtyping import Float32
 
 from pipeline.clips.body_tracking import People
-from pipeline.clips.edits.keys import Picture, resized
 from pipeline.clips.figure import boxes, screen
 from pipeline.clips.figure.background import background
 from pipeline.clips.figure.steady import Homography, Steady, moved, shown, steadied
 from pipeline.errors import InputError
+from pipeline.io.images.pixels import Picture, resized
 from pipeline.io.keypoints import BODY, POINTS
 from pipeline.prefetch import ahead
 from pipeline.progress import track

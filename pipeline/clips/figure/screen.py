@@ -11,9 +11,9 @@ import cv2
 import numpy as np
 from jaxtyping import Float, Float32, UInt8
 
-from pipeline.clips.edits.keys import Picture, as_levels
 from pipeline.clips.figure import boxes
 from pipeline.io import arrays
+from pipeline.io.images.pixels import Picture, as_levels
 
 Colour = UInt8[np.ndarray, "3"]
 SCREENS = np.array([(40, 200, 40), (200, 40, 200), (40, 40, 200)], np.uint8)

@@ -4,8 +4,8 @@ import cv2
 import numpy as np
 from jaxtyping import Float, UInt8
 
-from pipeline.clips.edits.keys import Picture, fitting_size, resized
 from pipeline.clips.figure.boxes import ASPECT, Box
+from pipeline.io.images.pixels import Picture, fitting_size, resized
 
 Homography = Float[np.ndarray, "3 3"]
 SIDE = 960

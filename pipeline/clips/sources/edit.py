@@ -15,12 +15,13 @@ from jaxtyping import Float32
 
 from pipeline import params
 from pipeline.clips.edits import motion, parts
-from pipeline.clips.edits.keys import Key, Picture, read_key, read_keys, resized
+from pipeline.clips.edits.keys import Key, read_key, read_keys
 from pipeline.clips.edits.recording import Recording, files_of
 from pipeline.clips.sources import Item, item_name, rate
 from pipeline.clips.sources.frames import IMAGES
 from pipeline.errors import InputError
 from pipeline.io import arrays, folders
+from pipeline.io.images.pixels import Picture, resized
 from pipeline.progress import notice, track
 
 NEIGHBOURS = (-25, -12, 12, 25)

@@ -6,11 +6,12 @@ from itertools import islice, pairwise
 import numpy as np
 
 from pipeline.clips import scene_cuts
-from pipeline.clips.edits.keys import Key, Picture, resized
+from pipeline.clips.edits.keys import Key
 from pipeline.clips.edits.parts import Part, between
 from pipeline.conditions.condition import Usual
 from pipeline.errors import InputError
 from pipeline.io import arrays
+from pipeline.io.images.pixels import Picture, resized
 from pipeline.io.video import Video
 from pipeline.io.video.writing import checked_frames
 from pipeline.progress import notice, track

@@ -9,11 +9,11 @@ import numpy as np
 from jaxtyping import Float, Float32, Int, UInt8
 
 from models.portrait_network import SIDE
-from pipeline.clips.edits.keys import resized
 from pipeline.errors import unreadable
 from pipeline.extraction import face_shape
 from pipeline.extraction.face_shape import BROWS, EYES, STEADY, Points
 from pipeline.io import arrays
+from pipeline.io.images.pixels import resized
 from pipeline.trained.folder import REFERENCES
 from pipeline.trained.portrait.footage import Footage
 

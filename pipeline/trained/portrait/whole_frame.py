@@ -6,8 +6,8 @@ import cv2
 import numpy as np
 
 from pipeline.clips.edits import motion
-from pipeline.clips.edits.keys import Picture, resized
 from pipeline.extraction import face_shape
+from pipeline.io.images.pixels import Picture, resized
 from pipeline.trained.portrait.references import References
 
 BAND = 0.16

@@ -9,10 +9,10 @@ from typing import Any
 import numpy as np
 
 from pipeline import visualize
-from pipeline.clips.edits.keys import resized
 from pipeline.conditions.condition import Picture
 from pipeline.conditions.landmarks import Landmarks
 from pipeline.extraction import face_shape
+from pipeline.io.images.pixels import resized
 from pipeline.trained.portrait.animation import Animation
 from pipeline.trained.portrait.driving import HEAD, Driving, measures
 

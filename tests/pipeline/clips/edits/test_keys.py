@@ -7,11 +7,12 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from pipeline.clips.edits.keys import TO_709, as_levels, read_key, read_keys
+from pipeline.clips.edits.keys import TO_709, read_key, read_keys
 from pipeline.clips.edits.parts import between, worst_covered
 from pipeline.clips.edits.recording import Recording, files_of
 from pipeline.errors import InputError
 from pipeline.io import folders, video
+from pipeline.io.images.pixels import as_levels
 from tests.pipeline.clips.edits.scene import HEIGHT, RED, WIDTH, painted, passing, save, wall
 
 FRAMES = passing(wall(0, 8), 8)
