@@ -6,7 +6,7 @@ from itertools import compress, pairwise
 
 import cv2
 import numpy as np
-from jaxtyping import Bool, Float, UInt8
+from jaxtyping import Bool, Float, Integer, UInt8
 
 from pipeline import params
 from pipeline.clips.fit import fit
@@ -41,7 +41,7 @@ class Trim:
 
 def find(frames: Iterable[UInt8[np.ndarray, "h w 3"]]) -> Trim:
     """Reads the frames once."""
-    thumbnails, boxes = list[np.ndarray](), list[Box]()
+    thumbnails, of_excerpts = list[np.ndarray](), list[np.ndarray]()
     for t, rgb in enumerate(frames):
         grey = cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY)
         if t == 0:
@@ -49,13 +49,16 @@ def find(frames: Iterable[UInt8[np.ndarray, "h w 3"]]) -> Trim:
         cv2.accumulate(grey, excerpt)
         thumbnails.append(cv2.resize(grey, (THUMBNAIL, THUMBNAIL), interpolation=cv2.INTER_AREA))
         if (t + 1) % EXCERPT == 0:
-            boxes.append(_between_bars(excerpt / EXCERPT, BLACK))
+            of_excerpts.append(_all_bars(excerpt / EXCERPT, BLACK))
             total += excerpt
             excerpt[:] = 0
-    whole = Box(0, 0, grey.shape[1], grey.shape[0])
-    # In the mean of all frames, a fade to white makes bars grey.
-    picture = _between_bars((total + excerpt) / len(thumbnails), BLACK if {*boxes} <= {whole} else 255)
+    # In the mean of all frames, a fade to white makes bars grey. Such bars count if they are black in an excerpt.
+    mean, whole = (total + excerpt) / len(thumbnails), Box(0, 0, grey.shape[1], grey.shape[0])
+    grey_bars = _all_bars(mean, 255)
+    are_black = (np.abs(np.reshape(of_excerpts, (-1, 4)) - grey_bars) <= 2).any(axis=0)
+    picture = _between(np.where(are_black, grey_bars, _all_bars(mean, BLACK)), whole)
     rows, columns = _inside(picture.top, picture.height, whole.height), _inside(picture.left, picture.width, whole.width)
+    boxes = [_between(bars, whole) for bars in of_excerpts]
     smaller = [n for n, box in enumerate(boxes) if box.width * box.height < 0.9 * picture.width * picture.height]
     other_bars = [t for n in smaller for t in range(n * EXCERPT, (n + 1) * EXCERPT)]
     return Trim(whole, picture, _without_fades([one[rows, columns] for one in thumbnails]), other_bars)
@@ -66,12 +69,15 @@ def _inside(start: int, length: int, side: int) -> slice:
     return slice(-(-start * THUMBNAIL // side), (start + length) * THUMBNAIL // side)
 
 
-def _between_bars(grey: Float[np.ndarray, "h w"], lightest: int) -> Box:
-    """Takes the mean of some frames, and the highest grey value that a bar may have in it."""
-    height, width = grey.shape
-    (top, bottom), (left, right) = _bars(grey, lightest), _bars(grey.T, lightest)
-    box = Box(left, top, width - left - right, height - top - bottom)
-    return box if box.width >= SMALLEST * width and box.height >= SMALLEST * height else Box(0, 0, width, height)
+def _between(bars: Integer[np.ndarray, " 4"], whole: Box) -> Box:
+    top, bottom, left, right = bars.tolist()
+    box = Box(left, top, whole.width - left - right, whole.height - top - bottom)
+    return box if box.width >= SMALLEST * whole.width and box.height >= SMALLEST * whole.height else whole
+
+
+def _all_bars(grey: Float[np.ndarray, "h w"], lightest: int) -> Integer[np.ndarray, " 4"]:
+    """Takes the mean of some frames, and the highest grey value of a bar. Returns the thickness at the top, bottom, left and right."""
+    return np.array([*_bars(grey, lightest), *_bars(grey.T, lightest)])
 
 
 def _bars(grey: Float[np.ndarray, "h w"], lightest: int) -> tuple[int, int]:
@@ -97,15 +103,20 @@ def _bar(grey: Float[np.ndarray, "h w"], lightest: int) -> int:
 
 
 def _without_fades(thumbnails: list[np.ndarray]) -> Bool[np.ndarray, " t"]:
-    contrast, kept = np.array([one.std() for one in thumbnails]), np.array([np.ptp(one) > EMPTY for one in thumbnails])
-    if not kept.any():
-        return ~kept  # nothing would be left
-    for values, stay, is_empty in ((contrast, kept, ~kept), (contrast[::-1], kept[::-1], ~kept[::-1])):  # fades in, then fades out
-        for t in range(len(values) - 1):
-            is_lowest = is_empty[t] or t == 0 or values[t] <= values[t - 1]
-            if is_lowest and not is_empty[t + 1] and (end := _end_of_rise(values, t)) > t + 1 and values[t] < DEEPEST * values[end]:
-                stay[t:end] = False
-    return kept
+    contrast, spread = np.array([(one.std(), np.ptp(one)) for one in thumbnails]).T
+    kept = (spread > EMPTY) & ~_fading_in(contrast, spread) & ~_fading_in(contrast[::-1], spread[::-1])[::-1]
+    return kept if kept.any() else ~kept  # footage of one colour stays
+
+
+def _fading_in(contrast: Float[np.ndarray, " t"], spread: Float[np.ndarray, " t"]) -> Bool[np.ndarray, " t"]:
+    """`spread`: from the darkest to the lightest pixel. It does not rise with the contrast if a ball comes nearer before a plain wall."""
+    found = np.zeros(len(contrast), bool)
+    for t in range(len(contrast) - 1):
+        if spread[t + 1] > EMPTY and (spread[t] <= EMPTY or t == 0 or contrast[t] <= contrast[t - 1]):
+            end = _end_of_rise(contrast, t)
+            if end > t + 1 and contrast[t] < DEEPEST * contrast[end] and spread[(2 * t + end) // 3] < 0.7 * spread[end]:
+                found[t:end] = True
+    return found
 
 
 def _end_of_rise(contrast: Float[np.ndarray, " t"], start: int) -> int:

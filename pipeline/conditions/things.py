@@ -20,22 +20,22 @@ MORE_FRAMES = 144
 EACH = 3
 """Maximum number of things of a class. A short training learns few things better than many."""
 
-Whole = Literal["any", "only", "of_any"]
-"""`only`: choose among the things that are surely whole. `of_any`: choose as for `any`, then leave out those that are not."""
+Choice = Literal["largest", "whole", "whole_among_largest"]
+"""`largest` also takes scraps, as trainings without `whole_things` do. `whole_among_largest` then leaves the scraps out."""
 
 
-def of_clips(clips: Path, names: Sequence[str], maps_of: Callable[[str], Maps], palette: Palette, whole: Whole) -> dict[str, np.ndarray]:
+def of_clips(clips: Path, names: Sequence[str], maps_of: Callable[[str], Maps], palette: Palette, choice: Choice) -> dict[str, np.ndarray]:
     """Searches the clips with these names: see `choose`. The result also has their colours, `rgb`."""
     used = [names[n] for n in _spread(len(names), CLIPS)]
     excerpts = -(-LEAST_EXCERPTS // max(1, len(used)))  # rounded up
-    length = MORE_FRAMES // max(1, excerpts * len(used)) if whole == "only" else FRAMES
-    return choose((part for name in used for part in _excerpts(clips / name, maps_of(name), excerpts, length)), palette, whole=whole)
+    length = MORE_FRAMES // max(1, excerpts * len(used)) if choice == "whole" else FRAMES
+    return choose((part for name in used for part in _excerpts(clips / name, maps_of(name), excerpts, length)), palette, choice=choice)
 
 
-def choose(clips: Iterable[dict[str, np.ndarray]], palette: Palette, each: int = EACH, whole: Whole = "any") -> dict[str, np.ndarray]:
+def choose(clips: Iterable[dict[str, np.ndarray]], palette: Palette, each: int = EACH, choice: Choice = "largest") -> dict[str, np.ndarray]:
     """Takes maps of some frames of each clip. Returns maps with one thing in each frame.
 
-    Unless `whole` is `any`, the maps need `rgb`, and the largest thing comes first.
+    To choose whole things, the maps need `rgb`. These are sorted by their size, whatever their class.
     """
     seen = [thing for excerpt, maps in enumerate(clips) for thing in things_in(maps, excerpt, palette)]
     chosen = list[Thing]()
@@ -43,8 +43,8 @@ def choose(clips: Iterable[dict[str, np.ndarray]], palette: Palette, each: int =
         same = [thing for thing in seen if thing.label == label]
         single = sorted((thing for thing in same if thing.is_single), key=lambda thing: -thing.area * (1 - thing.touched))
         best = _one_of_each_excerpt(single)[:each]
-        chosen += best if whole == "any" else different([one for one in surely_whole(same) if whole == "only" or one in best], each)
-    maps = [thing.alone() for thing in (chosen if whole == "any" else sorted(chosen, key=lambda thing: -thing.area))]
+        chosen += best if choice == "largest" else different([one for one in surely_whole(same) if choice == "whole" or one in best], each)
+    maps = [thing.alone() for thing in (chosen if choice == "largest" else sorted(chosen, key=lambda thing: -thing.area))]
     return {name: np.stack([one[name] for one in maps]) for name in maps[0]} if maps else {}
 
 

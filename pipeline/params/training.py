@@ -99,7 +99,7 @@ class Augmentation(Section):
     add_things: Annotated[int, Field(ge=0, le=100)] = 0
     """Each sequence gets up to this many of the cars, people and other things that `vid2vid play` can add. Needs `instances`."""
     whole_things: bool = False
-    """Whether only things are added that are surely whole. `vid2vid play` offers no others, so false leaves it fewer."""
+    """Whether only things are added that are surely whole. With false, `vid2vid play` may have fewer things to offer."""
     drop_edges: Fraction = 0.0
     """Probability of leaving out the edges inside of a class, for data sets with labels and edges. The model then also knows
     what a thing looks like that somebody has drawn with `vid2vid play`."""

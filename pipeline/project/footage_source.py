@@ -63,8 +63,11 @@ def _files_of(name: str, path: Path, files: list[str], task: Task, all_params: P
             notice(f"The labels in {labels} are not used, because their frames are missing: put these into images/.")
         rate = rate_to_use([raw_files.root(path) / file for file in videos])
         return _from_catalog(params.Videos, "videos", all_params, path=str(path), frames_per_second=rate)
-    if labels and not folder and set(by_folder(files, ".")) <= {labels, "SegmentationObject"} and task == "street":
-        raise InputError(f"{path}: has label images, but no frames: put these into images/, or export the labels together with them")
+    if not folder and (alone := _named(by_folder(files, "."), LABELS)):
+        raise InputError(
+            f"{path}: {alone} has label images, but their frames were not found: put them into images/ and the labels into labels/, "
+            "with a subfolder for each recording"
+        )
     folder = folder or ("." if by_folder(files, ".") else "")
     if task == "face" or not folder:
         if path.is_file():
@@ -88,7 +91,9 @@ def _frames_and_labels(files: list[str]) -> tuple[str, str]:
     top = PurePosixPath(commonpath(parents) if parents else "")
     folders = {parent.parts[0] for parent in parents if parent.parts}
     inside = {(top / parent.relative_to(top).parts[0]).as_posix() for parent in parents if parent != top}
-    frames, labels = _named(folders, FRAMES) or _named(inside, FRAMES), _named(folders, LABELS) or _named(inside, LABELS)
+    if not _named(folders, FRAMES + LABELS) and (tasks or _named(inside, LABELS)):
+        folders = inside
+    frames, labels = _named(folders, FRAMES), _named(folders, LABELS)
     if tasks:  # the masks of Label Studio are known by their own names
         return frames or (top.as_posix() if parents else ""), commonpath(tasks) or "."
     return frames, labels

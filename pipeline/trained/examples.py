@@ -69,9 +69,9 @@ def of_dataset(dataset: str, kind: MapKind) -> Example:
     still = arrays.reading(clips / train / "frames.zip")["rgb"][0]
     names = [row["clip"] for row in manifest.clips(clips, "train")]
     trained = load(paths.PARAMS).entry(dataset).train.augmentation  # a model is best at the things that its training has added
-    whole: things.Whole = "of_any" if trained.add_things and not trained.whole_things else "only"
+    choice: things.Choice = "whole_among_largest" if trained.add_things and not trained.whole_things else "whole"
     added = (
-        things.of_clips(clips, names, partial(Maps.of_clip, dataset), kind.palette, whole) if kind.palette and kind.has(Instances) else {}
+        things.of_clips(clips, names, partial(Maps.of_clip, dataset), kind.palette, choice) if kind.palette and kind.has(Instances) else {}
     )
     added.pop("rgb", None)
     return Example({one.name: read[one.name] for one in kind}, still, float(Fraction(real.attributes["frames_per_second"])), added)

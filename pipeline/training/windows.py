@@ -159,8 +159,8 @@ class Windows(Dataset[Window]):
         """The things that are added."""
         if not (self.p.augmentation.add_things and self.kind.palette and self.kind.has(Instances)):
             return []
-        whole: things.Whole = "only" if self.p.augmentation.whole_things else "any"
-        return cut_out(things.of_clips(self.clips, list(self.index["clip"]), self.maps.of, self.kind.palette, whole))
+        choice: things.Choice = "whole" if self.p.augmentation.whole_things else "largest"
+        return cut_out(things.of_clips(self.clips, list(self.index["clip"]), self.maps.of, self.kind.palette, choice))
 
     def _rgb(self, excerpt: Excerpt, frames: list[int]) -> Tensor:
         stored = arrays.reading(self.clips / excerpt.clip / "frames.zip")["rgb"].take(frames)

@@ -128,6 +128,3 @@ def _likeness(edited: Picture, frame: Picture) -> float:
 def texture(rgb: Picture, blur: float = 2.0) -> Float32[np.ndarray, "h w"]:
     """How much the colours change from pixel to pixel."""
     return cv2.GaussianBlur(np.hypot(*(strength(cv2.Sobel(rgb, cv2.CV_32F, dx, 1 - dx)) for dx in (0, 1))) / 4, (0, 0), blur)
-
-
-# it rounds, and ends at 255

@@ -22,6 +22,9 @@ from pipeline.progress import notice
 
 LABEL_STUDIO = re.compile(r"task-(?P<task>\d+)-annotation-(?P<annotation>\d+)-by-[^-]*-[^-]+-(?P<name>.+)-\d+\.png")
 
+AREA = 0.03
+"""A value with this share of the pixels is no soft outline."""
+
 Masks = dict[str, list[tuple[str, str]]]
 """Frame -> its masks, each with the name of its class. All are files of the source."""
 
@@ -100,6 +103,8 @@ def read(masks: Sequence[tuple[Path, int]], background: int) -> UInt8[np.ndarray
     for pixels, id_, path in marked:
         if pixels.shape != label.shape:
             raise InputError(f"{path}: has another size than {marked[0][2].name}: save all masks of a frame in one size")
+        if (pixels & (label != background) & (label != id_)).mean() > 0.5:
+            raise InputError(f"{path}: this mask and another both cover most of the frame: paint each class white on black")
         label[pixels] = id_
     return label
 
@@ -108,4 +113,6 @@ def _marked(path: Path) -> np.ndarray:
     """A mask is light on black, or has any colour on nothing. Its outline may be soft, and its values may be 0 and 1."""
     rgb, alpha = read_layer(path)
     values = alpha if alpha is not None and alpha.min() < 255 else rgb.max(axis=-1)
+    if np.count_nonzero(np.bincount(values.ravel() >> (4 if values.max() > 127 else 0))[1:] > AREA * values.size) > 1:
+        raise InputError(f"{path}: has several colours, but a mask shows one class: if it is a label image, name it like its frame")
     return np.asarray(values > values.max() / 2)

@@ -21,4 +21,4 @@ def resized(image: np.ndarray, size: tuple[int, ...]) -> np.ndarray:
 
 
 def as_levels(values: np.ndarray) -> np.ndarray:
-    return cv2.convertScaleAbs(np.maximum(values, 0))
+    return cv2.convertScaleAbs(np.maximum(values, 0))  # it rounds, and ends at 255

@@ -17,7 +17,7 @@ from starlette.routing import Mount, Route
 from starlette.staticfiles import StaticFiles
 
 from pipeline.io import palettes
-from pipeline.io.palettes import VOID, Class, colours
+from pipeline.io.palettes import VOID, Class, colours, of_tools
 from pipeline.web.label.follow import Follower
 from pipeline.web.label.footage import Frames
 from pipeline.web.label.pictures import Pictures
@@ -33,7 +33,7 @@ def application(name: str, pictures: Pictures, after: str, save: Callable[[Pictu
     """`after` says what `vid2vid run` then does. `save` returns a sentence for the page. `frames` can be added to the pictures."""
     follower, (height, width) = Follower(pictures.rgb), pictures.label.shape[1:]
     known = {one.name: one.thing for palette in KNOWN for one in palettes.load(palette).classes if one.learned}
-    things = {name for name, thing in known.items() if thing} | {one.name for one in pictures.classes if one.thing}
+    things = {name for name, thing in known.items() if thing} | {one.name for one in pictures.classes if one.thing} | of_tools.THINGS
 
     def about(_request: Request) -> Response:
         taken = {one.id: one.colour for one in pictures.classes}

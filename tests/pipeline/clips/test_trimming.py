@@ -64,6 +64,18 @@ def test_bars_that_fade_to_white_or_touch_a_black_road_are_found():
     assert trimming.find(frames).picture == Box(0, 12, 96, 72)
 
 
+def test_a_plain_wall_beside_bars_stays():
+    frames = scene(48)
+    frames[:, :24] = 30
+    assert trimming.find(with_bars(frames, left=12, right=12)).picture == Box(12, 0, 96, 72)
+
+
+def test_a_ball_that_comes_nearer_does_not_fade_in():
+    y, x = np.mgrid[:144, :192]
+    frames = [np.where(np.hypot(y - 72, x - 96) < 6 + t / 2, 20, 200).astype(np.uint8)[..., None].repeat(3, axis=-1) for t in range(100)]
+    assert trimming.find(frames).kept.all()
+
+
 def test_bars_of_one_shot_are_listed():
     found = trimming.find([*scene(48), *with_bars(scene(24, 72, 40), left=28, right=28)])
     assert (found.picture, found.other_bars) == (found.whole, [*range(48, 72)])

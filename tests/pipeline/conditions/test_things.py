@@ -59,11 +59,13 @@ def kitchen(t: int) -> dict[str, np.ndarray]:
     return {**found, "rgb": np.where(instance == 1, 250, 10).astype(np.uint8)[None, ..., None].repeat(3, axis=-1)}
 
 
-@pytest.mark.parametrize(("whole", "areas"), [("any", [172] * 3 + [60] * 3), ("only", [14 * 11, 12 * 9]), ("of_any", [])])
-def test_only_whole_things_are_offered_and_the_largest_first(whole, areas):
-    found = things.choose(map(kitchen, range(8)), KITCHEN, whole=whole)
+@pytest.mark.parametrize(
+    ("choice", "areas"), [("largest", [172] * 3 + [60] * 3), ("whole", [14 * 11, 12 * 9]), ("whole_among_largest", [])]
+)
+def test_only_whole_things_are_offered_and_the_largest_first(choice, areas):
+    found = things.choose(map(kitchen, range(8)), KITCHEN, choice=choice)
     assert [(one > 0).sum() for one in found.get("instance", ())] == areas
 
 
 def test_a_thing_that_is_hardly_ever_seen_is_not_offered():
-    assert things.choose([kitchen(7)], KITCHEN, whole="only") == {}
+    assert things.choose([kitchen(7)], KITCHEN, choice="whole") == {}

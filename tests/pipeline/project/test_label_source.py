@@ -124,6 +124,14 @@ def test_one_mask_for_each_class(raw, form, white):
     assert labels_read(raw) == expected(SOME)
 
 
+def test_masks_that_are_black_on_white_are_refused(raw):
+    write_frames(raw / "images")
+    for id_ in (1, 2):
+        save((truth(0) != id_) * np.uint8(255) | (np.indices((32, 48))[0] > 24) * np.uint8(255), raw / f"labels/{id_}/frame 0.png")
+    with pytest.raises(InputError, match="paint each class white on black"):
+        labels_read(raw)
+
+
 def write_tasks(folder: Path, task_of: dict[int, int]) -> None:
     """The road has two regions, and an older annotation has everything as a car."""
     for t, task in task_of.items():
@@ -164,7 +172,9 @@ def test_other_tasks_need_their_list(raw, tasks):
     [
         ("JPEGImages", "SegmentationClass/{t}.png", LABELMAP, "0 of 3 label images have the name of a frame"),
         ("images", "labels/frame {t}_mask.png", LABELMAP, "0 of 3 label images have the name of a frame"),
-        (None, "SegmentationClass/frame {t}.png", LABELMAP, "has label images, but no frames"),
+        (None, "SegmentationClass/frame {t}.png", LABELMAP, "has label images, but their frames were not found"),
+        ("job 1/JPEGImages", "job {t}/SegmentationClass/frame {t}.png", LABELMAP, "a subfolder for each recording"),
+        ("images", "labels/frame {t}_kind{t}.png", LABELMAP, "has several colours, but a mask shows one class"),
         ("JPEGImages", "SegmentationClass/frame {t}.png", LABELMAP + "bus:36,179,83::", "race-car and bus both have the colour"),
         ("JPEGImages", "SegmentationClass/frame {t}.png", LABELMAP + "bus 1 2 3", "names no class"),
         ("JPEGImages", "SegmentationClass/frame {t}.png", LABELMAP.replace("250", "251"), r"the colour \(250, 50, 83\) is not in"),
