@@ -12,10 +12,13 @@ from pipeline import params
 from pipeline.clips.fit import fit
 from pipeline.clips.frame_gaps import format_frames
 from pipeline.clips.sources import Box, Footage, Item
+from pipeline.errors import InputError
 from pipeline.progress import notice, track
 
 BLACK, LIT = 20, 8
 """A bar has a grey value of at most BLACK. Pixels that are LIT brighter belong to the picture, or to a subtitle."""
+LOGO = 0.2
+"""A logo may cover this share of the length of a bar."""
 SMALLEST = 0.2
 """The picture between the bars has at least this share of the width and of the height."""
 EXCERPT = 24
@@ -24,6 +27,8 @@ EXCERPT = 24
 THUMBNAIL = 32
 EMPTY = 8
 """In the thumbnail of an empty frame, grey values differ by at most this much."""
+CARD = 0.8
+"""In a title card, this share of the pixels is pure black or white. In the usual frame, it must be less than half of that."""
 DEEPEST, SLOWEST = 0.25, 0.3
 """A fade takes the contrast below the share DEEPEST. It ends where the contrast rises by less than SLOWEST of its pace so far."""
 
@@ -34,7 +39,7 @@ class Trim:
     picture: Box
     """The part of a frame between the bars."""
     kept: Bool[np.ndarray, " t"]
-    """False for empty frames and those of a fade."""
+    """False for empty frames, title cards and the frames of a fade."""
     other_bars: list[int]
     """The frames that still have bars inside of `picture`."""
 
@@ -58,7 +63,7 @@ def find(frames: Iterable[UInt8[np.ndarray, "h w 3"]]) -> Trim:
     are_black = (np.abs(np.reshape(of_excerpts, (-1, 4)) - grey_bars) <= 2).any(axis=0)
     picture = _between(np.where(are_black, grey_bars, _all_bars(mean, BLACK)), whole)
     rows, columns = _inside(picture.top, picture.height, whole.height), _inside(picture.left, picture.width, whole.width)
-    boxes = [_between(bars, whole) for bars in of_excerpts]
+    boxes = [_between(np.minimum(bars, bars[[1, 0, 3, 2]]), whole) for bars in of_excerpts]  # in few frames, only pairs are sure
     smaller = [n for n, box in enumerate(boxes) if box.width * box.height < 0.9 * picture.width * picture.height]
     other_bars = [t for n in smaller for t in range(n * EXCERPT, (n + 1) * EXCERPT)]
     return Trim(whole, picture, _without_fades([one[rows, columns] for one in thumbnails]), other_bars)
@@ -92,11 +97,14 @@ def _bar(grey: Float[np.ndarray, "h w"], lightest: int) -> int:
     """Returns the height of the bar at the top. Unlike a night sky or a black backdrop, it ends at a straight, sharp edge."""
     black = np.median(grey[0])
     lit = (grey > black + LIT).mean(axis=1)
-    if black > lightest or not lit.any():
+    if black > lightest or np.ptp(np.percentile(grey[0], [5, 75])) > 3 or not lit.any():
         return 0
     lit, taller_than_text = lit / lit.max(), max(3, len(grey) // 12)
     edge = next((y for y in range(len(grey)) if lit[y : y + taller_than_text].min() > 0.3), 0)
-    if not 2 <= edge < len(grey) - 3 or max(lit[max(0, edge - 3)], np.median(lit[:edge])) > 0.03 or lit[edge + 1] < 0.85 * lit[edge + 3]:
+    if not 2 <= edge < len(grey) - 3:
+        return 0
+    outside, inside = max(lit[max(0, edge - 3)], np.median(lit[:edge])), lit[edge + 1]
+    if outside > LOGO * inside or inside < 0.85 * lit[edge + 3]:
         return 0
     brightness = grey[edge : edge + 3].mean(axis=1)
     return edge + int(np.argmax(brightness >= 0.85 * brightness[-1]))  # scaling blurs the edge
@@ -105,7 +113,8 @@ def _bar(grey: Float[np.ndarray, "h w"], lightest: int) -> int:
 def _without_fades(thumbnails: list[np.ndarray]) -> Bool[np.ndarray, " t"]:
     contrast, spread = np.array([(one.std(), np.ptp(one)) for one in thumbnails]).T
     kept = (spread > EMPTY) & ~_fading_in(contrast, spread) & ~_fading_in(contrast[::-1], spread[::-1])[::-1]
-    return kept if kept.any() else ~kept  # footage of one colour stays
+    plain = np.array([max((one <= 4).mean(), (one >= 251).mean()) for one in thumbnails])
+    return np.asarray(kept & (plain < CARD) if kept.any() and np.median(plain[kept]) < CARD / 2 else kept)
 
 
 def _fading_in(contrast: Float[np.ndarray, " t"], spread: Float[np.ndarray, " t"]) -> Bool[np.ndarray, " t"]:
@@ -114,7 +123,8 @@ def _fading_in(contrast: Float[np.ndarray, " t"], spread: Float[np.ndarray, " t"
     for t in range(len(contrast) - 1):
         if spread[t + 1] > EMPTY and (spread[t] <= EMPTY or t == 0 or contrast[t] <= contrast[t - 1]):
             end = _end_of_rise(contrast, t)
-            if end > t + 1 and contrast[t] < DEEPEST * contrast[end] and spread[(2 * t + end) // 3] < 0.7 * spread[end]:
+            is_deep = spread[t] <= EMPTY or contrast[t] < DEEPEST * contrast[end]
+            if end > t + 1 and is_deep and spread[(2 * t + end) // 3] < 0.7 * spread[end]:
                 found[t:end] = True
     return found
 
@@ -141,12 +151,14 @@ def trimmed(footage: Footage, item: Item) -> Footage:
     trim = find(track(footage.pictures(), "finding bars and fades", footage.num_frames))
     box = trim.picture if "cut_bars" in item.parameters else trim.whole
     kept = trim.kept | ("skip_fades" not in item.parameters)
+    if not kept.any():
+        raise InputError(f"{item.name}: all frames are empty: remove it from the footage")
     if box != trim.whole:
         sizes = f"{box.width}x{box.height} of {trim.whole.width}x{trim.whole.height}"
         notice(f"{item.name}: black bars are cut off, which leaves {sizes} pixels; source.cut_bars: false keeps them")
     if not kept.all():
         frames = format_frames(np.flatnonzero(~kept).tolist(), most=10)
-        notice(f"{item.name}: frames {frames} are empty or fade, and are left out; source.skip_fades: false keeps them")
+        notice(f"{item.name}: frames {frames} are empty, fade or show a title, and are left out; source.skip_fades: false keeps them")
     numbers, cuts = np.flatnonzero(kept).tolist(), set(footage.shots)
     return replace(
         footage,

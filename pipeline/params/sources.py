@@ -58,7 +58,7 @@ class Frames(Section):
     cut_bars: bool = False
     """Cut off black bars that all frames of a sequence have."""
     skip_fades: bool = False
-    """Leave out empty frames, and fades from and to them."""
+    """Leave out empty frames, fades from and to them, and title cards."""
     masks: bool = False
     """Whether `labels` has a black-and-white mask for each class of a frame, in place of one label image."""
     background: Annotated[int, Field(ge=0, le=254)] | None = None
@@ -81,7 +81,7 @@ class VideoFiles(Section):
     cut_bars: bool = False
     """Cut off black bars that all frames of a file have."""
     skip_fades: bool = False
-    """Leave out empty frames, and fades from and to them."""
+    """Leave out empty frames, fades from and to them, and title cards."""
 
 
 class Videos(VideoFiles):

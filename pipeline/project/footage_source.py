@@ -8,11 +8,12 @@ from typing import Any, Literal, TypeVar
 
 import numpy as np
 from jaxtyping import UInt8
+from PIL import Image
 
 from pipeline import params
 from pipeline.clips import raw_files, trimming
 from pipeline.clips.frame_gaps import format_frames
-from pipeline.clips.sources import items_of, masks, open_item
+from pipeline.clips.sources import Item, items_of, masks, open_item
 from pipeline.clips.sources.frames import IMAGES, by_folder
 from pipeline.clips.sources.videos import rate_to_use, video_files
 from pipeline.errors import InputError
@@ -28,28 +29,31 @@ FRAMES = ("images", "frames", "jpegimages")
 LABELS = ("labels", "segmentationclasspng", "segmentationclass", "masks")
 """Names of the folders of a street with labels, in small letters. The first one that has images is used."""
 
-FEW_COLOURS, FLAT = 24, 0.97
-"""In a label image, FEW_COLOURS cover at least the share FLAT of the pixels, also if it was saved as JPEG."""
+FEW_COLOURS, FLAT = 32, 0.85
+"""See `_is_flat`."""
 
 
 def find(name: str, path: Path, files: list[str], task: Task, all_params: Params) -> params.Videos | params.Frames:
     """Returns where the frames are, and their labels, if there are any. Other settings are as in the catalog."""
     source = _files_of(name, path, files, task, all_params)
-    found = {"cut_bars": False, "skip_fades": False}
-    for item in items_of(source.model_copy(update={"scene_threshold": None}), files):
-        footage = open_item(item, raw_files.root(path))
-        trim = trimming.find(track(footage.pictures(), "finding bars and fades", footage.num_frames))
-        found["cut_bars"] |= trim.picture != trim.whole
-        found["skip_fades"] |= not trim.kept.all()
-        if trim.other_bars:
-            frames = format_frames(trim.other_bars, most=10)
-            notice(f"{item.name}: black bars stay in frames {frames}, because others have none: save these shots as a file of their own")
-        if _is_flat(next(trimming.cropped(islice(footage.pictures(), int(trim.kept.argmax()), None), trim.picture))):
-            notice(
-                f"{item.name} has a few flat colours, as label images do, but is taken for footage. "
-                "If these are labels, put them into labels/ and their frames into images/, and use --task street."
-            )
-    return source.model_copy(update=found)
+    trims = [_trim_of(item, raw_files.root(path)) for item in items_of(source.model_copy(update={"scene_threshold": None}), files)]
+    has_fades = any(trim.kept.any() for trim in trims) and not all(trim.kept.all() for trim in trims)
+    return source.model_copy(update={"cut_bars": any(trim.picture != trim.whole for trim in trims), "skip_fades": has_fades})
+
+
+def _trim_of(item: Item, root: Path) -> trimming.Trim:
+    """Also prints notices about what no setting can mend."""
+    footage = open_item(item, root)
+    trim = trimming.find(track(footage.pictures(), "finding bars and fades", footage.num_frames))
+    if trim.other_bars:
+        frames = format_frames(trim.other_bars, most=10)
+        notice(f"{item.name}: black bars stay in frames {frames}, because others have none: save these shots as a file of their own")
+    if _is_flat(next(trimming.cropped(islice(footage.pictures(), int(trim.kept.argmax()), None), trim.picture))):
+        notice(
+            f"{item.name} has a few flat colours, as label images do, but is taken for footage. "
+            "If these are labels, put them into labels/ and their frames into images/, and use --task street."
+        )
+    return trim
 
 
 def _files_of(name: str, path: Path, files: list[str], task: Task, all_params: Params) -> params.Videos | params.Frames:
@@ -104,9 +108,11 @@ def _named(folders: Collection[str], names: Sequence[str]) -> str:
 
 
 def _is_flat(rgb: UInt8[np.ndarray, "h w 3"]) -> bool:
-    """Grey or dim footage also has few colours, but its neighbouring pixels differ."""
-    counts = np.sort(np.bincount(((rgb >> 3) @ np.array([1 << 10, 1 << 5, 1])).ravel()))
-    return bool(counts[-FEW_COLOURS:].sum() >= FLAT * counts.sum() and (rgb[:, 1:] == rgb[:, :-1]).all(axis=-1).mean() > 0.7)
+    """A label image has few colours. If it was saved as JPEG, a few still cover most of what is not black."""
+    exact = Image.fromarray(rgb).getcolors(FEW_COLOURS)
+    counts = np.sort(np.bincount((rgb[rgb.max(axis=-1) > 40] >> 3) @ np.array([1 << 10, 1 << 5, 1])))
+    are_few = bool(exact) or counts[-FEW_COLOURS:].sum() > FLAT * counts.sum()
+    return bool(are_few and (rgb[:, 1:] == rgb[:, :-1]).all(axis=-1).mean() > 0.7)  # in grey footage, neighbours differ
 
 
 def with_face(source: params.Videos | params.Frames, all_params: Params) -> params.FaceForensics:

@@ -77,7 +77,7 @@ def _is_edited_throughout(edited: Recording, recording: Recording) -> bool:
 def _choose_keys(folder: Path, recording: Recording) -> str:
     """No key is an empty frame or one of a fade."""
     kept = trimming.find(track(recording.read(range(len(recording))), "finding fades", len(recording))).kept
-    shots = [clear for shot in recording.shots(SCENE_THRESHOLD) if (clear := [t for t in shot if kept[t]])]
+    shots = [clear for shot in recording.shots(SCENE_THRESHOLD) if (clear := [t for t in shot if kept[t] or not kept.any()])]
     chosen = [shot[round(place * (len(shot) - 1))] for shot in shots for place in (PLACES if len(shot) >= SHORT_SHOT else [0.5])]
     names = [_write_frame(folder, recording, t).name for t in chosen]
     listed = ", ".join(names) if len(names) <= 6 else f"{len(names)} frames of {len(shots)} shots"

@@ -39,7 +39,7 @@ def by_frame(root: Path, files: list[str], frames: dict[str, str], masks: dict[s
     `files`: all files in `root`. `frames`, in their order, and `masks`: name in their folder, without the extension -> file.
     """
     if tasks := {file: match for file in masks.values() if (match := of_label_studio(file))}:
-        return _by_task(root, files, [*frames.values()], tasks)
+        return _by_task(root, files, frames, tasks)
     found: Masks = {}
     for name, file in masks.items():
         parts = name.split("/")
@@ -51,33 +51,42 @@ def by_frame(root: Path, files: list[str], frames: dict[str, str], masks: dict[s
     return found
 
 
-def _by_task(root: Path, files: list[str], frames: list[str], masks: dict[str, re.Match[str]]) -> Masks:
+def _by_task(root: Path, files: list[str], frames: dict[str, str], masks: dict[str, re.Match[str]]) -> Masks:
     """Of several annotations of a task, the newest counts."""
     newest = dict(sorted((int(match["task"]), int(match["annotation"])) for match in masks.values()))
-    frame_of = _named_frames(root, files, frames) or _counted_frames(root, frames, sorted(newest))
+    addresses = _addresses(root, files)
+    frame_of = _named_frames(addresses, frames) if addresses else _counted_frames(root, [*frames.values()], sorted(newest))
     found: Masks = {}
     for file, match in masks.items():
         if (task := int(match["task"])) not in frame_of:
-            raise InputError(f"{file}: the JSON export in {root} names no frame of this folder for task {task}: add that frame")
+            raise InputError(f"{file}: the JSON export in {root} does not name exactly one of the frames for task {task}: add or rename it")
         if int(match["annotation"]) == newest[task]:
             found.setdefault(frame_of[task], []).append((file, tables.comparable(match["name"])))
     return found
 
 
-def _named_frames(root: Path, files: list[str], frames: list[str]) -> dict[int, str]:
-    """Returns the frame of each task in Label Studio's exports JSON and JSON-MIN."""
-    by_name: dict[str, list[str]] = {}
-    for frame in frames:
-        by_name.setdefault(_as_uploaded(frame), []).append(frame)
-    found: dict[int, str] = {}
+def _addresses(root: Path, files: list[str]) -> dict[int, list[str]]:
+    """Returns the texts of each task in Label Studio's exports JSON and JSON-MIN. One of them is the address of its frame."""
+    found: dict[int, list[str]] = {}
     for file in (file for file in files if file.lower().endswith(".json")):
         with suppress(ValueError, TypeError, KeyError, AttributeError):  # the file of another program
             for task in json.loads(tables.read_text(root / file)):
-                for address in (unquote(value) for value in task.get("data", task).values() if isinstance(value, str)):
-                    same = by_name.get(_as_uploaded(address), [])
-                    same = same if len(same) == 1 else [frame for frame in same if address.endswith(frame)]
-                    if same:
-                        found[task["id"]] = same[0]
+                found[task["id"]] = [unquote(value) for value in task.get("data", task).values() if isinstance(value, str)]
+    return found
+
+
+def _named_frames(addresses: dict[int, list[str]], frames: dict[str, str]) -> dict[int, str]:
+    """Leaves out tasks that fit no frame, or several. Uploaded files lose their folder, but those of a storage keep it."""
+    by_name: dict[str, list[str]] = {}
+    for name, file in frames.items():
+        by_name.setdefault(_as_uploaded(file), []).append(name)
+    found: dict[int, str] = {}
+    for task, address in ((task, address) for task, texts in addresses.items() for address in texts):
+        folder = "/" + str(PurePosixPath(address.rpartition("?d=")[2]).parent)
+        same = by_name.get(_as_uploaded(address), [])
+        same = [name for name in same if "/" not in name or "/upload/" in folder or folder.endswith("/" + name.rpartition("/")[0])]
+        if len(same) == 1:
+            found[task] = frames[same[0]]
     return found
 
 

@@ -14,6 +14,7 @@ from pipeline.clips.sources import Box, items_of, open_item
 from pipeline.conditions.edges import Edges
 from pipeline.conditions.finding import Finding
 from pipeline.conditions.maps import MapKind
+from pipeline.errors import InputError
 from pipeline.io import arrays, manifest, video
 from pipeline.params.file import load
 from pipeline.project import new_edit, new_from_footage
@@ -76,6 +77,16 @@ def test_a_ball_that_comes_nearer_does_not_fade_in():
     assert trimming.find(frames).kept.all()
 
 
+def test_a_logo_in_a_bar_and_a_title_card_are_left_out():
+    frames = with_bars(scene(40, 144, 256), 30, 30)
+    frames[:, 5:30, 220:250] = 255
+    frames[30:, 30:] = 0
+    for frame in frames[30:]:
+        cv2.putText(frame, "THE END", (70, 110), cv2.FONT_HERSHEY_SIMPLEX, 0.8, (255, 255, 255))
+    found = trimming.find(frames)
+    assert (found.picture, np.flatnonzero(found.kept).tolist()) == (Box(0, 30, 256, 144), [*range(30)])
+
+
 def test_bars_of_one_shot_are_listed():
     found = trimming.find([*scene(48), *with_bars(scene(24, 72, 40), left=28, right=28)])
     assert (found.picture, found.other_bars) == (found.whole, [*range(48, 72)])
@@ -117,6 +128,14 @@ def test_clips_have_neither_bars_nor_fades(edited, project):
     for row in rows:
         stored = arrays.reading(project / "out" / row["clip"] / "frames.zip")["rgb"][:]
         assert np.array_equal(stored, np.stack([*video.frames(project / "film.mp4")])[row["first_frame"] :][: len(stored), :, 16:112])
+
+
+def test_an_empty_video_among_others_is_refused(edited, project):
+    (project / "raw").mkdir()
+    for name, frames in (("film", edited), ("slug", edited * 0)):
+        video.write_mp4(project / "raw" / f"{name}.mp4", frames, "25/1", crf=10)
+    with pytest.raises(InputError, match="slug: all frames are empty: remove it"):
+        new_from_footage.run("mine", project / "raw", "edges", quick=True)
 
 
 def test_labels_are_cropped_and_left_out_with_their_frames(edited, project):

@@ -152,6 +152,16 @@ def test_masks_of_label_studio_with_its_list_of_tasks(raw, frames, masks, short)
     assert labels_read(raw) == expected(SOME)
 
 
+def test_tasks_of_a_storage_keep_their_folders(raw):
+    write_frames(raw / "images" / "day1")
+    write_tasks(raw / "labels", {4: 7})
+    (raw / "tasks.json").write_text('[{"id": 7, "image": "/data/local-files/?d=film/day2/frame%204.jpg"}]')
+    with pytest.raises(InputError, match="does not name exactly one of the frames for task 7"):
+        labels_read(raw)
+    (raw / "images" / "day1").rename(raw / "images" / "day2")
+    assert labels_read(raw) == expected([4])
+
+
 def test_tasks_of_a_first_project_are_the_frames_in_their_order(raw, capsys):
     write_frames(raw / "images")
     write_tasks(raw / "labels", {t: t + 1 for t in SOME})
