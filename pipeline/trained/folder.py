@@ -21,7 +21,7 @@ from pipeline.conditions.finding import FaceCrop, Finding
 from pipeline.conditions.maps import MapKind, Maps
 from pipeline.errors import InputError, did_you_mean, unreadable
 from pipeline.extraction.segmenter import lines
-from pipeline.extraction.segmenter.network import palette_in
+from pipeline.extraction.segmenter.metadata import palette_in
 from pipeline.io import manifest, outputs
 from pipeline.params.file import load
 from pipeline.params.sources import cuts_out

@@ -5,18 +5,17 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from math import isqrt
 from pathlib import Path
-from typing import Any
 
 import numpy as np
 import torch
 from jaxtyping import Float, Int64, UInt8
-from safetensors import safe_open
 from safetensors.torch import load_file, save_file
 from torch import Tensor, nn
 from torch.nn import functional as F
 
 from pipeline.errors import InputError, unreadable
 from pipeline.extraction.segmenter import between_frames, patches
+from pipeline.extraction.segmenter.metadata import METADATA_KEY, read_metadata
 from pipeline.extraction.segmenter.pretrained_network import PretrainedNetwork
 from pipeline.io.palettes import VOID, Palette
 from pipeline.io.torch_files import read_weights
@@ -27,9 +26,6 @@ MEAN, DEVIATION = (123.675, 116.28, 103.53), (58.395, 57.12, 57.375)
 
 LEVELS = (24, 40, 112, 320)
 """Number of channels of each output of EfficientNet-Lite0."""
-
-METADATA_KEY = "deeplabv3"
-"""The only metadata key of a checkpoint. safetensors writes several keys in random order, so equal networks would give different files."""
 
 
 class FrozenFeatures(nn.Module):
@@ -102,7 +98,7 @@ class Segmenter:
     @classmethod
     def load(cls, path: Path, device: str) -> "Segmenter":
         """Loads a checkpoint that `save` has written, for inference."""
-        metadata = _metadata(path)
+        metadata = read_metadata(path)
         if metadata["architecture"] == "transformers":
             pretrained = PretrainedNetwork.unpacked(path, metadata["settings"], metadata["channels"])
             return cls(pretrained.to(device).requires_grad_(False), Palette(**metadata["palette"]), "transformers", metadata["enlarge"])
@@ -188,15 +184,6 @@ class PatchSegmenter(Segmenter):
     def _outputs(self, rgb: UInt8[np.ndarray, "b h w 3"]) -> Float[Tensor, "b n _ _"]:
         outputs = super()._outputs(rgb)  # older layers, of side 1, give shares instead of logits
         return outputs if self.network.get_submodule("classifier").side == 1 else outputs.softmax(dim=1)
-
-
-def palette_in(checkpoint: Path) -> Palette:
-    return Palette(**_metadata(checkpoint)["palette"])
-
-
-def _metadata(checkpoint: Path) -> dict[str, Any]:
-    with unreadable(f"{checkpoint} is not a checkpoint of the stage segmentation_model"), safe_open(checkpoint, framework="pt") as file:
-        return dict(json.loads(file.metadata()[METADATA_KEY]))
 
 
 def normalised(rgb: UInt8[np.ndarray, "b h w 3"], device: torch.device | str) -> Float[Tensor, "b 3 h w"]:
