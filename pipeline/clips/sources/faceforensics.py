@@ -68,8 +68,8 @@ def _longest_shot(footage: Footage, faces: face_tracking.Faces, item: Item, heig
         notice(f"{item.files[0]} has {len(shots)} shots; a portrait uses the longest with a face, frames {first} to {last}")
     box = crop_boxes(tracks[shot], shot, None, item.parameters["face_enlarge"], height, width)[0]
     box = replace(box, width=box.width // 2 * 2, height=box.height // 2 * 2)  # video needs even sizes
-    frames = islice(footage.frames, shot.start, shot.stop)
-    return Footage(frames, len(shot), footage.frames_per_second, crop=lambda clip: [box] * len(clip), box=box)
+    frames, numbers = islice(footage.frames, shot.start, shot.stop), footage.numbers[shot.start : shot.stop]
+    return Footage(frames, len(shot), footage.frames_per_second, crop=lambda clip: [box] * len(clip), box=box, numbers=numbers)
 
 
 def person(file: str) -> str:
