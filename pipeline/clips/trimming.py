@@ -101,13 +101,16 @@ def _bar(grey: Float[np.ndarray, "h w"], lightest: int) -> int:
         return 0
     lit, taller_than_text = lit / lit.max(), max(3, len(grey) // 12)
     edge = next((y for y in range(len(grey)) if lit[y : y + taller_than_text].min() > 0.3), 0)
-    if not 2 <= edge < len(grey) - 3:
+    if not 2 <= edge < len(grey) * (1 - SMALLEST) or edge + 3 >= len(grey):
         return 0
     outside, inside = max(lit[max(0, edge - 3)], np.median(lit[:edge])), lit[edge + 1]
     if outside > LOGO * inside or inside < 0.85 * lit[edge + 3]:
         return 0
-    brightness = grey[edge : edge + 3].mean(axis=1)
-    return edge + int(np.argmax(brightness >= 0.85 * brightness[-1]))  # scaling blurs the edge
+    blur = max(2, len(grey) // 200)  # scaling blurs the edge
+    brightness = grey[edge : edge + 3 * blur + 1].mean(axis=1)
+    if brightness[blur] < 0.6 * brightness[-1]:  # the trace of something that moves before a black backdrop
+        return 0
+    return edge + int(np.argmax(brightness >= 0.85 * brightness[2]))
 
 
 def _without_fades(thumbnails: list[np.ndarray]) -> Bool[np.ndarray, " t"]:

@@ -65,6 +65,13 @@ def test_bars_that_fade_to_white_or_touch_a_black_road_are_found():
     assert trimming.find(frames).picture == Box(0, 12, 96, 72)
 
 
+def test_the_way_of_a_pole_before_a_black_backdrop_is_no_picture_between_bars():
+    frames = np.zeros((24, 48, 64, 3), np.uint8)
+    for t, frame in enumerate(frames):
+        frame[:, t + 8 : t + 16] = 255
+    assert trimming.find(frames).picture == Box(0, 0, 64, 48)
+
+
 def test_a_plain_wall_beside_bars_stays():
     frames = scene(48)
     frames[:, :24] = 30
