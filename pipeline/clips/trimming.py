@@ -121,7 +121,7 @@ def _without_fades(thumbnails: list[np.ndarray]) -> Bool[np.ndarray, " t"]:
 
 
 def _fading_in(contrast: Float[np.ndarray, " t"], spread: Float[np.ndarray, " t"]) -> Bool[np.ndarray, " t"]:
-    """`spread`: from the darkest to the lightest pixel. It does not rise with the contrast if a ball comes nearer before a plain wall."""
+    """`spread` is the range of grey values. In a fade, both rise. If a ball comes nearer before a plain wall, only the contrast does."""
     found = np.zeros(len(contrast), bool)
     for t in range(len(contrast) - 1):
         if spread[t + 1] > EMPTY and (spread[t] <= EMPTY or t == 0 or contrast[t] <= contrast[t - 1]):

@@ -35,7 +35,7 @@ def of_clips(clips: Path, names: Sequence[str], maps_of: Callable[[str], Maps], 
 def choose(clips: Iterable[dict[str, np.ndarray]], palette: Palette, each: int = EACH, choice: Choice = "largest") -> dict[str, np.ndarray]:
     """Takes maps of some frames of each clip. Returns maps with one thing in each frame.
 
-    To choose whole things, the maps need `rgb`. These are sorted by their size, whatever their class.
+    To choose whole things, the maps need `rgb`. The largest whole thing comes first.
     """
     seen = [thing for excerpt, maps in enumerate(clips) for thing in things_in(maps, excerpt, palette)]
     chosen = list[Thing]()
@@ -49,7 +49,7 @@ def choose(clips: Iterable[dict[str, np.ndarray]], palette: Palette, each: int =
 
 
 def _one_of_each_excerpt(things: list[Thing]) -> list[Thing]:
-    """These differ if the footage is long."""
+    """Keeps the first thing of each excerpt, so that they come from different parts of the footage."""
     first: dict[int, Thing] = {}
     for thing in things:
         first.setdefault(thing.excerpt, thing)

@@ -21,7 +21,7 @@ MOST_COVERED = 1.02
 LEAST_SHARE, LEAST_SIZE = 0.004, 0.4
 """Area of a whole thing, relative to the frame, and to the usual area of the largest one of its class in a frame."""
 LEAST_SEEN = 5
-"""Of a class that is seen less often, nothing shows how it looks when it is whole."""
+"""A class must be seen this often, or its usual shape is unknown."""
 MOST_TOUCHED, MOST_HIDDEN = 0.05, 0.002
 """Other things may touch this share of the outline of a whole thing. If they touch more, as the table behind a cup does, only a little
 of them may lie within its convex hull, relative to its area."""
@@ -30,7 +30,7 @@ LEAST_TYPICAL, LESS_TYPICAL = 0.6, 0.04
 SHAPE = 24
 """Shapes are compared in squares of this side."""
 FAR_AWAY = 0.2
-"""Things with a smaller share of the area of the best one of their class are not offered beside it."""
+"""A thing is not offered if its area is below this share of the largest one of its class."""
 SAME_COLOURS = 0.7
 """If the histograms of their colours overlap by more, two things are taken to be the same."""
 
@@ -49,7 +49,7 @@ class Thing:
     touched: float
     """The share of its outline at which another thing lies, which could cover a part of it."""
     is_free: bool
-    """Whether neither another thing nor the top of the picture hides a part of it."""
+    """False if another thing or the top of the picture hides a part of it."""
     shape: Bool[np.ndarray, "side side"]
 
     def alone(self) -> dict[str, np.ndarray]:

@@ -175,10 +175,8 @@ def raw_path(source: Source) -> Path | None:
 def other_paths(source: Source) -> dict[str, Path]:
     """Returns the settings that name raw data outside of `path`."""
     named = {"keys": source.keys, "truth": source.truth} if isinstance(source, Edit) else {}
-    if (
-        isinstance(source, Frames) and source.palette and source.palette.endswith(".palette.yaml")
-    ):  # `vid2vid new` writes it, people edit it
-        named = {"palette": source.palette}
+    if isinstance(source, Frames) and source.palette and source.palette.endswith(".palette.yaml"):
+        named = {"palette": source.palette}  # `vid2vid new` has written it, and DVC must see edits
     return {setting: Path(path).expanduser() for setting, path in named.items() if path}
 
 

@@ -42,7 +42,7 @@ def find(name: str, path: Path, files: list[str], task: Task, all_params: Params
 
 
 def _trim_of(item: Item, root: Path) -> trimming.Trim:
-    """Also prints notices about what no setting can mend."""
+    """Also prints notices about bars that stay, and about pictures that look like labels."""
     footage = open_item(item, root)
     trim = trimming.find(track(footage.pictures(), "finding bars and fades", footage.num_frames))
     if trim.other_bars:

@@ -68,11 +68,10 @@ def of_dataset(dataset: str, kind: MapKind) -> Example:
     read = maps.read(maps.usable_frames(len(maps))[:FRAMES] or range(1))
     still = arrays.reading(clips / train / "frames.zip")["rgb"][0]
     names = [row["clip"] for row in manifest.clips(clips, "train")]
-    trained = load(paths.PARAMS).entry(dataset).train.augmentation  # a model is best at the things that its training has added
-    choice: things.Choice = "whole_among_largest" if trained.add_things and not trained.whole_things else "whole"
-    added = (
-        things.of_clips(clips, names, partial(Maps.of_clip, dataset), kind.palette, choice) if kind.palette and kind.has(Instances) else {}
-    )
+    augmentation, added = load(paths.PARAMS).entry(dataset).train.augmentation, {}
+    if kind.palette and kind.has(Instances):  # a model is best at the things that its training has added
+        choice: things.Choice = "whole_among_largest" if augmentation.add_things and not augmentation.whole_things else "whole"
+        added = things.of_clips(clips, names, partial(Maps.of_clip, dataset), kind.palette, choice)
     added.pop("rgb", None)
     return Example({one.name: read[one.name] for one in kind}, still, float(Fraction(real.attributes["frames_per_second"])), added)
 

@@ -23,7 +23,7 @@ from pipeline.progress import notice
 LABEL_STUDIO = re.compile(r"task-(?P<task>\d+)-annotation-(?P<annotation>\d+)-by-[^-]*-[^-]+-(?P<name>.+)-\d+\.png")
 
 AREA = 0.03
-"""A value with this share of the pixels is no soft outline."""
+"""A grey value that covers more than this share of a mask is an area of its own, not a soft outline."""
 
 Masks = dict[str, list[tuple[str, str]]]
 """Frame -> its masks, each with the name of its class. All are files of the source."""
@@ -36,7 +36,7 @@ def of_label_studio(file: str) -> re.Match[str] | None:
 def by_frame(root: Path, files: list[str], frames: dict[str, str], masks: dict[str, str]) -> Masks:
     """Raises InputError if a mask has no frame.
 
-    `files`: all files in `root`. `frames`, in their order, and `masks`: name in their folder, without the extension -> file.
+    `files` are all files in `root`. `frames` and `masks` are results of `frames.by_name`.
     """
     if tasks := {file: match for file in masks.values() if (match := of_label_studio(file))}:
         return _by_task(root, files, frames, tasks)
@@ -96,7 +96,7 @@ def _as_uploaded(path: str) -> str:
 
 
 def _counted_frames(root: Path, frames: list[str], tasks: list[int]) -> dict[int, str]:
-    """In the first project of Label Studio, tasks are counted from 1. If 1, 2 and 3 have masks, they may be any three frames."""
+    """Takes task N for the N-th frame, as in a first project. Refuses tasks without gaps, such as 1 to 3: they may be any three frames."""
     advice = f"export the project from Label Studio as JSON, too, and put that file into {root}"
     if tasks[0] != 1 or tasks[-1] > len(frames) or len(tasks) == tasks[-1] < len(frames):
         raise InputError(f"{root}: the names of the masks do not say which frames they belong to: {advice}")

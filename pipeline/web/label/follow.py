@@ -36,14 +36,14 @@ BALANCE = 0.5
 class Follower:
     def __init__(self, rgb: UInt8[np.ndarray, "n h w 3"]) -> None:
         self.backbone = PatchFeatures()
-        self._show(torch.cat([self._features(one) for one in rgb]), torch.from_numpy(rgb).movedim(-1, 1) / 255)
+        self._store(torch.cat([self._features(one) for one in rgb]), torch.from_numpy(rgb).movedim(-1, 1) / 255)
 
     @torch.no_grad()
     def _features(self, rgb: UInt8[np.ndarray, "h w 3"]) -> Float[Tensor, "1 c rows columns"]:
         features: Tensor = self.backbone(normalised(rgb[None], "cpu"))["out"]
         return features
 
-    def _show(self, features: Float[Tensor, "n c rows columns"], colours: Float[Tensor, "n 3 h w"]) -> None:
+    def _store(self, features: Float[Tensor, "n c rows columns"], colours: Float[Tensor, "n 3 h w"]) -> None:
         points = _points(features[:, -dinov2.WIDTH :])  # the last layer
         self.features, self.colours, self.size = features, colours, features.shape[-2:]
         self.points = F.normalize(points - points.mean(dim=0), dim=1)
@@ -53,7 +53,7 @@ class Follower:
         features, colours, ids = self._features(rgb), torch.from_numpy(rgb[None]).movedim(-1, 1) / 255, np.unique(labels)
         shares = shares_of(labels, ids.tolist(), [CELLS * side for side in self.size])
         scores = fitted(list(self.features), list(shares), BALANCE)(features).softmax(dim=1)
-        self._show(torch.cat([self.features, features]), torch.cat([self.colours, colours]))
+        self._store(torch.cat([self.features, features]), torch.cat([self.colours, colours]))
         return np.asarray(ids[sharpened(scores, colours).argmax(dim=1)[0].numpy()])
 
     @torch.inference_mode()
