@@ -21,7 +21,7 @@ NEIGHBOURS = 2
 """Each frame is compared with this many before and after it."""
 
 
-def shots(frames: Iterable[UInt8[np.ndarray, "h w 3"]], threshold: float) -> tuple[int, ...]:
+def shots(frames: Iterable[UInt8[np.ndarray, "h w 3"]], threshold: float, *, ignore_flashes: bool = True) -> tuple[int, ...]:
     """Returns the first frame of each shot, except the first shot.
 
     At a cut, the difference to the previous frame is at least `threshold` times as large as in the neighbouring frames. A fast

@@ -55,6 +55,8 @@ class Frames(Section):
     """Frame rate after `take_every`."""
     scene_threshold: PositiveFloat | None
     """Split sequences at cuts: see VideoFiles."""
+    ignore_flashes: bool = False
+    """Do not take a flash for a cut, nor the next picture of an animation that holds each for several frames."""
     cut_bars: bool = False
     """Cut off black bars that all frames of a sequence have."""
     skip_fades: bool = False
@@ -78,6 +80,10 @@ class VideoFiles(Section):
     """CSV file in `path` with the columns sequence and split (train, test or none). It replaces the settings that begin with `test`."""
     test_frames: CountOrZero
     """Number of frames for testing at the end of all other videos."""
+    accurate_colours: bool = False
+    """Round accurately when frames are converted to RGB. false = videos are read 1 to 2 levels too dark, as older data sets have them."""
+    ignore_flashes: bool = False
+    """Do not take a flash for a cut, nor the next picture of an animation that holds each for several frames."""
     cut_bars: bool = False
     """Cut off black bars that all frames of a file have."""
     skip_fades: bool = False
@@ -156,6 +162,10 @@ class Edit(Section):
     """Only for a folder of frames."""
     scene_threshold: PositiveFloat | None
     """Nothing is carried across a cut: see VideoFiles."""
+    accurate_colours: bool = False
+    """Round accurately when frames are converted to RGB. false = videos are read 1 to 2 levels too dark, as older data sets have them."""
+    ignore_flashes: bool = False
+    """Do not take a flash for a cut, nor the next picture of an animation that holds each for several frames."""
 
     @model_validator(mode="after")
     def _has_edited_frames(self) -> "Edit":

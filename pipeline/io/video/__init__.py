@@ -74,12 +74,12 @@ def properties(path: Path, frames_per_second: float | None = None) -> VideoPrope
     return VideoProperties(sum(selected.copies), height, width, rate, selected.rate_varies)
 
 
-def frames(path: Path, frames_per_second: float | None = None) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
+def frames(path: Path, frames_per_second: float | None = None, *, accurate: bool = True) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
     """Yields all frames. With `frames_per_second`, converts the video to this rate by choosing the frame nearest in time.
 
-    Without it, a video whose frame rate varies is converted to its usual rate.
+    Without it, a video whose frame rate varies is converted to its usual rate. `accurate`: see `Display.rgb`.
     """
-    return _frames(path, frames_per_second, as_filmed=False)
+    return _frames(path, frames_per_second, as_filmed=False, accurate=accurate)
 
 
 class Video:
@@ -131,7 +131,7 @@ def _from_time(container: Any, stream: Any, seconds: float) -> Iterator[Any] | N
     return chain([first], later)
 
 
-def _frames(path: Path, frames_per_second: float | None, *, as_filmed: bool) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
+def _frames(path: Path, frames_per_second: float | None, *, as_filmed: bool, accurate: bool = True) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
     times = _read_times(path)
     with _open(path) as (container, stream):
         decoded = _decode(container, stream)
@@ -146,7 +146,7 @@ def _frames(path: Path, frames_per_second: float | None, *, as_filmed: bool) -> 
         whole = _checked(path, first, others, len(selected.copies))
         for copies, frame in zip(selected.copies, deinterlaced(whole), strict=True):
             if copies:
-                rgb = display.rgb(frame)
+                rgb = display.rgb(frame, accurate=accurate)
                 yield from (rgb for _ in range(copies))
 
 

@@ -28,6 +28,9 @@ SD_HEIGHT = 576
 LEAST_STRETCH = 0.02
 """Pixels count as square if width and height differ by less. When ffmpeg scales a video and rounds its size, it stores such pixels."""
 
+ACCURATE = Interpolation.ACCURATE_RND | Interpolation.FULL_CHR_H_INT
+"""Without these flags, FFmpeg converts YUV to RGB 1 to 2 levels too dark."""
+
 
 @dataclass(frozen=True)
 class Display:
@@ -70,11 +73,13 @@ class Display:
         height, width = self.height, self.stretched or self.width
         return (width, height) if self._is_turned else (height, width)
 
-    def rgb(self, frame: Any) -> UInt8[np.ndarray, "h w 3"]:
+    def rgb(self, frame: Any, *, accurate: bool = True) -> UInt8[np.ndarray, "h w 3"]:
+        """Without `accurate`, the frame is a little too dark: see `source.accurate_colours`."""
         if self.colours:
             frame.colorspace = self.colours
         size = {"width": self.stretched, "interpolation": Interpolation.BICUBIC} if self.stretched else {}
-        rgb = (self._to_bt709(frame) if self.curve else frame).to_ndarray(format="rgb24", **size)
+        options = size | {"interpolation": Interpolation.BICUBIC | ACCURATE} if accurate and not self.curve else size
+        rgb = (self._to_bt709(frame) if self.curve else frame).to_ndarray(format="rgb24", **options)
         if self.has_alpha:
             rgb = on_black(rgb, opacity(frame, **size))
         a, b, c, d = self.matrix
