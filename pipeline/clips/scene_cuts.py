@@ -8,7 +8,7 @@ import cv2
 import numpy as np
 from jaxtyping import UInt8
 
-from pipeline.clips.sources import Footage
+from pipeline.clips.sources import Footage, Item
 from pipeline.io import arrays
 
 DETECTOR_WIDTH = 256
@@ -38,14 +38,23 @@ def shots(frames: Iterable[UInt8[np.ndarray, "h w 3"]], threshold: float, *, ign
     return tuple(sorted(found))
 
 
-def with_cuts(footage: Footage, threshold: float | None) -> Footage:
-    """Adds the cuts that its pictures show to those that are known."""
-    return replace(footage, shots=tuple(sorted({*footage.shots, *shots(footage.pictures(), threshold)}))) if threshold else footage
+def with_cuts(footage: Footage, item: Item) -> Footage:
+    """Adds the cuts that its pictures show to those that are known, as the parameters of the item say."""
+    threshold = item.parameters["scene_threshold"]
+    if not threshold:
+        return footage
+    found = shots(footage.pictures(), threshold, ignore_flashes=item.parameters.get("ignore_flashes", False))
+    return replace(footage, shots=tuple(sorted({*footage.shots, *found})))
+
+
+def between(cuts: Iterable[int], num_frames: int) -> list[range]:
+    """Returns the frames of each shot. `cuts` are in ascending order, as `shots` returns them."""
+    return [range(start, stop) for start, stop in pairwise([0, *cuts, num_frames])]
 
 
 def of_clip(frames: arrays.Clip) -> list[range]:
     """Returns the shots in a frames.zip. Only that of a video which drives a model can have several."""
-    return [range(*ends) for ends in pairwise([0, *frames.attributes.get("cuts", []), len(frames["rgb"])])]
+    return between(frames.attributes.get("cuts", []), len(frames["rgb"]))
 
 
 def _padded(frames: Iterable[UInt8[np.ndarray, "h w 3"]]) -> Iterator[UInt8[np.ndarray, "h w 3"]]:

@@ -144,7 +144,7 @@ def _end_of_rise(contrast: Float[np.ndarray, " t"], start: int) -> int:
 
 def parameters(source: params.VideoFiles | params.Frames) -> dict[str, bool]:
     """Returns those of an Item. Settings that are off are left out, so that they do not change the keys of results."""
-    return {name: True for name in ("cut_bars", "skip_fades") if getattr(source, name)}
+    return source.model_dump(include={"accurate_colours", "ignore_flashes", "cut_bars", "skip_fades"}, exclude_defaults=True)
 
 
 def trimmed(footage: Footage, item: Item) -> Footage:

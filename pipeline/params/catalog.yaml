@@ -213,6 +213,7 @@ catalog:
       take_every: 1
       frames_per_second: 15.0
       scene_threshold: 3.0
+      ignore_flashes: true
     segmentation_model: {architecture: dinov2, label_every: 1}
     segmentation: {weights_from: frames}
 
@@ -225,6 +226,8 @@ catalog:
       path: ""
       frames_per_second: null
       scene_threshold: 3.0
+      ignore_flashes: true
+      accurate_colours: true
       splits: null
       test_videos: []
       test_frames: 60
@@ -238,6 +241,8 @@ catalog:
       path: ""
       frames_per_second: null
       scene_threshold: 3.0
+      ignore_flashes: true
+      accurate_colours: true
       splits: null
       test_videos: []
       test_frames: 60
@@ -254,6 +259,8 @@ catalog:
       path: ""
       frames_per_second: null
       scene_threshold: null   # null = the scene never changes
+      ignore_flashes: true
+      accurate_colours: true
       folders: [original_sequences/youtube/c23/videos]
       splits: null
       test_share: 0.1
@@ -299,6 +306,8 @@ catalog:
       path: ""
       frames_per_second: null
       scene_threshold: 3.0
+      ignore_flashes: true
+      accurate_colours: true
       splits: null
       test_videos: [test]
       test_frames: 0

@@ -66,7 +66,8 @@ def _files_of(name: str, path: Path, files: list[str], task: Task, all_params: P
         if task == "street" and labels:
             notice(f"The labels in {labels} are not used, because their frames are missing: put these into images/.")
         rate = rate_to_use([raw_files.root(path) / file for file in videos])
-        return _from_catalog(params.Videos, "videos", all_params, path=str(path), frames_per_second=rate)
+        better = {"accurate_colours": True, "ignore_flashes": True}  # a project may have an older catalog of its own
+        return _from_catalog(params.Videos, "videos", all_params, path=str(path), frames_per_second=rate, **better)
     if not folder and (alone := _named(by_folder(files, "."), LABELS)):
         raise InputError(
             f"{path}: {alone} has label images, but their frames were not found: put them into images/ and the labels into labels/, "
@@ -80,7 +81,7 @@ def _files_of(name: str, path: Path, files: list[str], task: Task, all_params: P
         raise InputError(f"{path}: there are no videos (mp4, mov, mkv, avi, webm, mts and others){images}")
     threshold = _from_catalog(params.Videos, "videos", all_params).scene_threshold
     without = {"frames": folder, "labels": None, "labels_cover": "some", "palette": None}
-    source = _from_catalog(params.Frames, "camvid", all_params, path=str(path), **without, scene_threshold=threshold)
+    source = _from_catalog(params.Frames, "camvid", all_params, path=str(path), **without, scene_threshold=threshold, ignore_flashes=True)
     if not has_labels:
         return source
     say_left_out(path, videos, "the frames with labels are used")  # beside them, a video is mostly a preview

@@ -2,13 +2,13 @@
 
 from collections.abc import Mapping
 from contextlib import suppress
-from itertools import chain, pairwise
+from itertools import chain
 from math import ceil, sqrt
 from pathlib import Path
 from typing import Any
 
 from pipeline import launch, params, paths
-from pipeline.clips import raw_files
+from pipeline.clips import raw_files, scene_cuts
 from pipeline.clips.clips import plan_cuts
 from pipeline.clips.figure.boxes import ASPECT
 from pipeline.clips.sources import Footage, items_of, open_item, videos
@@ -168,8 +168,8 @@ def _last_shot(footage: Footage, frames: int) -> int:
     """Returns how many frames at the end of the footage contain this many frames without a cut. Without any cuts, returns 0."""
     if not footage.shots:
         return 0
-    shots = pairwise([0, *footage.shots, footage.num_frames])
-    stop = max((stop for start, stop in shots if stop - start >= frames), default=0)
+    shots = scene_cuts.between(footage.shots, footage.num_frames)
+    stop = max((shot.stop for shot in shots if len(shot) >= frames), default=0)
     return footage.num_frames - stop + frames
 
 

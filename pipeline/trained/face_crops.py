@@ -1,7 +1,6 @@
 """Crops a video to the face that drives a model. Each shot has its own crop, because a cut may lead to a closer view."""
 
 from collections.abc import Iterable, Iterator, Sized
-from itertools import pairwise
 
 import numpy as np
 
@@ -31,7 +30,7 @@ def cropped_to_face(frames: Iterable[Picture], crop: FaceCrop, face: int | None)
             yield rgb
 
     cuts = scene_cuts.shots(searched(), scene_cuts.USUAL_THRESHOLD)
-    shots = [range(*ends) for ends in pairwise([0, *cuts, len(shapes)])]
+    shots = scene_cuts.between(cuts, len(shapes))
     people = {shot: _people({t: faces[t] for t in shot if t in faces}) for shot in shots}
     if not (most := max(map(len, people.values()))):
         raise InputError("no face was found in the video, but this model needs one")

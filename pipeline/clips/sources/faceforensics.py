@@ -10,13 +10,13 @@ import hashlib
 import re
 from collections import Counter
 from dataclasses import replace
-from itertools import islice, pairwise
+from itertools import islice
 from pathlib import Path, PurePosixPath
 
 import numpy as np
 
 from pipeline import params
-from pipeline.clips import face_tracking, splits
+from pipeline.clips import face_tracking, scene_cuts, splits
 from pipeline.clips.sources import Box, Footage, Item, item_name, videos
 from pipeline.errors import InputError
 from pipeline.io import folders
@@ -58,7 +58,7 @@ def open_item(item: Item, root: Path) -> Footage:
 
 def _longest_shot(footage: Footage, faces: face_tracking.Faces, item: Item, height: int, width: int) -> Footage:
     """Returns the longest shot that mostly shows a face, with one square around it."""
-    shots = [range(*ends) for ends in pairwise([0, *footage.shots, footage.num_frames])]
+    shots = scene_cuts.between(footage.shots, footage.num_frames)
     tracks = {shot: face_tracking.main_track({t: found for t, found in faces.items() if t in shot}) for shot in shots}
     shot = max(shots, key=lambda shot: (2 * len(tracks[shot]) * item.parameters["face_every"] >= len(shot), len(shot)))
     if not tracks[shot]:

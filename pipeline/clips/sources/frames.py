@@ -56,7 +56,7 @@ def open_item(item: Item, root: Path) -> Footage:
     if background is not None:  # tools also write label images for the frames that nobody has labelled
         frames = (one if one.label is None or (one.label != background).any() else replace(one, label=None) for one in footage.frames)
         footage = replace(footage, frames=frames)
-    return scene_cuts.with_cuts(trimming.trimmed(footage, item), item.parameters["scene_threshold"])
+    return scene_cuts.with_cuts(trimming.trimmed(footage, item), item)
 
 
 def masks_in(root: Path, files: list[str], frames: str, labels: str) -> masks.Masks:

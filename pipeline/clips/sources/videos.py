@@ -42,9 +42,10 @@ def items(source: params.Videos, files: list[str]) -> list[Item]:
 
 def open_item(item: Item, root: Path) -> Footage:
     path, frames_per_second = root / item.files[0], item.parameters["frames_per_second"]
-    properties, pictures = video.properties(path, frames_per_second), partial(video.frames, path, frames_per_second)
+    properties = video.properties(path, frames_per_second)
+    pictures = partial(video.frames, path, frames_per_second, accurate=item.parameters.get("accurate_colours", False))
     whole = Footage((SourceFrame(rgb) for rgb in pictures()), properties.num_frames, properties.frames_per_second, pictures=pictures)
-    footage = scene_cuts.with_cuts(trimming.trimmed(whole, item), item.parameters["scene_threshold"])
+    footage = scene_cuts.with_cuts(trimming.trimmed(whole, item), item)
     if not item.parameters.get("cut_out"):
         return footage
     person = cut_out_of(item, footage)

@@ -2,10 +2,10 @@
 
 from collections.abc import Iterable, Iterator, Mapping
 from functools import cached_property
-from itertools import pairwise
 
 import numpy as np
 
+from pipeline.clips import scene_cuts
 from pipeline.conditions.condition import Picture
 from pipeline.errors import InputError
 from pipeline.extraction import face_shape
@@ -34,7 +34,7 @@ class PortraitModel(Model):
             theirs = measures(maps.files()["edges"]["landmarks"][:].astype(np.float64))
             cuts = arrays.reading(temporary / "frames.zip").attributes["cuts"]
         driving, found = Driving(references.filmed), np.isfinite(theirs).all(axis=1)
-        shots = (theirs[start:stop][found[start:stop]] for start, stop in pairwise([0, *cuts, len(theirs)]))
+        shots = (theirs[shot][found[shot]] for shot in scene_cuts.between(cuts, len(theirs)))
         landmarks = np.concatenate([driving.landmarks(shot, shot) for shot in shots if len(shot)])
         if advice := driving.advice():
             notice(advice)

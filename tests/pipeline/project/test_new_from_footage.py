@@ -93,7 +93,7 @@ def test_other_settings_of_ordinary_footage_stay_the_same(raw):
     assert {name: section for name, section in mine.items() if section} == {
         "source": {
             **{"kind": "videos", "path": str(raw / "mine.mp4"), "frames_per_second": None, "scene_threshold": 3.0, "splits": None},
-            **{"test_videos": [], "test_frames": 24},
+            **{"test_videos": [], "test_frames": 24, "accurate_colours": True, "ignore_flashes": True},
         },
         "clips": {"width": 128, "height": 72, "frames": 24},
         "segmentation": {"backend": None, "weights_from": "mine"},

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from pipeline import params
-from pipeline.clips.sources import items_of
+from pipeline.clips.sources import items_of, open_item
 from pipeline.clips.sources.videos import rate_to_use
 from pipeline.engine import check_data
 from pipeline.errors import InputError
@@ -194,3 +194,13 @@ def test_cuts_in_videos(tmp_path):
     encode(tmp_path / "a.mp4", [scene for scene in scenes for _ in range(24)])
     assert footage(source(scene_threshold=3.0), tmp_path)["a"].shots == (24,)
     assert footage(source(scene_threshold=3.0, frames_per_second=15.0), tmp_path)["a"].shots == (12,)
+
+
+@pytest.mark.parametrize("accurate", [False, True])
+def test_only_the_setting_accurate_colours_changes_frames_and_keys(tmp_path, accurate):
+    encode(tmp_path / "a.mp4", numbered(20))
+    (item,) = items_of(source(path=str(tmp_path), accurate_colours=accurate), ["a.mp4"])
+    assert item.parameters.keys() - {"test_frames", "frames_per_second", "scene_threshold"} == ({"accurate_colours"} if accurate else set())
+    read = [frame.rgb for frame in open_item(item, tmp_path).frames]
+    assert np.array_equal(read, list(video.frames(tmp_path / "a.mp4", accurate=accurate)))
+    assert not np.array_equal(read, list(video.frames(tmp_path / "a.mp4", accurate=not accurate)))
