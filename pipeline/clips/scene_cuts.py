@@ -8,6 +8,7 @@ import cv2
 import numpy as np
 from jaxtyping import UInt8
 
+from pipeline.clips.changes import Changes
 from pipeline.clips.sources import Footage, Item
 from pipeline.io import arrays
 
@@ -25,17 +26,19 @@ def shots(frames: Iterable[UInt8[np.ndarray, "h w 3"]], threshold: float, *, ign
     """Returns the first frame of each shot, except the first shot.
 
     At a cut, the difference to the previous frame is at least `threshold` times as large as in the neighbouring frames. A fast
-    camera movement changes all frames alike, so it is not a cut.
+    camera movement changes all frames alike, so it is not a cut. With `ignore_flashes`, neither is a flash of up to three frames,
+    nor the next picture of an animation that holds each for up to four.
     """
     from scenedetect import FrameTimecode  # type: ignore[import-untyped]
     from scenedetect.detectors import AdaptiveDetector  # type: ignore[import-untyped]
 
     detector = AdaptiveDetector(adaptive_threshold=threshold, min_scene_len=1, window_width=NEIGHBOURS)
     found: set[int] = set()
-    for t, small in enumerate(_padded(map(_small, frames))):
+    changes, smaller = Changes(), map(_small, frames)
+    for t, small in enumerate(_padded(changes.watch(smaller) if ignore_flashes else smaller)):
         # `_padded` adds NEIGHBOURS frames at the start. The frame rate does not matter.
         found.update(cut.frame_num - NEIGHBOURS for cut in detector.process_frame(FrameTimecode(t, fps=25.0), small))
-    return tuple(sorted(found))
+    return tuple(sorted(changes.cuts(found, threshold) if ignore_flashes else found))
 
 
 def with_cuts(footage: Footage, item: Item) -> Footage:
