@@ -2,17 +2,19 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from fractions import Fraction
 from typing import Any
 
 import numpy as np
 from jaxtyping import Float32
 
-from pipeline.conditions.condition import Condition, Picture
+from pipeline import params, paths
+from pipeline.conditions.condition import Condition, Picture, Usual
 from pipeline.conditions.finding import Finding
 from pipeline.errors import InputError
 from pipeline.extraction import face_shape
 from pipeline.extraction.pose_map import Dropped
-from pipeline.io import arrays
+from pipeline.io import arrays, manifest
 
 SIDE = 384
 """The faces of other videos are cropped to this size to find their landmarks."""
@@ -49,6 +51,11 @@ class Landmarks(Condition):
 
     def frame_size(self, aspect_ratio: float, finding: Finding) -> tuple[int, int]:
         return SIDE, SIDE
+
+    def usual(self, dataset: str, source: params.Source) -> Usual:
+        clips = paths.stage(dataset, "clips")
+        rows = manifest.clips(clips) if paths.manifest(clips).is_file() else []
+        return {"frames_per_second": np.array(float(Fraction(rows[0]["frames_per_second"])))} if rows else {}
 
     @staticmethod
     def of_largest_face(rgb: Picture) -> Float32[np.ndarray, "68 2"]:

@@ -61,7 +61,9 @@ def find_maps(clip: Path, finding: Finding, labeller: Path, device: str) -> Maps
         run = importlib.import_module(f"pipeline.extraction.{stage}").run_clip
         offered = {"clips": clip, "segmentation_model": labeller.parent, **dict.fromkeys(finding.stages, clip)}
         folders = {name: folder for name, folder in offered.items() if name in inspect.signature(run).parameters}
-        run(**folders, out=clip, p=finding.section(stage), made_by={}, device=device, bar=f"finding {stage.replace('_', ' ')}")
+        section = finding.section(stage)
+        what = "face landmarks" if str(section.backend).startswith("face_") else stage.replace("_", " ")
+        run(**folders, out=clip, p=section, made_by={}, device=device, bar=f"finding {what}")
     return Maps.in_folder(clip)
 
 

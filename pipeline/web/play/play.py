@@ -38,7 +38,7 @@ def play(model: str, size: str | None, port: int | None, browser: bool) -> None:
     if trained.kind.has(Landmarks):
         with TemporaryDirectory() as described:
             animation = Animation(trained.generator.network, References.load(trained.networks))
-            live = LivePortrait(trained.name, animation, Path(described))
+            live = LivePortrait(trained.name, animation, Path(described), trained.folder.usual(trained.kind))
             return local_page.serve(application(Path(described), live.camera, Player(live)), listener, does, browser)
     if exported := trained.exported():
         return local_page.serve(

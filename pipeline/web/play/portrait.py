@@ -9,7 +9,7 @@ from typing import Any
 import numpy as np
 
 from pipeline import visualize
-from pipeline.conditions.condition import Picture
+from pipeline.conditions.condition import Picture, Usual
 from pipeline.conditions.landmarks import Landmarks
 from pipeline.extraction import face_shape
 from pipeline.io.images.pixels import resized
@@ -17,6 +17,8 @@ from pipeline.trained.portrait.animation import Animation
 from pipeline.trained.portrait.driving import HEAD, Driving, measures
 
 EXAMPLE_FRAMES = 120
+RATE = 25
+"""Frames per second, if a model does not know those of its footage."""
 REMEMBERED = 300
 """Number of pictures of a camera that say what is usual for the face before it."""
 STEADY = 0.6
@@ -26,7 +28,7 @@ STEADY = 0.6
 class LivePortrait:
     """Has the interface of an exported model: see run_model.py."""
 
-    def __init__(self, name: str, animation: Animation, folder: Path) -> None:
+    def __init__(self, name: str, animation: Animation, folder: Path, usual: Usual) -> None:
         """Writes the description and the example to `folder`."""
         self.animation, self.state = animation, dict[str, np.ndarray]()
         self._driving, self._seen = Driving(animation.references.filmed), deque[np.ndarray](maxlen=REMEMBERED)
@@ -37,13 +39,13 @@ class LivePortrait:
             "inputs": inputs,
             "width": animation.side,
             "height": animation.side,
-            "frames_per_second": 25,
+            "frames_per_second": float(usual.get("frames_per_second", RATE)),
         }
         self.about |= {"people": True, "still": True, "classes": [], "things": 0}
         (folder / "landmarks.bin").write_bytes(zlib.compress(example.tobytes()))
         (folder / "model.json").write_text(json.dumps(self.about))
-        usual = animation.references.distances(np.median(animation.references.filmed, axis=0)).sum(axis=0).argmin()
-        visualize.save(folder / "still.png", animation.references.rgb[usual])
+        most_usual = animation.references.distances(np.median(animation.references.filmed, axis=0)).sum(axis=0).argmin()
+        visualize.save(folder / "still.png", animation.references.rgb[most_usual])
 
     def frame(self, **maps: np.ndarray) -> Picture:
         points = maps["landmarks"].astype(np.float64)
