@@ -12,6 +12,7 @@ import vid2vid
 from pipeline import paths, weights
 from pipeline.__main__ import main
 from pipeline.clips.figure.screen import Scene, share_of
+from pipeline.clips.fit import with_bars
 from pipeline.io import arrays, manifest, video
 from pipeline.params.file import load
 from pipeline.web import local_page
@@ -20,6 +21,8 @@ from tests.conftest import change_params
 from tests.gpu_cases import in_order, run
 
 pytestmark = pytest.mark.slow
+
+BARS = 16, 8, 0, 0
 
 
 def walking(frames: range) -> list[np.ndarray]:
@@ -35,7 +38,7 @@ def test_a_moving_camera_gets_the_settings_for_the_whole_picture(project, capsys
 
 def test_a_person_is_cut_out_and_put_back(project, monkeypatch):
     filmed = walking(range(70, 170))[::2]
-    video.write_mp4(Path("ben.mp4"), filmed, "25/1", 14)
+    video.write_mp4(Path("ben.mp4"), [with_bars(rgb, BARS) for rgb in filmed], "25/1", 14)
     main(["new", "ben.mp4", "--task", "person", "--name", "ben", "--quick"])
     changes = {"clips": {"width": 72, "height": 96}, "train": {"earlier_phases": [], "steps": 1}, "evaluate": {"pairs": 1}}
     change_params(paths.PARAMS, {"machine": {"workers": 1, "threads": 1}, "datasets": {"ben": changes}})
@@ -45,13 +48,13 @@ def test_a_person_is_cut_out_and_put_back(project, monkeypatch):
     clip = clips / manifest.clips(clips, "test")[0]["clip"]
     scene, last = Scene.of(clip), arrays.reading(clip / "frames.zip")["rgb"][-1]
     assert cv2.PSNR(scene.background, np.median(filmed, axis=0).astype(np.uint8)) > 30
-    assert cv2.PSNR(scene.whole(last, -1), filmed[-1]) > cv2.PSNR(scene.background, filmed[-1]) + 1
+    assert cv2.PSNR(scene.whole(last, -1)[16:-8], filmed[-1]) > cv2.PSNR(scene.background, filmed[-1]) + 1
     assert json.loads((paths.stage("ben", "evaluate") / "metrics.json").read_text())["vid2vid"]["psnr"] > 18
-    assert video.properties(paths.stage("ben", "synthesize") / clip.name / "video.mp4").width == 748
+    assert next(video.frames(paths.stage("ben", "synthesize") / clip.name / "video.mp4")).shape == (260, 748, 3)
 
     main(["export", "ben", "model"])
     made = list(vid2vid.load("model").translate([rgb[:, ::-1].copy() for rgb in filmed[20:26]]))
-    changed = (made[-1] != scene.background).any(axis=(0, 2))
+    changed = (made[-1] != with_bars(scene.background, BARS)).any(axis=(0, 2))
     assert len(made) == 6 and 20 < changed.sum() < 250
 
     first = filmed[20:26]

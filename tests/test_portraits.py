@@ -12,6 +12,7 @@ from starlette.testclient import TestClient
 import vid2vid
 from pipeline import paths, weights
 from pipeline.__main__ import main
+from pipeline.clips.fit import with_bars
 from pipeline.conditions.finding import FaceCrop
 from pipeline.conditions.landmarks import Landmarks
 from pipeline.engine import runner
@@ -64,7 +65,8 @@ def trained(tmp_path_factory) -> Path:
     with chdir(project), pytest.MonkeyPatch.context() as patch:
         patch.setenv("V2V_STORE", str(project / ".store"))
         filmed = faces(range(250, 310))
-        video.write_mp4(Path("anna.mp4"), [*[255 - rgb[::-1] for rgb in filmed[:8]], *filmed], "25/1", 14)
+        two_shots = [*[255 - rgb[::-1] for rgb in filmed[:8]], *filmed]
+        video.write_mp4(Path("anna.mp4"), [with_bars(rgb, (16, 8, 0, 0)) for rgb in two_shots], "30/1", 14)
         video.write_mp4(Path("driver.mp4"), [*[0 * filmed[0]] * 3, *faces(range(330, 340))], "50/1", 14)
         main(["new", "anna.mp4", "--task", "portrait", "--name", "anna", "--quick"])
         changes = {"train": {"steps": 2}, "evaluate": {"pairs": 1}}
@@ -88,12 +90,13 @@ def test_the_longest_shot_is_stored_with_one_crop_and_landmarks_alone(trained):
 
 
 @pytest.mark.slow
-def test_an_exported_portrait_follows_a_video_and_a_camera(trained, project, monkeypatch):
+def test_an_exported_portrait_follows_a_video_and_a_camera(trained, project, monkeypatch, capsys):
     model, driver = str(trained / "model"), trained / "driver.mp4"
     made = list(vid2vid.load(model).translate(driver))
     assert len(made) == 13 and np.array_equal(made[0], made[3]) and width_of_face(made[-1]) > 0.3
     main(["synthesize", "--model", model, "--video", str(driver), "--whole-frame", "--out", "whole.mp4"])
-    assert video.properties(Path("whole.mp4")) == video.VideoProperties(13, 180, 320, "50/1")
+    assert video.properties(Path("whole.mp4")) == video.VideoProperties(13, 204, 320, "50/1")
+    assert "finding face landmarks" in capsys.readouterr().err
 
     def visit(application, listener, *_):
         listener.close()
@@ -102,6 +105,7 @@ def test_an_exported_portrait_follows_a_video_and_a_camera(trained, project, mon
             2, 180, 180, 3
         )
         made.append(frame)
+        assert client.get("/model.json").json()["frames_per_second"] == 30
 
     monkeypatch.setattr(local_page, "serve", visit)
     main(["play", model, "--port", "0"])

@@ -48,7 +48,7 @@ def run_item(item: Item, root: Path, out: Path, p: params.Clips, made_by: dict[s
         fitted = (fit_to_clip(frame, p, item.name, boxes[t] if boxes else None) for t, frame in enumerate(clip))
         labelled = clip_files.write(fitted, out / about["clip"], footage, {**made_by, **about, "source_kind": item.kind})
         if footage.box:
-            arrays.write(out / about["clip"] / "whole.zip", about, rgb=[whole.rgb])
+            arrays.write(out / about["clip"] / "whole.zip", about | ({"bars": footage.bars} if footage.bars else {}), rgb=[whole.rgb])
         if footage.write_more:
             footage.write_more(out / about["clip"], frames, split == "test")
         rows.append({**about, "labelled": labelled, "height": p.height, "width": p.width})

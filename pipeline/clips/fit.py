@@ -4,7 +4,7 @@ import cv2
 import numpy as np
 from jaxtyping import Bool, Float, Float32, UInt8
 
-from pipeline.clips.sources import Box, SourceFrame
+from pipeline.clips.sources import Bars, Box, SourceFrame
 
 
 def fit(frame: SourceFrame, box: Box, width: int, height: int) -> SourceFrame:
@@ -42,6 +42,13 @@ def fit(frame: SourceFrame, box: Box, width: int, height: int) -> SourceFrame:
 def scaled(rgb: UInt8[np.ndarray, "h w 3"], width: int, height: int) -> UInt8[np.ndarray, "height width 3"]:
     """Like `fit`, for a whole picture."""
     return fit(SourceFrame(rgb), Box(0, 0, rgb.shape[1], rgb.shape[0]), width, height).rgb
+
+
+def with_bars(rgb: UInt8[np.ndarray, "h w 3"], bars: Bars) -> UInt8[np.ndarray, "height width 3"]:
+    if not bars:
+        return rgb
+    top, bottom, left, right = bars
+    return np.pad(rgb, ((top, bottom), (left, right), (0, 0)))
 
 
 def _moved(keypoints: Float32[np.ndarray, "person 137 3"], to: Float[np.ndarray, "person 137 2"]) -> Float32[np.ndarray, "person 137 3"]:

@@ -11,7 +11,7 @@ from jaxtyping import Bool, Float, Integer, UInt8
 from pipeline import params
 from pipeline.clips.fit import fit
 from pipeline.clips.frame_gaps import format_frames
-from pipeline.clips.sources import Box, Footage, Item
+from pipeline.clips.sources import Bars, Box, Footage, Item
 from pipeline.errors import InputError
 from pipeline.progress import notice, track
 
@@ -42,6 +42,11 @@ class Trim:
     """False for empty frames, title cards and the frames of a fade."""
     other_bars: list[int]
     """The frames that still have bars inside of `picture`."""
+
+    @property
+    def bars(self) -> Bars:
+        box, whole = self.picture, self.whole
+        return box.top, whole.height - box.top - box.height, box.left, whole.width - box.left - box.width
 
 
 def find(frames: Iterable[UInt8[np.ndarray, "h w 3"]]) -> Trim:
@@ -144,7 +149,8 @@ def _end_of_rise(contrast: Float[np.ndarray, " t"], start: int) -> int:
 
 def parameters(source: params.VideoFiles | params.Frames) -> dict[str, bool]:
     """Returns those of an Item. Settings that are off are left out, so that they do not change the keys of results."""
-    return source.model_dump(include={"accurate_colours", "ignore_flashes", "cut_bars", "skip_fades"}, exclude_defaults=True)
+    names = {"accurate_colours", "ignore_flashes", "cut_bars", "restore_bars", "skip_fades"}
+    return source.model_dump(include=names, exclude_defaults=True)
 
 
 def trimmed(footage: Footage, item: Item) -> Footage:
@@ -169,6 +175,7 @@ def trimmed(footage: Footage, item: Item) -> Footage:
         pictures=lambda: cropped(compress(footage.pictures(), kept), box),
         num_frames=len(numbers),
         numbers=numbers,
+        bars=trim.bars if box != trim.whole and "restore_bars" in item.parameters else (),
         shots=tuple(t for t, (before, now) in enumerate(pairwise(numbers), start=1) if now in cuts or now > before + 1),
     )
 

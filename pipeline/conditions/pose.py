@@ -76,6 +76,7 @@ class Pose(Condition):
             around = [arrays.reading(paths.stage(dataset, "clips") / clip / SCENE).attributes["boxes"] for clip in clips]
             size = np.array(arrays.reading(paths.stage(dataset, "clips") / clips[0] / "frames.zip")["rgb"].shape[2:0:-1])
             usual |= {"background": scene.background, "screen": scene.screen, "boxes": np.concatenate(around), "box_size": size}
+            usual |= {"bars": np.array(scene.bars)} if scene.bars else {}
         return usual
 
     def fit(self, found: arrays.Clip, finding: Finding, usual: Usual, out: Path) -> str:
@@ -99,7 +100,8 @@ class Pose(Condition):
             if trained is not None:
                 people[:, 0] = with_legs(people[:, 0], trained)
             if "background" in usual:
-                scene = Scene(usual["background"], usual["screen"], boxes.following(_held(people[:, 0])))
+                bars = usual["bars"].tolist() if "bars" in usual else ()
+                scene = Scene(usual["background"], usual["screen"], boxes.following(_held(people[:, 0])), bars)
                 scene.write(out.parent, range(len(people)))
                 fitted["keypoints"] = (boxes.keypoints_in(one, box, *size) for one, box in zip(people, scene.boxes, strict=True))
         arrays.write(out, attributes, **fitted)

@@ -2,7 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import lru_cache
 from pathlib import Path
 from typing import Any
@@ -69,8 +69,12 @@ class WholeClip(RealClip):
 
     @classmethod
     def of(cls, clip: RealClip) -> RealClip:
-        """Returns other clips as they are. The stored optical flow is that of the box, so it is left out."""
-        return cls(clip.name, clip.times, clip.given, clip.folder, None, scene) if (scene := Scene.of(clip.folder)) else clip
+        """Returns other clips as they are. The stored optical flow is that of the box, so it is left out.
+
+        So are black bars, which would raise the scores.
+        """
+        scene = Scene.of(clip.folder)
+        return cls(clip.name, clip.times, clip.given, clip.folder, None, replace(scene, bars=())) if scene else clip
 
 
 Videos = Callable[[RealClip], Mapping[str, ReadFrame]]

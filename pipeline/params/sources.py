@@ -86,6 +86,8 @@ class VideoFiles(Section):
     """Do not take a flash for a cut, nor the next picture of an animation that holds each for several frames."""
     cut_bars: bool = False
     """Cut off black bars that all frames of a file have."""
+    restore_bars: bool = False
+    """Put the bars that were cut off back around a cut-out person, and around the whole frame of a portrait."""
     skip_fades: bool = False
     """Leave out empty frames, fades from and to them, and title cards."""
 

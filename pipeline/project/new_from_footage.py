@@ -59,7 +59,7 @@ def run(name: str, path: Path, task: Task, *, quick: bool, weights_from: str | N
     source = source.model_copy(update={"test_frames": test_frames})
     if task == "person" and _can_cut_out(source, files, footage):
         source, frame = (
-            source.model_copy(update={"cut_out": True}),
+            source.model_copy(update={"cut_out": True, "restore_bars": source.cut_bars}),
             frame_size(ASPECT, int(min(BOX_PIXELS * recipe.pixels, height**2 * ASPECT))),
         )
         maps |= {"pose": {"backend": "given"}, "train": {"generator": {"warping": False}, "optimizer": "muon"}}

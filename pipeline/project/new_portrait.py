@@ -20,7 +20,7 @@ def run(name: str, path: Path, *, quick: bool) -> None:
         raise InputError(f"{path}: no such folder or file")
     files = raw_files.names(path)
     source = footage_source.with_face(footage_source.find(name, path, files, "face", all_params), all_params)
-    source = source.model_copy(update={"one_crop": True})
+    source = source.model_copy(update={"one_crop": True, "restore_bars": source.cut_bars})
     if len(items := items_of(source, files)) > 1:
         raise InputError(f"{path} has {len(items)} videos, but a portrait is made of one: name that file, or use --task face")
     print("finding the face", flush=True)

@@ -16,6 +16,7 @@ import pandas as pd
 from pipeline import params, paths, visualize
 from pipeline.clips.edits import parts
 from pipeline.clips.figure.screen import Scene, real_frames
+from pipeline.clips.fit import with_bars
 from pipeline.conditions.maps import Maps
 from pipeline.evaluation.metric_names import METHOD_LABELS, METRICS, REAL
 from pipeline.io import arrays
@@ -92,7 +93,7 @@ def _write_videos(row: Mapping[Hashable, Any], clips: Path, maps: Maps, synthesi
     videos = (
         Video("made", "made by vid2vid", lambda t: whole(made[t], first + t)),
         Video("maps", f"from these {' and '.join(clip_maps.kind.names())}", lambda t: placed(clip_maps.picture(first + t), first + t)),
-        Video("real", name_of_real(real), lambda t: filmed[first + t]),
+        Video("real", name_of_real(real), lambda t: with_bars(filmed[first + t], scene.bars if scene else ())),
     )
     stills = [videos[0].frame(t) for t in np.linspace(0, num_frames - 1, STILLS).round().astype(int).tolist()]
     visualize.save(media / f"{name}.stills.png", visualize.side_by_side(stills))

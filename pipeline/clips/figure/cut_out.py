@@ -14,6 +14,7 @@ from pipeline.clips.body_tracking import People
 from pipeline.clips.figure import boxes, screen
 from pipeline.clips.figure.background import background
 from pipeline.clips.figure.steady import Homography, Steady, moved, shown, steadied
+from pipeline.clips.sources import Bars
 from pipeline.errors import InputError
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.io.keypoints import BODY, POINTS
@@ -42,9 +43,10 @@ class Seen:
 
 
 class CutOut:
-    def __init__(self, name: str, read: Callable[[], Iterable[Picture]], num_frames: int, train_frames: int) -> None:
+    def __init__(self, name: str, read: Callable[[], Iterable[Picture]], num_frames: int, train_frames: int, bars: Bars = ()) -> None:
         """`read` returns the frames. Only the first `train_frames` give the background."""
         self.name, self.read, self.num_frames, self.train_frames = name, read, num_frames, train_frames or num_frames
+        self.bars = bars
 
     @cached_property
     def _steady(self) -> Steady:
@@ -93,7 +95,7 @@ class CutOut:
                     distance = cv2.distanceTransform(free.astype(np.uint8), cv2.DIST_L2, 3).clip(0, 1e4) / np.float32(around[t, 2])
                     yield steadied(rgb, homography, rgb), distance * shown(homography, size)
 
-        return screen.Scene(background(frames()), screen.screen_for(np.concatenate(colours)), around)
+        return screen.Scene(background(frames()), screen.screen_for(np.concatenate(colours)), around, self.bars)
 
     def in_boxes(self) -> Iterator[tuple[Picture, Float32[np.ndarray, "people 137 3"]]]:
         """Yields the person before the screen, and their keypoints. The pictures have about the usual size of the box."""

@@ -12,6 +12,8 @@ import numpy as np
 from jaxtyping import Float, Float32, UInt8
 
 from pipeline.clips.figure import boxes
+from pipeline.clips.fit import with_bars
+from pipeline.clips.sources import Bars
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture, as_levels
 
@@ -75,6 +77,8 @@ class Scene:
     screen: Colour
     boxes: Float[np.ndarray, "t 3"]
     """For each frame of the clip."""
+    bars: Bars = ()
+    """They are outside of the background."""
 
     @classmethod
     def of(cls, clip: Path) -> "Scene | None":
@@ -82,21 +86,22 @@ class Scene:
         if not (clip / FILE).is_file():
             return None
         file = arrays.reading(clip / FILE)
-        return cls(file["background"][0], np.array(file.attributes["screen"], np.uint8), np.array(file.attributes["boxes"]))
+        about = file.attributes
+        return cls(file["background"][0], np.array(about["screen"], np.uint8), np.array(about["boxes"]), about.get("bars", ()))
 
     def write(self, clip: Path, frames: range, real: Iterable[Picture] = ()) -> None:
         about = {"screen": self.screen.tolist(), "boxes": self.boxes[frames.start : frames.stop].round(3).tolist()}
-        arrays.write(clip / FILE, about, background=[self.background], rgb=real)
+        arrays.write(clip / FILE, about | ({"bars": self.bars} if self.bars else {}), background=[self.background], rgb=real)
 
     def whole(self, rgb: Picture, t: int) -> Picture:
-        return laid_over(self.background, rgb, self.boxes[t], self.screen)
+        return with_bars(laid_over(self.background, rgb, self.boxes[t], self.screen), self.bars)
 
     def on_black(self, rgb: Picture, t: int) -> Picture:
         """For the drawing of a pose."""
         back = cv2.invertAffineTransform(boxes.into(self.boxes[t], *rgb.shape[1::-1]))
-        return cv2.warpAffine(rgb, back, self.background.shape[1::-1])
+        return with_bars(cv2.warpAffine(rgb, back, self.background.shape[1::-1]), self.bars)
 
 
 def real_frames(clip: Path) -> arrays.ArrayView:
-    """Returns the frames of a test clip. Those of a cut-out person are whole and steadied."""
+    """Returns the frames of a test clip. Those of a cut-out person are whole and steadied, but have no bars."""
     return arrays.reading(clip / (FILE if (clip / FILE).is_file() else "frames.zip"))["rgb"]

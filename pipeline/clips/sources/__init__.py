@@ -32,6 +32,9 @@ LONGEST_NAME = 232
 SHORTENED_NAME = 210
 """This leaves room for the longest names, which the comparison of methods uses: NAME_000000.METHOD-SEED.mp4."""
 
+Bars = Sequence[int]
+"""The thickness of black bars at the top, bottom, left and right, in pixels. Empty if there are none."""
+
 
 @dataclass(frozen=True)
 class Item:
@@ -108,6 +111,8 @@ class Footage:
     """Reads the frames of a video or of image files once more, without their ground truth."""
     numbers: Sequence[int] = ()
     """If frames of the file are left out, the number that each of the others has in it."""
+    bars: Bars = ()
+    """The bars that were cut off, if results are to get them back."""
 
 
 def items_of(source: params.Source, files: list[str]) -> list[Item]:

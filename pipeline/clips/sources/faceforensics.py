@@ -69,7 +69,8 @@ def _longest_shot(footage: Footage, faces: face_tracking.Faces, item: Item, heig
     box = crop_boxes(tracks[shot], shot, None, item.parameters["face_enlarge"], height, width)[0]
     box = replace(box, width=box.width // 2 * 2, height=box.height // 2 * 2)  # video needs even sizes
     frames, numbers = islice(footage.frames, shot.start, shot.stop), footage.numbers[shot.start : shot.stop]
-    return Footage(frames, len(shot), footage.frames_per_second, crop=lambda clip: [box] * len(clip), box=box, numbers=numbers)
+    only_shot = Footage(frames, len(shot), footage.frames_per_second, numbers=numbers, bars=footage.bars)
+    return replace(only_shot, crop=lambda clip: [box] * len(clip), box=box)
 
 
 def person(file: str) -> str:

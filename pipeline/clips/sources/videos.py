@@ -57,7 +57,8 @@ def cut_out_of(item: Item, footage: Footage) -> "CutOut":
     from pipeline.clips.figure.cut_out import CutOut  # slow to import
 
     test_frames = item.parameters["test_frames"]
-    return CutOut(item.files[0], footage.pictures, footage.num_frames, 0 if test_frames == "all" else footage.num_frames - test_frames)
+    train_frames = 0 if test_frames == "all" else footage.num_frames - test_frames
+    return CutOut(item.files[0], footage.pictures, footage.num_frames, train_frames, footage.bars)
 
 
 def rate_to_use(paths: list[Path]) -> float | None:

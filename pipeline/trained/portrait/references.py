@@ -37,6 +37,8 @@ class References:
     """A frame before it was cropped."""
     box: Int[np.ndarray, " 4"]
     """The crop: left, top, width and height."""
+    bars: Int[np.ndarray, " 4"] | None = None
+    """The black bars that were cut off `whole`: top, bottom, left and right."""
 
     @classmethod
     def of(cls, footage: Footage) -> "References":
@@ -54,10 +56,12 @@ class References:
         whole = arrays.reading(footage.frames[min(firsts, key=lambda n: np.asarray(unusual)[n])][0] / "whole.zip")
         numbers = np.unique(chosen)
         rgb, varies = np.stack([footage.rgb(n) for n in numbers.tolist()]), np.minimum(cv2.GaussianBlur(varies, (0, 0), 0.8) / 20, 1)
-        return cls(rgb, numbers, footage.points, still, varies, whole["rgb"][0], np.array(whole.attributes["box"]))
+        bars = np.array(whole.attributes["bars"]) if "bars" in whole.attributes else None
+        return cls(rgb, numbers, footage.points, still, varies, whole["rgb"][0], np.array(whole.attributes["box"]), bars)
 
     def save(self, folder: Path) -> None:
-        np.savez_compressed(folder / REFERENCES, **{field: getattr(self, field) for field in self.__dataclass_fields__})
+        values = {field: getattr(self, field) for field in self.__dataclass_fields__}
+        np.savez_compressed(folder / REFERENCES, **{field: value for field, value in values.items() if value is not None})
 
     @classmethod
     def load(cls, folder: Path) -> "References":

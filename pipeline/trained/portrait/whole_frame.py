@@ -6,6 +6,7 @@ import cv2
 import numpy as np
 
 from pipeline.clips.edits import motion
+from pipeline.clips.fit import with_bars
 from pipeline.extraction import face_shape
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.trained.portrait.references import References
@@ -30,7 +31,7 @@ def in_whole_frame(frames: Iterable[Picture], references: References) -> Iterato
         flow = found if flow is None else KEPT * flow + (1 - KEPT) * found
         whole = references.whole.copy()
         whole[box] = cv2.blendLinear(motion.warped(resized(rgb, size), flow * bent, cv2.INTER_CUBIC), behind, shown, 1 - shown)
-        yield whole
+        yield whole if references.bars is None else with_bars(whole, references.bars.tolist())
 
 
 def _inside(references: References) -> np.ndarray:

@@ -63,3 +63,11 @@ def test_the_box_holds_a_walker_and_glides_through_a_gap():
     inside = boxes.keypoints_in(keypoints[25], around[25], 96, 128)[[0, 11]]
     assert 8 < inside[0, 1] < 16 and 115 < inside[1, 1] < 124
     np.testing.assert_allclose(boxes.out_of(inside[None, :, :2], around[25:26], 96, 128)[0], [(225, 50), (225, 250)], atol=1e-3)
+
+
+def test_the_bars_come_back_and_cover_the_person(tmp_path):
+    grey, white = np.full((40, 30, 3), 100, np.uint8), np.full((80, 60, 3), 255, np.uint8)
+    larger_than_the_frame = np.array([[15.0, 20.0, 80.0]])
+    screen.Scene(grey, screen.SCREENS[0], larger_than_the_frame, bars=(2, 4, 6, 8)).write(tmp_path, range(1))
+    scene, expected = screen.Scene.of(tmp_path), np.pad(white[:40, :30], ((2, 4), (6, 8), (0, 0)))
+    assert np.array_equal(scene.whole(white, 0), expected) and np.array_equal(scene.on_black(white, 0), expected)

@@ -1,5 +1,7 @@
 """An untrained network already moves the references, so its frames can be compared with true ones."""
 
+from dataclasses import replace
+
 import cv2
 import numpy as np
 import pytest
@@ -73,6 +75,12 @@ def test_the_whole_frame_has_no_seam(references):
         and added[60] == pytest.approx(40, abs=1)
         and np.abs(np.diff(added)).max() < 14
     )
+
+
+def test_the_whole_frame_gets_its_bars_back(references, tmp_path):
+    replace(references, bars=np.array([2, 4, 6, 8])).save(tmp_path)
+    (plain,), (whole,) = (in_whole_frame([references.still], one) for one in (references, References.load(tmp_path)))
+    assert np.array_equal(whole, np.pad(plain, ((2, 4), (6, 8), (0, 0))))
 
 
 def test_blurred_frames_and_those_around_a_hand_are_no_references(tmp_path, monkeypatch):
