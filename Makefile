@@ -91,7 +91,7 @@ format: install  ## format the code and fix what ruff can fix
 	ruff format .
 
 release-hashes: install  ## after an edit of the code that changes no results: say so in pipeline/released.csv
-	OMP_NUM_THREADS=1 python -m pytest -q tests/test_first_release.py
+	OMP_NUM_THREADS=1 python -m pytest -q tests/test_releases.py
 	@python -m pipeline.fingerprint
 
 server: install  ## run the Prefect server, its UI and the deployments

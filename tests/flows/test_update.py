@@ -1,4 +1,4 @@
-"""Updates the project of the first release that test_first_release.py describes."""
+"""Updates the project of the first release that test_releases.py describes."""
 
 import shutil
 import subprocess
@@ -12,7 +12,7 @@ from flows import environment, update
 from pipeline import paths
 from pipeline.engine.stages import STAGES
 from pipeline.project import create
-from tests.test_first_release import FOLDER, RUN
+from tests.test_releases import STREETS
 
 pytestmark = pytest.mark.slow
 
@@ -21,7 +21,7 @@ pytestmark = pytest.mark.slow
 def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.chdir(tmp_path)
     create.create_if_missing()
-    return Path(shutil.copytree(FOLDER, tmp_path, dirs_exist_ok=True))
+    return Path(shutil.copytree(STREETS.folder, tmp_path, dirs_exist_ok=True))
 
 
 def status() -> str:
@@ -30,11 +30,12 @@ def status() -> str:
 
 
 def test_an_update_keeps_results_and_says_what_would_run_again(project, monkeypatch, capsys):
-    monkeypatch.setitem(STAGES, "evaluate", replace(STAGES["evaluate"], version=1))  # as in the release that made the project
+    for name in STREETS.stages():  # as in the release that made the project
+        monkeypatch.setitem(STAGES, name, replace(STAGES[name], version=STREETS.version(name)))
     (project / "data/small/segmentation_model/network.safetensors").touch()
     (project / "data/small/train/previews").mkdir(exist_ok=True)  # git does not keep empty folders
     assert update.run() == 0
-    assert capsys.readouterr().out == f"{len(RUN)} results are up to date\n"
+    assert capsys.readouterr().out == f"{len(STREETS.stages())} results are up to date\n"
     assert "up to date" in status()
 
     monkeypatch.setitem(STAGES, "synthesize", replace(STAGES["synthesize"], version=2))

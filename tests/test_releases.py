@@ -1,0 +1,190 @@
+"""Opens small projects that earlier releases made, and computes their stages again.
+
+tests/first_release (commit 95e30d4) has rendered streets, without the segmentation model of 12 MB. tests/second_release (faacf5a3) has
+data sets from videos: see its README.
+"""
+
+import json
+import shutil
+from dataclasses import dataclass
+from functools import cache
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+import pandas as pd
+import pytest
+from ruamel.yaml import YAML
+from safetensors.numpy import load_file
+
+import vid2vid
+from pipeline import paths
+from pipeline.engine import store_admin, worker
+from pipeline.engine.plan import Job, plan
+from pipeline.engine.stages import STAGES
+from pipeline.engine.store import Store
+from pipeline.io import arrays, manifest
+from pipeline.params.file import Params, load
+from tests.conftest import REPOSITORY
+
+PIXELS = 0.1
+"""The largest mean difference of stored pictures, in levels of 255. Other processors only round single pixels differently."""
+ENCODED = 2.0
+"""The same for video files, in which one different pixel changes the noise of the compression everywhere."""
+TINY_NETWORKS = 5.0
+"""The trainings of the second release may differ this many times as much: their networks of 4 channels amplify rounding errors."""
+ATTRIBUTES = ("first_frame", "box", "keys", "stays", "coverage")
+"""Attributes of array files that are results. Most others say how the file was made."""
+
+
+@dataclass(frozen=True)
+class Stored:
+    """A data set that an earlier release has computed."""
+
+    release: str
+    name: str
+
+    @property
+    def folder(self) -> Path:
+        return REPOSITORY / "tests" / self.release
+
+    def stages(self) -> list[str]:
+        """Returns the stages that have run, including those that the data set does not use."""
+        return [stage for stage in STAGES if paths.manifest(self.folder / paths.stage(self.name, stage)).is_file()]
+
+    def version(self, stage: str) -> int:
+        return versions_in(self.folder).get(stage, 1)
+
+    def unchanged_stages(self) -> list[str]:
+        """Returns the stages that have results, and still have the version that made them."""
+        used = [stage for stage in self.stages() if manifest.read(self.folder / paths.stage(self.name, stage))]
+        return [stage for stage in used if STAGES[stage].version == self.version(stage)]
+
+    def __str__(self) -> str:
+        return f"{self.release}-{self.name}"
+
+
+@cache
+def versions_in(project: Path) -> dict[str, int]:
+    """The first release wrote no versions: all were 1."""
+    return YAML(typ="safe").load(project / paths.PARAMS).get("versions", {})
+
+
+STREETS, EDIT = Stored("first_release", "small"), Stored("second_release", "edit")
+STORED = [STREETS, EDIT, *(Stored("second_release", name) for name in ("edges", "portrait", "person"))]
+
+
+@pytest.fixture(autouse=True)
+def as_released(monkeypatch: pytest.MonkeyPatch) -> None:
+    """`make release-hashes` runs these tests before it writes the hashes of edited code, which are part of the keys until then."""
+    monkeypatch.setattr("pipeline.fingerprint.edited", lambda modules: {})
+
+
+def open_copy(stored: Stored) -> Params:
+    """Copies the project to the working directory, and returns its settings."""
+    shutil.copytree(stored.folder, Path(), dirs_exist_ok=True)
+    return load(paths.PARAMS)
+
+
+def jobs(stage: str, stored: Stored, all_params: Params) -> list[Job]:
+    return plan(STAGES[stage], stored.name, all_params, Store(paths.store()))
+
+
+@pytest.mark.parametrize("stored", STORED, ids=str)
+def test_an_update_computes_nothing_again(project, stored):
+    """If this fails, people's trainings would start anew. Raise the version of a stage only if its results have changed."""
+    assert {"clips", "dataset", "train", "synthesize", "evaluate", "report"} <= set(stored.stages())
+    all_params = open_copy(stored)
+    for stage in stored.unchanged_stages():
+        keys = {job.key for job in jobs(stage, stored, all_params)}
+        assert keys == set(store_admin.keys_in(paths.stage(stored.name, stage))), stage
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("stored", "stage"), [(stored, stage) for stored in STORED for stage in stored.unchanged_stages()], ids=str)
+def test_results_are_those_of_the_same_version(project, stored, stage):
+    """If this fails, raise the version of the stage, or keep its results as they were.
+
+    Each stage reads the stored results of earlier ones, so rounding errors do not add up.
+    """
+    all_params, folder = open_copy(stored), paths.stage(stored.name, stage)
+    if stage == "segmentation":  # its model is too large to be stored, so the labels that it predicts are compared
+        (training,) = jobs("segmentation_model", stored, all_params)
+        worker.call(training, paths.stage(stored.name, "segmentation_model"))
+    computed = {}
+    for number, job in enumerate(jobs(stage, stored, all_params)):
+        out = project / f"job{number}"
+        out.mkdir()
+        worker.call(job, out)
+        place = folder / job.name if STAGES[stage].folders else folder
+        computed |= {place / file.relative_to(out): file for file in out.rglob("*")}
+    slack = TINY_NETWORKS if stage == "train" and stored != STREETS else 1.0
+    for file in sorted(folder.rglob("*")):
+        if file.suffix in READERS and file != paths.manifest(folder):
+            assert file in computed, f"{file} is no longer written"
+            assert_close(READERS[file.suffix](computed[file]), READERS[file.suffix](file), file.as_posix(), slack=slack)
+
+
+@pytest.mark.slow
+def test_an_exported_edit_recognizes_its_keys():
+    """At a key, the result is the footage plus the change of the key, although the release read the footage too dark."""
+    footage = np.array(list(vid2vid.read_video(EDIT.folder / "footage/edit.mp4")))
+    made = np.array(list(vid2vid.load(EDIT.folder / "exported_edit").translate(footage)))
+    for t in (2, 8):
+        part = read_arrays(EDIT.folder / paths.stage(EDIT.name, "clips") / f"edit_{t:06d}" / "part.zip")
+        change = part["first_edited"][0].astype(int) - part["first_source"][0]
+        assert_close(made[t], (footage[t] + change).clip(0, 255).astype(np.uint8), f"frame {t}: rgb")
+
+
+def read_arrays(path: Path) -> dict[str, Any]:
+    stored = arrays.reading(path)
+    attributes = {name: value for name, value in stored.attributes.items() if name in ATTRIBUTES}
+    return {**attributes, **{name: stored[name][:] for name in stored.names()}}
+
+
+def read_weights(path: Path) -> dict[str, np.ndarray]:
+    """Each layer, and all together. The flow head is only compared in the latter: it began with zeros, where rounding errors count most.
+
+    Leaves out biases: before a normalization, they have no effect, and follow rounding errors alone.
+    """
+    weights = {name: weight for name, weight in sorted(load_file(path).items()) if not name.endswith("bias")}
+    layers = {name: weight for name, weight in weights.items() if "flow_head" not in name}
+    return {**layers, "all": np.concatenate([weight.ravel() for weight in weights.values()])}
+
+
+READERS = {
+    ".zip": read_arrays,
+    ".npz": lambda path: dict(np.load(path)),
+    ".mp4": lambda path: np.array(list(vid2vid.read_video(path))),
+    ".safetensors": read_weights,
+    ".json": lambda path: json.loads(path.read_text()),
+    ".csv": lambda path: pd.read_csv(path).to_dict("list"),
+    ".parquet": lambda path: pd.read_parquet(path).to_dict("list"),
+}
+
+
+def assert_close(new: Any, old: Any, name: str, *, slack: float = 1.0) -> None:
+    """Processors round differently, which can change single pixels and weights a little."""
+    if isinstance(old, dict):
+        for key in old:
+            assert_close(new[key], old[key], f"{name}: {key}", slack=slack)
+    elif isinstance(old, list | np.ndarray) and np.asarray(old).dtype.kind in "fiub" and np.size(old):
+        assert np.shape(new) == np.shape(old), name
+        difference = np.nanmean(np.abs(np.asarray(new, dtype=float) - np.asarray(old, dtype=float)))
+        assert difference < slack * tolerance(np.asarray(old), name), name
+    elif isinstance(old, list):
+        for number, (one, other) in enumerate(zip(new, old, strict=True)):
+            assert_close(one, other, f"{name}: {number}", slack=slack)
+    else:
+        assert new == (pytest.approx(old, rel=0.02, abs=1e-3) if isinstance(old, float) else old), name
+
+
+def tolerance(old: np.ndarray, name: str) -> float:
+    """Returns the largest mean difference that is allowed."""
+    if old.dtype == np.uint8 and old.ndim >= 3 and old.shape[-1] == 3:
+        return ENCODED if name.endswith(".mp4") else PIXELS
+    values = old.astype(float)
+    single = np.isfinite(values).sum() == 1  # in a column of losses.csv
+    scale = (0.1 * np.nanmean(np.abs(values)) if single else np.nanstd(values)) + 1e-6
+    # The gradient of the last step amplifies rounding errors: with ATEN_CPU_CAPABILITY=default, released code is off by 0.033.
+    return (0.05 if name.endswith("generator_gradient") else 0.02) * scale
