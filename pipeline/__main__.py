@@ -120,7 +120,7 @@ def _add_videos(commands: Any) -> None:
         "--model", required=True, help="name of a data set, folder of a trained model, or hf:OWNER/MODEL on the Hugging Face hub"
     )
     what = video.add_mutually_exclusive_group(required=True)
-    what.add_argument("--video", dest="seen", type=Path, help="video whose edges, poses or other maps to use")
+    what.add_argument("--video", dest="seen", type=Path, help="a video, or a folder of its frames, to edit or to take the maps from")
     what.add_argument("--clip", help="name of a clip of the data set, to use its maps")
     what.add_argument("--maps", type=Path, help="a map that `play` has saved, or a folder of maps: see docs/reference/command-line.md")
     video.add_argument("--out", type=Path, required=True, help=".mp4 file to write, or .mov for ProRes")

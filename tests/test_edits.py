@@ -49,7 +49,10 @@ def test_one_key_edits_its_shot_and_no_other(project, capsys):
     np.testing.assert_array_equal(made[20:], filmed[20:])
     assert min(cv2.PSNR(made[t], TRUE[t]) for t in range(20)) > 33 and cv2.PSNR(FIRST[0], TRUE[0]) < 24
     assert video.properties(Path("reports/shot/result.mp4")) == video.properties(Path("shot.mp4"))
+    shown = np.array(list(video.Video("reports/shot/result.mp4")), float)
+    assert abs((shown - filmed)[:, 60:].mean()) < 0.2
     page = Path("reports/shot/index.html").read_text()
+    assert "and 20 of 26 follow" in page and "frames 20 to 25 stay as they are" in capsys.readouterr().err
     assert "not edited: frame_0002.png, frame_0017.png, frame_0022.png" in page and "Frames 20 to 25 stay as they were filmed" in page
 
     # The exported model finds the key by its content, also in a copy that begins later.
@@ -79,6 +82,16 @@ def test_a_pair_is_learned_from_and_its_last_fifth_is_scored(project):
     scores = json.loads((paths.stage("shot", "evaluate") / "metrics.json").read_text())
     assert scores["unedited"]["psnr"] == pytest.approx(10 * np.log10(255**2 / ((30**2 + 20**2) / 3)), abs=0.1)
     assert scores["vid2vid"]["psnr"] > scores["unedited"]["psnr"] + 10
+
+
+def test_a_folder_of_frames_comes_out_with_its_numbers(project):
+    save(Path("plate"), FIRST[:4], first=1001)
+    new("plate", "--edited", str(save(Path("keys"), {1002: TRUE[1]})))
+    run("shot", *in_order(["train"]))
+    main(["synthesize", "--model", "shot", "--video", "plate", "--out", "r.mov", "--lossless", "out"])
+    made = vid2vid.read_video("out")
+    assert made.numbers == [1001, 1002, 1003, 1004] and len(vid2vid.read_video("r.mov")) == 4
+    np.testing.assert_array_equal(list(made)[1], TRUE[1])
 
 
 def test_a_changed_key_changes_the_table_that_dvc_watches(project):

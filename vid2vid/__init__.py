@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from pipeline.errors import InputError
-    from pipeline.io.video import Video as read_video
+    from pipeline.io.recording import read_video
     from pipeline.io.video.writing import write_video
     from pipeline.trained.loading import load
     from pipeline.trained.model import Model
@@ -25,7 +25,7 @@ _PLACES = {
     "InputError": "pipeline.errors:InputError",
     "Model": "pipeline.trained.model:Model",
     "load": "pipeline.trained.loading:load",
-    "read_video": "pipeline.io.video:Video",
+    "read_video": "pipeline.io.recording:read_video",
     "write_video": "pipeline.io.video.writing:write_video",
 }
 

@@ -28,6 +28,8 @@ class Finding(Section):
     """The stages that find the maps, in their order, with their sections of params.yaml."""
     scene_threshold: PositiveFloat | None = None
     """For edits: see params.VideoFiles."""
+    ignore_flashes: bool = False
+    """For edits: see params.VideoFiles."""
     search_height: Pixels | None = None
     """Poses are found in frames of this height; null = that of the clips."""
     cut_bars: bool = False

@@ -112,7 +112,7 @@ STAGES = {
         Stage("train_image_generator", "pipeline.training.train:run", per="dataset", uses="train", distributed=True),
         Stage("synthesize", "pipeline.synthesis.synthesize:run_clip", per="clip", only_test=True),
         Stage("evaluate", "pipeline.evaluation.evaluate:run", per="dataset", version=3),
-        Stage("report", "pipeline.report.report:run", per="dataset"),
+        Stage("report", "pipeline.report.report:run", per="dataset", version=2),
         Stage("methods", "pipeline.tables.methods:run", per="method"),
         Stage("tables", "pipeline.tables.tables:run", per="dataset", version=3),
     )

@@ -2,19 +2,19 @@
 
 import json
 import shutil
-from pathlib import Path, PurePosixPath
+from pathlib import Path
 from typing import Any
 
 from pipeline import params, paths, visualize
 from pipeline.clips import raw_files, trimming
 from pipeline.clips.edits import parts
-from pipeline.clips.edits.keys import read_key, read_keys
-from pipeline.clips.edits.recording import Recording, files_of, last_number
-from pipeline.clips.sources.edit import require_same_frames
-from pipeline.clips.sources.frames import IMAGES
+from pipeline.clips.edits.key_files import find_keys, likeliest_numbers, read_key
+from pipeline.clips.sources.edit import images_among, require_same_frames, shots_of
 from pipeline.errors import InputError
 from pipeline.io import outputs
 from pipeline.io.images.pixels import fitting_size
+from pipeline.io.recording import USUAL_RATE, FrameFolder, Recording, files_of, frame_at, open_recording
+from pipeline.io.video.writing import losses
 from pipeline.params.file import load
 from pipeline.progress import notice, track
 from pipeline.project import new_dataset, recipes
@@ -35,18 +35,25 @@ def run(name: str, path: Path, edited: Path | None, *, quick: bool, truth: Path 
             notice(f"{path / 'test_A'} is not used: the last fifth of train_A is scored")
         path, edited = path / "train_A", path / "train_B"
     recording, edited = _open(path), edited and edited.expanduser().resolve()
-    recording.notice_depth()
+    for line in losses(recording, is_prores=False):
+        notice(line)
     is_pair = bool(edited and (edited.is_file() or _is_edited_throughout(_open(edited), recording)))
     if edited and is_pair:
         require_same_frames(_open(truth := edited), recording)
         keys = "the first four fifths of the pair are learned from, and the rest is scored"
     else:
         keys = _copy_keys(edited, folder, recording) if edited else _choose_keys(folder, recording)
-    source = {"kind": "edit", "path": str(path), "keys": None if is_pair else str(folder), "truth": truth and str(truth.resolve())}
+    source: dict[str, Any] = {
+        "kind": "edit",
+        "path": str(path),
+        "keys": None if is_pair else str(folder),
+        "truth": truth and str(truth.resolve()),
+    }
     recipe = recipes.QUICK_EDIT if quick else recipes.GOOD_EDIT
-    source |= {"truth_keys": recipe.truth_keys, "frames_per_second": 25.0, "scene_threshold": SCENE_THRESHOLD}  # type: ignore[dict-item]
+    source |= {"truth_keys": recipe.truth_keys, "frames_per_second": float(USUAL_RATE), "scene_threshold": SCENE_THRESHOLD}
+    source |= {"accurate_colours": True, "ignore_flashes": True}
     new_dataset.add(name, _settings(name, source, recipe, fitting_size(recording.size, recipe.side)))
-    rate = "; its rate is source.frames_per_second, now 25" if recording.video is None else ""
+    rate = f"; its rate is source.frames_per_second, now {USUAL_RATE}" if isinstance(recording, FrameFolder) else ""
     print(f"{paths.PARAMS} has {name} now:\n  footage   {len(recording)} frames of {recording.size[0]}x{recording.size[1]}{rate}")
     print(f"  keys      {keys}\n  time      {recipes.expected_edit_time(recipe, len(recording), recording.size)}")
 
@@ -58,26 +65,32 @@ def _settings(name: str, source: dict[str, Any], recipe: recipes.EditRecipe, siz
     return {"source": source, "clips": clips, "segmentation": segmentation, **unused, "train": train, "report": {"crf": 16}}
 
 
-def _open(path: Path) -> Recording:
+def _open(path: Path, *, accurate: bool = True) -> Recording:
     if not path.exists():
         raise InputError(f"{path}: no such folder or file")
-    if not (files := files_of(raw_files.names(path))) or (path.is_file() and path.suffix.lower() in IMAGES):
+    if not (files := files_of(raw_files.names(path))) or (path.is_file() and images_among(files)):
         raise InputError(f"{path}: an edit needs one video, or a folder of images")
-    return Recording(raw_files.root(path), files)
+    return open_recording(raw_files.root(path), files, accurate=accurate)
 
 
 def _is_edited_throughout(edited: Recording, recording: Recording) -> bool:
     """A folder with all frames may also have only a few edited ones."""
-    if edited.video is not None or len(edited) != len(recording) or len(edited) <= len(PLACES):
-        return edited.video is not None
+    if not isinstance(edited, FrameFolder):
+        return True
+    if len(edited) != len(recording) or len(edited) <= len(PLACES):
+        return False
     some = [round(share * (len(edited) - 1)) for share in (0.13, 0.37, 0.61, 0.83, 0.94)]
-    return sum(bool(read_key(edited.root / edited.files[t], recording.frame(t)).changed.any()) for t in some) > len(some) / 2
+    return sum(bool(read_key(edited.path / edited.files[t], recording, t).key.changed.any()) for t in some) > len(some) / 2
 
 
 def _choose_keys(folder: Path, recording: Recording) -> str:
     """No key is an empty frame or one of a fade."""
     kept = trimming.find(track(recording.read(range(len(recording))), "finding fades", len(recording))).kept
-    shots = [clear for shot in recording.shots(SCENE_THRESHOLD) if (clear := [t for t in shot if kept[t] or not kept.any()])]
+    shots = [
+        clear
+        for shot in shots_of(recording, SCENE_THRESHOLD, ignore_flashes=True)
+        if (clear := [t for t in shot if kept[t] or not kept.any()])
+    ]
     chosen = [shot[round(place * (len(shot) - 1))] for shot in shots for place in (PLACES if len(shot) >= SHORT_SHOT else [0.5])]
     names = [_write_frame(folder, recording, t).name for t in chosen]
     listed = ", ".join(names) if len(names) <= 6 else f"{len(names)} frames of {len(shots)} shots"
@@ -85,7 +98,7 @@ def _choose_keys(folder: Path, recording: Recording) -> str:
 
 
 def _copy_keys(edited: Path, folder: Path, recording: Recording) -> str:
-    files, notices = read_keys(edited, _open(edited).files, recording)
+    files, notices = find_keys(edited, files_of(raw_files.names(edited)), recording)
     for line in notices:
         notice(line)
     if not files:
@@ -101,10 +114,10 @@ def _copy_keys(edited: Path, folder: Path, recording: Recording) -> str:
 
 def _write_frame(folder: Path, recording: Recording, t: int) -> Path:
     """Never replaces a file."""
-    file = folder / f"frame_{recording.numbers()[t]:04d}.png"
+    file = folder / f"frame_{recording.numbers[t]:04d}.png"
     if not file.exists():
         with outputs.replacing(file) as unfinished:
-            visualize.save(unfinished, recording.frame(t))
+            visualize.save(unfinished, frame_at(recording, t))
     return file
 
 
@@ -114,11 +127,11 @@ def keys(dataset: str, add: int, frames: list[int]) -> None:
     source = load(paths.PARAMS).entry(dataset).source
     if not isinstance(source, params.Edit) or not source.keys:
         raise InputError(f"{dataset} has no keys: `vid2vid new VIDEO --task edit` makes a data set with some")
-    folder, recording = params.other_paths(source)["keys"], _open(Path(source.path).expanduser())
-    numbers, names = recording.numbers(), [name for name in raw_files.names(folder) if PurePosixPath(name).suffix.lower() in IMAGES]
+    folder, recording = params.other_paths(source)["keys"], _open(Path(source.path).expanduser(), accurate=source.accurate_colours)
+    numbers, names = recording.numbers, images_among(raw_files.names(folder))
     if add < 0 or not all(number in numbers for number in frames):
         raise InputError(f"--add must be 0 or more, and --frame one of {numbers[0]} to {numbers[-1]}")
-    taken = [numbers.index(number) for name in names if (number := last_number(name)) is not None and number in numbers]
+    taken = [numbers.index(number) for name in names for number in likeliest_numbers(name)[:1] if number in numbers]
     chosen = [numbers.index(number) for number in frames]
     if add:
         metrics = paths.stage(dataset, "evaluate") / "metrics.json"

@@ -58,6 +58,12 @@ def write(dataset: str, kind: MapKind, folder: Path, licence: str | None) -> Non
         card.write_text(template.from_string(CARD.read_text(encoding="utf-8")).render(values), encoding="utf-8")
 
 
+def of_edit(name: str, licence: str) -> str:
+    """Returns the card of an edit, which has no maps or scores to show."""
+    about = "An edit, made with vid2vid. It holds frames of the footage. Apply it with `vid2vid synthesize --model FOLDER --video VIDEO`."
+    return f"---\nlicense: {_licence_id(licence)}\n---\n\n# {name}\n\n{about}\n\nLicence: {licence}\n"
+
+
 def _licence_id(licence: str) -> str:
     """The hub accepts only ids in lower case, such as apache-2.0. Its id for any other terms is `other`."""
     return licence.lower() if re.fullmatch(r"[A-Za-z][A-Za-z0-9.+-]*", licence) else "other"

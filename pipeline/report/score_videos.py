@@ -18,13 +18,13 @@ from PIL import Image
 from pipeline import params
 from pipeline.clips.fit import scaled
 from pipeline.clips.sources import VIDEOS, short_name
-from pipeline.clips.sources.frames import IMAGES
 from pipeline.clips.sources.image_files import sequence
 from pipeline.errors import InputError
 from pipeline.evaluation.metric_names import FAKE, METHOD_LABELS, METRICS, REAL
 from pipeline.evaluation.scoring import RealClip, score
 from pipeline.extraction import optical_flow
 from pipeline.io import arrays, outputs, video
+from pipeline.io.images.files import IMAGES
 from pipeline.params.file import load_or_released
 from pipeline.progress import notice, track
 from pipeline.report import page

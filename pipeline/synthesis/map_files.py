@@ -19,8 +19,6 @@ from pipeline import params
 from pipeline.clips import clip_files
 from pipeline.clips.fit import fit, scaled
 from pipeline.clips.sources import Box, Footage, Item, SourceFrame, image_files
-from pipeline.clips.sources.file_order import in_order
-from pipeline.clips.sources.frames import IMAGES
 from pipeline.conditions.edges import Edges
 from pipeline.conditions.instances import Instances
 from pipeline.conditions.maps import MapKind, Maps
@@ -29,8 +27,10 @@ from pipeline.extraction import edges, instance_masks
 from pipeline.extraction.instances import Tracker
 from pipeline.io import arrays
 from pipeline.io.annotations.instance_files import InstanceImages
+from pipeline.io.file_order import in_order
 from pipeline.io.folders import is_hidden
 from pipeline.io.images import read_layer, read_size
+from pipeline.io.images.files import IMAGES
 from pipeline.io.palettes import Palette
 from pipeline.progress import notice
 from pipeline.synthesis import saved_maps

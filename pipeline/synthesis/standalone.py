@@ -1,6 +1,6 @@
 """`vid2vid synthesize`: generate videos from maps and a trained generator, without running any stage."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from contextlib import nullcontext
 from fractions import Fraction
 from itertools import islice
@@ -10,16 +10,19 @@ from tempfile import TemporaryDirectory
 import numpy as np
 from jaxtyping import UInt8
 
-from pipeline import launch, params, paths, visualize
+from pipeline import launch, params, paths
 from pipeline.clips import raw_files
 from pipeline.clips.figure.screen import Scene
 from pipeline.clips.sources import image_files
-from pipeline.clips.sources.frames import IMAGES
 from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError
-from pipeline.io import arrays, manifest, outputs, video
-from pipeline.io.video.writing import FORMATS, write_video
+from pipeline.io import arrays, manifest, outputs
+from pipeline.io.images.files import IMAGES
+from pipeline.io.recording import USUAL_RATE, FrameFolder, read_video
+from pipeline.io.video import Video, sound
+from pipeline.io.video.writing import FORMATS, saving_images, writing_video
 from pipeline.params.file import load_or_released
+from pipeline.progress import notice
 from pipeline.synthesis import map_files
 from pipeline.trained.folder import networks_in
 from pipeline.trained.generate import generate_first_frames
@@ -58,18 +61,29 @@ def run(
     trained.options(seed, face, whole_frame)
     crf = (entry.synthesize if entry else all_params.shared(params.Synthesize)).crf
 
+    original = read_video(seen) if seen else None
+    if isinstance(original, FrameFolder) and not frames_per_second:
+        frames_per_second = getattr(entry and entry.source, "frames_per_second", None) or USUAL_RATE
+        notice(f"{seen} is a folder, so the result gets {frames_per_second:g} frames/s: --frames-per-second sets another rate")
+    for line in sound.notices(original.path, prores=out.suffix.lower() == ".mov") if isinstance(original, Video) else ():
+        notice(line)  # before the work
+
     def write(made: Iterable[np.ndarray], file: Path, images: Path | None) -> None:
-        with outputs.replacing(images) if images else nullcontext() as folder:
-            write_video(file, _save_images(made, folder) if folder else made, like=seen, frames_per_second=frames_per_second, crf=crf)
+        with (
+            outputs.replacing(images) if images else nullcontext() as folder,
+            writing_video(file, like=original, frames_per_second=frames_per_second, crf=crf, shows_original=trained.is_edit) as append,
+        ):
+            for rgb in saving_images(folder, made, original, is_edit=trained.is_edit) if folder else made:
+                append(rgb)
         print(f"{file} is ready.")
 
     if refusal := trained.takes_only_video:
-        if not seen or first_frames or image_generator:
+        if original is None or first_frames or image_generator:
             raise InputError(f"{model} only takes --video, without --first-frames and --image-generator: {refusal}")
-        return write(trained.translate(seen, face=face, whole_frame=whole_frame), *results[0])
+        return write(trained.translate(original, face=face, whole_frame=whole_frame), *results[0])
     with TemporaryDirectory(dir=out.parent, prefix=outputs.UNFINISHED) as temporary:
-        if seen:
-            stored = trained.find_maps(video.Video(seen), Path(temporary), face)
+        if original is not None:
+            stored = trained.find_maps(original, Path(temporary), face)
         elif maps:
             size = (entry.clips.width, entry.clips.height) if entry and model == trained.name else None
             instances = entry.instances if entry else all_params.shared(params.Instances)
@@ -145,9 +159,3 @@ def _read_first_frames(folder: Path, number: int, shape: tuple[int, ...]) -> UIn
     if frames.shape != (number, *shape):
         raise InputError(f"--first-frames: {folder} must have at least {number} images of {shape[1]}x{shape[0]}")
     return frames
-
-
-def _save_images(frames: Iterable[np.ndarray], folder: Path) -> Iterator[np.ndarray]:
-    for t, rgb in enumerate(frames):
-        visualize.save(folder / f"{t:06d}.png", rgb)
-        yield rgb

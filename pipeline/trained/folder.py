@@ -3,7 +3,8 @@
 generator.safetensors, generator.json   the weights, and the conditions that they see: see generator.py
 references.npz                          the real frames that a portrait is made of
 finding.json                            how these are found in a video
-usual.npz                               the face or body of the training, to which those of other videos are fitted; the keys of an edit
+usual.npz                               the face or body of the training, to which those of other videos are fitted; the keys of an edit;
+                                        the frame rate of a portrait
 segmentation_model/                     the network that finds labels
 
 The model of a data set has only the first two lines in data/NAME/train. The rest is gathered from params.yaml and the other stages.
@@ -68,6 +69,7 @@ class ModelFolder:
         stages = {stage: section.model_dump() for one in kind for stage, section in one.stages(self.entry).items()}
         threshold = source.scene_threshold if isinstance(source, params.Edit) else None
         size = {"width": self.entry.clips.width, "height": self.entry.clips.height, "search_height": 720 if cuts_out(source) else None}
+        size |= {"ignore_flashes": isinstance(source, params.Edit) and source.ignore_flashes}
         bars = isinstance(source, params.VideoFiles | params.Frames) and source.cut_bars
         return Finding.model_validate({**size, "face_crop": crop, "stages": stages, "scene_threshold": threshold, "cut_bars": bars})
 

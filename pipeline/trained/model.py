@@ -13,7 +13,7 @@ from pipeline.conditions.condition import Picture
 from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError
 from pipeline.io import arrays
-from pipeline.io.video import Video
+from pipeline.io.recording import read_video
 from pipeline.progress import notice, track
 from pipeline.trained import video_maps
 from pipeline.trained.folder import FINDING, ModelFolder
@@ -34,6 +34,7 @@ class Options:
 
 class Model:
     has_whole_frame = False
+    is_edit = False
     takes_only_video = ""
     """If the model cannot begin with given frames or read stored maps, the reason."""
 
@@ -52,7 +53,7 @@ class Model:
         `seed` changes how things look, if the model was trained with `train.appearance`. `face`: which of several faces to follow, counted
         from 1 on the left; None = the largest. `whole_frame`: put the face of a portrait into the whole picture of its footage.
         """
-        return self._translate(Video(frames) if isinstance(frames, str | Path) else frames, self.options(seed, face, whole_frame))
+        return self._translate(read_video(frames) if isinstance(frames, str | Path) else frames, self.options(seed, face, whole_frame))
 
     def options(self, seed: int, face: int | None, whole_frame: bool) -> Options:
         """Raises InputError for those that this model does not have."""

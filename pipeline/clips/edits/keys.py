@@ -1,32 +1,51 @@
-"""Keys: frames that somebody has edited. Reads them, and finds what they change."""
+"""Keys: frames that somebody has edited. Separates the edit from what reading and saving have done to the rest of the frame."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from pathlib import Path
+from enum import Enum
+from itertools import product
 
 import cv2
 import numpy as np
-from jaxtyping import Float32, UInt8
+from jaxtyping import Bool, Float32, UInt8
 
-from pipeline.clips.edits.recording import Recording, last_number
-from pipeline.errors import InputError
-from pipeline.io import images
-from pipeline.io.images.pixels import Picture, as_levels, fitting_size, resized
+from pipeline.io.images.pixels import Picture, as_levels, painted_share, resized, strength, with_change
 
-NOISE, TINT = 9.0, 2.0
-"""In levels of 255. Compression and scaling change single pixels by less than NOISE, and the colour of an area by less than TINT."""
+NOISE = 9.0
+"""In levels of 255. Compression and scaling change single pixels of a plain surface by less."""
+TINT = 2.0
+"""In levels. They change the colour of an area by less."""
+PIXEL_BLUR, AREA_BLUR = 2, 6
+"""In pixels: the Gaussians over which single pixels, and the colour of an area, are measured."""
+PIXEL_TEXTURE, AREA_TEXTURE = 1 / 2, 1 / 16
+"""At edges, these shares of `texture` are added to NOISE and TINT."""
 CLEAR = 1.7
-"""An edit is this many times as strong somewhere. Strong compression can exceed NOISE and TINT a little."""
+"""An edit is this many times as strong as NOISE or TINT somewhere. Strong compression can exceed them a little."""
 MOSTLY = 0.4
-"""If more of a frame has changed, all of it counts as edited."""
+"""If a larger share of a frame has changed, all of it counts as edited."""
+MARGIN = 3
+"""In pixels. This much around a change belongs to the edit."""
+
+ROUNDING = 0.8
+"""In levels. Two programs that read the same frame differ by less: in the brightness of a pixel, and in the colour of an area."""
+RESAMPLED_TINT = 1.5
+"""In levels. Scaling, or a colour profile with 8 bits, changes the colour of an area by less."""
+OUTLIERS = 0.02
+"""This share of the pixels may exceed those limits."""
+READER_ERROR = 3.0
+"""In levels. The inaccurate reader makes a plain surface darker by at most this much: see `source.accurate_colours`."""
+
 TO_709 = np.array([[1.0864, -0.0723, -0.0141], [0.0965, 0.8451, 0.0584], [-0.0141, -0.0277, 1.0418]], np.float32)
 """Turns the colours of a video that was read as BT.601 into those of BT.709. Programs often take one for the other."""
-SEARCHED = 3
-"""A key is also compared with this many frames on each side."""
-COMPARED_SIDE = 480
-"""Keys are compared with frames at this size."""
-UNLIKE = 0.15
-"""A key fits no frame if its `_likeness` is below UNLIKE."""
+MATRICES = np.eye(3, dtype=np.float32), TO_709, np.linalg.inv(TO_709)
+
+
+class Saved(Enum):
+    """What has happened to the pixels of a key, besides the edit."""
+
+    LOSSLESS = "lossless"
+    RESAMPLED = "scaled, aligned, or converted from a colour profile"
+    COMPRESSED = "compressed with a loss"
 
 
 @dataclass(frozen=True)
@@ -38,93 +57,110 @@ class Key:
     """255 in and near the edit, 0 elsewhere."""
 
     @classmethod
-    def of(cls, source: Picture, saved: Picture, *, is_lossy: bool = False) -> "Key":
-        """Keeps the edit in `saved`, but not the noise and the slightly different colours that other programs add to the rest."""
-        if not is_lossy and (saved == source).all(axis=-1).mean() > 0.5:
-            changed = (saved != source).any(axis=-1)
-        else:
-            difference = saved - _as_converted(source, saved)
-            noise = cv2.GaussianBlur(strength(difference), (0, 0), 2) / (NOISE + texture(source) / 2)
-            excess = np.maximum(noise, strength(cv2.GaussianBlur(difference, (0, 0), 6)) / (TINT + texture(source, blur=6) / 16))
-            changed = (excess > 1) & (excess.max() > CLEAR)
-            if changed.mean() > MOSTLY:
-                return cls(source, saved, np.full(changed.shape, 255, np.uint8))
-            saved = as_levels(source + difference)
-        near = _near(changed)
-        return cls(source, np.where(near[..., None] > 0, saved, source), near)
+    def of(cls, source: Picture, saved: Picture, how: Saved = Saved.LOSSLESS, other_readings: Sequence[Picture] = ()) -> "Key":
+        """Keeps the edit in `saved`, and nothing else. `other_readings`: the same frame, as other readers return it.
+
+        A lossless key is used as it is, unless a known conversion explains how the rest of it differs from the frame.
+        """
+        readings = [source, *other_readings]
+        as_saved = cls(source, saved, np.full(source.shape[:2], 255, np.uint8))
+        if how is not Saved.COMPRESSED:
+            reading = max(readings, key=lambda one: equal_share(saved, one))
+            if equal_share(saved, reading) > 0.5:
+                as_saved = cls(source, on_other_reading(source, reading, saved), with_margin((saved != reading).any(axis=-1)))
+                if not _looks_like_rounding(saved, reading, as_saved.changed):
+                    return as_saved
+        difference = saved - _as_converted(readings, saved, how)
+        changed = _above_noise(difference, source)
+        near = with_margin(changed)
+        if changed.mean() > MOSTLY or not _is_explained(difference, source, near == 0, how):
+            return as_saved
+        return cls(source, np.where(near[..., None] > 0, as_levels(source + difference), source), near)
 
     def on(self, frame: Picture) -> "Key":
-        """Returns the same change of a copy of `source`, which may be compressed or scaled."""
+        """Returns the same change of a copy of `source`, which may be compressed, scaled, or read more accurately."""
+        if frame.shape == self.source.shape:
+            return Key(frame, on_other_reading(frame, self.source, self.edited), self.changed)
         size = frame.shape[1::-1]
-        edited = as_levels(frame + resized(self.edited.astype(np.float32) - self.source, size))
-        return Key(frame, edited, resized(self.changed, size))
+        change = resized(self.edited.astype(np.float32) - self.source, size)
+        return Key(frame, as_levels(frame + change), resized(self.changed, size))
 
 
-def read_keys(folder: Path, names: Sequence[str], recording: Recording) -> tuple[dict[int, Path], list[str]]:
-    """Returns the files of edited keys by their frame, and notices about the others and about keys that seem to have a wrong number."""
-    numbers, found, notices, unchanged = recording.numbers(), dict[int, Path](), [], []
-    for name in names:
-        if (number := last_number(name)) not in numbers:
-            notices.append(f"{name} is left out: the last number in its name must be a frame, {numbers[0]} to {numbers[-1]}")
-            continue
-        t = numbers.index(number)
-        around = range(max(t - SEARCHED, 0), min(t + SEARCHED + 1, len(recording)))
-        frames = dict(zip(around, recording.read(around), strict=True))
-        key = read_key(folder / name, frames[t])
-        if not key.changed.any():
-            unchanged.append(name)
-            continue
-        if t in found:
-            raise InputError(f"{found[t]} and {folder / name} are both edits of frame {number}: remove one")
-        found[t], likeness = folder / name, {other: _likeness(key.edited, rgb) for other, rgb in frames.items()}
-        best = max(likeness, key=lambda other: likeness[other])
-        if likeness[best] < UNLIKE:
-            notices.append(f"{name} does not look like frame {number}: if it shows another frame, give it that number")
-        elif likeness[best] - likeness[t] > 0.001 + min(0.4 * (1 - likeness[t]), 0.01 + 0.08 * likeness[t]):
-            notices.append(f"{name} fits frame {numbers[best]} better than {number}: rename it (the first frame is {numbers[0]})")
-    return found, [*([f"left out, because they are not edited: {', '.join(unchanged)}"] if unchanged else []), *notices]
+def on_other_reading(frame: Picture, before: Picture, after: Picture) -> Picture:
+    """Adds the change from `before` to `after` to another reading of the same frame."""
+    frame, before, after = (rgb.astype(np.float32) for rgb in (frame, before, after))
+    return as_levels(with_change(frame, before, after, painted_share(after - before)[..., None], READER_ERROR))
 
 
-def read_key(path: Path, source: Picture) -> Key:
-    """The file may have another size than the frame, and may be a transparent layer over it."""
-    (rgb, alpha), (height, width) = images.read_layer(path), source.shape[:2]
-    if abs(rgb.shape[1] * height / (rgb.shape[0] * width) - 1) > 0.01:
-        raise InputError(f"{path} is {rgb.shape[1]}x{rgb.shape[0]}, but the frames are {width}x{height}: save it without cropping it")
-    if alpha is not None and alpha.min() < 255:
-        opacity = alpha[..., None] / np.float32(255)
-        edited = resized(rgb * opacity, (width, height)) + source * resized(1 - opacity, (width, height))[..., None]
-        return Key(source, as_levels(edited), _near((as_levels(edited) != source).any(axis=-1)))
-    if rgb.shape[1] < width:  # the frame keeps its detail
-        return Key.of(resized(source, rgb.shape[1::-1]), rgb, is_lossy=True).on(source)
-    return Key.of(source, resized(rgb, (width, height)), is_lossy=rgb.shape != source.shape or images.is_lossy(path))
+def equal_share(one: Picture, other: Picture) -> float:
+    """Returns the share of the pixels that are exactly equal."""
+    return float(cv2.inRange(cv2.absdiff(one, other), (0, 0, 0), (0, 0, 0)).mean() / 255)
 
 
-def _near(changed: np.ndarray) -> UInt8[np.ndarray, "h w"]:
-    return cv2.dilate(255 * changed.astype(np.uint8), np.ones((7, 7), np.uint8))
+def with_margin(changed: Bool[np.ndarray, "h w"]) -> UInt8[np.ndarray, "h w"]:
+    side = 2 * MARGIN + 1
+    return cv2.dilate(255 * changed.astype(np.uint8), np.ones((side, side), np.uint8))
 
 
-def _as_converted(source: Picture, saved: Picture) -> Float32[np.ndarray, "h w 3"]:
-    """Returns `source` in the colours that the program which wrote `saved` has read from the video."""
-    some, wanted = source[::8, ::8].reshape(-1, 3).astype(np.float32), saved[::8, ::8].reshape(-1, 3)
-    matrices = np.eye(3, dtype=np.float32), TO_709, np.linalg.inv(TO_709)
-    matrix = min(matrices, key=lambda one: np.abs(wanted - some @ one.T).clip(max=NOISE).mean())
-    offset = np.median(wanted - some @ matrix.T, axis=0).clip(-TINT, TINT)  # converters round in different ways
-    return (cv2.transform(source.astype(np.float32), matrix) + offset.astype(np.float32)).clip(0, 255)
+def texture(rgb: Picture, blur: float) -> Float32[np.ndarray, "h w"]:
+    """Returns how much the colours change from pixel to pixel, in levels, smoothed by a Gaussian of `blur` pixels."""
+    along_x = strength(cv2.Sobel(rgb, cv2.CV_32F, 1, 0))
+    along_y = strength(cv2.Sobel(rgb, cv2.CV_32F, 0, 1))
+    return cv2.GaussianBlur(np.hypot(along_y, along_x) / 4, (0, 0), blur)
 
 
-def strength(change: np.ndarray) -> Float32[np.ndarray, "h w"]:
-    """The largest change of a colour channel."""
-    red, green, blue = cv2.split(np.abs(change))
-    return cv2.max(cv2.max(red, green), blue)
+def _looks_like_rounding(saved: Picture, reading: Picture, near: UInt8[np.ndarray, "h w"]) -> bool:
+    """Returns whether the pixels that differ are spread over the frame, and most of them differ very little."""
+    differences = cv2.absdiff(saved, reading).max(axis=-1)
+    return bool((near > 0).mean() > MOSTLY and np.median(differences[differences > 0]) <= READER_ERROR)
 
 
-def _likeness(edited: Picture, frame: Picture) -> float:
-    """The correlation of the strength of edges, which colours and strokes change little."""
-    size = fitting_size(frame.shape[1::-1], COMPARED_SIDE)
-    one, other = (np.sqrt(texture(resized(rgb, size), blur=0.7)).ravel() for rgb in (edited, frame))
-    return float(np.corrcoef(one, other)[0, 1]) if one.std() and other.std() else 1.0
+def _as_converted(readings: list[Picture], saved: Picture, how: Saved) -> Float32[np.ndarray, "h w 3"]:
+    """Returns the frame in the colours that the program which wrote `saved` has read from the video."""
+
+    def error(reading: Picture, matrix: np.ndarray) -> Float32[np.ndarray, "n 3"]:
+        return _sample(saved) - _sample(reading) @ matrix.T
+
+    def spread(errors: np.ndarray) -> float:
+        return float(np.abs(errors - np.median(errors, axis=0)).clip(max=NOISE).mean())
+
+    reading, matrix = min(product(readings, MATRICES), key=lambda pair: np.abs(error(*pair)).clip(max=NOISE).mean())
+    converted = cv2.transform(reading.astype(np.float32), matrix)
+    # Other converters also round in their own ways. But in a lossless key with the right matrix, an offset is an edit.
+    has_other_matrix = spread(error(reading, matrix)) < 0.7 * spread(error(reading, MATRICES[0]))
+    if has_other_matrix or how is Saved.COMPRESSED:
+        converted += np.median(error(reading, matrix), axis=0).clip(-TINT, TINT)
+    return converted.clip(0, 255)
 
 
-def texture(rgb: Picture, blur: float = 2.0) -> Float32[np.ndarray, "h w"]:
-    """How much the colours change from pixel to pixel."""
-    return cv2.GaussianBlur(np.hypot(*(strength(cv2.Sobel(rgb, cv2.CV_32F, dx, 1 - dx)) for dx in (0, 1))) / 4, (0, 0), blur)
+def _sample(image: np.ndarray) -> Float32[np.ndarray, "n 3"]:
+    return image[::8, ::8].reshape(-1, 3).astype(np.float32)
+
+
+def _above_noise(difference: Float32[np.ndarray, "h w 3"], source: Picture) -> Bool[np.ndarray, "h w"]:
+    """Returns where the difference is more than compression can cause."""
+    of_pixels = cv2.GaussianBlur(strength(difference), (0, 0), PIXEL_BLUR)
+    of_areas = strength(cv2.GaussianBlur(difference, (0, 0), AREA_BLUR))
+    pixel_limit = NOISE + PIXEL_TEXTURE * texture(source, PIXEL_BLUR)
+    area_limit = TINT + AREA_TEXTURE * texture(source, AREA_BLUR)
+    excess = np.maximum(of_pixels / pixel_limit, of_areas / area_limit)
+    return (excess > 1) & (excess.max() > CLEAR)
+
+
+def _is_explained(difference: Float32[np.ndarray, "h w 3"], source: Picture, dropped: Bool[np.ndarray, "h w"], how: Saved) -> bool:
+    """Returns whether the difference that would be `dropped` comes from reading and saving alone. Otherwise, it is a gentle edit."""
+    if how is Saved.COMPRESSED:
+        return True
+    difference = difference * dropped[..., None]
+    limit = RESAMPLED_TINT if how is Saved.RESAMPLED else ROUNDING
+    # Noise does not depend on the colour of a pixel. A grade does.
+    colours = np.pad(_sample(source), ((0, 0), (0, 1)), constant_values=1)
+    graded = colours @ np.linalg.lstsq(colours, _sample(difference))[0]
+    if np.abs(graded).max(axis=1).mean() > limit:
+        return False
+    tint = strength(cv2.GaussianBlur(difference, (0, 0), AREA_BLUR)) - AREA_TEXTURE * texture(source, AREA_BLUR)
+    if how is Saved.RESAMPLED:
+        return bool((tint > limit).mean() < OUTLIERS)
+    # Programs interpolate colours in their own ways, which also changes the brightness a little where the colour changes.
+    brightness = np.abs(cv2.cvtColor(difference, cv2.COLOR_RGB2GRAY)) - strength(difference) / 4
+    return bool((np.maximum(tint, brightness) > limit).mean() < OUTLIERS)

@@ -9,8 +9,8 @@ from typing import Any
 import numpy as np
 
 from pipeline.clips.edits.keys import Key
-from pipeline.clips.edits.recording import Recording
 from pipeline.io import arrays
+from pipeline.io.recording import Recording, open_recording
 
 FILE = "part.zip"
 """What a test clip of an edit has in place of frames. Its arrays are the fields of its keys."""
@@ -73,5 +73,5 @@ def frames_of(clip: Path) -> range:
 
 
 def recording_of(clip: Path, root: Path) -> Recording:
-    """Opens the footage of a part. `root` is the folder of the raw files."""
-    return Recording(root, about(clip)["files"])
+    """Opens the footage of a part, with the reader that made the part. `root` is the folder of the raw files."""
+    return open_recording(root, about(clip)["files"], accurate=about(clip).get("accurate_colours", False))

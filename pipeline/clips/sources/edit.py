@@ -14,14 +14,17 @@ import numpy as np
 from jaxtyping import Float32
 
 from pipeline import params
+from pipeline.clips import scene_cuts
 from pipeline.clips.edits import motion, parts
-from pipeline.clips.edits.keys import Key, read_key, read_keys
-from pipeline.clips.edits.recording import Recording, files_of
+from pipeline.clips.edits.key_files import find_keys, read_key
+from pipeline.clips.edits.keys import Key, Saved, equal_share
 from pipeline.clips.sources import Item, item_name, rate
-from pipeline.clips.sources.frames import IMAGES
 from pipeline.errors import InputError
 from pipeline.io import arrays, folders
+from pipeline.io.images.files import DPX, IMAGES
 from pipeline.io.images.pixels import Picture, resized
+from pipeline.io.recording import FrameFolder, Recording, files_of, frame_at, open_recording
+from pipeline.io.video import Video
 from pipeline.progress import notice, track
 
 NEIGHBOURS = (-25, -12, 12, 25)
@@ -32,9 +35,10 @@ CELL = 16
 
 def items(source: params.Edit, files: list[str]) -> list[Item]:
     own = files_of([file for file in files if not file.startswith("/")])
-    keys = [file.removeprefix("/keys/") for file in files if file.startswith("/keys/") and PurePosixPath(file).suffix.lower() in IMAGES]
+    keys = images_among([file.removeprefix("/keys/") for file in files if file.startswith("/keys/")])
     truth = files_of([file.removeprefix("/truth/") for file in files if file.startswith("/truth/")])
     parameters = source.model_dump(include={"truth_keys", "frames_per_second", "scene_threshold"})
+    parameters |= source.model_dump(include={"accurate_colours", "ignore_flashes"}, exclude_defaults=True)
     parameters |= {"files": own, "keys": keys if source.keys else None, "truth": truth if source.truth else None}
     hashed = {setting: {n: f"/{setting}/{name}" for n, name in enumerate(names)} for setting, names in (("keys", keys), ("truth", truth))}
     places = {setting: folders.root(path).absolute() for setting, path in params.other_paths(source).items()}
@@ -43,12 +47,15 @@ def items(source: params.Edit, files: list[str]) -> list[Item]:
 
 def write_clips(item: Item, root: Path, out: Path, p: params.Clips, made_by: dict[str, Any]) -> list[dict[str, Any]]:
     """Returns a row of the manifest for each clip."""
-    values, recording = item.parameters, Recording(root, item.files)
-    truth = None if values["truth"] is None else require_same_frames(Recording(item.folders["truth"], values["truth"]), recording)
-    recording.notice_depth()
-    shots, is_pair = recording.shots(values["scene_threshold"]), values["keys"] is None
+    values = item.parameters
+    accurate = values.get("accurate_colours", False)
+    recording, truth = open_recording(root, item.files, accurate=accurate), None
+    if values["truth"] is not None:
+        truth = require_same_frames(open_recording(item.folders["truth"], values["truth"], accurate=accurate), recording)
+    shots = shots_of(recording, values["scene_threshold"], ignore_flashes=values.get("ignore_flashes", False))
+    is_pair = values["keys"] is None
     numbers, key_at, notices = _keys(item, recording, truth)
-    own_rate = rate(values["frames_per_second"]) if recording.video is None else str(recording.video.frames_per_second)
+    own_rate = str(recording.frames_per_second) if isinstance(recording, Video) else rate(values["frames_per_second"])
     rows: list[dict[str, Any]] = []
 
     def begin(split: str, frames: range, size: tuple[int, int]) -> tuple[Path, dict[str, Any]]:
@@ -66,8 +73,12 @@ def write_clips(item: Item, root: Path, out: Path, p: params.Clips, made_by: dic
     if is_pair:  # the network alone edits the rest, as it will edit other footage
         shots = [rest for shot in shots if (rest := range(max(shot.start, _first_held_out(recording)), shot.stop))]
     shared = {"files": item.files, "side": max(p.width, p.height), "keys": numbers, "is_pair": is_pair, "notices": notices}
+    shared |= {"accurate_colours": True} if accurate else {}
     for frames, *ends in parts.between(shots, () if is_pair else numbers):
         folder, about = begin("test", frames, recording.size)
+        if not is_pair and ends == [None, None]:
+            first_number, last_number = recording.numbers[frames[0]], recording.numbers[frames[-1]]
+            notice(f"frames {first_number} to {last_number} stay as they are, because their shot has no key: `vid2vid keys` writes one")
         first, following = (None if t is None else key_at(t) for t in ends)
         parts.Part(frames, first, following, stays=not (is_pair or first or following)).write(folder, {**about, **shared})
         if truth is not None:
@@ -76,8 +87,23 @@ def write_clips(item: Item, root: Path, out: Path, p: params.Clips, made_by: dic
     return rows
 
 
+def images_among(names: list[str]) -> list[str]:
+    return [name for name in names if PurePosixPath(name).suffix.lower() in (*IMAGES, DPX)]
+
+
+def shots_of(recording: Recording, threshold: float | None, *, ignore_flashes: bool) -> list[range]:
+    """Returns the frames between cuts. Each subfolder of a folder of frames begins a shot."""
+    cuts = set[int]()
+    if isinstance(recording, FrameFolder):
+        parents = [PurePosixPath(file).parent for file in recording.files]
+        cuts |= {t for t in range(1, len(parents)) if parents[t] != parents[t - 1]}
+    if threshold:
+        cuts |= {*scene_cuts.shots(track(recording, "finding cuts", len(recording)), threshold, ignore_flashes=ignore_flashes)}
+    return scene_cuts.between(sorted(cuts), len(recording))
+
+
 def require_same_frames(truth: Recording, recording: Recording) -> Recording:
-    (width, height), name = recording.size, truth.root / truth.files[0] if truth.video is not None else truth.root
+    (width, height), name = recording.size, truth.path
     if len(truth) != len(recording) or abs(truth.size[0] * height / (truth.size[1] * width) - 1) > 0.01:
         found = [f"{len(one)} frames of {one.size[0]}x{one.size[1]}" for one in (truth, recording)]
         raise InputError(f"{name} has {found[0]}, but the footage has {found[1]}: save both with the same frames and shape")
@@ -95,13 +121,19 @@ def _keys(item: Item, recording: Recording, truth: Recording | None) -> tuple[li
     if item.parameters["keys"] is None:
         assert truth is not None
         spread = np.unique(np.linspace(0, _first_held_out(recording) - 1, item.parameters["truth_keys"]).round().astype(int)).tolist()
-        return spread, lambda t: Key.of(recording.frame(t), resized(truth.frame(t), recording.size)), []
-    files, notices = read_keys(item.folders["keys"], item.parameters["keys"], recording)
+        return spread, lambda t: _key_of_pair(recording, truth, t), []
+    files, notices = find_keys(item.folders["keys"], item.parameters["keys"], recording)
     for line in notices:
         notice(line)
     if not files:
         raise InputError(f"{item.folders['keys']} has no edited frame yet: edit at least one of them, save it there, and run again")
-    return sorted(files), lambda t: read_key(files[t], recording.frame(t)), notices
+    return sorted(files), lambda t: read_key(files[t], recording, t).key, notices
+
+
+def _key_of_pair(recording: Recording, truth: Recording, t: int) -> Key:
+    source, saved = frame_at(recording, t), resized(frame_at(truth, t), recording.size)
+    is_compressed = isinstance(truth, Video) and equal_share(source, saved) <= 0.5
+    return Key.of(source, saved, Saved.COMPRESSED if is_compressed else Saved.LOSSLESS)
 
 
 def _write_key(key: Key, neighbours: list[Picture], size: tuple[int, int], folder: Path, about: dict[str, Any]) -> None:

@@ -7,18 +7,10 @@ from typing import Any
 from pipeline import params
 from pipeline.clips import scene_cuts, splits, trimming
 from pipeline.clips.sources import Footage, Item, image_files, item_name, masks, rate
-from pipeline.clips.sources.file_order import in_order, two_for_one_number
 from pipeline.errors import InputError
 from pipeline.io import palettes, tables
-from pipeline.io.video.files import say_left_out
-
-IMAGES = (".png", ".jpg", ".jpeg", ".ppm", ".bmp", ".tif", ".tiff", ".webp")
-
-OTHER_PHOTOS = (".heic", ".heif", ".avif", ".dng", ".cr2", ".cr3", ".nef", ".arw")
-"""Phones and cameras write these, and Pillow does not read them."""
-
-OTHER_IMAGES = (".jfif", ".jpe", ".jp2", ".gif", ".tga", ".exr", ".hdr", ".pgm", ".pnm", ".psd")
-"""A notice says that these are left out."""
+from pipeline.io.file_order import in_order, two_for_one_number
+from pipeline.io.images.files import by_folder
 
 
 def items(source: params.Frames, files: list[str]) -> list[Item]:
@@ -109,29 +101,6 @@ def _problem(source: params.Frames, folder: str, images: list[str], labels: list
         if _stem(image) not in label_names and source.labels is not None and source.labels_cover == "all" and not source.masks:
             return f"{image}: has no label image {counts}; if this is intended, set source.labels_cover to some"
     return ""
-
-
-def by_folder(files: list[str], below: str, endings: tuple[str, ...] = IMAGES) -> dict[str, list[str]]:
-    """Returns the files in each subfolder of `below`. Files in `below` itself have the key `.`.
-
-    Raises InputError for photos that cannot be read, unless there is a copy of the same name.
-    """
-    folders: dict[str, list[str]] = {}
-    photos: dict[str, str] = {}
-    others: list[str] = []
-    for file in files:
-        path = PurePosixPath(file)
-        if path.suffix.lower() in endings and path.is_relative_to(below):
-            folders.setdefault(path.parent.relative_to(below).as_posix(), []).append(file)
-        elif path.suffix.lower() in OTHER_PHOTOS and path.is_relative_to(below):
-            photos[path.stem] = file
-        elif path.suffix.lower() in OTHER_IMAGES and path.is_relative_to(below):
-            others.append(file)
-    copied = {PurePosixPath(file).stem for group in folders.values() for file in group} if photos else set()
-    say_left_out(Path(below), others, "convert these images to PNG")
-    if missing := photos.keys() - copied:
-        raise InputError(f"{photos[min(missing)]}: this format cannot be read: convert the photos to JPEG or PNG")
-    return folders
 
 
 def by_name(files: list[str], below: str) -> dict[str, str]:

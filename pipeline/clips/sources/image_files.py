@@ -9,10 +9,10 @@ import numpy as np
 from jaxtyping import UInt8
 
 from pipeline.clips.sources import Footage, Item, SourceFrame
-from pipeline.clips.sources.file_order import recordings
 from pipeline.errors import InputError
 from pipeline.io import folders
 from pipeline.io.annotations import keypoint_files, label_files
+from pipeline.io.file_order import recordings
 from pipeline.io.images import page_numbers, read_conversion, read_frames
 from pipeline.io.palettes import VOID, Palette
 

@@ -14,11 +14,11 @@ from pathlib import Path, PurePosixPath
 
 from pipeline import params
 from pipeline.clips.sources import Footage, Item, image_files, item_name, rate
-from pipeline.clips.sources.file_order import in_order
-from pipeline.clips.sources.frames import IMAGES, by_folder
 from pipeline.errors import InputError
 from pipeline.io import palettes, tables
 from pipeline.io.annotations.instance_files import InstanceImages
+from pipeline.io.file_order import in_order
+from pipeline.io.images.files import IMAGES, by_folder
 
 FRAMES = {"B": ("A", "inst"), "img": ("keypoints", "openpose", "densepose")}
 """Folder of frames -> folders of their ground truth. All names are without `train_` or `test_`."""

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
+from dataclasses import replace
 from functools import cache, partial
 from itertools import groupby
 from math import ceil, log2
@@ -10,10 +11,12 @@ from typing import Any
 
 import numpy as np
 from jaxtyping import UInt8
-from PIL import ExifTags, Image, ImageFile, ImageOps
+from PIL import ExifTags, Image, ImageFile, ImageOps, UnidentifiedImageError
 
 from pipeline.errors import InputError, unreadable
-from pipeline.io.images.colour_profiles import is_other_than_srgb, to_srgb
+from pipeline.io.images.colour_profiles import MatrixProfile, is_other_than_srgb, to_srgb
+from pipeline.io.images.deep import has_float_colours, read_16_bits
+from pipeline.io.images.stored import StoredImage
 
 MOST_PIXELS = 2**28
 """Largest image: 16384x16384. Phones take pictures of up to 200 million pixels."""
@@ -36,20 +39,44 @@ def read_frames(files: Sequence[Path], pages: Sequence[int] = ()) -> Iterator[UI
     Grey images with more than 8 bits are scaled by the values in the whole recording, because the brightness would flicker if each
     had its own scale. Colours with 16 bits always have the whole range, and Pillow reads their upper 8 bits.
     """
-    limits, visible = cache(partial(_limits, files, pages)), cache(partial(_any_visible, files, pages))
-    for rgb, alpha in _read(files, pages):
-        if rgb.dtype != np.uint8:
-            black, white = limits()
-            known = np.nan_to_num(rgb.astype(np.float32), nan=black, posinf=white, neginf=black)
-            rgb = ((known - black) * (256 / (white - black))).clip(0, 255).astype(np.uint8)
-        if alpha is not None and visible():
-            rgb = on_black(rgb, alpha)
-        yield rgb
+    return ImageSequence(files, pages).read(range(len(files)))
 
 
-def read_layer(path: Path) -> tuple[UInt8[np.ndarray, "h w 3"], UInt8[np.ndarray, "h w"] | None]:
+class ImageSequence:
+    """The images of a recording. What holds for all of them is found once, when it is first needed."""
+
+    def __init__(self, files: Sequence[Path], pages: Sequence[int] = (), *, accurate: bool = False) -> None:
+        """`accurate`: apply colour profiles before 16 bits are reduced to 8. Otherwise, dark colours of linear images get steps."""
+        self._files, self._pages, self._accurate = files, pages, accurate
+        self._limits = cache(partial(_limits, files, pages))
+        self._any_visible = cache(partial(_any_visible, files, pages))
+
+    def read(self, frames: range) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
+        part = slice(frames.start, frames.stop)
+        for rgb, alpha in _read(self._files[part], self._pages[part], accurate=self._accurate):
+            if rgb.dtype != np.uint8:
+                black, white = self._limits()
+                known = np.nan_to_num(rgb.astype(np.float32), nan=black, posinf=white, neginf=black)
+                rgb = ((known - black) * (256 / (white - black))).clip(0, 255).astype(np.uint8)
+            if alpha is not None and self._any_visible():
+                rgb = on_black(rgb, alpha)
+            yield rgb
+
+    def stored(self, t: int) -> StoredImage:
+        """Returns a frame with all its bits, its alpha channel and its colour profile."""
+        with _open(self._files[t]) as file:
+            image = _stored(self._files[t], file)
+            is_deep_grey = file.mode[0] in "IF"
+        if image is None:  # for example CMYK, or fractions
+            return StoredImage.of(next(self.read(range(t, t + 1))))
+        if is_deep_grey:
+            return replace(image, per_level=self._limits()[1] / 256)
+        return image if image.alpha is None or self._any_visible() else replace(image, alpha=None)
+
+
+def read_layer(path: Path, *, use_profile: bool = True) -> tuple[UInt8[np.ndarray, "h w 3"], UInt8[np.ndarray, "h w"] | None]:
     """Returns the colours of an image, and its opacity if it has an alpha channel."""
-    ((rgb, alpha),) = _read([path], ())
+    ((rgb, alpha),) = _read([path], (), accurate=True, use_profile=use_profile)
     if rgb.dtype.kind == "u":  # 16 bits have their whole range: a single dark image says nothing about the bits in use
         return (rgb >> 8 * (rgb.itemsize - 1)).astype(np.uint8), alpha
     return next(read_frames([path])), alpha
@@ -58,7 +85,13 @@ def read_layer(path: Path) -> tuple[UInt8[np.ndarray, "h w 3"], UInt8[np.ndarray
 def is_deep(path: Path) -> bool:
     """Returns whether the image has more than 8 bits a channel. Reads only the header."""
     with _open(path) as image:
-        return image.mode[0] in "IF" or any(";16" in str(tile.args) for tile in image.tile)
+        return _is_deep(image)
+
+
+def has_profile(path: Path) -> bool:
+    """Returns whether the image has a colour profile other than sRGB. Reads only the header."""
+    with _open(path) as image:
+        return is_other_than_srgb(image)
 
 
 def on_black(rgb: UInt8[np.ndarray, "h w 3"], alpha: UInt8[np.ndarray, "h w"]) -> UInt8[np.ndarray, "h w 3"]:
@@ -144,10 +177,36 @@ def read_conversion(path: Path) -> dict[str, Any]:
 @contextmanager
 def _open(path: Path) -> Iterator[ImageFile.ImageFile]:
     """Reads the header. Converts all errors in the block to InputError."""
-    with unreadable(f"{path}: is not a readable image"), Image.open(path) as image:
+    with unreadable(f"{path}: is not a readable image"), _identified(path) as image:
         if image.width * image.height > MOST_PIXELS:
             raise InputError(f"{path}: has {image.width}x{image.height} pixels, more than {MOST_PIXELS:,}: scale it down")
         yield image
+
+
+def _identified(path: Path) -> ImageFile.ImageFile:
+    try:
+        return Image.open(path)
+    except UnidentifiedImageError:
+        if has_float_colours(path):
+            raise InputError(f"{path}: has floating-point colours, whose brightness is not defined: save it with 8 or 16 bits") from None
+        raise
+
+
+def _is_deep(image: ImageFile.ImageFile) -> bool:
+    return image.mode[0] in "IF" or image.info.get("bits", 8) > 8 or any(";16" in str(tile.args) for tile in image.tile)
+
+
+def _stored(path: Path, file: ImageFile.ImageFile) -> StoredImage | None:
+    """Returns None for an image whose values cannot be converted to sRGB and back."""
+    profile = MatrixProfile.of(file) if is_other_than_srgb(file) else None
+    if file.mode in ("CMYK", "F") or (is_other_than_srgb(file) and not profile):
+        return None
+    if _is_deep(file) and _orientation(file) == 1:
+        values = read_16_bits(path)
+        return None if values is None else StoredImage.of(values, profile)
+    if file.mode[0] == "I":
+        return None
+    return StoredImage.of(np.asarray(_upright(file).convert("RGBA" if file.has_transparency_data else "RGB")), profile)
 
 
 def _upright(image: Image.Image) -> Image.Image:
@@ -162,16 +221,20 @@ def _orientation(image: Image.Image) -> int:
     return 1
 
 
-def _read(files: Sequence[Path], pages: Sequence[int]) -> Iterator[Read]:
-    """Opens a file with several pages only once."""
+def _read(files: Sequence[Path], pages: Sequence[int], *, accurate: bool = False, use_profile: bool = True) -> Iterator[Read]:
+    """Opens a file with several pages only once. `accurate`: see ImageSequence."""
     for path, group in groupby(zip(files, pages or [0] * len(files), strict=True), key=lambda one: one[0]):
         if not pages:
             _require_one_page(path)
         with _open(path) as file:
+            if not use_profile:
+                file.info.pop("icc_profile", None)
             for _, page in group:
                 if page:
                     file.seek(page)
-                yield _pixels(_upright(file))
+                needs_all_bits = accurate and _is_deep(file) and is_other_than_srgb(file)
+                stored = _stored(path, file) if needs_all_bits else None
+                yield stored.in_8_bits() if stored else _pixels(_upright(file))
 
 
 def _pixels(image: Image.Image) -> Read:

@@ -2,9 +2,12 @@
 
 import cv2
 import numpy as np
-from jaxtyping import UInt8
+from jaxtyping import Float32, UInt8
 
 Picture = UInt8[np.ndarray, "_ _ 3"]
+
+REPLACED = 32.0
+"""In levels of 255. A pixel that changes this much has been painted over."""
 
 
 def fitting_size(size: tuple[int, ...], longest: int) -> tuple[int, int]:
@@ -22,3 +25,28 @@ def resized(image: np.ndarray, size: tuple[int, ...]) -> np.ndarray:
 
 def as_levels(values: np.ndarray) -> np.ndarray:
     return cv2.convertScaleAbs(np.maximum(values, 0))  # it rounds, and ends at 255
+
+
+def strength(change: np.ndarray) -> Float32[np.ndarray, "h w"]:
+    """Returns the largest change of a colour channel."""
+    red, green, blue = cv2.split(np.abs(change))
+    return cv2.max(cv2.max(red, green), blue)
+
+
+def with_change(original: np.ndarray, before: np.ndarray, after: np.ndarray, painted: np.ndarray, rounding: float) -> np.ndarray:
+    """Adds the change `after - before` to `original`, of which `before` is a less exact copy. All are floats, in levels of 255.
+
+    The copy may lack more than `rounding`, for example in clipped highlights. That excess would show through paint, so it is removed:
+
+        result = original + (after - before) - painted * excess
+
+    `painted` is from 0 to 1: see `painted_share`.
+    """
+    error = original - before
+    excess = error - error.clip(-rounding, rounding)
+    return original + (after - before) - painted * excess
+
+
+def painted_share(change: np.ndarray) -> Float32[np.ndarray, "h w"]:
+    """Returns 0 for pixels that have not changed, up to 1 for those that have been painted over."""
+    return np.minimum(strength(change) / np.float32(REPLACED), 1)

@@ -3,26 +3,30 @@
 Damaged or truncated videos raise InputError.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
+from copy import copy
 from dataclasses import dataclass, replace
 from fractions import Fraction
-from itertools import chain, dropwhile, islice
+from itertools import chain, dropwhile, islice, repeat
 from pathlib import Path, PurePath
 from typing import Any
 
 import av
 import numpy as np
 from av.stream import Disposition
+from av.video.frame import PictureType
 from jaxtyping import UInt8
 
 from pipeline.errors import InputError
 from pipeline.io import folders
+from pipeline.io.images.stored import StoredImage
 from pipeline.io.video import timing
 from pipeline.io.video.display import SUPPORTED, Display, opacity
 from pipeline.io.video.encoding import write_mp4 as write_mp4
 from pipeline.io.video.files import videos_among
 from pipeline.io.video.interlaced import deinterlaced
+from pipeline.io.video.planes import Format, as_image
 from pipeline.progress import notice
 
 ALPHA_DECODERS = {"vp8": "libvpx", "vp9": "libvpx-vp9"}
@@ -79,41 +83,66 @@ def frames(path: Path, frames_per_second: float | None = None, *, accurate: bool
 
     Without it, a video whose frame rate varies is converted to its usual rate. `accurate`: see `Display.rgb`.
     """
-    return _frames(path, frames_per_second, as_filmed=False, accurate=accurate)
+    for frame, copies, display in _selected(path, frames_per_second, as_filmed=False):
+        yield from repeat(display.rgb(frame, accurate=accurate), copies)
 
 
 class Video:
     """The RGB frames of a file, each exactly once, also if the frame rate varies. They are decoded again in each loop."""
 
-    def __init__(self, path: str | Path) -> None:
-        self.path = Path(path).expanduser()
+    def __init__(self, path: str | Path, *, accurate: bool = True) -> None:
+        """`accurate`: see `Display.rgb`."""
+        self.path, self.accurate = Path(path).expanduser(), accurate
         times = _read_times(self.path)
         with _open(self.path) as (container, stream):
             first = _first(self.path, _decode(container, stream))
             selected = timing.select(self.path, times, None, first.key_frame, as_filmed=True)
-            self._display = Display.of(first, stream)
-        self.height, self.width = self._display.size
+            self.display = _display(self.path, first, stream)
+            self.format = Format.of(first, stream, self.display)
+        self.height, self.width = self.display.size
+        self.size = self.width, self.height
         self.bits: int = first.format.components[0].bits
-        self._can_seek = not first.interlaced_frame and not self._display.has_alpha
+        self._can_seek = not first.interlaced_frame
         self.frames_per_second = selected.rate
         """The usual rate, if it varies."""
         self.seconds = times.seconds[len(times.seconds) - len(selected.copies) :]
         """When each frame is shown."""
+        self.numbers: Sequence[int] = range(len(self))
+        """The number of each frame for people."""
 
     def __len__(self) -> int:
         return len(self.seconds)
 
     def __iter__(self) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
-        return _frames(self.path, None, as_filmed=True)
+        return map(self._rgb, self.decoded())
 
     def read(self, frames: range) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
-        """Yields successive frames. Jumps to the first one if the times of the file allow that, and otherwise decodes all before it."""
+        """Yields successive frames. Jumps to the first one if the file allows that, and otherwise decodes all before it."""
         if frames and frames.start and self._can_seek:
             with _open(self.path) as (container, stream):
                 if found := _from_time(container, stream, self.seconds[frames.start]):
-                    yield from map(self._display.rgb, _checked(self.path, next(found), islice(found, len(frames) - 1), len(frames)))
+                    yield from map(self._rgb, _checked(self.path, next(found), islice(found, len(frames) - 1), len(frames)))
                     return
-        yield from islice(self, frames.start, frames.stop)
+        yield from map(self._rgb, islice(self.decoded(), frames.start, frames.stop))
+
+    def decoded(self) -> Iterator[Any]:
+        """Yields the frames of PyAV, before they are converted to RGB."""
+        return (frame for frame, _, _ in _selected(self.path, None, as_filmed=True))
+
+    def stored(self) -> Iterator[tuple[UInt8[np.ndarray, "h w 3"], StoredImage]]:
+        """Yields each frame, and the same with all its bits and its alpha channel."""
+        for frame in self.decoded():
+            rgb = self._rgb(frame)
+            yield rgb, as_image(frame, rgb, self.display, self.format)
+
+    def with_other_reader(self) -> "Video":
+        """Returns the same video with the opposite of `accurate`."""
+        other = copy(self)
+        other.accurate = not self.accurate
+        return other
+
+    def _rgb(self, frame: Any) -> UInt8[np.ndarray, "h w 3"]:
+        return self.display.rgb(frame, accurate=self.accurate)
 
     def __repr__(self) -> str:
         return f"<video {self.path}: {len(self)} frames of {self.width}x{self.height} at {float(self.frames_per_second):.4g} frames/s>"
@@ -124,14 +153,23 @@ def _from_time(container: Any, stream: Any, seconds: float) -> Iterator[Any] | N
     if not any(name in container.format.name for name in ("mov", "matroska")):  # others have no index, or guess the times
         return None
     container.seek(round(seconds / stream.time_base), stream=stream)
-    later = dropwhile(lambda frame: frame.time is not None and frame.time < seconds - 1e-6, _decode(container, stream))
-    first = next(later, None)
+    decoded = _decode(container, stream)
+    try:
+        keyframe = next(decoded, None)
+        # Recordings of streams refresh each keyframe only in part (intra refresh). They must be decoded from their start.
+        if keyframe is None or keyframe.pict_type in (PictureType.P, PictureType.B):
+            return None
+        later = dropwhile(lambda frame: frame.time is not None and frame.time < seconds - 1e-6, chain([keyframe], decoded))
+        first = next(later, None)
+    except av.InvalidDataError:
+        return None
     if first is None or first.time is None or first.time > seconds + 1e-6:
         return None
     return chain([first], later)
 
 
-def _frames(path: Path, frames_per_second: float | None, *, as_filmed: bool, accurate: bool = True) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
+def _selected(path: Path, frames_per_second: float | None, *, as_filmed: bool) -> Iterator[tuple[Any, int, Display]]:
+    """Yields each decoded frame that is used, how often it is, and how it is shown."""
     times = _read_times(path)
     with _open(path) as (container, stream):
         decoded = _decode(container, stream)
@@ -139,15 +177,17 @@ def _frames(path: Path, frames_per_second: float | None, *, as_filmed: bool, acc
         selected = timing.select(path, times, frames_per_second, first.key_frame, as_filmed=as_filmed)
         for change in selected.changes:
             notice(f"{path}: {change}")
-        display = Display.of(first, stream)
-        if display.has_alpha and not _any_visible(path):
-            display = replace(display, has_alpha=False)
+        display = _display(path, first, stream)
         others = islice(decoded, len(selected.copies) - 1) if times.ends_early else decoded
         whole = _checked(path, first, others, len(selected.copies))
         for copies, frame in zip(selected.copies, deinterlaced(whole), strict=True):
             if copies:
-                rgb = display.rgb(frame, accurate=accurate)
-                yield from (rgb for _ in range(copies))
+                yield frame, copies, display
+
+
+def _display(path: Path, first: Any, stream: Any) -> Display:
+    display = Display.of(first, stream)
+    return replace(display, has_alpha=False) if display.has_alpha and not _any_visible(path) else display
 
 
 def _checked(path: Path, first: Any, others: Iterator[Any], num_frames: int) -> Iterator[Any]:
@@ -245,7 +285,7 @@ def _open(path: Path) -> Iterator[tuple[Any, Any]]:
         raise InputError(f"{path}: is empty")
     strict = {"err_detect": "explode"}  # report damaged frames instead of repairing them silently
     try:
-        with av.open(str(path.absolute()), options=strict) as container:
+        with av.open(str(path.absolute()), options=strict, metadata_errors="replace") as container:
             stream: Any = container.streams.best("video")
             if stream is None or stream.codec_context is None:
                 raise InputError(f"{path}: has no video that can be decoded")

@@ -4,6 +4,7 @@ mirrored if the file says so, and black where they are transparent.
 
 from collections.abc import Callable
 from dataclasses import dataclass
+from fractions import Fraction
 from functools import cached_property
 from typing import Any
 
@@ -12,6 +13,7 @@ from av.video.reformatter import Interpolation
 from jaxtyping import UInt8
 
 from pipeline.io.images import on_black
+from pipeline.io.images.pixels import resized
 from pipeline.io.video import hdr
 
 BT709 = 1
@@ -39,6 +41,8 @@ class Display:
     """The size of stored frames."""
     stretched: int | None
     """The width to scale stored frames to, if their pixels are not square."""
+    pixel_aspect: Fraction | None
+    """The width of a pixel divided by its height, if the file says it."""
     colours: int | None
     """The number of the standard to read colours by, if the video does not say it."""
     curve: str | None
@@ -51,9 +55,8 @@ class Display:
     @classmethod
     def of(cls, first: Any, stream: Any) -> "Display":
         """`first` is the first frame of the stream."""
-        is_yuv = len(first.format.components) > 2 and not first.format.is_rgb  # not grey, and without a colour table
         ratio, curve = stream.sample_aspect_ratio, hdr.CURVES.get(stream.codec_context.color_trc)
-        is_stretched = ratio and abs(ratio - 1) > LEAST_STRETCH  # the width of a pixel divided by its height
+        is_stretched = ratio and abs(ratio - 1) > LEAST_STRETCH
         matrix = first.side_data.get("DISPLAYMATRIX")
         a, b, _, c, d = np.frombuffer(matrix, np.int32)[:5].tolist() if matrix else (1, 0, 0, 0, 1)
         assumed = hdr.BT2020 if curve else BT709 if first.height > SD_HEIGHT else None
@@ -61,7 +64,8 @@ class Display:
             height=first.height,
             width=first.width,
             stretched=round(first.width * ratio) if is_stretched else None,
-            colours=assumed if is_yuv and first.colorspace in UNKNOWN else None,
+            pixel_aspect=ratio,
+            colours=assumed if is_yuv(first) and first.colorspace in UNKNOWN else None,
             curve=curve,
             matrix=(a, b, c, d),
             has_alpha=any(component.is_alpha for component in first.format.components),
@@ -82,10 +86,18 @@ class Display:
         rgb = (self._to_bt709(frame) if self.curve else frame).to_ndarray(format="rgb24", **options)
         if self.has_alpha:
             rgb = on_black(rgb, opacity(frame, **size))
-        a, b, c, d = self.matrix
-        if self._is_turned:
-            rgb, a, d = rgb.swapaxes(0, 1), c, b
-        return np.ascontiguousarray(rgb[:: -1 if d < 0 else 1, :: -1 if a < 0 else 1])
+        return self.upright(rgb)
+
+    def upright(self, image: np.ndarray) -> np.ndarray:
+        """Turns and mirrors an image as the frames are shown."""
+        turned = image.swapaxes(0, 1) if self._is_turned else image
+        return np.ascontiguousarray(turned[self._mirroring])
+
+    def as_stored(self, image: np.ndarray) -> np.ndarray:
+        """Gives an image of the shown size the orientation and the width of the stored frames."""
+        mirrored = image[self._mirroring]
+        turned = np.ascontiguousarray(mirrored.swapaxes(0, 1) if self._is_turned else mirrored)
+        return resized(turned, (self.width, self.height))
 
     def conversion(self) -> dict[str, Any]:
         """Returns what the first release did not do. It is a part of the result's key, so that such videos are read again."""
@@ -98,10 +110,21 @@ class Display:
         a, b, _, _ = self.matrix
         return abs(b) > abs(a)
 
+    @property
+    def _mirroring(self) -> tuple[slice, slice]:
+        a, b, c, d = self.matrix
+        rows, columns = (b, c) if self._is_turned else (d, a)
+        return slice(None, None, -1 if rows < 0 else 1), slice(None, None, -1 if columns < 0 else 1)
+
     @cached_property
     def _to_bt709(self) -> Callable[[Any], Any]:
         assert self.curve
         return hdr.converter(self.curve, self.width, self.height)
+
+
+def is_yuv(frame: Any) -> bool:
+    """Returns False for RGB, grey, and frames with a colour table."""
+    return len(frame.format.components) > 2 and not frame.format.is_rgb
 
 
 def opacity(frame: Any, **size: Any) -> UInt8[np.ndarray, "h w"]:

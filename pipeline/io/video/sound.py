@@ -15,27 +15,22 @@ import av
 from av.stream import Discard
 
 from pipeline.errors import InputError
+from pipeline.io.video.sound_encoder import SoundEncoder
 from pipeline.progress import notice
 
 IN_BOTH = ("aac", "mp3", "ac3", "eac3", "alac")
 PCM = ("pcm_s16le", "pcm_s16be", "pcm_s24le", "pcm_s24be", "pcm_s32le", "pcm_s32be", "pcm_f32le", "pcm_f32be")
 COPIED = {"mp4": (*IN_BOTH, "opus", "flac"), "mov": (*IN_BOTH, *PCM)}
-AAC_LAYOUTS = {1: "mono", 2: "stereo", 3: "3.0", 4: "4.0", 5: "5.0", 6: "5.1", 8: "7.1"}
-"""The standard ones, by number of channels. Players disagree about the order of channels in others."""
-FLAC_LAYOUTS = {1: "mono", 2: "stereo", 3: "3.0", 4: "quad", 5: "5.0(side)", 6: "5.1(side)", 7: "6.1", 8: "7.1"}
-MIN_RATE_FOR_LFE = 22_050
-"""In Hz. At lower sample rates, AAC cuts off even the bass of the LFE channel."""
-OPUS_RATE, BITS_PER_CHANNEL = 48_000, 128_000
-"""Per second."""
-FRAME_SIZE = 1024
-"""In samples. Encoders get frames of this size, because some decoders give frames that are too short to have distinct times."""
 MOV_LANGUAGES = {"deu": "ger", "fre": "fra", "nld": "dut", "zho": "chi", "ell": "gre", "cze": "ces", "fas": "per", "rum": "ron"}
 """ISO 639-2 has two codes for these languages, and .mov knows only one."""
 
 
 def notices(path: Path, *, prores: bool) -> list[str]:
     """Returns what writing a video like `path` would say. Raises InputError if damaged sound would stop the writing."""
-    with av.open(str(path.absolute())) as source, av.open(os.devnull, "w", format="mov" if prores else "mp4") as nowhere:
+    with (
+        av.open(str(path.absolute()), metadata_errors="replace") as source,
+        av.open(os.devnull, "w", format="mov" if prores else "mp4") as nowhere,
+    ):
         sound = Sound(path, source, start=0, dry_run=True)
         sound.add_to(nowhere, prores=prores)
         sound.write_until(inf)
@@ -52,7 +47,7 @@ class Sound:
         self._packets: Iterator[Any] = (packet for packet in source.demux(tracks) if packet.size) if tracks else iter(())
         self._waiting: Any = None
         self._copies: dict[int, Any] = {}
-        self._encoders: dict[int, _Encoder] = {}
+        self._encoders: dict[int, SoundEncoder] = {}
         self.notices: list[str] = []
 
     def add_to(self, container: Any, *, prores: bool) -> None:
@@ -100,7 +95,7 @@ class Sound:
         if _can_copy(track, self._format):
             self._copies[track.index] = self._container.add_stream_from_template(track, opaque=True)
             return self._copies[track.index]
-        encoder = self._encoders[track.index] = _Encoder(track, self._container, self._format)
+        encoder = self._encoders[track.index] = SoundEncoder(track, self._container, self._format)
         self._notice(f"{_label(track)} {encoder.description}")
         return encoder.stream
 
@@ -125,78 +120,6 @@ class Sound:
         for frame in packet.decode():
             if not self._dry_run:
                 self._container.mux(self._encoders[index].encode(frame))
-
-
-class _Encoder:
-    """Converts one track. Each channel keeps its place and its content."""
-
-    def __init__(self, track: Any, container: Any, format_name: str) -> None:
-        decoder = track.codec_context
-        # PyAV frees the table of a custom channel order (7.1 in a .mov has one) whenever `layout` or `channels` is read, or a frame is
-        # decoded. That corrupts the heap. So read the layout once, and give the decoder one without a table.
-        old = decoder.layout
-        decoder.layout = f"{old.nb_channels} channels"
-        codec, layout, rate = _choose_codec(old, decoder.rate, format_name)
-        self.stream = container.add_stream(codec, rate=rate, layout=layout, bit_rate=BITS_PER_CHANNEL * old.nb_channels)
-        self.stream.options = {"mapping_family": "255"} if codec == "libopus" else {}  # 255: independent channels
-        if codec == "flac":
-            self.stream.format = "s32"  # stored as 24 bits
-        self._resampler, self._input = av.AudioResampler(), ("", 0, "")
-        self._end: float | None = None  # of what is encoded, in seconds
-        channels = "1 channel" if old.nb_channels == 1 else f"{old.nb_channels} channels"
-        self.description = f"has {channels} of {decoder.codec.canonical_name} at {decoder.rate} Hz: "
-        self.description += f"it is converted to {self.stream.codec.canonical_name} at {rate} Hz for the .{format_name}"
-        if old.nb_channels > 2 and old.name != layout:
-            self.description += f"; the channels keep their order, but are labelled as {layout}"
-        if codec == "aac" and "LFE" in _speakers(old):
-            self.description += "; the LFE channel keeps only its bass"
-
-    def encode(self, frame: Any) -> list[Any]:
-        if (given := (frame.format.name, frame.rate, frame.layout.name)) == self._input:
-            return self._encode_resampled(frame)
-        packets = self._encode_resampled(None)  # the format of a broadcast can change at any time
-        layout = frame.layout if frame.layout.nb_channels == self.stream.channels else self.stream.layout
-        fill_gaps = {"async": "1"} if self._end is None else {"async": "1", "first_pts": str(round(self._end * frame.rate))}
-        self._resampler = av.AudioResampler("dbl", layout, self.stream.rate, FRAME_SIZE, options=fill_gaps)
-        self._input = given
-        return packets + self._encode_resampled(frame)
-
-    def flush(self) -> list[Any]:
-        return [*self._encode_resampled(None), *self.stream.encode(None)]
-
-    def _encode_resampled(self, frame: Any) -> list[Any]:
-        packets = []
-        for old in self._resampler.resample(frame):
-            new = av.AudioFrame.from_ndarray(old.to_ndarray(), "dbl", self.stream.layout)  # a resampler would mix channels to relabel them
-            new.rate, new.pts, new.time_base = old.rate, old.pts, Fraction(1, old.rate)
-            self._end = (old.time or 0) + old.samples / old.rate
-            packets += self.stream.encode(new)
-        return packets
-
-
-def _choose_codec(layout: av.AudioLayout, rate: int, format_name: str) -> tuple[str, str, int]:
-    """Returns the codec, layout and sample rate. For .mp4, it prefers what browsers play: AAC, then FLAC."""
-    count, speakers = layout.nb_channels, _speakers(layout)
-    unnamed = f"{count} channels"
-    if format_name == "mov":
-        return "pcm_s24le", unnamed if "channels" in layout.name else layout.name, rate
-    if count in AAC_LAYOUTS and rate in (av.Codec("aac", "w").audio_rates or ()):
-        aac_speakers = _speakers(av.AudioLayout(AAC_LAYOUTS[count]))
-        if "LFE" in aac_speakers:  # AAC keeps only the bass of this channel, so no other may take its place
-            fits = speakers == aac_speakers and rate >= MIN_RATE_FOR_LFE
-        else:
-            fits = speakers == aac_speakers or not speakers or count <= 2
-        if fits:
-            return "aac", AAC_LAYOUTS[count], rate
-    if count in FLAC_LAYOUTS:
-        return "flac", FLAC_LAYOUTS[count], rate
-    return "libopus", unnamed, OPUS_RATE
-
-
-def _speakers(layout: av.AudioLayout) -> list[str]:
-    """Side speakers count as back speakers, because formats disagree about which the surround speakers are."""
-    names = [channel.name for channel in layout.channels if channel.name != "NONE"]
-    return [{"SL": "BL", "SR": "BR"}.get(name, name) for name in names]
 
 
 def _is_known(track: Any) -> bool:

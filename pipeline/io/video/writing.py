@@ -1,10 +1,12 @@
-"""Writes a generated video that fits the one that it was made from: each frame at the same time, and with the same sound."""
+"""Writes a result that fits the footage that it was made from: in its format, with each frame at the same time, and with its sound."""
 
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import replace
 from fractions import Fraction
 from math import inf
-from pathlib import Path
+from pathlib import Path, PurePosixPath
+from typing import Any, SupportsFloat
 
 import av
 import numpy as np
@@ -12,25 +14,34 @@ from jaxtyping import UInt8
 
 from pipeline.errors import InputError
 from pipeline.io import outputs
-from pipeline.io.video import Video
+from pipeline.io.images.pixels import Picture
+from pipeline.io.images.stored import StoredImage
+from pipeline.io.recording import FrameFolder, Recording, read_video
+from pipeline.io.video import Video, planes, sound
+from pipeline.io.video.display import BT709
 from pipeline.io.video.encoding import encoding
+from pipeline.io.video.planes import H264, PRORES, UNSPECIFIED, Format
 from pipeline.io.video.sound import Sound
 from pipeline.progress import notice
 
 FORMATS = (".mp4", ".mov")
+
+NTSC = Fraction(1000, 1001)
+"""Rates such as 23.976 and 29.97 are short for 24 and 30 times this factor."""
 
 
 def write_video(
     path: str | Path,
     frames: Iterable[np.ndarray],
     *,
-    like: str | Path | Video | None = None,
-    frames_per_second: float | None = None,
+    like: str | Path | Recording | None = None,
+    frames_per_second: SupportsFloat | str | None = None,
     crf: int = 18,
 ) -> None:
     """Writes RGB frames as H.264 (.mp4) or ProRes (.mov), and says in the metadata that they are generated.
 
-    `like`: the video whose times and sound to use. `frames_per_second` replaces its times; the sound is left out if the length changes.
+    `like`: the video whose times, sound and colours to use. Frames of its size are written as this video plus their change.
+    `frames_per_second` replaces its times; the sound is left out if the length changes.
     `crf`: the quality of H.264; lower values give better and larger files. If this is interrupted, `path` does not change.
     """
     with writing_video(path, like=like, frames_per_second=frames_per_second, crf=crf) as append:
@@ -40,41 +51,128 @@ def write_video(
 
 @contextmanager
 def writing_video(
-    path: str | Path, *, like: str | Path | Video | None = None, frames_per_second: float | None = None, crf: int, generated: bool = True
-) -> Iterator[Callable[[UInt8[np.ndarray, "h w 3"]], None]]:
-    """Yields a function that appends a frame: see `write_video`."""
-    path, original = Path(path).expanduser(), Video(like) if isinstance(like, str | Path) else like
+    path: str | Path,
+    *,
+    like: str | Path | Recording | None = None,
+    frames_per_second: SupportsFloat | str | None = None,
+    crf: int,
+    generated: bool = True,
+    shows_original: bool = True,
+) -> Iterator[Callable[[Picture], None]]:
+    """Yields a function that appends a frame: see `write_video`. `shows_original`: false if the frames are no edit of `like`."""
+    path, original = Path(path).expanduser(), read_video(like) if isinstance(like, str | Path) else like
     outputs.require_file("write_video", path, FORMATS, [original.path] if original is not None else [])
-    if frames_per_second is not None and 0 < frames_per_second <= 1000:
-        rate = Fraction(frames_per_second).limit_denominator(1001)
-    elif frames_per_second is None and original is not None:
-        rate = original.frames_per_second
-    else:
-        raise InputError(f"{path} needs a frame rate: give another video as `like`, or `frames_per_second` above 0 and up to 1000")
+    rate = _rate(path, frames_per_second, original)
     with outputs.replacing(path) as unfinished, ExitStack() as stack:
-        seconds, sound = ([], None) if original is None else _times_and_sound(original, rate if frames_per_second else None, stack)
-        encode = stack.enter_context(
-            encoding(unfinished, rate, crf, generated=generated, prores=path.suffix.lower() == ".mov", seconds=seconds, sound=sound)
-        )
+        seconds, tracks = list[float](), None
+        if isinstance(original, Video):
+            seconds, tracks = _times_and_sound(original, None if frames_per_second is None else rate, stack)
         written = 0
+        encode: Callable[[Any], None]
+        convert: Callable[[Picture], Any]
 
-        def append(rgb: UInt8[np.ndarray, "h w 3"]) -> None:
-            nonlocal written
-            if rgb.shape[0] % 2 or rgb.shape[1] % 2:
-                notice(f"{path.name} repeats the last row or column of {rgb.shape[1]}x{rgb.shape[0]}, because video needs even sizes")
-            encode(rgb)
+        def append(rgb: Picture) -> None:
+            nonlocal written, encode, convert
+            if not written:  # the format depends on the size of the frames
+                format, convert = _conversion(path, original, rgb.shape[:2], shows_original)
+                encode = stack.enter_context(
+                    encoding(unfinished, rate, crf, generated=generated, format=format, seconds=seconds, sound=tracks)
+                )
+            encode(convert(rgb))
             written += 1
 
         yield append
         if original is not None and written != len(original):
             notice(f"{path} has {written} frames, but {original.path} has {len(original)}: they only match at the start")
-        elif sound:
-            sound.write_until(inf)
+        elif tracks:
+            tracks.write_until(inf)
+
+
+def _rate(path: Path, given: SupportsFloat | str | None, original: Recording | None) -> Fraction:
+    """`given` may be any kind of number, or a text such as 30000/1001."""
+    if given is None and original is not None:
+        return original.frames_per_second
+    with suppress(ValueError, ZeroDivisionError):
+        rate = Fraction(str(given))
+        ntsc = round(rate / NTSC) * NTSC
+        if 0 < rate <= 1000:
+            return ntsc if rate.denominator > 1 and abs(ntsc - rate) < 1e-5 * rate else rate.limit_denominator(1001)
+    raise InputError(f"{path} needs a frame rate: give another video as `like`, or `frames_per_second` above 0 and up to 1000")
+
+
+def _conversion(
+    path: Path, original: Recording | None, size: tuple[int, ...], shows_original: bool
+) -> tuple[Format, Callable[[Picture], Any]]:
+    """Returns the format of the result, and a function that prepares each frame for the encoder. `size`: height and width."""
+    is_prores = path.suffix.lower() == ".mov"
+    plain = PRORES if is_prores else H264
+    if size[0] % 2 or size[1] % 2:
+        notice(f"{path.name} repeats the last row or column of {size[1]}x{size[0]}, because video needs even sizes")
+    if original is None:
+        return plain, lambda rgb: rgb
+    source = original.format
+    is_edit = shows_original and size == (original.height, original.width)
+    for line in _lost_in_picture(original, is_prores=is_prores) if is_edit else ():
+        notice(line)
+    has_planes_to_keep = source.subsampling and (is_prores or not source.has_alpha)
+    has_more_than_rgb = is_prores and (source.bits > 8 or source.has_alpha)
+    if is_edit and (has_planes_to_keep or has_more_than_rgb):
+        result = source.as_prores() if is_prores else source.as_h264()
+        return result, _adding_changes(original, result)
+    primaries, transfer = (BT709 if tag == UNSPECIFIED else tag for tag in (source.primaries, source.transfer))
+    return replace(plain, primaries=primaries, transfer=transfer), lambda rgb: rgb
+
+
+def _adding_changes(original: Recording, result: Format) -> Callable[[Picture], Any]:
+    """Returns a function that takes the next frame after the edit, and returns that of `original` plus the change."""
+    has_planes = isinstance(original, Video) and original.format.subsampling
+    originals = original.decoded() if isinstance(original, Video) and has_planes else original.stored()
+
+    def convert(after: Picture) -> Any:
+        frame = next(originals, None)
+        if frame is None:  # the result is longer
+            after = result.display.as_stored(after) if result.display else after
+            return planes.edited_image(StoredImage.of(after), after, after, result)
+        if isinstance(original, Video) and has_planes:
+            return planes.edited_frame(frame, original.display.rgb(frame), after, original.format, result)
+        before, image = frame
+        return planes.edited_image(image, before, after, result)
+
+    return convert
+
+
+def losses(original: Recording, *, is_prores: bool) -> list[str]:
+    """Returns a sentence for each thing that a result cannot keep of this footage. Raises InputError if its sound is damaged."""
+    of_sound = sound.notices(original.path, prores=is_prores) if isinstance(original, Video) else []
+    return [*_lost_in_picture(original, is_prores=is_prores), *of_sound]
+
+
+def _lost_in_picture(original: Recording, *, is_prores: bool) -> Iterator[str]:
+    name, source = original.path.name, original.format
+    if isinstance(original, Video) and original.display.curve:
+        yield f"{name} is HDR ({original.display.curve}), but results are SDR, with 8 bits a colour"
+    elif source.bits > 8 and not is_prores:
+        yield f"{name} has more than 8 bits a colour, but an .mp4 file gets 8: `vid2vid synthesize` keeps more in .mov or PNG files"
+    if source.has_alpha and not is_prores:
+        yield f"{name} has an alpha channel, but an .mp4 file shows it on black: `vid2vid synthesize` keeps it in .mov or PNG files"
+
+
+def saving_images(folder: Path, frames: Iterable[Picture], original: Recording | None, *, is_edit: bool) -> Iterator[Picture]:
+    """Yields the frames, and saves each as a PNG file. Those of a folder of frames keep their names.
+
+    `is_edit`: save the frames of `original` plus their change, which keeps their depth, alpha channel and colour profile.
+    """
+    originals = original.stored() if original is not None and is_edit else None
+    for t, rgb in enumerate(frames):
+        before, image = next(originals) if originals else (rgb, StoredImage.of(rgb))
+        name = PurePosixPath(original.files[t]).with_suffix(".png") if isinstance(original, FrameFolder) else f"{t:06d}.png"
+        image.with_change(before, rgb).save(folder / name)
+        yield rgb
 
 
 def _times_and_sound(original: Video, new_rate: Fraction | None, stack: ExitStack) -> tuple[list[float], Sound | None]:
     """Returns the times of the frames in the new file. They begin after 0 if the sound of the original begins earlier."""
-    source = stack.enter_context(av.open(str(original.path.absolute())))
+    source = stack.enter_context(av.open(str(original.path.absolute()), metadata_errors="replace"))
     starts = [float(track.start_time * track.time_base) for track in source.streams.audio if track.start_time and track.time_base]
     has_sound_from_zero = len(starts) < len(source.streams.audio)
     start = min([original.seconds[0], *(max(one, 0) for one in starts), *([0.0] if has_sound_from_zero else [])])

@@ -1,18 +1,20 @@
 """The model of an edit. It uses its keys where it recognizes their frames, and the network alone in any other video."""
 
 from collections.abc import Callable, Iterable, Iterator
-from itertools import islice, pairwise
+from itertools import islice
 
+import cv2
 import numpy as np
 
 from pipeline.clips import scene_cuts
-from pipeline.clips.edits.keys import Key
+from pipeline.clips.edits.keys import READER_ERROR, Key
 from pipeline.clips.edits.parts import Part, between
 from pipeline.conditions.condition import Usual
+from pipeline.conditions.finding import Finding
 from pipeline.errors import InputError
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture, resized
-from pipeline.io.video import Video
+from pipeline.io.recording import Recording
 from pipeline.io.video.writing import checked_frames
 from pipeline.progress import notice, track
 from pipeline.trained.edit.rendering import Look, render
@@ -23,9 +25,12 @@ from pipeline.trained.video_maps import rereadable
 THUMBNAIL = 128, 128
 MEAN_DIFFERENCE, LARGEST_DIFFERENCE = 2.5, 24
 """In levels of 255. Thumbnails of one frame differ by less, also after it has been compressed or scaled."""
+OFFSET_WEIGHT = 0.05
+"""A brighter frame differs a little, so that the right one is found in a fade."""
 
 
 class EditModel(Model):
+    is_edit = True
     takes_only_video = "it is an edit, which changes the frames of a video"
 
     def _translate(self, frames: Iterable[Picture], options: Options) -> Iterator[Picture]:
@@ -35,7 +40,7 @@ class EditModel(Model):
         look, keys = Look(self.generator.network, max(finding.width, finding.height)), self.folder.usual(self.kind)
         with arrays.temporary_folder() as temporary:
             frames = rereadable(frames, temporary)
-            shots, found = _survey(frames, keys, finding.scene_threshold)
+            shots, found = _survey(frames, keys, finding)
             if found:
                 notice(f"{len(found)} of the {len(keys['frames'])} keys are used, at frames {', '.join(map(str, sorted(found)))}")
             else:
@@ -58,28 +63,41 @@ class EditModel(Model):
         return self.translate(one["picture"] for one in self._checked(maps))
 
 
-def _survey(frames: Iterable[Picture], keys: Usual, threshold: float | None) -> tuple[list[range], dict[int, int]]:
+def _survey(frames: Iterable[Picture], keys: Usual, finding: Finding) -> tuple[list[range], dict[int, int]]:
     """Returns the shots of a video, and which key belongs to which of its frames."""
     wanted, differences = [resized(rgb, THUMBNAIL).astype(np.float32) for rgb in keys.get("source", ())], list[list[float]]()
 
     def compared() -> Iterator[Picture]:
-        for rgb in checked_frames(track(frames, "finding keys and cuts", len(frames) if isinstance(frames, Video) else None)):
+        for rgb in checked_frames(track(frames, "finding keys and cuts", len(frames) if isinstance(frames, Recording) else None)):
             thumbnail = resized(rgb, THUMBNAIL)
-            each = [np.abs(key - thumbnail) for key in wanted]
-            differences.append([one.mean() if one.mean() < MEAN_DIFFERENCE and one.max() < LARGEST_DIFFERENCE else np.inf for one in each])
+            differences.append([_difference(key, thumbnail) for key in wanted])
             yield rgb
 
-    cuts = scene_cuts.shots(compared(), threshold or np.inf)
+    cuts = scene_cuts.shots(compared(), finding.scene_threshold or np.inf, ignore_flashes=finding.ignore_flashes)
     found = {}
     for number, of_key in enumerate(np.transpose(differences)):
         if np.isfinite(of_key.min()):
             equal = np.flatnonzero(of_key == of_key.min())  # several, if frames are repeated
             found[int(equal[np.abs(equal - keys["frames"][number]).argmin()])] = number
-    return [range(*ends) for ends in pairwise([0, *cuts, len(differences)])], found
+    return scene_cuts.between(cuts, len(differences)), found
+
+
+def _difference(key: np.ndarray, frame: Picture) -> float:
+    """Compares the thumbnail of the frame of a key with another one. Returns infinity if they show different frames.
+
+    The frame of the key may have been read too dark, and with other colours at edges: see `source.accurate_colours`.
+    """
+    difference = frame - key
+    offset = difference.mean(axis=(0, 1)).clip(0, READER_ERROR)
+    mean = float(np.abs(difference - offset).mean())
+    largest = np.abs(cv2.cvtColor(difference, cv2.COLOR_RGB2GRAY)).max()
+    if mean >= MEAN_DIFFERENCE or largest >= LARGEST_DIFFERENCE:
+        return np.inf
+    return mean + OFFSET_WEIGHT * float(offset.mean())
 
 
 def _reader(frames: Iterable[Picture]) -> Callable[[range], Iterable[Picture]]:
-    if isinstance(frames, Video):
+    if isinstance(frames, Recording):
         return frames.read
     if hasattr(frames, "__getitem__"):
         return lambda span: (np.asarray(frames[t]) for t in span)

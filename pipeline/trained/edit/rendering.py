@@ -17,11 +17,11 @@ from jaxtyping import Float32
 
 from models.edit_network import EditNetwork
 from pipeline.clips.edits import motion
-from pipeline.clips.edits.keys import Key, strength
+from pipeline.clips.edits.keys import Key
 from pipeline.clips.edits.motion import Flow, Grey, Share, warped
 from pipeline.clips.edits.parts import Part
 from pipeline.conditions.tensors import frames_to_tensor
-from pipeline.io.images.pixels import Picture, as_levels, fitting_size, resized
+from pipeline.io.images.pixels import Picture, as_levels, fitting_size, resized, strength
 from pipeline.progress import track
 
 Change = Float32[np.ndarray, "_ _ 3"]

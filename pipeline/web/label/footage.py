@@ -32,7 +32,9 @@ class Frames:
 
 class _Sequence:
     def __init__(self, item: Item, root: Path) -> None:
-        self.item, self.root, self.video = item, root, Video(root / item.files[0]) if item.kind == "videos" else None
+        self.item, self.root = item, root
+        accurate = item.parameters.get("accurate_colours", False)
+        self.video = Video(root / item.files[0], accurate=accurate) if item.kind == "videos" else None
 
     def __len__(self) -> int:
         return len(self.item.files if self.video is None else self.video)

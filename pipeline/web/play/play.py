@@ -84,6 +84,9 @@ def export(model: str, folder: Path, onnx: bool, size: str | None, licence: str 
         name = found.name
         pretrained.export(model, folder)
         if found.entry and isinstance(found.entry.source, params.Edit):
+            if licence:
+                with outputs.replacing(folder / "README.md") as card:
+                    card.write_text(model_card.of_edit(name, licence), encoding="utf-8")
             print(f"{folder} is ready. It holds the keys, so whoever gets it can see these frames of your footage.")
         elif found.entry and paths.stage(name, "clips").is_dir():
             model_card.write(name, TrainedGenerator(folder, "cpu").kind, folder, licence)

@@ -7,15 +7,21 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from pipeline.clips.edits.keys import TO_709, read_key, read_keys
+from pipeline.clips.edits.key_files import find_keys, read_key
+from pipeline.clips.edits.keys import TO_709, Key
 from pipeline.clips.edits.parts import between, worst_covered
-from pipeline.clips.edits.recording import Recording, files_of
 from pipeline.errors import InputError
 from pipeline.io import folders, video
 from pipeline.io.images.pixels import as_levels
+from pipeline.io.recording import frame_at, read_video
 from tests.pipeline.clips.edits.scene import HEIGHT, RED, WIDTH, painted, passing, save, wall
+from tests.pipeline.io.images.linear_light import save_linear
 
 FRAMES = passing(wall(0, 8), 8)
+
+
+def key_in(path: Path, frame: np.ndarray = FRAMES[0]) -> Key:
+    return read_key(path, read_video(save(path.parent / "frames", [frame])), 0).key
 
 
 def as_layer(path: Path, rgb: np.ndarray) -> None:
@@ -33,27 +39,86 @@ WAYS = {
     "smaller.png": lambda path, rgb: Image.fromarray(rgb).resize((WIDTH // 2, HEIGHT // 2)).save(path),
     "other colours.png": lambda path, rgb: Image.fromarray(as_levels(rgb @ TO_709.T + 1)).save(path),
     "layer.png": as_layer,
+    "linear.png": save_linear,
+    "stretched.png": lambda path, rgb: Image.fromarray(rgb).resize((WIDTH + 12, HEIGHT + 4)).save(path),
 }
 
 
 @pytest.mark.parametrize("name", WAYS)
 def test_a_key_has_the_edit_and_nothing_else(tmp_path, name):
     WAYS[name](tmp_path / name, FRAMES[0])
-    assert not read_key(tmp_path / name, FRAMES[0]).changed.any()
+    assert not key_in(tmp_path / name).changed.any()
     WAYS[name](tmp_path / name, painted(FRAMES[0]))
-    key = read_key(tmp_path / name, FRAMES[0])
+    key = key_in(tmp_path / name)
     np.testing.assert_allclose(key.edited[35:45, 85:95].mean(axis=(0, 1)), RED, atol=22 if name.startswith("other") else 3)
     np.testing.assert_array_equal(key.edited[:, :50], FRAMES[0][:, :50])
 
 
+GENTLE = {
+    "warmer": lambda rgb: rgb + np.array([2, 0, -2]),
+    "one level brighter": lambda rgb: rgb + 1,
+    "exposure": lambda rgb: rgb * 1.03,
+    "contrast": lambda rgb: 128 + (rgb - 128) * 1.05,
+    "saturation": lambda rgb: rgb + 0.2 * (rgb - rgb.mean(axis=-1, keepdims=True)),
+    "sharper": lambda rgb: 1.5 * rgb - 0.5 * cv2.GaussianBlur(rgb, (0, 0), 2),
+}
+
+
+@pytest.fixture
+def shot(tmp_path) -> video.Video:
+    video.write_mp4(tmp_path / "shot.mp4", FRAMES, "25/1", 10)
+    return video.Video(tmp_path / "shot.mp4")
+
+
+@pytest.mark.parametrize("edit", GENTLE)
+def test_a_lossless_key_is_used_as_it_is_however_gentle(tmp_path, shot, edit):
+    saved = as_levels(GENTLE[edit](frame_at(shot, 0).astype(np.float32)))
+    Image.fromarray(saved).save(tmp_path / "0.png")
+    np.testing.assert_array_equal(read_key(tmp_path / "0.png", shot, 0).key.edited, saved)
+
+
+def test_a_key_of_the_inaccurate_reader_does_not_darken_the_frame(tmp_path, shot):
+    frame, dark = frame_at(shot, 0), frame_at(shot.with_other_reader(), 0)
+    Image.fromarray(dark).save(tmp_path / "0.png")
+    assert not read_key(tmp_path / "0.png", shot, 0).key.changed.any()
+    Image.fromarray(painted(dark)).save(tmp_path / "0.png")
+    edited, is_paint = read_key(tmp_path / "0.png", shot, 0).key.edited, (painted(dark) != dark).any(axis=-1)
+    np.testing.assert_array_equal(edited[~is_paint], frame[~is_paint])
+    assert np.abs(edited[is_paint] - np.array(RED)).max() <= 3
+
+
+@pytest.mark.parametrize(
+    ("scale", "shift", "said", "psnr"), [(1, (2, 1), "shifted by (2.0, 1.0) pixels", 60), (1.03, (-3, -1), "% in height", 45)]
+)
+def test_a_key_beside_its_frame_is_aligned(tmp_path, scale, shift, said, psnr):
+    matrix = np.array([[scale, 0, shift[0]], [0, scale, shift[1]]], np.float32)
+    moved = cv2.warpAffine(painted(FRAMES[0]), matrix, (WIDTH, HEIGHT), flags=cv2.INTER_CUBIC, borderMode=cv2.BORDER_REFLECT)
+    Image.fromarray(moved).save(tmp_path / "0.png")
+    file = read_key(tmp_path / "0.png", read_video(save(tmp_path / "frames", FRAMES)), 0)
+    assert said in file.notices[0] and cv2.PSNR(file.key.edited[55:], FRAMES[0][55:]) > psnr
+    assert (np.abs(file.key.edited[31:50, 81:100] - np.array(RED)) < 25).all()
+
+
+@pytest.mark.parametrize("name", ["frame_0005_v2.png", "0005 (1).png", "shot_5_00001_.png", "v2_0005.png"])
+def test_of_several_numbers_the_content_decides(tmp_path, shot, name):
+    Image.fromarray(painted(frame_at(shot, 5))).save(tmp_path / name)
+    assert find_keys(tmp_path, [name], shot) == ({5: tmp_path / name}, [])
+
+
+def test_a_key_with_float_colours_is_refused_with_the_reason(tmp_path):
+    cv2.imwrite(str(tmp_path / "0.tif"), FRAMES[0] / np.float32(255), [cv2.IMWRITE_TIFF_COMPRESSION, 1])
+    with pytest.raises(InputError, match="floating-point colours.* save it with 8 or 16 bits"):
+        key_in(tmp_path / "0.tif")
+
+
 def test_a_dark_grey_key_of_16_bits_stays_dark(tmp_path):
     cv2.imwrite(str(tmp_path / "0.png"), np.full((HEIGHT, WIDTH), 20 * 257, np.uint16))
-    assert read_key(tmp_path / "0.png", FRAMES[0]).edited.max() == 20
+    assert key_in(tmp_path / "0.png").edited.max() == 20
 
 
 def keys_of(root: Path, keys: dict[int, np.ndarray], first: int = 0) -> tuple[list[int], str]:
-    recording = Recording(root / "shot", files_of(folders.files(save(root / "shot", FRAMES, first))))
-    found, notices = read_keys(root / "keys", folders.files(save(root / "keys", keys)), recording)
+    recording = read_video(save(root / "shot", FRAMES, first))
+    found, notices = find_keys(root / "keys", folders.files(save(root / "keys", keys)), recording)
     return sorted(found), " | ".join(notices)
 
 
@@ -65,9 +130,10 @@ def test_keys_count_as_the_files_of_the_frames_do(tmp_path):
     ("keys", "used", "said"),
     [
         ({0: FRAMES[0], 5: painted(FRAMES[5])}, [5], "not edited: take2_0000.png"),
-        ({3: painted(FRAMES[2])}, [3], "take2_0003.png fits frame 2 better than 3"),
+        ({5: painted(FRAMES[4])}, [5], "take2_0005.png fits frame 4 better than 5"),
+        ({0: painted(FRAMES[7])}, [0], "take2_0000.png fits frame 7 better than 0"),
         ({3: wall(1, 0)}, [3], "does not look like frame 3"),
-        ({8: painted(FRAMES[7])}, [], "take2_0008.png is left out: the last number in its name must be a frame, 0 to 7"),
+        ({8: painted(FRAMES[7])}, [], "take2_0008.png is left out: a number in its name must be a frame, 0 to 7"),
     ],
 )
 def test_notices_name_doubtful_keys(tmp_path, keys, used, said):

@@ -3,7 +3,7 @@ from random import Random
 
 import pytest
 
-from pipeline.clips.sources.file_order import in_order, recordings, two_for_one_number
+from pipeline.io.file_order import in_order, recordings, two_for_one_number
 
 TIMES = [datetime(2024, 5, 1, 12, 58, 50) + timedelta(milliseconds=66.7 * t) for t in range(300)]
 

@@ -1,0 +1,73 @@
+"""An image as its file stores it, so that an edit can change some pixels and leave all others exactly as they are."""
+
+import struct
+import zlib
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+import cv2
+import numpy as np
+from jaxtyping import Float32, UInt, UInt8
+
+from pipeline.io.images.colour_profiles import MatrixProfile
+from pipeline.io.images.pixels import Picture, as_levels
+
+PNG_HEADER = 33
+"""The length of the signature and the first chunk of a PNG file, in bytes."""
+
+
+@dataclass(frozen=True)
+class StoredImage:
+    values: UInt[np.ndarray, "h w 3"]
+    """RGB with 8 or 16 bits, not multiplied by alpha."""
+    alpha: UInt[np.ndarray, "h w"] | None
+    per_level: float
+    """The step of `values` that is one level of 255."""
+    profile: MatrixProfile | None = None
+
+    @classmethod
+    def of(cls, channels: UInt[np.ndarray, "h w channels"], profile: MatrixProfile | None = None) -> "StoredImage":
+        """Takes RGB or RGBA."""
+        alpha = channels[..., 3] if channels.shape[2] == 4 else None
+        return cls(channels[..., :3], alpha, np.iinfo(channels.dtype).max / 255, profile)
+
+    def colours(self) -> Float32[np.ndarray, "h w 3"]:
+        """Returns sRGB in levels of 255, neither rounded nor clipped."""
+        levels = self.values / np.float32(self.per_level)
+        return 255 * self.profile.to_srgb(levels / 255) if self.profile else levels
+
+    def opacity(self) -> Float32[np.ndarray, "h w"] | None:
+        """From 0 to 1."""
+        return None if self.alpha is None else self.alpha / np.float32(np.iinfo(self.alpha.dtype).max)
+
+    def in_8_bits(self) -> tuple[Picture, UInt8[np.ndarray, "h w"] | None]:
+        opacity = self.opacity()
+        return as_levels(self.colours()), None if opacity is None else as_levels(255 * opacity)
+
+    def with_change(self, before: Picture, after: Picture) -> "StoredImage":
+        """Adds the change of an edit. `before` is this image as it was read: in sRGB, and black where it is transparent."""
+        change = without_black(after, self.opacity()) - without_black(before, self.opacity())
+        colours = self.colours() + change
+        levels = 255 * self.profile.from_srgb(colours / 255) if self.profile else colours
+        values = np.rint(levels * self.per_level).clip(0, np.iinfo(self.values.dtype).max).astype(self.values.dtype)
+        return replace(self, values=np.where(change.any(axis=-1, keepdims=True), values, self.values))
+
+    def save(self, path: Path) -> None:
+        """Writes a PNG file."""
+        bgr = self.values[..., ::-1]
+        channels = bgr if self.alpha is None else np.dstack([bgr, self.alpha])
+        content = cv2.imencode(".png", channels, [cv2.IMWRITE_PNG_COMPRESSION, 3])[1].tobytes()
+        if self.profile:
+            chunk = b"iCCP" + b"profile\0\0" + zlib.compress(self.profile.data)
+            framed = struct.pack(">I", len(chunk) - 4) + chunk + struct.pack(">I", zlib.crc32(chunk))
+            content = content[:PNG_HEADER] + framed + content[PNG_HEADER:]
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_bytes(content)
+
+
+def without_black(rgb: Picture, opacity: Float32[np.ndarray, "h w"] | None) -> Float32[np.ndarray, "h w 3"]:
+    """Returns the colours of a transparent image that is shown on black. They are 0 where nothing of it is seen."""
+    if opacity is None:
+        return rgb.astype(np.float32)
+    colours = np.divide(rgb, opacity[..., None], out=np.zeros(rgb.shape, np.float32), where=opacity[..., None] > 0)
+    return np.minimum(colours, 255)

@@ -1,0 +1,93 @@
+"""Footage at its own size and rate: a video, or a folder of its frames. Any part of it can be read."""
+
+import re
+from collections.abc import Iterator, Sequence
+from fractions import Fraction
+from pathlib import Path, PurePosixPath
+
+from pipeline.errors import InputError
+from pipeline.io import folders, images
+from pipeline.io.file_order import in_order
+from pipeline.io.images.files import by_folder
+from pipeline.io.images.pixels import Picture
+from pipeline.io.images.stored import StoredImage
+from pipeline.io.video import Video
+from pipeline.io.video.files import VIDEOS
+from pipeline.io.video.planes import Format
+
+USUAL_RATE = 25
+"""The frames per second of a folder, unless a setting or option says otherwise."""
+
+
+class FrameFolder:
+    """Images with the interface of a `Video`."""
+
+    frames_per_second = Fraction(USUAL_RATE)
+
+    def __init__(self, path: Path, files: Sequence[str], *, accurate: bool = True) -> None:
+        """`files` are in order, and relative to `path`. `accurate`: see `images.ImageSequence`."""
+        self.path, self.files, self.accurate = path, files, accurate
+        self._images = images.ImageSequence([path / file for file in files], accurate=accurate)
+        self.size = self.width, self.height = images.read_size(path / files[0])
+        self.bits = 16 if images.is_deep(path / files[0]) else 8
+        named = [numbers[-1] for file in files if (numbers := numbers_in(file))]
+        self.numbers: Sequence[int] = named if len(set(named)) == len(files) else range(len(files))
+        """The number of each frame for people: that in the name of its file, if they all differ."""
+
+    @property
+    def format(self) -> Format:
+        return Format(self.bits, subsampling=None, has_alpha=self._images.stored(0).alpha is not None)
+
+    def __len__(self) -> int:
+        return len(self.files)
+
+    def __iter__(self) -> Iterator[Picture]:
+        return self.read(range(len(self)))
+
+    def read(self, frames: range) -> Iterator[Picture]:
+        for t, rgb in enumerate(self._images.read(frames), start=frames.start):
+            if rgb.shape[:2] != (self.height, self.width):
+                raise InputError(f"{self.files[t]}: is {rgb.shape[1]}x{rgb.shape[0]}, but the first frame is {self.width}x{self.height}")
+            yield rgb
+
+    def stored(self) -> Iterator[tuple[Picture, StoredImage]]:
+        """Yields each frame, and the same as its file stores it."""
+        return ((rgb, self._images.stored(t)) for t, rgb in enumerate(self))
+
+    def __repr__(self) -> str:
+        return f"<folder {self.path}: {len(self)} frames of {self.width}x{self.height}>"
+
+
+Recording = Video | FrameFolder
+
+
+def read_video(path: str | Path) -> Recording:
+    """Opens a video, or a folder with its frames. Iterate over the result to get RGB frames: uint8, height x width x 3."""
+    path = Path(path).expanduser()
+    return open_recording(path, files_of(folders.files(path))) if path.is_dir() else Video(path)
+
+
+def open_recording(root: Path, files: Sequence[str], *, accurate: bool = True) -> Recording:
+    """`files` are those of `files_of`, relative to `root`. `accurate`: the setting `source.accurate_colours`."""
+    if not files:
+        raise InputError(f"{root}: must have one video, or the frames of one as images")
+    if PurePosixPath(files[0]).suffix.lower() in VIDEOS:
+        return Video(root / files[0], accurate=accurate)
+    return FrameFolder(root, files, accurate=accurate)
+
+
+def files_of(names: list[str]) -> list[str]:
+    """Returns the images among these files in their order, or else the only video. Subfolders count if there are no other images."""
+    groups = by_folder(names, ".")
+    pictures = [file for folder in (["."] if "." in groups else sorted(groups)) for file in in_order(groups[folder])]
+    videos = [name for name in names if PurePosixPath(name).suffix.lower() in VIDEOS]
+    return pictures or (videos if len(videos) == 1 else [])
+
+
+def frame_at(recording: Recording, t: int) -> Picture:
+    return next(recording.read(range(t, t + 1)))
+
+
+def numbers_in(name: str) -> list[int]:
+    """Returns the numbers in the name of a file."""
+    return [int(digits) for digits in re.findall(r"\d+", PurePosixPath(name).stem)]

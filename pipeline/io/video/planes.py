@@ -1,0 +1,179 @@
+"""Adds an edit to frames in the format of their video. Only the change is converted from RGB, so other pixels stay as they were decoded.
+
+A frame has three planes: luma, and two planes of chroma, which may be smaller. Here they are floats in levels of 255, whatever the
+depth and range of the video: luma from 0 for black to 255 for white, and chroma around 0.
+"""
+
+from dataclasses import dataclass, replace
+from typing import Any
+
+import av
+import cv2
+import numpy as np
+from av.video.reformatter import ColorRange
+from jaxtyping import Float32
+
+from pipeline.io.images.deep import in_16_bits
+from pipeline.io.images.pixels import Picture, painted_share, resized, with_change
+from pipeline.io.images.stored import StoredImage, without_black
+from pipeline.io.video.display import BT709, UNKNOWN, Display, is_yuv
+
+Plane = Float32[np.ndarray, "_ _"]
+
+UNSPECIFIED, BT601 = 2, 6
+"""Numbers of standards in video files (ITU-T H.273)."""
+
+RED_AND_BLUE = {BT709: (0.2126, 0.0722), 4: (0.3, 0.11), 5: (0.299, 0.114), BT601: (0.299, 0.114), 7: (0.212, 0.087), 9: (0.2627, 0.0593)}
+"""Number of a matrix -> the weights of red and blue in luma."""
+
+SUBSAMPLING = {(1, 1): "444", (2, 1): "422", (2, 2): "420"}
+"""How many columns and rows of luma share their chroma -> the name of that."""
+
+ROUNDING = 0.6
+"""In levels. A plane differs by at most this much from the same frame in 8-bit RGB, unless that has clipped or interpolated it."""
+
+
+@dataclass(frozen=True)
+class Format:
+    """How a video stores its frames."""
+
+    bits: int = 8
+    subsampling: str | None = "420"
+    """A value of SUBSAMPLING. None = the frames have no planes that a result could keep: they are RGB, grey or HDR."""
+    has_alpha: bool = False
+    is_full_range: bool = False
+    matrix: int = BT709
+    primaries: int = BT709
+    transfer: int = BT709
+    """Numbers of standards. Players guess if one is unspecified."""
+    display: Display | None = None
+    """The orientation and the shape of the pixels; None = upright and square."""
+
+    @classmethod
+    def of(cls, frame: Any, stream: Any, display: Display) -> "Format":
+        if display.curve:  # HDR is read as BT.709
+            return cls(subsampling=None)
+        # A frame of ProRes has 0 if only the container says it.
+        primaries = frame.color_primaries or stream.codec_context.color_primaries or UNSPECIFIED
+        transfer = frame.color_trc or stream.codec_context.color_trc or UNSPECIFIED
+        rgb = cls(frame.format.components[0].bits, None, display.has_alpha, primaries=primaries, transfer=transfer)
+        if not is_yuv(frame):
+            return rgb
+        luma, chroma = frame.format.components[:2]
+        shared = round(luma.width / chroma.width), round(luma.height / chroma.height)
+        return replace(
+            rgb,
+            subsampling=SUBSAMPLING.get(shared, "422"),
+            is_full_range=frame.color_range == ColorRange.JPEG or frame.format.name.startswith("yuvj"),
+            matrix=UNSPECIFIED if frame.colorspace in UNKNOWN else frame.colorspace,
+            display=display,
+        )
+
+    def as_h264(self) -> "Format":
+        """All players and browsers show 8 bits and 4:2:0."""
+        return replace(self, bits=8, subsampling="420", has_alpha=False)
+
+    def as_prores(self) -> "Format":
+        """ProRes 4444 if that keeps more, and otherwise ProRes 422 HQ. Neither has the full range."""
+        needs_4444 = self.has_alpha or self.subsampling in ("444", None)
+        return replace(self, bits=10, subsampling="444" if needs_4444 else "422", is_full_range=False)
+
+    @property
+    def is_prores(self) -> bool:
+        """For the format of a result."""
+        return self.bits == 10
+
+    @property
+    def has_full_chroma(self) -> bool:
+        return self.subsampling == "444"
+
+    @property
+    def pixels(self) -> str:
+        """FFmpeg's name for the layout of the planes."""
+        return f"yuv{'a' * self.has_alpha}{self.subsampling}p" + (f"{self.bits}le" if self.bits > 8 else "")
+
+    def from_rgb(self) -> Float32[np.ndarray, "3 3"]:
+        """Returns the matrix that converts RGB to luma and chroma."""
+        guessed = self.display.colours if self.display else None
+        red, blue = RED_AND_BLUE.get(guessed or self.matrix, RED_AND_BLUE[BT601])
+        luma = np.array([red, 1 - red - blue, blue])
+        return np.array([luma, ((0, 0, 1) - luma) / (2 - 2 * blue), ((1, 0, 0) - luma) / (2 - 2 * red)], np.float32)
+
+    def codes(self) -> list[tuple[float, float]]:
+        """Returns for each plane the stored number that stands for 0, and the step that is one level. That of alpha goes from 0 to 1."""
+        scale, highest = 2 ** (self.bits - 8), 2**self.bits - 1
+        if self.is_full_range:
+            luma, chroma = (0, highest / 255), (128 * scale, highest / 255)
+        else:
+            luma, chroma = (16 * scale, 219 * scale / 255), (128 * scale, 224 * scale / 255)
+        return [luma, chroma, chroma, (0, highest)][: 3 + self.has_alpha]
+
+
+H264 = Format()
+PRORES = H264.as_prores()
+
+
+def edited_frame(frame: Any, before: Picture, after: Picture, source: Format, result: Format) -> Any:
+    """Returns a decoded frame plus the change from `before` to `after`, in the format `result`. `before` is the frame as it was read."""
+    assert source.display
+    before, after = source.display.as_stored(before), source.display.as_stored(after)
+    return _edited(_read_planes(frame, source), before, after, result)
+
+
+def edited_image(image: StoredImage, before: Picture, after: Picture, result: Format) -> Any:
+    """Like `edited_frame`, for RGB footage."""
+    planes = list(cv2.split(cv2.transform(image.colours(), result.from_rgb())))
+    if result.has_alpha:
+        opacity = image.opacity()
+        planes.append(np.ones_like(planes[0]) if opacity is None else opacity)
+    return _edited(planes, before, after, result)
+
+
+def _edited(planes: list[Plane], before: Picture, after: Picture, result: Format) -> Any:
+    alpha = planes[3] if result.has_alpha else None
+    old, new = (with_even_size(without_black(rgb, alpha)) for rgb in (before, after))
+    painted = painted_share(new - old)
+    old_planes, new_planes = (cv2.split(cv2.transform(rgb, result.from_rgb())) for rgb in (old, new))
+    frame = av.VideoFrame(old.shape[1], old.shape[0], result.pixels)
+    for number, (zero, step) in enumerate(result.codes()):
+        stored = _numbers(frame.planes[number], result)
+        size = stored.shape[::-1]
+        plane = resized(with_even_size(planes[number]) if planes[number].shape == before.shape[:2] else planes[number], size)
+        if number < 3:
+            plane = with_change(
+                plane, resized(old_planes[number], size), resized(new_planes[number], size), resized(painted, size), ROUNDING
+            )
+        stored[:] = np.rint(plane * step + zero).clip(0, 2**result.bits - 1)
+    return frame
+
+
+def as_image(frame: Any, rgb: Picture, display: Display, source: Format) -> StoredImage:
+    """Returns a decoded frame as it is shown, with its alpha channel, and with 16 bits if it has more than 8. `rgb`: as it was read."""
+    if source.bits <= 8 and not source.has_alpha:
+        return StoredImage.of(rgb)
+    if source.subsampling:
+        planes = _read_planes(frame, replace(source, subsampling="444"))
+        colours = cv2.transform(cv2.merge(planes[:3]), np.linalg.inv(source.from_rgb())) / 255
+        channels = np.rint(65535 * np.dstack([colours, *planes[3:]]).clip(0, 1)).astype(np.uint16)
+    else:
+        channels = in_16_bits(frame)[..., : 3 + source.has_alpha]
+    shown = display.upright(resized(channels, (display.stretched or display.width, display.height)))
+    return StoredImage.of(shown if source.bits > 8 else np.rint(shown / 257).astype(np.uint8))
+
+
+def with_even_size(image: np.ndarray) -> np.ndarray:
+    """Video needs even sizes. If one is odd, the last row or column is repeated."""
+    height, width = image.shape[:2]
+    return cv2.copyMakeBorder(image, 0, height % 2, 0, width % 2, cv2.BORDER_REPLICATE) if height % 2 or width % 2 else image
+
+
+def _read_planes(frame: Any, format: Format) -> list[Plane]:
+    planar = frame if frame.format.name.replace("yuvj", "yuv") == format.pixels else frame.reformat(format=format.pixels)
+    stored = (_numbers(plane, format).astype(np.float32) for plane in planar.planes)
+    return [(numbers - zero) / step for numbers, (zero, step) in zip(stored, format.codes(), strict=True)]
+
+
+def _numbers(plane: Any, format: Format) -> np.ndarray:
+    """Returns the memory of a plane of PyAV as an array, without the padding of its rows."""
+    rows = np.frombuffer(plane, np.dtype("<u2" if format.bits > 8 else "u1")).reshape(plane.height, -1)
+    return rows[:, : plane.width]
