@@ -64,7 +64,7 @@ def likeliest_numbers(name: str) -> list[int]:
     """Returns the numbers in a name: that after `frame` first, then those with the most digits, and of these the last one first."""
     stem = Path(name).stem
     after_frame = re.findall(r"frame[ _.-]?(\d+)", stem, re.IGNORECASE)
-    by_length = sorted(reversed(re.findall(r"\d+", stem)), key=len, reverse=True)
+    by_length = sorted(re.findall(r"\d+", stem), key=len)[::-1]
     return list(dict.fromkeys(map(int, [*after_frame, *by_length])))
 
 

@@ -72,7 +72,7 @@ def properties(path: Path, frames_per_second: float | None = None) -> VideoPrope
     times = _read_times(path)
     with _open(path) as (container, stream):
         first = _first(path, _decode(container, stream))
-        selected = timing.select(path, times, frames_per_second, first.key_frame)
+        selected = timing.select(path, times, frames_per_second, first)
         height, width = Display.of(first, stream).size
     rate = f"{selected.rate.numerator}/{selected.rate.denominator}"
     return VideoProperties(sum(selected.copies), height, width, rate, selected.rate_varies)
@@ -96,7 +96,7 @@ class Video:
         times = _read_times(self.path)
         with _open(self.path) as (container, stream):
             first = _first(self.path, _decode(container, stream))
-            selected = timing.select(self.path, times, None, first.key_frame, as_filmed=True)
+            selected = timing.select(self.path, times, None, first, as_filmed=True)
             self.display = _display(self.path, first, stream)
             self.format = Format.of(first, stream, self.display)
         self.height, self.width = self.display.size
@@ -174,7 +174,7 @@ def _selected(path: Path, frames_per_second: float | None, *, as_filmed: bool) -
     with _open(path) as (container, stream):
         decoded = _decode(container, stream)
         first = _first(path, decoded)
-        selected = timing.select(path, times, frames_per_second, first.key_frame, as_filmed=as_filmed)
+        selected = timing.select(path, times, frames_per_second, first, as_filmed=as_filmed)
         for change in selected.changes:
             notice(f"{path}: {change}")
         display = _display(path, first, stream)

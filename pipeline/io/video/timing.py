@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 
 import av
 import numpy as np
+from av.video.frame import PictureType
 
 from pipeline.errors import InputError
 
@@ -166,13 +167,14 @@ def _duration(stream: Any) -> float:
     return int(written[1]) * 3600 + int(written[2]) * 60 + float(written[3]) if written else 0.0
 
 
-def select(path: Path, times: Times, frames_per_second: float | None, starts_with_keyframe: bool, *, as_filmed: bool = False) -> Selection:
+def select(path: Path, times: Times, frames_per_second: float | None, first: Any, *, as_filmed: bool = False) -> Selection:
     """Selects the frames nearest in time. Without `frames_per_second`, all frames are used if the frame rate is constant.
 
-    `starts_with_keyframe`: whether the first frame that can be decoded is a keyframe. `as_filmed`: use each frame once, even
-    if the frame rate varies.
+    `first`: the first frame that can be decoded. `as_filmed`: use each frame once, even if the frame rate varies.
     """
-    lost = times.before_keyframe if starts_with_keyframe else 0
+    lost = times.before_keyframe if first.key_frame else 0
+    if first.pict_type == PictureType.P and first.time is not None:  # with intra refresh, the first frames only build the picture up
+        lost = sum(time < first.time - TIME_TOLERANCE for time in times.seconds)
     selection = _select(path, times.seconds[lost:], times.rates, frames_per_second, as_filmed)
     changes = []
     if lost:

@@ -50,7 +50,7 @@ def overlap(one: Face, other: Face) -> float:
 
 def test_real_face_is_detected_at_any_size_and_angle(shared_data):
     """The box was measured by hand."""
-    frame = next(video.frames(shared_data / "clips/face/face_talk_512x480.mp4"))
+    frame = next(video.frames(shared_data / "clips/face/face_talk_512x480.mp4", accurate=False))
     turned = cv2.warpAffine(frame, cv2.getRotationMatrix2D((240, 240), -20, 1), (480, 480))
     (upright,), nobody, (tilted,) = detect_faces([frame, np.zeros_like(frame), turned], 1).values()
     assert overlap(upright, Face(125.0, 90.0, 354.0, 405.0)) > 0.85

@@ -151,6 +151,14 @@ def test_any_frame_of_a_video_without_complete_keyframes_is_read(tmp_path):
     source = footage(tmp_path / "in.mp4", "libx264", "yuv420p", options=options, frames=passing(wall(1, 30), 30))
     np.testing.assert_array_equal([next(source.read(range(t, t + 1))) for t in (9, 17, 29)], [list(source)[t] for t in (9, 17, 29)])
 
+    with av.open(str(source.path)) as whole, av.open(str(tmp_path / "later.mp4"), "w") as later:  # a recording that begins in the middle
+        stream = later.add_stream_from_template(whole.streams.video[0])
+        for packet in list(whole.demux(video=0))[8:-1]:
+            packet.stream = stream
+            later.mux(packet)
+    later = Video(tmp_path / "later.mp4")
+    assert len(later) > 10 and cv2.PSNR(np.vstack(list(later)[-5:]), np.vstack(list(source)[-5:])) > 40
+
 
 @pytest.mark.parametrize(
     ("given", "rate"), [(np.float32(25), "25"), ("25", "25"), (23.976, "24000/1001"), (12.5, "25/2"), (29.97, "30000/1001")]
