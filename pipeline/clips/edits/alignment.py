@@ -107,7 +107,7 @@ def _scale_and_shift(saved: Picture, frame: Picture) -> tuple[Float32[np.ndarray
         centre = np.array(wanted.shape[::-1], np.float32) / 2
         scale = matrix.diagonal().copy()
         small_shift = matrix[:, :2] @ centre + matrix[:, 2] - scale * centre
-        shift = (small_shift - (1 - scale) * origin) / shrunk
+        shift = ((small_shift - (1 - scale) * origin) / shrunk).astype(np.float32)
         if max(frame.shape) <= side:
             break
     return scale, shift

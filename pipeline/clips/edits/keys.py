@@ -94,7 +94,7 @@ def on_other_reading(frame: Picture, before: Picture, after: Picture) -> Picture
 
 def equal_share(one: Picture, other: Picture) -> float:
     """Returns the share of the pixels that are exactly equal."""
-    return float(cv2.inRange(cv2.absdiff(one, other), (0, 0, 0), (0, 0, 0)).mean() / 255)
+    return float(cv2.inRange(cv2.absdiff(one, other), np.zeros(3), np.zeros(3)).mean() / 255)
 
 
 def with_margin(changed: Bool[np.ndarray, "h w"]) -> UInt8[np.ndarray, "h w"]:
