@@ -17,13 +17,13 @@ import numpy as np
 from benchmarks.measure import print_table
 from pipeline import paths, visualize
 from pipeline.__main__ import main as vid2vid
-from pipeline.clips.edits.keys import Key
-from pipeline.clips.edits.parts import Part, between
+from pipeline.editing.keys import Key
+from pipeline.editing.look import Change, Look, render
+from pipeline.editing.parts import Part, between
 from pipeline.evaluation.edit_scores import NEAR_KEY, flicker
 from pipeline.evaluation.metric_names import REAL, UNEDITED
 from pipeline.io.images.pixels import resized
 from pipeline.io.video import Video
-from pipeline.trained.edit.rendering import Change, Look, render
 from pipeline.trained.generator import TrainedGenerator
 
 SIZE, FRAMES, KEYS = (960, 540), 100, (0, 50, 99)

@@ -15,7 +15,7 @@ from pipeline.engine import store_admin
 from pipeline.io import arrays, manifest, video
 from tests.conftest import change_params
 from tests.gpu_cases import in_order, run
-from tests.pipeline.clips.edits.scene import painted, passing, save, wall
+from tests.pipeline.editing.scene import painted, passing, save, wall
 
 FIRST, SECOND = passing(wall(0, 20), 20), passing(wall(1, 6) // np.uint8([4, 4, 1]), 6)
 """Two shots."""

@@ -29,7 +29,7 @@ class Picture(condition.Condition):
 
     def usual(self, dataset: str, source: params.Source) -> condition.Usual:
         """The keys that somebody has edited, at the size of the footage. A pair of videos has none."""
-        from pipeline.clips.edits.parts import Part  # slow to import
+        from pipeline.editing.parts import Part  # slow to import
 
         clips = paths.stage(dataset, "clips")
         keys = {row["first_frame"]: key for row in manifest.clips(clips, "test") if (key := Part.read(clips / row["clip"]).first)}

@@ -7,7 +7,8 @@ from typing import Any
 import cv2
 import numpy as np
 
-from pipeline.clips.edits import motion, parts
+from pipeline import warping
+from pipeline.editing import parts
 from pipeline.evaluation.frame_metrics import psnr
 from pipeline.evaluation.metric_names import REAL, UNEDITED
 from pipeline.evaluation.scoring import rounded
@@ -33,7 +34,7 @@ def score(clips: list[Path], synthesize: Path, root: Path) -> dict[str, Any]:
                 now = {"vid2vid": made["rgb"][n], UNEDITED: rgb} | ({} if truth is None else {REAL: truth[n]})
                 for method in now if REAL in now and min(abs(frames[n] - t) for t in keys) > NEAR_KEY else ():
                     found[method, "squared"].append(cv2.norm(now[method], now[REAL], cv2.NORM_L2SQR) / rgb.size / 255**2)
-                size = motion.grey(rgb).shape[::-1]
+                size = warping.small_grey(rgb).shape[::-1]
                 small = {method: resized(one, size) for method, one in now.items()}
                 for key, value in flicker(small, before).items() if before else ():
                     found[key].append(value)
@@ -50,10 +51,10 @@ def score(clips: list[Path], synthesize: Path, root: Path) -> dict[str, Any]:
 
 def flicker(now: dict[str, Picture], before: dict[str, Picture]) -> dict[tuple[str, str], float]:
     """Compares two successive frames of each method along the motion of the unedited ones, where that motion is right."""
-    grey, earlier = motion.grey(now[UNEDITED]), motion.grey(before[UNEDITED])
-    back = motion.flow(grey, earlier)
-    right = motion.similarity(motion.warped(earlier, back), grey, blur=1.5, levels=6) > 0.5
-    steps = {method: (now[method] - motion.warped(before[method].astype(np.float32), back))[right] / 255 for method in now}
+    grey, earlier = warping.small_grey(now[UNEDITED]), warping.small_grey(before[UNEDITED])
+    back = warping.optical_flow(grey, earlier)
+    right = warping.similarity(warping.warped(earlier, back), grey, blur=1.5, levels=6) > 0.5
+    steps = {method: (now[method] - warping.warped(before[method].astype(np.float32), back))[right] / 255 for method in now}
     found = {(method, "warping_error"): step for method, step in steps.items()}
     found |= {(method, "change_flicker"): step - steps[UNEDITED] for method, step in steps.items()}
     return {key: float(np.square(step).mean()) for key, step in found.items() if step.size}

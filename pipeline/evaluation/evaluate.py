@@ -13,7 +13,7 @@ import numpy as np
 from jaxtyping import UInt8
 
 from pipeline import params, progress
-from pipeline.clips.edits import parts
+from pipeline.editing import parts
 from pipeline.errors import InputError
 from pipeline.evaluation import edit_scores
 from pipeline.evaluation.metric_names import REAL

@@ -7,7 +7,7 @@ from jaxtyping import Float16, UInt8
 from torch import Tensor
 
 from models.warp import warp
-from pipeline.clips.edits import motion
+from pipeline.editing import motion
 from pipeline.io.arrays import CONFIDENT
 from pipeline.io.images.pixels import fitting_size, resized
 

@@ -7,9 +7,9 @@ from typing import Any
 
 from pipeline import params, paths, visualize
 from pipeline.clips import raw_files, trimming
-from pipeline.clips.edits import parts
-from pipeline.clips.edits.key_files import find_keys, likeliest_numbers, read_key
 from pipeline.clips.sources.edit import images_among, require_same_frames, shots_of
+from pipeline.editing import parts
+from pipeline.editing.key_files import find_keys, likeliest_numbers, read_key
 from pipeline.errors import InputError
 from pipeline.io import outputs
 from pipeline.io.images.pixels import fitting_size

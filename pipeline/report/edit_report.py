@@ -6,8 +6,8 @@ from typing import Any
 
 from PIL import Image
 
-from pipeline.clips.edits import parts
-from pipeline.clips.edits.keys import on_other_reading
+from pipeline.editing import parts
+from pipeline.editing.keys import on_other_reading
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture, fitting_size, resized
 from pipeline.io.video import Video

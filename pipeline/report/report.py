@@ -14,10 +14,10 @@ import numpy as np
 import pandas as pd
 
 from pipeline import params, paths, visualize
-from pipeline.clips.edits import parts
 from pipeline.clips.figure.screen import Scene, real_frames
 from pipeline.clips.fit import with_bars
 from pipeline.conditions.maps import Maps
+from pipeline.editing import parts
 from pipeline.evaluation.metric_names import METHOD_LABELS, METRICS, REAL
 from pipeline.io import arrays
 from pipeline.io.palettes import Class, Palette

@@ -5,15 +5,15 @@ from pathlib import Path
 from typing import Any
 
 from pipeline import params, paths
-from pipeline.clips.edits import parts
 from pipeline.clips.figure.screen import Scene
 from pipeline.conditions.landmarks import Landmarks
 from pipeline.conditions.maps import Maps
+from pipeline.editing import parts
+from pipeline.editing.look import Look, render
 from pipeline.extraction import face_shape
 from pipeline.io import arrays
 from pipeline.io.video.encoding import encoding
 from pipeline.prefetch import behind
-from pipeline.trained.edit.rendering import Look, render
 from pipeline.trained.generate import generate, generate_first_frames, read_one_by_one, require_suitable
 from pipeline.trained.generator import TrainedGenerator, TrainedImageGenerator
 from pipeline.trained.portrait.animation import Animation

@@ -13,12 +13,12 @@ import cv2
 import numpy as np
 from jaxtyping import Float32
 
-from pipeline import params
+from pipeline import params, warping
 from pipeline.clips import scene_cuts
-from pipeline.clips.edits import motion, parts
-from pipeline.clips.edits.key_files import find_keys, read_key
-from pipeline.clips.edits.keys import Key, Saved, equal_share
 from pipeline.clips.sources import Item, item_name, rate
+from pipeline.editing import parts
+from pipeline.editing.key_files import find_keys, read_key
+from pipeline.editing.keys import Key, Saved, equal_share
 from pipeline.errors import InputError
 from pipeline.io import arrays, folders
 from pipeline.io.images.files import DPX, IMAGES
@@ -145,9 +145,9 @@ def _write_key(key: Key, neighbours: list[Picture], size: tuple[int, int], folde
 
 def _need(source: Picture, target: Picture, neighbours: list[Picture]) -> Float32[np.ndarray, "rows columns"]:
     """Says where training helps most: where the edit is more than a change of all colours, and optical flow cannot carry it."""
-    small = motion.grey(source)
-    found = [motion.warped(other, motion.flow(small, other)) for other in map(motion.grey, neighbours)]
-    lost = 1 - np.mean([motion.similarity(other, small, blur=2.5, levels=15) for other in found] or [np.zeros(small.shape)], axis=0)
+    small = warping.small_grey(source)
+    found = [warping.warped(other, warping.optical_flow(small, other)) for other in map(warping.small_grey, neighbours)]
+    lost = 1 - np.mean([warping.similarity(other, small, blur=2.5, levels=15) for other in found] or [np.zeros(small.shape)], axis=0)
     colours, change = (
         resized(x.astype(np.float32), small.shape[::-1]).reshape(-1, 3) for x in (source, target.astype(np.float32) - source)
     )

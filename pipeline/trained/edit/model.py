@@ -7,17 +7,17 @@ import cv2
 import numpy as np
 
 from pipeline.clips import scene_cuts
-from pipeline.clips.edits.keys import READER_ERROR, Key
-from pipeline.clips.edits.parts import Part, between
 from pipeline.conditions.condition import Usual
 from pipeline.conditions.finding import Finding
+from pipeline.editing.keys import READER_ERROR, Key
+from pipeline.editing.look import Look, render
+from pipeline.editing.parts import Part, between
 from pipeline.errors import InputError
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.io.recording import Recording
 from pipeline.io.video.writing import checked_frames
 from pipeline.progress import notice, track
-from pipeline.trained.edit.rendering import Look, render
 from pipeline.trained.folder import FINDING
 from pipeline.trained.model import GivenMaps, Model, Options
 from pipeline.trained.video_maps import rereadable

@@ -8,8 +8,8 @@ import torch
 from jaxtyping import Float, Float32
 
 from models.portrait_network import SIDE, PortraitNetwork
-from pipeline.clips.edits.motion import pixel_places
 from pipeline.conditions.tensors import frames_to_tensor
+from pipeline.editing.motion import pixel_places
 from pipeline.extraction import face_shape
 from pipeline.io.images.pixels import Picture, as_levels, resized
 from pipeline.prefetch import ahead

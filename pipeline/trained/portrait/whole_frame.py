@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator
 import cv2
 import numpy as np
 
-from pipeline.clips.edits import motion
+from pipeline import warping
 from pipeline.clips.fit import with_bars
 from pipeline.extraction import face_shape
 from pipeline.io.images.pixels import Picture, resized
@@ -24,13 +24,13 @@ def in_whole_frame(frames: Iterable[Picture], references: References) -> Iterato
     left, top, side, _ = references.box.tolist()
     box, size = (slice(top, top + side), slice(left, left + side)), (side, side)
     behind, inside = references.whole[box], _inside(references)
-    wanted, flow = motion.grey(resized(behind, (SIDE, SIDE))), None
+    wanted, flow = warping.small_grey(resized(behind, (SIDE, SIDE))), None
     bent, shown = (1 - _smooth_step(1.5 * inside - 0.5))[..., None], resized(_smooth_step(2.5 * inside), size)
     for rgb in frames:
-        found = cv2.GaussianBlur(motion.flow(wanted, motion.grey(resized(rgb, (SIDE, SIDE)))), (0, 0), 3)
+        found = cv2.GaussianBlur(warping.optical_flow(wanted, warping.small_grey(resized(rgb, (SIDE, SIDE)))), (0, 0), 3)
         flow = found if flow is None else KEPT * flow + (1 - KEPT) * found
         whole = references.whole.copy()
-        whole[box] = cv2.blendLinear(motion.warped(resized(rgb, size), flow * bent, cv2.INTER_CUBIC), behind, shown, 1 - shown)
+        whole[box] = cv2.blendLinear(warping.warped(resized(rgb, size), flow * bent, cv2.INTER_CUBIC), behind, shown, 1 - shown)
         yield whole if references.bars is None else with_bars(whole, references.bars.tolist())
 
 

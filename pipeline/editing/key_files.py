@@ -8,8 +8,8 @@ from pathlib import Path
 import cv2
 import numpy as np
 
-from pipeline.clips.edits.alignment import LEAST_GAIN, Misalignment, edges, likeness
-from pipeline.clips.edits.keys import Key, Saved, equal_share, with_margin
+from pipeline.editing.alignment import LEAST_GAIN, Misalignment, edges, likeness
+from pipeline.editing.keys import Key, Saved, equal_share, with_margin
 from pipeline.errors import InputError
 from pipeline.io import images
 from pipeline.io.images.pixels import Picture, as_levels, resized

@@ -9,7 +9,7 @@ import cv2
 import numpy as np
 from jaxtyping import Float32, UInt8
 
-from pipeline.clips.edits.keys import texture
+from pipeline.editing.keys import texture
 from pipeline.io.images.pixels import Picture, as_levels, fitting_size, resized
 
 COMPARED_SIDE = 480

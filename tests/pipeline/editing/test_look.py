@@ -6,10 +6,10 @@ import pytest
 import torch
 
 from models.edit_network import EditNetwork
-from pipeline.clips.edits.keys import Key
-from pipeline.clips.edits.parts import Part, between
-from pipeline.trained.edit.rendering import Look, render
-from tests.pipeline.clips.edits.scene import painted, passing, wall
+from pipeline.editing.keys import Key
+from pipeline.editing.look import Look, render
+from pipeline.editing.parts import Part, between
+from tests.pipeline.editing.scene import painted, passing, wall
 
 LENGTH = 12
 FILMED, TRUE = (passing(picture, LENGTH) for picture in (wall(0, LENGTH), painted(wall(0, LENGTH))))

@@ -16,11 +16,11 @@ import torch
 from jaxtyping import Float32
 
 from models.edit_network import EditNetwork
-from pipeline.clips.edits import motion
-from pipeline.clips.edits.keys import Key
-from pipeline.clips.edits.motion import Flow, Grey, Share, warped
-from pipeline.clips.edits.parts import Part
 from pipeline.conditions.tensors import frames_to_tensor
+from pipeline.editing import motion
+from pipeline.editing.keys import Key
+from pipeline.editing.motion import Flow, Grey, Share, warped
+from pipeline.editing.parts import Part
 from pipeline.io.images.pixels import Picture, as_levels, fitting_size, resized, strength
 from pipeline.progress import track
 

@@ -7,14 +7,14 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from pipeline.clips.edits.key_files import find_keys, read_key
-from pipeline.clips.edits.keys import TO_709, Key
-from pipeline.clips.edits.parts import between, worst_covered
+from pipeline.editing.key_files import find_keys, read_key
+from pipeline.editing.keys import TO_709, Key
+from pipeline.editing.parts import between, worst_covered
 from pipeline.errors import InputError
 from pipeline.io import folders, video
 from pipeline.io.images.pixels import as_levels
 from pipeline.io.recording import frame_at, read_video
-from tests.pipeline.clips.edits.scene import HEIGHT, RED, WIDTH, painted, passing, save, wall
+from tests.pipeline.editing.scene import HEIGHT, RED, WIDTH, painted, passing, save, wall
 from tests.pipeline.io.images.linear_light import save_linear
 
 FRAMES = passing(wall(0, 8), 8)

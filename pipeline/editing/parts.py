@@ -8,7 +8,7 @@ from typing import Any
 
 import numpy as np
 
-from pipeline.clips.edits.keys import Key
+from pipeline.editing.keys import Key
 from pipeline.io import arrays
 from pipeline.io.recording import Recording, open_recording
 

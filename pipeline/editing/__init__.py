@@ -1,0 +1,1 @@
+"""How an edit is read and carried."""

@@ -1,0 +1,56 @@
+"""A result is the footage with layers over it. This file has the interface of a layer, and draws layers in their order."""
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
+from typing import Any, ClassVar, Protocol
+
+from pipeline.io.images.pixels import Picture
+
+ORDER = ("remove", "look", "grade", "colour", "paint", "blur", "alpha")
+"""The kinds of layers, from the bottom to the top."""
+
+Track = dict[str, Any]
+"""What a layer has found out about a shot: small arrays by name, which can be stored."""
+
+
+@dataclass(frozen=True)
+class Shot:
+    """Footage without a cut."""
+
+    frames: range
+    read: Callable[[range], Iterable[Picture]]
+    """Returns successive frames as they were filmed. They are counted from the start of the footage."""
+    progress: str = ""
+    """The title of progress bars; empty = show none."""
+
+
+@dataclass(frozen=True)
+class Drawn:
+    """A frame with the layers that have been drawn so far."""
+
+    rgb: Picture
+    coverage: dict[str, float] = field(default_factory=dict)
+    """How sure each of these layers is in this frame, from 0 to 1, by its name."""
+
+    def with_layer(self, rgb: Picture, coverage: dict[str, float]) -> "Drawn":
+        return Drawn(rgb, self.coverage | coverage)
+
+
+class Layer(Protocol):
+    kind: ClassVar[str]
+    """One of ORDER."""
+
+    def follow(self, shot: Shot) -> Track:
+        """Finds where the layer belongs in each frame, and how sure that is. This is the slow step."""
+
+    def draw(self, track: Track, shot: Shot, frames: range, below: Iterable[Drawn]) -> Iterator[Drawn]:
+        """Draws the layer over any successive frames of the shot. `below` has these frames with all lower layers."""
+
+
+def render(layers: Sequence[Layer], shot: Shot, frames: range | None = None) -> Iterator[Drawn]:
+    """Yields the result of these frames of a shot, by default of all."""
+    frames = shot.frames if frames is None else frames
+    drawn: Iterator[Drawn] = map(Drawn, shot.read(frames))
+    for layer in sorted(layers, key=lambda one: ORDER.index(one.kind)):
+        drawn = layer.draw(layer.follow(shot), shot, frames, drawn)
+    return drawn
