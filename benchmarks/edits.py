@@ -17,9 +17,11 @@ import numpy as np
 from benchmarks.measure import print_table
 from pipeline import paths, visualize
 from pipeline.__main__ import main as vid2vid
+from pipeline.editing.blending import Change
 from pipeline.editing.keys import Key
-from pipeline.editing.look import Change, Look, render
-from pipeline.editing.parts import Part, between
+from pipeline.editing.layers import Shot, render
+from pipeline.editing.look import Look
+from pipeline.editing.look_network import LookNetwork
 from pipeline.evaluation.edit_scores import NEAR_KEY, flicker
 from pipeline.evaluation.metric_names import REAL, UNEDITED
 from pipeline.io.images.pixels import resized
@@ -29,9 +31,8 @@ from pipeline.trained.generator import TrainedGenerator
 SIZE, FRAMES, KEYS = (960, 540), 100, (0, 50, 99)
 
 
-class NoNetwork(Look):
-    def change(self, rgb: np.ndarray) -> Change:
-        return np.zeros(rgb.shape, np.float32)
+def no_network(rgb: np.ndarray) -> Change:
+    return np.zeros(rgb.shape, np.float32)
 
 
 def main() -> None:
@@ -45,7 +46,7 @@ def main() -> None:
     print_table(["video", "method", "PSNR", "flicker", "time"], rows)
 
 
-def trained(grey: list[np.ndarray], true: list[np.ndarray]) -> Look:
+def trained(grey: list[np.ndarray], true: list[np.ndarray]) -> LookNetwork:
     with TemporaryDirectory() as project, chdir(project):
         for t, rgb in enumerate(grey):
             visualize.save(Path(f"grey/{t}.png"), rgb)
@@ -53,15 +54,16 @@ def trained(grey: list[np.ndarray], true: list[np.ndarray]) -> Look:
             visualize.save(Path(f"keys/{t}.png"), true[t])
         vid2vid(["new", "grey", "--task", "edit", "--name", "grey", "--edited", "keys", "--quick"])
         vid2vid(["run", "grey", "--stage", "train"])
-        return Look(TrainedGenerator(paths.networks(paths.stage("grey", "train")), "cpu").network, max(SIZE))
+        return LookNetwork(TrainedGenerator(paths.networks(paths.stage("grey", "train")), "cpu").network, max(SIZE))
 
 
-def compared(grey: list[np.ndarray], true: list[np.ndarray], look: Look) -> list[list[str]]:
+def compared(grey: list[np.ndarray], true: list[np.ndarray], network: LookNetwork) -> list[list[str]]:
     keys, rows, seconds = {t: Key.of(grey[t], true[t]) for t in KEYS}, [], []
-    methods = {"flow alone": (NoNetwork(look.network, look.side), keys), "network alone": (look, {}), "both": (look, keys)}
-    for name, (used, given) in methods.items():
-        start, parts = process_time(), [Part(span, *map(given.get, ends)) for span, *ends in between([range(FRAMES)], given)]  # type: ignore[arg-type]
-        made = [rgb for part in parts for rgb, _ in render(part, lambda span: grey[span.start : span.stop], used)]
+    methods = {"flow alone": Look(no_network, keys), "network alone": Look(network, {}), "both": Look(network, keys)}
+    shot = Shot(range(FRAMES), lambda span: grey[span.start : span.stop])
+    for name, look in methods.items():
+        start = process_time()
+        made = [drawn.rgb for drawn in render([look], shot)]
         seconds.append(process_time() - start)
         far = [t for t in range(FRAMES) if min(abs(t - key) for key in KEYS) > NEAR_KEY]
         psnr = cv2.PSNR(np.concatenate([made[t] for t in far]), np.concatenate([true[t] for t in far]))

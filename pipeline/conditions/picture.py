@@ -7,7 +7,6 @@ import numpy as np
 from pipeline import params, paths
 from pipeline.conditions import condition
 from pipeline.conditions.transform import Transform
-from pipeline.io import manifest
 
 
 @dataclass(frozen=True)
@@ -27,11 +26,9 @@ class Picture(condition.Condition):
     def stages(self, entry: params.Entry) -> dict[str, params.Backend]:
         return {}
 
-    def usual(self, dataset: str, source: params.Source) -> condition.Usual:
+    def training_statistics(self, dataset: str, source: params.Source) -> condition.TrainingStatistics:
         """The keys that somebody has edited, at the size of the footage. A pair of videos has none."""
-        from pipeline.editing.parts import Part  # slow to import
+        from pipeline.clips import edit_parts  # slow to import
+        from pipeline.editing.keys import as_arrays
 
-        clips = paths.stage(dataset, "clips")
-        keys = {row["first_frame"]: key for row in manifest.clips(clips, "test") if (key := Part.read(clips / row["clip"]).first)}
-        fields = {field: np.stack([vars(key)[field] for key in keys.values()]) for field in ("source", "edited", "changed") if keys}
-        return {"frames": np.array([*keys]), **fields} if keys else {}
+        return as_arrays(edit_parts.all_keys(paths.stage(dataset, "clips")))

@@ -1,1 +1,12 @@
-"""How an edit is read and carried."""
+"""How an edit is read and carried. This library works on arrays, and knows no stage, project or report.
+
+How a key, a frame that somebody has edited, reaches another frame:
+
+1. key_files.py reads the file and finds its frame. alignment.py moves it onto that frame, if it lies beside it.
+2. keys.py separates the edit from what saving has done to the picture. The result is a `Key`: the frame before and after the edit.
+3. layers.py draws layers over the footage. Each follows a shot, and can then draw any of its frames.
+4. look.py is such a layer. It divides the shot at its keys (parts.py), and asks a trained network for the change of each frame
+   (look_network.py). motion.py follows the keys by optical flow, and blending.py adds what the network has missed in them.
+
+recognition.py finds the frames of keys in another copy of the footage. training_need.py says where the network should be trained most.
+"""

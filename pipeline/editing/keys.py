@@ -1,6 +1,6 @@
 """Keys: frames that somebody has edited. Separates the edit from what reading and saving have done to the rest of the frame."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum
 from itertools import product
@@ -84,6 +84,21 @@ class Key:
         size = frame.shape[1::-1]
         change = resized(self.edited.astype(np.float32) - self.source, size)
         return Key(frame, as_levels(frame + change), resized(self.changed, size))
+
+
+ARRAYS = ("source", "edited", "changed")
+"""The fields of a key, which are stored under these names."""
+
+
+def as_arrays(keys: Mapping[int, Key]) -> dict[str, np.ndarray]:
+    """Returns keys as a model stores them: their frames, and each field of all keys in one array."""
+    if not keys:
+        return {}
+    return {"frames": np.array([*keys]), **{name: np.stack([getattr(key, name) for key in keys.values()]) for name in ARRAYS}}
+
+
+def from_arrays(stored: Mapping[str, np.ndarray]) -> dict[int, Key]:
+    return {int(t): Key(*(stored[name][n] for name in ARRAYS)) for n, t in enumerate(stored.get("frames", ()))}
 
 
 def on_other_reading(frame: Picture, before: Picture, after: Picture) -> Picture:

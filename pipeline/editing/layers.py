@@ -21,19 +21,27 @@ class Shot:
     read: Callable[[range], Iterable[Picture]]
     """Returns successive frames as they were filmed. They are counted from the start of the footage."""
     progress: str = ""
-    """The title of progress bars; empty = show none."""
+    """What progress bars call the shot; empty = show none."""
+
+    def frame(self, t: int) -> Picture:
+        return next(iter(self.read(range(t, t + 1))))
 
 
 @dataclass(frozen=True)
 class Drawn:
     """A frame with the layers that have been drawn so far."""
 
+    filmed: Picture
     rgb: Picture
     coverage: dict[str, float] = field(default_factory=dict)
     """How sure each of these layers is in this frame, from 0 to 1, by its name."""
 
+    @classmethod
+    def of(cls, filmed: Picture) -> "Drawn":
+        return cls(filmed, filmed)
+
     def with_layer(self, rgb: Picture, coverage: dict[str, float]) -> "Drawn":
-        return Drawn(rgb, self.coverage | coverage)
+        return Drawn(self.filmed, rgb, self.coverage | coverage)
 
 
 class Layer(Protocol):
@@ -50,7 +58,7 @@ class Layer(Protocol):
 def render(layers: Sequence[Layer], shot: Shot, frames: range | None = None) -> Iterator[Drawn]:
     """Yields the result of these frames of a shot, by default of all."""
     frames = shot.frames if frames is None else frames
-    drawn: Iterator[Drawn] = map(Drawn, shot.read(frames))
+    drawn: Iterator[Drawn] = map(Drawn.of, shot.read(frames))
     for layer in sorted(layers, key=lambda one: ORDER.index(one.kind)):
         drawn = layer.draw(layer.follow(shot), shot, frames, drawn)
     return drawn

@@ -1,6 +1,7 @@
 """Scores an edit: how much it flickers, how well the keys cover each frame, and how near it is to the truth, if there is one."""
 
 from collections import defaultdict
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -8,13 +9,13 @@ import cv2
 import numpy as np
 
 from pipeline import warping
-from pipeline.editing import parts
+from pipeline.clips.edit_parts import StoredPart
 from pipeline.evaluation.frame_metrics import psnr
 from pipeline.evaluation.metric_names import REAL, UNEDITED
 from pipeline.evaluation.scoring import rounded
 from pipeline.io import arrays
-from pipeline.io.images.pixels import Picture, resized
-from pipeline.progress import Bar
+from pipeline.io.images.pixels import Picture, fitting_size, resized
+from pipeline.progress import track
 
 NEAR_KEY = 3
 """Frames up to this distance from a key are not compared with the truth: they would be too easy."""
@@ -22,38 +23,53 @@ NEAR_KEY = 3
 
 def score(clips: list[Path], synthesize: Path, root: Path) -> dict[str, Any]:
     """Returns the content of metrics.json. `clips` are the folders of the parts, and `root` that of the raw files."""
-    recording, keys = parts.recording_of(clips[0], root), parts.about(clips[0])["keys"]
-    found, coverage = defaultdict[tuple[str, str], list[float]](list), dict[int, float]()
-    before: dict[str, Picture] = {}  # at a cut, the motion is wrong, so that it does not count
-    with Bar("scores", sum(len(parts.frames_of(clip)) for clip in clips)) as bar:
-        for clip in clips:
-            frames, made = parts.frames_of(clip), arrays.reading(synthesize / clip.name / "frames.zip")
-            truth = arrays.reading(clip / "frames.zip")["rgb"] if (clip / "frames.zip").is_file() else None
-            coverage |= zip(frames, made.attributes["coverage"], strict=True)
-            for n, rgb in enumerate(recording.read(frames)):
-                now = {"vid2vid": made["rgb"][n], UNEDITED: rgb} | ({} if truth is None else {REAL: truth[n]})
-                for method in now if REAL in now and min(abs(frames[n] - t) for t in keys) > NEAR_KEY else ():
-                    found[method, "squared"].append(cv2.norm(now[method], now[REAL], cv2.NORM_L2SQR) / rgb.size / 255**2)
-                size = warping.small_grey(rgb).shape[::-1]
-                small = {method: resized(one, size) for method, one in now.items()}
-                for key, value in flicker(small, before).items() if before else ():
-                    found[key].append(value)
-                before = small
-                bar.advance()
-    scores: dict[str, dict[str, float | None]] = {method: {} for method in now}
-    for (method, name), values in found.items():
-        scores[method] |= {"psnr": psnr(float(np.mean(values)))} if name == "squared" else {name: float(np.mean(values))}
-    if not parts.about(clips[0])["is_pair"]:
+    parts = list(map(StoredPart, clips))
+    keys = parts[0].attributes["keys"]
+    coverage = {t: value for part in parts for t, value in zip(part.frames, _made(part, synthesize).attributes["coverage"], strict=True)}
+    measured = defaultdict[tuple[str, str], list[float]](list)  # by method and name
+    before: dict[str, Picture] = {}
+    for t, videos in track(_frames(parts, synthesize, root), "scores", len(coverage)):
+        if REAL in videos and min(abs(t - key) for key in keys) > NEAR_KEY:
+            for method, rgb in videos.items():
+                measured[method, "squared_error"].append(cv2.norm(rgb, videos[REAL], cv2.NORM_L2SQR) / rgb.size / 255**2)
+        size = fitting_size(videos[UNEDITED].shape[1::-1], warping.SIDE)
+        small = {method: resized(rgb, size) for method, rgb in videos.items()}
+        if before:  # at a cut, the flow is wrong, so that it does not count
+            for name, value in flicker(small, before).items():
+                measured[name].append(value)
+        before = small
+
+    scores: dict[str, dict[str, float | None]] = {method: {} for method in before}
+    for (method, metric), values in measured.items():
+        mean = float(np.mean(values))
+        scores[method] |= {"psnr": psnr(mean)} if metric == "squared_error" else {metric: mean}
+    if not parts[0].attributes["is_pair"]:
         scores["vid2vid"]["coverage"] = float(np.mean([*coverage.values()]))
     test = {"clips": len(clips), "frames": len(coverage), "given_frames": sum(t in coverage for t in keys)}
     return {**{method: rounded(values) for method, values in scores.items()}, "test": test, "coverage": [*coverage.items()]}
+
+
+def _made(part: StoredPart, synthesize: Path) -> arrays.Clip:
+    return arrays.reading(synthesize / part.folder.name / "frames.zip")
+
+
+def _frames(parts: list[StoredPart], synthesize: Path, root: Path) -> Iterator[tuple[int, dict[str, Picture]]]:
+    """Yields the number of each frame, and its picture in the result, the footage and the truth, if there is one."""
+    recording = parts[0].recording(root)
+    for part in parts:
+        made, truth = _made(part, synthesize)["rgb"], part.folder / "frames.zip"
+        for n, filmed in enumerate(recording.read(part.frames)):
+            videos = {"vid2vid": made[n], UNEDITED: filmed}
+            if truth.is_file():
+                videos[REAL] = arrays.reading(truth)["rgb"][n]
+            yield part.frames[n], videos
 
 
 def flicker(now: dict[str, Picture], before: dict[str, Picture]) -> dict[tuple[str, str], float]:
     """Compares two successive frames of each method along the motion of the unedited ones, where that motion is right."""
     grey, earlier = warping.small_grey(now[UNEDITED]), warping.small_grey(before[UNEDITED])
     back = warping.optical_flow(grey, earlier)
-    right = warping.similarity(warping.warped(earlier, back), grey, blur=1.5, levels=6) > 0.5
+    right = warping.flow_is_right(warping.warped(earlier, back), grey) > 0.5
     steps = {method: (now[method] - warping.warped(before[method].astype(np.float32), back))[right] / 255 for method in now}
     found = {(method, "warping_error"): step for method, step in steps.items()}
     found |= {(method, "change_flicker"): step - steps[UNEDITED] for method, step in steps.items()}

@@ -7,7 +7,7 @@ from jaxtyping import Float16, UInt8
 from torch import Tensor
 
 from models.warp import warp
-from pipeline.editing import motion
+from pipeline import warping
 from pipeline.io.arrays import CONFIDENT
 from pipeline.io.images.pixels import fitting_size, resized
 
@@ -49,9 +49,11 @@ def warping_error(
 
 def own_flicker(frame: UInt8[np.ndarray, "h w 3"], earlier: UInt8[np.ndarray, "h w 3"]) -> float:
     """Like `warping_error`, but along the optical flow between these very frames, and in all pixels. Large frames are shrunk."""
-    size = fitting_size(frame.shape[1::-1], motion.SIDE)
+    size = fitting_size(frame.shape[1::-1], warping.SIDE)
     frame, earlier = resized(frame, size), resized(earlier, size)
-    moved = motion.warped(earlier.astype(np.float32), motion.flow(motion.grey(frame), motion.grey(earlier)), cv2.INTER_CUBIC)
+    moved = warping.warped(
+        earlier.astype(np.float32), warping.optical_flow(warping.small_grey(frame), warping.small_grey(earlier)), cv2.INTER_CUBIC
+    )
     return float(np.square((frame - moved) / 255).mean())
 
 

@@ -8,8 +8,8 @@ from typing import Any
 from pipeline import params, paths, visualize
 from pipeline.clips import raw_files, trimming
 from pipeline.clips.sources.edit import images_among, require_same_frames, shots_of
-from pipeline.editing import parts
 from pipeline.editing.key_files import find_keys, likeliest_numbers, read_key
+from pipeline.editing.parts import worst_covered
 from pipeline.errors import InputError
 from pipeline.io import outputs
 from pipeline.io.images.pixels import fitting_size
@@ -29,40 +29,65 @@ SCENE_THRESHOLD = 3.0
 def run(name: str, path: Path, edited: Path | None, *, quick: bool, truth: Path | None = None) -> None:
     """`edited`: a folder of keys, or all frames after the edit. `truth`: all frames after the edit, only to score the result."""
     new_dataset.require_new(name, load(paths.PARAMS))
-    path, folder = path.expanduser().resolve(), paths.keys(name)
-    if not edited and (path / "train_A").is_dir() and (path / "train_B").is_dir():  # the layout of NVIDIA's vid2vid
-        if (path / "test_A").is_dir():
-            notice(f"{path / 'test_A'} is not used: the last fifth of train_A is scored")
-        path, edited = path / "train_A", path / "train_B"
-    recording, edited = _open(path), edited and edited.expanduser().resolve()
+    path, edited = _footage_and_edit(path, edited)
+    recording = _open(path)
     for line in losses(recording, is_prores=False):
         notice(line)
-    is_pair = bool(edited and (edited.is_file() or _is_edited_throughout(_open(edited), recording)))
-    if edited and is_pair:
-        require_same_frames(_open(truth := edited), recording)
-        keys = "the first four fifths of the pair are learned from, and the rest is scored"
+
+    folder: Path | None = paths.keys(name)
+    if edited is None:
+        about_keys = _choose_keys(paths.keys(name), recording)
+    elif edited.is_file() or _is_edited_throughout(_open(edited), recording):
+        require_same_frames(_open(edited), recording)
+        folder, truth = None, edited
+        about_keys = "the first four fifths of the pair are learned from, and the rest is scored"
     else:
-        keys = _copy_keys(edited, folder, recording) if edited else _choose_keys(folder, recording)
-    source: dict[str, Any] = {
+        about_keys = _copy_keys(edited, paths.keys(name), recording)
+
+    recipe = recipes.QUICK_EDIT if quick else recipes.GOOD_EDIT
+    new_dataset.add(name, _settings(name, _source(path, folder, truth, recipe), recipe, fitting_size(recording.size, recipe.side)))
+    rate = f"; its rate is source.frames_per_second, now {USUAL_RATE}" if isinstance(recording, FrameFolder) else ""
+    print(f"{paths.PARAMS} has {name} now:")
+    print(f"  footage   {len(recording)} frames of {recording.width}x{recording.height}{rate}")
+    print(f"  keys      {about_keys}")
+    print(f"  time      {recipes.expected_edit_time(recipe, len(recording), recording.size)}")
+
+
+def _footage_and_edit(path: Path, edited: Path | None) -> tuple[Path, Path | None]:
+    """Returns absolute paths. In the layout of NVIDIA's vid2vid, `path` has both."""
+    path = path.expanduser().resolve()
+    if edited:
+        return path, edited.expanduser().resolve()
+    if not ((path / "train_A").is_dir() and (path / "train_B").is_dir()):
+        return path, None
+    if (path / "test_A").is_dir():
+        notice(f"{path / 'test_A'} is not used: the last fifth of train_A is scored")
+    return path / "train_A", path / "train_B"
+
+
+def _source(path: Path, keys: Path | None, truth: Path | None, recipe: recipes.EditRecipe) -> dict[str, Any]:
+    return {
         "kind": "edit",
         "path": str(path),
-        "keys": None if is_pair else str(folder),
-        "truth": truth and str(truth.resolve()),
+        "keys": str(keys) if keys else None,
+        "truth": str(truth.resolve()) if truth else None,
+        "truth_keys": recipe.truth_keys,
+        "frames_per_second": float(USUAL_RATE),
+        "scene_threshold": SCENE_THRESHOLD,
+        "accurate_colours": True,
+        "ignore_flashes": True,
     }
-    recipe = recipes.QUICK_EDIT if quick else recipes.GOOD_EDIT
-    source |= {"truth_keys": recipe.truth_keys, "frames_per_second": float(USUAL_RATE), "scene_threshold": SCENE_THRESHOLD}
-    source |= {"accurate_colours": True, "ignore_flashes": True}
-    new_dataset.add(name, _settings(name, source, recipe, fitting_size(recording.size, recipe.side)))
-    rate = f"; its rate is source.frames_per_second, now {USUAL_RATE}" if isinstance(recording, FrameFolder) else ""
-    print(f"{paths.PARAMS} has {name} now:\n  footage   {len(recording)} frames of {recording.size[0]}x{recording.size[1]}{rate}")
-    print(f"  keys      {keys}\n  time      {recipes.expected_edit_time(recipe, len(recording), recording.size)}")
 
 
 def _settings(name: str, source: dict[str, Any], recipe: recipes.EditRecipe, size: tuple[int, int]) -> dict[str, Any]:
-    unused = {stage: {"backend": None} for stage in ("instances", "optical_flow", "edges", "pose")}
-    train = recipe.train | {"augmentation": {"crop": [min(recipes.EDIT_CROP, side) for side in size]}}
-    clips, segmentation = {"width": size[0], "height": size[1]}, {"backend": None, "weights_from": name}
-    return {"source": source, "clips": clips, "segmentation": segmentation, **unused, "train": train, "report": {"crf": 16}}
+    return {
+        "source": source,
+        "clips": {"width": size[0], "height": size[1]},
+        "segmentation": {"backend": None, "weights_from": name},
+        **{stage: {"backend": None} for stage in ("instances", "optical_flow", "edges", "pose")},
+        "train": recipe.train | {"augmentation": {"crop": [min(recipes.EDIT_CROP, side) for side in size]}},
+        "report": {"crf": 16},
+    }
 
 
 def _open(path: Path, *, accurate: bool = True) -> Recording:
@@ -85,12 +110,11 @@ def _is_edited_throughout(edited: Recording, recording: Recording) -> bool:
 
 def _choose_keys(folder: Path, recording: Recording) -> str:
     """No key is an empty frame or one of a fade."""
-    kept = trimming.find(track(recording.read(range(len(recording))), "finding fades", len(recording))).kept
-    shots = [
-        clear
-        for shot in shots_of(recording, SCENE_THRESHOLD, ignore_flashes=True)
-        if (clear := [t for t in shot if kept[t] or not kept.any()])
-    ]
+    is_clear = trimming.find(track(recording, "finding fades", len(recording))).kept
+    if not is_clear.any():
+        is_clear = ~is_clear
+    shots = [[t for t in shot if is_clear[t]] for shot in shots_of(recording, SCENE_THRESHOLD, ignore_flashes=True)]
+    shots = [shot for shot in shots if shot]
     chosen = [shot[round(place * (len(shot) - 1))] for shot in shots for place in (PLACES if len(shot) >= SHORT_SHOT else [0.5])]
     names = [_write_frame(folder, recording, t).name for t in chosen]
     listed = ", ".join(names) if len(names) <= 6 else f"{len(names)} frames of {len(shots)} shots"
@@ -140,7 +164,7 @@ def keys(dataset: str, add: int, frames: list[int]) -> None:
         coverage = dict(json.loads(metrics.read_text())["coverage"])
         used = [t for t, value in coverage.items() if value == 1 and t in taken] or taken or [0]
         waiting = {*taken, *chosen}  # some of them may not be edited yet
-        chosen += [t for t in parts.worst_covered(coverage, used, add + len(waiting)) if t not in waiting][:add]
+        chosen += [t for t in worst_covered(coverage, used, add + len(waiting)) if t not in waiting][:add]
     for name in names:
         print(f"{folder / name}")
     for t in chosen:

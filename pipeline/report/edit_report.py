@@ -6,10 +6,12 @@ from typing import Any
 
 from PIL import Image
 
-from pipeline.editing import parts
+from pipeline.clips.edit_parts import StoredPart
 from pipeline.editing.keys import on_other_reading
+from pipeline.editing.parts import worst_covered
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture, fitting_size, resized
+from pipeline.io.recording import Recording
 from pipeline.io.video import Video
 from pipeline.io.video.writing import writing_video
 from pipeline.prefetch import ahead, behind
@@ -22,44 +24,55 @@ WORST = 4
 
 def write_media(clips: list[Path], synthesize: Path, root: Path, scores: dict[str, Any], out: Path, crf: int) -> dict[str, Any]:
     """Writes result.mp4 and the folder `media`. Returns the values for edit_report.html.j2. `clips` are the folders of the parts."""
-    about, recording, coverage = parts.about(clips[0]), parts.recording_of(clips[0], root), dict(scores["coverage"])
-    worst = [] if about["is_pair"] else parts.worst_covered(coverage, about["keys"], WORST)
-    media, size, numbers = out / "media", fitting_size(recording.size, SHOWN_SIDE), recording.numbers
-    media.mkdir(exist_ok=True)
-    made: Iterable[Picture] = (rgb for clip in clips for rgb in arrays.reading(synthesize / clip.name / "frames.zip")["rgb"])
-    frames = range(min(coverage), max(coverage) + 1)
+    parts = list(map(StoredPart, clips))
+    attributes, recording, coverage = parts[0].attributes, parts[0].recording(root), dict(scores["coverage"])
+    frames, numbers = range(min(coverage), max(coverage) + 1), recording.numbers
+    worst = [] if attributes["is_pair"] else worst_covered(coverage, attributes["keys"], WORST)
+    made = (rgb for clip in clips for rgb in arrays.reading(synthesize / clip.name / "frames.zip")["rgb"])
+    _write_videos(recording, frames, made, out, rate=attributes["frames_per_second"], crf=crf, stills={frames[0], *worst})
+
+    def x_of(t: int) -> float:
+        """Returns the place of a frame in a curve, from 0 to 100."""
+        return round(100 * (t - frames[0]) / max(1, len(frames) - 1), 2)
+
+    unedited = [part.frames for part in parts if part.attributes["stays"]]
+    return {
+        "size": recording.size,
+        "first": frames[0],
+        "ends": [numbers[frames[0]], numbers[frames[-1]]],
+        "is_pair": attributes["is_pair"],
+        "keys": [{"number": numbers[t], "x": x_of(t)} for t in attributes["keys"]],
+        "notices": attributes["notices"],
+        "unedited": [f"{numbers[span[0]]} to {numbers[span[-1]]}" for span in unedited],
+        "edited_frames": len(frames) - sum(map(len, unedited)),
+        "coverage": " ".join(f"{x_of(t):.2f},{100 * (1 - value):.1f}" for t, value in coverage.items()),
+        "worst": [{"frame": t, "number": numbers[t], "coverage": coverage[t]} for t in worst],
+    }
+
+
+def _write_videos(
+    recording: Recording, frames: range, made: Iterable[Picture], out: Path, *, rate: str, crf: int, stills: set[int]
+) -> None:
+    """Writes the result, a smaller copy of the footage, and pictures of both for the frames in `stills`."""
     if isinstance(recording, Video) and not recording.accurate:  # the stages have read the footage too dark
-        too_dark, recording = recording.read(frames), recording.with_other_reader()
+        too_dark = recording.read(frames)
+        recording = recording.with_other_reader()
         made = map(on_other_reading, recording.read(frames), too_dark, made)
-    filmed = recording.read(frames)
     is_whole_video = isinstance(recording, Video) and len(frames) == len(recording)  # of a pair, only the end is edited
-    timing: dict[str, Any] = {"like": recording} if is_whole_video else {"frames_per_second": about["frames_per_second"]}
+    timing: dict[str, Any] = {"like": recording} if is_whole_video else {"frames_per_second": rate}
+    media, size = out / "media", fitting_size(recording.size, SHOWN_SIDE)
+    media.mkdir(exist_ok=True)
     with (
         writing_video(out / "result.mp4", **timing, crf=crf) as append_result,
         writing_video(media / "before.mp4", **timing, crf=crf + 4, generated=False) as append_before,
-        behind(append_before) as before,
+        behind(append_before) as append_before_later,
     ):
-        for t, rgb, source in zip(track(coverage, "result.mp4", len(coverage)), ahead(made), ahead(filmed), strict=True):
+        for t, rgb, filmed in zip(track(frames, "result.mp4", len(frames)), ahead(made), ahead(recording.read(frames)), strict=True):
             append_result(rgb)
-            before(resized(source, size))
-            if t in worst or t == min(coverage):
-                _save(media / f"{t}.before.jpg", resized(source, size))
+            append_before_later(resized(filmed, size))
+            if t in stills:
+                _save(media / f"{t}.before.jpg", resized(filmed, size))
                 _save(media / f"{t}.after.jpg", resized(rgb, size))
-    first, span = min(coverage), max(1, max(coverage) - min(coverage))
-    return {
-        "size": recording.size,
-        "first": first,
-        "ends": [numbers[first], numbers[max(coverage)]],
-        "is_pair": about["is_pair"],
-        "keys": [{"number": numbers[t], "x": round(100 * (t - first) / span, 2)} for t in about["keys"]],
-        "notices": about["notices"],
-        "unedited": [
-            f"{numbers[f.start]} to {numbers[f[-1]]}" for clip in clips if parts.about(clip)["stays"] for f in [parts.frames_of(clip)]
-        ],
-        "edited_frames": sum(len(parts.frames_of(clip)) for clip in clips if not parts.about(clip)["stays"]),
-        "coverage": " ".join(f"{100 * (t - first) / span:.2f},{100 * (1 - value):.1f}" for t, value in coverage.items()),
-        "worst": [{"frame": t, "number": numbers[t], "coverage": coverage[t]} for t in worst],
-    }
 
 
 def _save(path: Path, rgb: Picture) -> None:

@@ -9,7 +9,7 @@ from PIL import Image
 
 from pipeline.editing.key_files import find_keys, read_key
 from pipeline.editing.keys import TO_709, Key
-from pipeline.editing.parts import between, worst_covered
+from pipeline.editing.parts import parts_of, worst_covered
 from pipeline.errors import InputError
 from pipeline.io import folders, video
 from pipeline.io.images.pixels import as_levels
@@ -147,7 +147,8 @@ def test_a_cropped_key_is_refused(tmp_path):
 
 
 def test_parts_end_at_keys_and_cuts():
-    found = [(span.start, span.stop, *keys) for span, *keys in between([range(10), range(10, 15), range(15, 20)], {3, 9, 10})]
+    parts = [part for shot in (range(10), range(10, 15), range(15, 20)) for part in parts_of(shot, {3, 9, 10})]
+    found = [(part.frames.start, part.frames.stop, part.first_key, part.next_key) for part in parts]
     assert found == [(0, 3, None, 3), (3, 9, 3, 9), (9, 10, 9, None), (10, 15, 10, None), (15, 20, None, None)]
 
 

@@ -7,18 +7,18 @@ import torch
 
 from models.edit_network import EditNetwork
 from pipeline.editing.keys import Key
-from pipeline.editing.look import Look, render
-from pipeline.editing.parts import Part, between
+from pipeline.editing.layers import Shot, render
+from pipeline.editing.look import Look
+from pipeline.editing.look_network import LookNetwork
 from tests.pipeline.editing.scene import painted, passing, wall
 
 LENGTH = 12
 FILMED, TRUE = (passing(picture, LENGTH) for picture in (wall(0, LENGTH), painted(wall(0, LENGTH))))
 
 
-def rendered(keys: list[int], network: EditNetwork, side: int = 160) -> list[np.ndarray]:
-    given = {t: Key.of(FILMED[t], TRUE[t]) for t in keys}
-    parts = [Part(span, *map(given.get, ends)) for span, *ends in between([range(LENGTH)], given)]
-    return [rgb for part in parts for rgb, _ in render(part, lambda span: FILMED[span.start : span.stop], Look(network, side))]
+def rendered(keys: list[int], network: EditNetwork, side: int = 160, frames: range | None = None) -> list[np.ndarray]:
+    look = Look(LookNetwork(network, side), {t: Key.of(FILMED[t], TRUE[t]) for t in keys})
+    return [drawn.rgb for drawn in render([look], Shot(range(LENGTH), lambda span: FILMED[span.start : span.stop]), frames)]
 
 
 def network(tint: float = 0.0) -> EditNetwork:
@@ -40,3 +40,8 @@ def test_a_painted_square_follows_the_wall_and_the_rest_stays(keys, tint, side):
 def test_without_keys_the_network_alone_changes_the_frames():
     np.testing.assert_allclose(rendered([], network(tint=9)), np.array(FILMED) + 9.0, atol=1)
     np.testing.assert_array_equal(rendered([], network(tint=0.6)), FILMED)  # too little to be an edit
+
+
+def test_any_frames_are_those_of_the_whole_shot():
+    tinting = network(tint=9)
+    np.testing.assert_array_equal(rendered([3, 9], tinting, frames=range(5, 11)), rendered([3, 9], tinting)[5:11])
