@@ -1,4 +1,4 @@
-"""Renames the weights of NVIDIA's published checkpoints (vid2vid, pix2pixHD) for `load_state_dict`."""
+"""Renames the weights of NVIDIA's published vid2vid generators for `load_state_dict`."""
 
 import re
 
@@ -29,7 +29,7 @@ CONTINUES = {"model_up_img": "model_res_img", "model_up_flow": "model_res_flow",
 
 def generator_weights(published: Weights) -> Weights:
     """One scale of vid2vid's generator: `latest_net_G0.pth`, `latest_net_G1.pth`, ..."""
-    return _renamed(published, GENERATOR_PARTS, CONTINUES)
+    return renamed_layers(published, GENERATOR_PARTS, CONTINUES)
 
 
 def video_generator_weights(published: list[Weights]) -> Weights:
@@ -38,28 +38,10 @@ def video_generator_weights(published: list[Weights]) -> Weights:
     return {f"scales.{index}.{name}": tensor for index, scale in enumerate(scales) for name, tensor in scale.items()}
 
 
-def discriminator_weights(published: Weights) -> Weights:
-    """An image or video discriminator. Scale 0 is the coarsest in the published weights, but the finest here."""
-    published = _without_unused_statistics(published)
-    layers = [name.removeprefix("scale").split("_layer") for name in published]  # scale0_layer1.0.weight -> 0, 1.0.weight
-    finest = max(int(scale) for scale, _ in layers)
-    return {f"scales.{finest - int(scale)}.layers.{layer}": x for (scale, layer), x in zip(layers, published.values(), strict=True)}
-
-
-def global_image_generator_weights(published: Weights) -> Weights:
-    """pix2pixHD's global generator, or its feature encoder."""
-    return _renamed(published, {"model": "layers"}, {})
-
-
-def local_image_generator_weights(published: Weights) -> Weights:
-    """pix2pixHD's local enhancer with its global part."""
-    return _renamed(published, {"model": "trunk", "model1_1": "stem", "model1_2": "layers"}, {})
-
-
-def _renamed(published: Weights, parts: dict[str, str], continues: dict[str, str]) -> Weights:
+def renamed_layers(published: Weights, parts: dict[str, str], continues: dict[str, str]) -> Weights:
     """`model_up_img.3.weight` becomes `decoder.N.weight`, where N is 3 + the number of layers in `model_res_img`."""
     renamed = {}
-    for name, tensor in _without_unused_statistics(published).items():
+    for name, tensor in without_unused_statistics(published).items():
         part, index, rest = name.split(".", 2)
         offset = _length(published, continues[part]) if part in continues else 0
         renamed[f"{parts[part]}.{int(index) + offset}.{rest.replace('conv_block', 'layers')}"] = tensor
@@ -74,7 +56,7 @@ def _length(published: Weights, part: str) -> int:
     return len(blocks) + 3 * len(convolutions) + (1 if convolutions else 0)
 
 
-def _without_unused_statistics(published: Weights) -> Weights:
+def without_unused_statistics(published: Weights) -> Weights:
     """Leaves out the running statistics of instance norms, which the published code does not use. Only batch norms have a `weight`."""
     unused = re.compile(r"\.(running_mean|running_var|num_batches_tracked)$")
     return {name: tensor for name, tensor in published.items() if not unused.search(name) or unused.sub(".weight", name) in published}

@@ -5,7 +5,7 @@ import torch
 
 from models.discriminator import FLOW_UNIT, Discriminator, ImagePoint, square_crops, temporal_groups, video_input
 from models.maps import halved
-from models.nvidia_checkpoint import discriminator_weights
+from tests.models.nvidia_weights import discriminator_weights
 
 
 @pytest.mark.parametrize("mode", ["eval", "train"])

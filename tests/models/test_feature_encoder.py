@@ -1,7 +1,7 @@
 import torch
 
 from models.feature_encoder import FeatureEncoder, instance_means
-from models.nvidia_checkpoint import global_image_generator_weights
+from tests.models.nvidia_weights import global_image_generator_weights
 
 
 def test_features_are_those_of_the_reference(parity, relative_error):

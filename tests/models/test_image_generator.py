@@ -2,7 +2,7 @@ import pytest
 import torch
 
 from models.image_generator import FrameByFrame, GlobalImageGenerator, LocalImageGenerator
-from models.nvidia_checkpoint import global_image_generator_weights, local_image_generator_weights
+from tests.models.nvidia_weights import global_image_generator_weights, local_image_generator_weights
 
 
 @pytest.mark.parametrize(

@@ -16,8 +16,8 @@ from models.losses import (
     total,
     warping_terms,
 )
-from models.nvidia_checkpoint import discriminator_weights
 from models.perceptual import VGG19_LAYERS, vgg19
+from tests.models.nvidia_weights import discriminator_weights
 
 
 @pytest.mark.parametrize(("network", "channels"), [("D_I", 8), ("D_V0", 13)], ids=["image", "video"])
