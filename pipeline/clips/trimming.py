@@ -23,14 +23,39 @@ SMALLEST = 0.2
 """The picture between the bars has at least this share of the width and of the height."""
 EXCERPT = 24
 """Bars that only some shots have are looked for in excerpts of this many frames."""
+SAME_BAR = 2
+"""Two bars are the same if their thickness differs by at most this many pixels."""
+SMALLER_PICTURE = 0.9
+"""An excerpt has bars of its own if they leave less than this share of the picture's area."""
+
+EVEN_PERCENTILES, EVEN_LEVELS = (5, 75), 3
+"""In the outermost row of a bar, these percentiles differ by at most so many grey levels. The brightest pixels may be a logo."""
+TEXT_LINES, SMALLEST_TEXT = 12, 3
+"""A subtitle is lower than the height of the frame divided by TEXT_LINES, or than SMALLEST_TEXT pixels."""
+LIT_ROW = 0.3
+"""A row of the picture has more than this share of the lit pixels of the row that has most."""
+THINNEST = 2
+"""The least thickness of a bar, in pixels."""
+EDGE_ROWS = 3
+"""The two sides of an edge are compared at this distance from it."""
+SHARP = 0.85
+"""Just inside of a sharp edge, a row has this share of the lit pixels, and of the brightness, of a row further in."""
+ROWS_PER_BLUR, LEAST_BLUR = 200, 2
+"""Scaling blurs an edge by one row for each ROWS_PER_BLUR rows of the frame, and by at least LEAST_BLUR."""
+TRACE = 0.6
+"""If the brightness behind the blur is below this share of that further in, the edge is the trace of something that moves."""
 
 THUMBNAIL = 32
 EMPTY = 8
 """In the thumbnail of an empty frame, grey values differ by at most this much."""
 CARD = 0.8
-"""In a title card, this share of the pixels is pure black or white. In the usual frame, it must be less than half of that."""
+"""In a title card, this share of the pixels is pure black or white. In the median frame, it must be less than half of that."""
 DEEPEST, SLOWEST = 0.25, 0.3
 """A fade takes the contrast below the share DEEPEST. It ends where the contrast rises by less than SLOWEST of its pace so far."""
+EARLY_SPREAD = 0.7
+"""After a third of a fade, the range of grey values is below this share of that at its end."""
+PURE_BLACK, PURE_WHITE = 4, 251
+"""Grey values up to the first and from the second count for CARD."""
 
 
 @dataclass(frozen=True)
@@ -65,11 +90,11 @@ def find(frames: Iterable[UInt8[np.ndarray, "h w 3"]]) -> Trim:
     # In the mean of all frames, a fade to white makes bars grey. Such bars count if they are black in an excerpt.
     mean, whole = (total + excerpt) / len(thumbnails), Box(0, 0, grey.shape[1], grey.shape[0])
     grey_bars = _all_bars(mean, 255)
-    are_black = (np.abs(np.reshape(of_excerpts, (-1, 4)) - grey_bars) <= 2).any(axis=0)
+    are_black = (np.abs(np.reshape(of_excerpts, (-1, 4)) - grey_bars) <= SAME_BAR).any(axis=0)
     picture = _between(np.where(are_black, grey_bars, _all_bars(mean, BLACK)), whole)
     rows, columns = _inside(picture.top, picture.height, whole.height), _inside(picture.left, picture.width, whole.width)
     boxes = [_between(np.minimum(bars, bars[[1, 0, 3, 2]]), whole) for bars in of_excerpts]  # in few frames, only pairs are sure
-    smaller = [n for n, box in enumerate(boxes) if box.width * box.height < 0.9 * picture.width * picture.height]
+    smaller = [n for n, box in enumerate(boxes) if box.width * box.height < SMALLER_PICTURE * picture.width * picture.height]
     other_bars = [t for n in smaller for t in range(n * EXCERPT, (n + 1) * EXCERPT)]
     return Trim(whole, picture, _without_fades([one[rows, columns] for one in thumbnails]), other_bars)
 
@@ -102,26 +127,37 @@ def _bar(grey: Float[np.ndarray, "h w"], lightest: int) -> int:
     """Returns the height of the bar at the top. Unlike a night sky or a black backdrop, it ends at a straight, sharp edge."""
     black = np.median(grey[0])
     lit = (grey > black + LIT).mean(axis=1)
-    if black > lightest or np.ptp(np.percentile(grey[0], [5, 75])) > 3 or not lit.any():
+    is_even = np.ptp(np.percentile(grey[0], EVEN_PERCENTILES)) <= EVEN_LEVELS
+    if black > lightest or not is_even or not lit.any():
         return 0
-    lit, taller_than_text = lit / lit.max(), max(3, len(grey) // 12)
-    edge = next((y for y in range(len(grey)) if lit[y : y + taller_than_text].min() > 0.3), 0)
-    if not 2 <= edge < len(grey) * (1 - SMALLEST) or edge + 3 >= len(grey):
+    edge = _sharp_edge(lit / lit.max())
+    if not edge:
         return 0
-    outside, inside = max(lit[max(0, edge - 3)], np.median(lit[:edge])), lit[edge + 1]
-    if outside > LOGO * inside or inside < 0.85 * lit[edge + 3]:
+    blur = max(LEAST_BLUR, len(grey) // ROWS_PER_BLUR)
+    brightness = grey[edge : edge + EDGE_ROWS * blur + 1].mean(axis=1)
+    if brightness[blur] < TRACE * brightness[-1]:
         return 0
-    blur = max(2, len(grey) // 200)  # scaling blurs the edge
-    brightness = grey[edge : edge + 3 * blur + 1].mean(axis=1)
-    if brightness[blur] < 0.6 * brightness[-1]:  # the trace of something that moves before a black backdrop
+    blurred_rows = int(np.argmax(brightness >= SHARP * brightness[LEAST_BLUR]))
+    return edge + blurred_rows
+
+
+def _sharp_edge(lit: Float[np.ndarray, " h"]) -> int:
+    """Returns the first row of the picture, or 0 if it has no sharp edge. `lit`: the lit pixels of each row, relative to the most."""
+    height = len(lit)
+    taller_than_text = max(SMALLEST_TEXT, height // TEXT_LINES)
+    edge = next((y for y in range(height) if lit[y : y + taller_than_text].min() > LIT_ROW), 0)
+    if not THINNEST <= edge < height * (1 - SMALLEST) or edge + EDGE_ROWS >= height:
         return 0
-    return edge + int(np.argmax(brightness >= 0.85 * brightness[2]))
+    outside = max(lit[max(0, edge - EDGE_ROWS)], np.median(lit[:edge]))
+    inside = lit[edge + 1]
+    is_sharp = outside <= LOGO * inside and inside >= SHARP * lit[edge + EDGE_ROWS]
+    return edge if is_sharp else 0
 
 
 def _without_fades(thumbnails: list[np.ndarray]) -> Bool[np.ndarray, " t"]:
     contrast, spread = np.array([(one.std(), np.ptp(one)) for one in thumbnails]).T
     kept = (spread > EMPTY) & ~_fading_in(contrast, spread) & ~_fading_in(contrast[::-1], spread[::-1])[::-1]
-    plain = np.array([max((one <= 4).mean(), (one >= 251).mean()) for one in thumbnails])
+    plain = np.array([max((one <= PURE_BLACK).mean(), (one >= PURE_WHITE).mean()) for one in thumbnails])
     return np.asarray(kept & (plain < CARD) if kept.any() and np.median(plain[kept]) < CARD / 2 else kept)
 
 
@@ -132,7 +168,7 @@ def _fading_in(contrast: Float[np.ndarray, " t"], spread: Float[np.ndarray, " t"
         if spread[t + 1] > EMPTY and (spread[t] <= EMPTY or t == 0 or contrast[t] <= contrast[t - 1]):
             end = _end_of_rise(contrast, t)
             is_deep = spread[t] <= EMPTY or contrast[t] < DEEPEST * contrast[end]
-            if end > t + 1 and is_deep and spread[(2 * t + end) // 3] < 0.7 * spread[end]:
+            if end > t + 1 and is_deep and spread[(2 * t + end) // 3] < EARLY_SPREAD * spread[end]:
                 found[t:end] = True
     return found
 

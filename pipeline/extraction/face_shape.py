@@ -13,6 +13,21 @@ Points = Float[np.ndarray, "*faces n 2"]
 STEADY = [0, 1, 15, 16, *range(27, 36), 36, 39, 42, 45]
 """Landmarks that speech does not move: beside the ears, the nose, the corners of the eyes."""
 BROWS, EYES, LIPS, INNER_LIPS = slice(17, 27), slice(36, 48), slice(48, 60), slice(60, 68)
+ALL_LIPS = slice(48, 68)
+BESIDE_EARS = [0, 1, 15, 16]
+NOSE_TIP = [29, 30]
+BELOW_NOSE = [33]
+MIDDLE_OF_BROWS = [18, 19, 20, 23, 24, 25]
+EYE_CORNERS = [36, 39, 42, 45]
+UPPER_EYELIDS, LOWER_EYELIDS = [37, 38, 43, 44], [40, 41, 46, 47]
+BELOW_UPPER_EYELIDS = [41, 40, 47, 46]
+"""The lower eyelids, in the order in which each point is opposite to that of UPPER_EYELIDS."""
+LEFT_MOUTH_CORNER, RIGHT_MOUTH_CORNER = [48], [54]
+"""As seen in the picture."""
+TOP_OF_UPPER_LIP = [51]
+INNER_UPPER_LIP, INNER_LOWER_LIP = [61, 62, 63], [65, 66, 67]
+"""Clockwise around the mouth, so the two run in opposite directions."""
+MIDDLE_OF_MOUTH = [62, 66]
 GRID = 48
 """Flows are computed at this size, and enlarged."""
 MASKS = 6

@@ -18,7 +18,18 @@ ADVICE = (
     *("opening the mouth wide", "smiling", "smiling", "raising the upper lip", "blinking", "raising the brows"),
 )
 """For each measure, what to film to get more of it."""
-PLACE, SIZE, HEAD, GAP, EYES = slice(0, 2), 2, slice(0, 6), 6, 10
+PLACE, SIZE, GAP, EYES = slice(0, 2), 2, 6, 10
+"""Indices of measures: x and y, the logarithm of the size, the gap between the lips, and the opening of the eyes."""
+PLACEMENT, SHAPE = slice(0, 4), slice(4, None)
+"""The measures of `face_shape.upright` (place, size and roll), and all others."""
+HEAD = slice(0, 6)
+"""The placement, the turn and the nod."""
+CLOSED_QUANTILE, OPEN_QUANTILE = 0.1, 0.6
+"""These quantiles of a video stand for closed lips and for open eyes."""
+REACH_QUANTILE = 0.99
+"""The head may move as far as in this share of the filmed frames."""
+FEW_FRAMES = 0.02
+"""If a driver goes further than the footage in at most this share of the frames, there is no advice."""
 CLOSED = 0.04
 """Closed lips are at most this far apart, in the units of `face_shape.upright`."""
 BLINK = 0.25, 0.5
@@ -28,67 +39,82 @@ FURTHER = 0.25
 
 
 def measures(points: Points) -> Measures:
+    """Returns the placement of a face, and eight distances in the upright face. They have the order of ADVICE."""
     shape, placement = face_shape.upright(points)
     x, y = shape[..., 0], shape[..., 1]
 
     def between(axis: np.ndarray, one: list[int], other: list[int]) -> np.ndarray | float:
         return axis[..., one].mean(axis=-1) - axis[..., other].mean(axis=-1)
 
-    turn, nod = between(x, [29, 30], [0, 1, 15, 16]), between(y, [29, 30], [0, 1, 15, 16])
-    mouth = between(y, [65, 66, 67], [61, 62, 63]), between(x, [54], [48]), between(y, [48, 54], [62, 66]), between(y, [51], [33])
-    eyes = between(y, [40, 41, 46, 47], [37, 38, 43, 44]), between(y, [36, 39, 42, 45], [18, 19, 20, 23, 24, 25])
-    return np.concatenate([placement, np.stack([turn, nod, *mouth, *eyes], axis=-1)], axis=-1)
+    turn = between(x, face_shape.NOSE_TIP, face_shape.BESIDE_EARS)
+    nod = between(y, face_shape.NOSE_TIP, face_shape.BESIDE_EARS)
+    lip_gap = between(y, face_shape.INNER_LOWER_LIP, face_shape.INNER_UPPER_LIP)
+    mouth_width = between(x, face_shape.RIGHT_MOUTH_CORNER, face_shape.LEFT_MOUTH_CORNER)
+    corner_drop = between(y, face_shape.LEFT_MOUTH_CORNER + face_shape.RIGHT_MOUTH_CORNER, face_shape.MIDDLE_OF_MOUTH)
+    nose_to_lip = between(y, face_shape.TOP_OF_UPPER_LIP, face_shape.BELOW_NOSE)
+    eye_opening = between(y, face_shape.LOWER_EYELIDS, face_shape.UPPER_EYELIDS)
+    brow_height = between(y, face_shape.EYE_CORNERS, face_shape.MIDDLE_OF_BROWS)
+    distances = [turn, nod, lip_gap, mouth_width, corner_drop, nose_to_lip, eye_opening, brow_height]
+    return np.concatenate([placement, np.stack(distances, axis=-1)], axis=-1)
 
 
 class Driving:
     def __init__(self, filmed: Float[np.ndarray, "t 68 2"]) -> None:
-        own, shapes = measures(filmed), face_shape.upright(filmed)[0].reshape(len(filmed), -1)
-        self.usual, self.lowest, self.highest = np.median(own, axis=0), own.min(axis=0), own.max(axis=0)
-        self.lowest[GAP] = self.closed = min(float(np.quantile(own[:, GAP], 0.1)), CLOSED / 4)
+        own = measures(filmed)
+        shapes = face_shape.upright(filmed)[0].reshape(len(filmed), -1)
+        self.median = np.median(own, axis=0)
+        self.lowest, self.highest = own.min(axis=0), own.max(axis=0)
+        self.lowest[GAP] = self.closed = min(float(np.quantile(own[:, GAP], CLOSED_QUANTILE)), CLOSED / 4)
         terms = self._terms(own)
+        # Ridge regression from the measures to the upright landmarks.
         self.to_shape = np.linalg.solve(terms.T @ terms + 1e-6 * len(own) * np.eye(terms.shape[1]), terms.T @ shapes)
-        self.spread = np.linalg.inv(np.cov(own[:, HEAD].T, bias=True) + 1e-4 * np.eye(HEAD.stop))
-        self.reach = max(float(np.quantile(self._distance(own), 0.99)), 1e-6)
-        self.further, self.frames = Counter[str](), 0
-        """How often drivers went further than the footage, by ADVICE; with the key "", in any way."""
+        self.inverse_covariance = np.linalg.inv(np.cov(own[:, HEAD].T, bias=True) + 1e-4 * np.eye(HEAD.stop))
+        self.reach = max(float(np.quantile(self._distance(own), REACH_QUANTILE)), 1e-6)
+        self.frames = 0
+        self.frames_further = 0
+        """In how many of these frames a driver went further than the footage."""
+        self.further = Counter[str]()
+        """The same for each ADVICE."""
 
     def landmarks(self, driver: Float[np.ndarray, "t 12"], known: Float[np.ndarray, "n 12"]) -> Float[np.ndarray, "t 68 2"]:
-        """`driver`: the measures of the frames to make. `known`: those that show what is usual for this driver."""
-        usual = np.median(known, axis=0)
-        change = driver - usual
-        change[:, PLACE] *= np.exp(self.usual[SIZE] - usual[SIZE])
-        wanted = self.usual + change
-        wanted[:, GAP] = self.closed + np.maximum(driver[:, GAP] - min(np.quantile(known[:, GAP], 0.1), CLOSED), 0)
-        opening = driver[:, EYES] / max(np.quantile(known[:, EYES], 0.6), 1e-6)
+        """`driver`: the measures of the frames to make. `known`: those that show this driver at rest."""
+        driver_median = np.median(known, axis=0)
+        change = driver - driver_median
+        change[:, PLACE] *= np.exp(self.median[SIZE] - driver_median[SIZE])
+        wanted = self.median + change
+        wanted[:, GAP] = self.closed + np.maximum(driver[:, GAP] - min(np.quantile(known[:, GAP], CLOSED_QUANTILE), CLOSED), 0)
+        opening = driver[:, EYES] / max(np.quantile(known[:, EYES], OPEN_QUANTILE), 1e-6)
         shut = np.interp(1 - opening, BLINK, (0, 1))
-        wanted[:, EYES] = (1 - shut) * np.maximum(self.usual[EYES] * opening, self.lowest[EYES]) + shut * self.lowest[EYES]
+        wanted[:, EYES] = (1 - shut) * np.maximum(self.median[EYES] * opening, self.lowest[EYES]) + shut * self.lowest[EYES]
 
         within = wanted.clip(self.lowest, self.highest)
         self._count(np.abs(wanted - within) / (self.highest - self.lowest + 0.02))
         # Each measure of the head may be within its range, but not all of them at once. Far movements slow down gradually.
         distance = self._distance(wanted)[:, None] / self.reach + 1e-9
-        head = self.usual[HEAD] + (wanted - self.usual)[:, HEAD] / (1 + distance**4) ** 0.25
+        head = self.median[HEAD] + (wanted - self.median)[:, HEAD] / (1 + distance**4) ** 0.25
         within[:, HEAD] = head.clip(self.lowest[HEAD], self.highest[HEAD])
-        return face_shape.placed((self._terms(within) @ self.to_shape).reshape(-1, 68, 2), within[:, :4])
+        return face_shape.placed((self._terms(within) @ self.to_shape).reshape(-1, 68, 2), within[:, PLACEMENT])
 
     def advice(self) -> str | None:
         """Returns a sentence if the drivers went further than the footage in more than a few frames."""
-        if self.further[""] <= 0.02 * self.frames:
+        if self.frames_further <= FEW_FRAMES * self.frames:
             return None
-        most = " and ".join([what for what, _ in self.further.most_common() if what][:2])
-        often = f"in {self.further['']} of {self.frames} frames"
+        most = " and ".join(what for what, _ in self.further.most_common(2))
+        often = f"in {self.frames_further} of {self.frames} frames"
         return f"{often}, the face goes further than the portrait was filmed, and is held back: next time, also film the person {most}"
 
     def _count(self, outside: Float[np.ndarray, "t 12"]) -> None:
         self.frames += len(outside)
         for row in outside > FURTHER:
-            self.further.update(dict.fromkeys(["", *(ADVICE[n] for n in np.flatnonzero(row))], 1) if row.any() else {})
+            self.frames_further += bool(row.any())
+            advice = (ADVICE[n] for n in np.flatnonzero(row))
+            self.further.update(dict.fromkeys(advice, 1))  # two measures with the same advice count once
 
     def _terms(self, values: Float[np.ndarray, "t 12"]) -> Float[np.ndarray, "t 9"]:
         """The placement does not change the shape."""
-        return np.concatenate([np.ones((len(values), 1)), (values - self.usual)[:, 4:]], axis=1)
+        return np.concatenate([np.ones((len(values), 1)), (values - self.median)[:, SHAPE]], axis=1)
 
     def _distance(self, values: Float[np.ndarray, "t 12"]) -> Float[np.ndarray, " t"]:
         """How unusual the head is held (Mahalanobis)."""
-        change = (values - self.usual)[:, HEAD]
-        return np.sqrt(np.einsum("ti,ij,tj->t", change, self.spread, change))
+        change = (values - self.median)[:, HEAD]
+        return np.sqrt(np.einsum("ti,ij,tj->t", change, self.inverse_covariance, change))
