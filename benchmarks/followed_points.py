@@ -39,9 +39,9 @@ def errors(dataset: str, clip: str, entry: params.Entry) -> tuple[float, float]:
     with TemporaryDirectory() as folder:
         (Path(folder) / "frames.zip").symlink_to((generated / "frames.zip").resolve())
         model = ModelFolder.find(dataset)
-        finding = model.finding(Maps.of_clip(dataset, clip).kind)
-        assert finding
-        find_maps(Path(folder), finding, model.labeller, "cpu")
+        preprocessing = model.preprocessing(Maps.of_clip(dataset, clip).kind)
+        assert preprocessing
+        find_maps(Path(folder), preprocessing, model.labeller, "cpu")
         found = points(Path(folder), stage)
     begins, first = (
         arrays.reading(paths.stage(dataset, name) / clip / "frames.zip").attributes["first_frame"] for name in ("synthesize", "clips")

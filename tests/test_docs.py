@@ -13,10 +13,10 @@ from docs import settings_table
 from pipeline import params
 from pipeline.__main__ import _parser
 from pipeline.conditions.edges import Edges
-from pipeline.conditions.finding import Finding
 from pipeline.conditions.instances import Instances
 from pipeline.conditions.labels import Labels
 from pipeline.conditions.maps import MapKind
+from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.engine.stages import STAGES
 from pipeline.io import arrays, palettes, video
 from pipeline.params import yaml_file
@@ -63,8 +63,8 @@ def save_model_of_edges_and_video(name: str) -> None:
     """Writes an exported model with random weights, and in.mp4."""
     save_untrained(Path(name), MapKind(Edges()))
     edges = params.Edges(backend="canny", options={}, carry=0, missing="cut", smooth=0.0)
-    finding = Finding(width=32, height=32, face_crop=None, stages={"edges": edges.model_dump()})
-    Path(name, "networks/finding.json").write_text(finding.model_dump_json())
+    preprocessing = Preprocessing(width=32, height=32, face_crop=None, stages={"edges": edges.model_dump()})
+    Path(name, "networks/finding.json").write_text(preprocessing.model_dump_json())
     video.write_mp4(Path("in.mp4"), np.random.default_rng(0).integers(0, 256, (4, 64, 96, 3), np.uint8), "60", crf=18)
 
 

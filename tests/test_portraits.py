@@ -13,13 +13,13 @@ import vid2vid
 from pipeline import paths, weights
 from pipeline.__main__ import main
 from pipeline.clips.fit import with_bars
-from pipeline.conditions.finding import FaceCrop
 from pipeline.conditions.landmarks import Landmarks
+from pipeline.conditions.preprocessing import FaceCrop
 from pipeline.engine import runner
 from pipeline.errors import InputError
 from pipeline.io import arrays, manifest, video
 from pipeline.trained.face_crops import cropped_to_face
-from pipeline.trained.portrait.footage import _has_hand
+from pipeline.trained.portrait.training_frames import _has_hand
 from pipeline.web import local_page
 from tests.conftest import change_params
 from tests.gpu_cases import in_order, run

@@ -6,19 +6,18 @@ from pathlib import Path
 from typing import Any, ClassVar, Literal
 
 import numpy as np
-from jaxtyping import UInt8
 
 from pipeline import params
-from pipeline.conditions.finding import Finding, for_new_video
+from pipeline.conditions.preprocessing import Preprocessing, for_new_video
 from pipeline.conditions.transform import Transform
 from pipeline.extraction.pose_map import Dropped
 from pipeline.io import arrays
+from pipeline.io.images.pixels import Picture as Picture
 
-Picture = UInt8[np.ndarray, "_ _ 3"]
 Camera = Callable[[Picture], tuple[dict[str, np.ndarray], Picture]]
 """Returns the maps of a picture by name, and a drawing of them. Raises InputError if it has no face or person."""
-Usual = dict[str, np.ndarray]
-"""What a model remembers of the face or body in its training."""
+TrainingStatistics = dict[str, np.ndarray]
+"""What a model remembers of its training, such as the face or body. An exported model has it in usual.npz."""
 
 
 @dataclass(frozen=True)
@@ -85,27 +84,27 @@ class Condition:
         """Returns the stages that find the maps in a new video, in their order, with their settings."""
         return {self.stage: for_new_video(getattr(entry, self.stage), self.finder)}
 
-    def frame_size(self, aspect_ratio: float, finding: Finding) -> tuple[int, int]:
+    def frame_size(self, aspect_ratio: float, preprocessing: Preprocessing) -> tuple[int, int]:
         """Returns width and height at which the maps of a video are found: its own shape, with the shorter side of the training."""
-        short = min(finding.width, finding.height)
+        short = min(preprocessing.width, preprocessing.height)
         long = 2 * round(short * max(aspect_ratio, 1 / aspect_ratio) / 2)
         return (long, short) if aspect_ratio > 1 else (short, long)
 
-    def usual(self, dataset: str, source: params.Source) -> Usual:
+    def training_statistics(self, dataset: str, source: params.Source) -> TrainingStatistics:
         """Returns what `fit` and `in_picture` need to know of the training."""
         return {}
 
-    def fit(self, found: arrays.Clip, finding: Finding, usual: Usual, out: Path) -> str | None:
+    def fit(self, found: arrays.Clip, preprocessing: Preprocessing, statistics: TrainingStatistics, out: Path) -> str | None:
         """May write the maps of a new video to the file `out`, adapted to the training. Then returns a sentence that says how.
 
         frames.zip in the same folder has the frames, and the attribute `cuts`.
         """
         return None
 
-    def in_picture(self, finding: Finding, usual: Usual) -> Callable[[Picture], np.ndarray] | None:
+    def in_picture(self, preprocessing: Preprocessing, statistics: TrainingStatistics) -> Callable[[Picture], np.ndarray] | None:
         """Returns a function that finds the map of a camera's next picture, or None if that needs whole clips."""
         return None
 
-    def camera(self, finding: Finding, usual: Usual) -> Camera | None:
-        find = self.in_picture(finding, usual)
+    def camera(self, preprocessing: Preprocessing, statistics: TrainingStatistics) -> Camera | None:
+        find = self.in_picture(preprocessing, statistics)
         return (lambda rgb: ({self.name: (one := find(rgb))}, self.draw(one)[-1])) if find else None

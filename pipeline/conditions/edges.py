@@ -6,10 +6,11 @@ from dataclasses import dataclass
 import numpy as np
 
 from pipeline.clips.fit import scaled
-from pipeline.conditions.condition import Condition, Picture, Usual
-from pipeline.conditions.finding import Finding
+from pipeline.conditions.condition import Condition, TrainingStatistics
+from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.extraction import backends
 from pipeline.io import arrays
+from pipeline.io.images.pixels import Picture
 
 
 @dataclass(frozen=True)
@@ -20,6 +21,6 @@ class Edges(Condition):
     def stored_in(cls, file: arrays.Clip) -> Condition | None:
         return None if "landmarks" in file else cls()
 
-    def in_picture(self, finding: Finding, usual: Usual) -> Callable[[Picture], np.ndarray]:
-        draw = backends.load(finding.section(self.stage), device="cpu")
-        return lambda rgb: draw(scaled(rgb, finding.width, finding.height))
+    def in_picture(self, preprocessing: Preprocessing, statistics: TrainingStatistics) -> Callable[[Picture], np.ndarray]:
+        draw = backends.load(preprocessing.section(self.stage), device="cpu")
+        return lambda rgb: draw(scaled(rgb, preprocessing.width, preprocessing.height))

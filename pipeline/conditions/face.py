@@ -15,12 +15,13 @@ from jaxtyping import Float, Float32
 from pipeline import params, paths
 from pipeline.clips.fit import fit
 from pipeline.clips.sources import SourceFrame
-from pipeline.conditions.condition import Condition, Picture, Usual
-from pipeline.conditions.finding import Finding
+from pipeline.conditions.condition import Condition, TrainingStatistics
+from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.conditions.transform import Transform
 from pipeline.errors import InputError
 from pipeline.extraction import face_sketch
 from pipeline.io import arrays, manifest
+from pipeline.io.images.pixels import Picture
 from pipeline.progress import track
 
 FAR = 255
@@ -60,10 +61,10 @@ class Face(Condition):
             changed = np.concatenate([changed[..., :1], np.where(distances == FAR, FAR, grown)], axis=-1)
         return np.take(changed, face_sketch.MIRRORED, axis=-1) if transform.flipped else changed
 
-    def frame_size(self, aspect_ratio: float, finding: Finding) -> tuple[int, int]:
-        return finding.width, finding.height
+    def frame_size(self, aspect_ratio: float, preprocessing: Preprocessing) -> tuple[int, int]:
+        return preprocessing.width, preprocessing.height
 
-    def usual(self, dataset: str, source: params.Source) -> Usual:
+    def training_statistics(self, dataset: str, source: params.Source) -> TrainingStatistics:
         """Landmarks and edges of training frames, if they show one person."""
         if not isinstance(source, params.FaceForensics) or source.test_share:
             return {}
@@ -75,33 +76,33 @@ class Face(Condition):
         edges = [np.packbits(face_sketch.edges(rgb), axis=-1) for rgb in pictures]
         return {"face_landmarks": np.stack([landmarks[clip][t] for clip, t in frames]), "face_edges": np.stack(edges)}
 
-    def fit(self, found: arrays.Clip, finding: Finding, usual: Usual, out: Path) -> str | None:
-        if not usual:
+    def fit(self, found: arrays.Clip, preprocessing: Preprocessing, statistics: TrainingStatistics, out: Path) -> str | None:
+        if not statistics:
             return None
-        trained = usual["face_landmarks"]
+        trained = statistics["face_landmarks"]
         cuts = arrays.reading(out.with_name("frames.zip")).attributes["cuts"]  # what is usual differs from shot to shot
         moved = np.concatenate([moved_to(shot, trained) for shot in np.split(found["landmarks"][:], cuts)])
         chosen = zip(moved, most_alike(moved[:, HEAD], trained[:, HEAD]), strict=True)
         with arrays.writing(out, found.attributes) as writer:
             for points, number in track(chosen, "drawing sketches", len(moved)):
                 under_the_hair = points + (trained[number, HEAD] - points[HEAD]).mean(axis=0)
-                edges = 255 * np.unpackbits(usual["face_edges"][number], axis=-1, count=finding.width)
+                edges = 255 * np.unpackbits(statistics["face_edges"][number], axis=-1, count=preprocessing.width)
                 writer.append("edge", face_sketch.draw_over(edges, under_the_hair))
                 writer.append("landmarks", under_the_hair)
         return "the movements of the face are given to the person in the training"
 
-    def in_picture(self, finding: Finding, usual: Usual) -> Callable[[Picture], np.ndarray]:
+    def in_picture(self, preprocessing: Preprocessing, statistics: TrainingStatistics) -> Callable[[Picture], np.ndarray]:
         from pipeline.clips import (
             face_mesh,
             face_tracking,  # slow to import
         )
 
-        follow = face_tracking.follower(finding.face_crop.enlarge if finding.face_crop else ENLARGE)
+        follow = face_tracking.follower(preprocessing.face_crop.enlarge if preprocessing.face_crop else ENLARGE)
 
         def find(rgb: Picture) -> np.ndarray:
             corners, box = follow(rgb)
-            cropped = fit(SourceFrame(rgb), box, finding.width, finding.height).rgb
-            face = (corners - (box.left, box.top)) * (finding.width / box.width, finding.height / box.height)
+            cropped = fit(SourceFrame(rgb), box, preprocessing.width, preprocessing.height).rgb
+            face = (corners - (box.left, box.top)) * (preprocessing.width / box.width, preprocessing.height / box.height)
             points = face_mesh.landmarks(cropped, face_tracking.Face(*face.ravel().tolist()))
             if points is None:
                 raise InputError("The face cannot be seen well enough.")
@@ -114,9 +115,9 @@ def moved_to(landmarks: Float32[np.ndarray, "t 68 2"], trained: Float32[np.ndarr
     """Returns the movements of the landmarks around their median places in the training. Frames without a face stay NaN."""
     if np.isnan(landmarks).all():
         return landmarks
-    usual, usual_trained = np.nanmedian(landmarks, axis=0), np.median(trained, axis=0)
-    scale = np.ptp(usual_trained[:, 0]) / np.ptp(usual[:, 0])
-    return (usual_trained + scale * (landmarks - usual)).astype(np.float32)
+    median, trained_median = np.nanmedian(landmarks, axis=0), np.median(trained, axis=0)
+    scale = np.ptp(trained_median[:, 0]) / np.ptp(median[:, 0])
+    return (trained_median + scale * (landmarks - median)).astype(np.float32)
 
 
 def most_alike(heads: Float[np.ndarray, "t p 2"], trained: Float[np.ndarray, "n p 2"]) -> list[int]:

@@ -6,8 +6,9 @@ from typing import Any
 import numpy as np
 
 from pipeline import params
-from pipeline.conditions.condition import Condition, Picture
-from pipeline.conditions.finding import for_new_video
+from pipeline.conditions.condition import Condition
+from pipeline.conditions.preprocessing import for_new_video
+from pipeline.io.images.pixels import Picture
 
 
 @dataclass(frozen=True)

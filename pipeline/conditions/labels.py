@@ -5,8 +5,9 @@ from typing import Any
 
 import numpy as np
 
-from pipeline.conditions.condition import Condition, Picture
+from pipeline.conditions.condition import Condition
 from pipeline.io import arrays
+from pipeline.io.images.pixels import Picture
 from pipeline.io.palettes import Palette
 
 

@@ -9,12 +9,13 @@ import numpy as np
 from jaxtyping import Float32
 
 from pipeline import params, paths
-from pipeline.conditions.condition import Condition, Picture, Usual
-from pipeline.conditions.finding import Finding
+from pipeline.conditions.condition import Condition, TrainingStatistics
+from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.errors import InputError
 from pipeline.extraction import face_shape
 from pipeline.extraction.pose_map import Dropped
 from pipeline.io import arrays, manifest
+from pipeline.io.images.pixels import Picture
 
 SIDE = 384
 """The faces of other videos are cropped to this size to find their landmarks."""
@@ -49,10 +50,10 @@ class Landmarks(Condition):
     def draw(self, one: np.ndarray) -> list[Picture]:
         return [(one[..., : len(COLOURS)] / 255 @ COLOURS).clip(0, 255).astype(np.uint8)]
 
-    def frame_size(self, aspect_ratio: float, finding: Finding) -> tuple[int, int]:
+    def frame_size(self, aspect_ratio: float, preprocessing: Preprocessing) -> tuple[int, int]:
         return SIDE, SIDE
 
-    def usual(self, dataset: str, source: params.Source) -> Usual:
+    def training_statistics(self, dataset: str, source: params.Source) -> TrainingStatistics:
         clips = paths.stage(dataset, "clips")
         rows = manifest.clips(clips) if paths.manifest(clips).is_file() else []
         return {"frames_per_second": np.array(float(Fraction(rows[0]["frames_per_second"])))} if rows else {}

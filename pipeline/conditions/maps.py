@@ -10,10 +10,11 @@ import numpy as np
 
 from pipeline import paths
 from pipeline.conditions import KINDS
-from pipeline.conditions.condition import Condition, Picture
+from pipeline.conditions.condition import Condition
 from pipeline.conditions.labels import Labels
 from pipeline.extraction.pose_map import NOTHING, Dropped
 from pipeline.io import arrays
+from pipeline.io.images.pixels import Picture
 from pipeline.io.palettes import Palette
 
 ABSENT = {"palette": None, "instances": False, "edges": 0, "pose": 0}

@@ -10,16 +10,15 @@ import cv2
 import numpy as np
 
 from pipeline import params, paths
-from pipeline.clips.figure import boxes
-from pipeline.clips.figure.screen import FILE as SCENE
-from pipeline.clips.figure.screen import Scene
+from pipeline.clips.figure.screen import scene_statistics
 from pipeline.clips.fit import scaled
 from pipeline.conditions.body_fit import Fit, body_points, find_fit, fit_shots, with_legs
-from pipeline.conditions.condition import Condition, Picture, Usual
-from pipeline.conditions.finding import Finding
+from pipeline.conditions.condition import Condition, TrainingStatistics
+from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.errors import InputError
 from pipeline.extraction import backends, pose_map
 from pipeline.io import arrays, manifest
+from pipeline.io.images.pixels import Picture
 
 REMEMBERED = 60
 """Number of pictures of a camera from which the size of a person is estimated."""
@@ -62,74 +61,76 @@ class Pose(Condition):
     def draw(self, one: np.ndarray) -> list[Picture]:
         return pose_map.pictures(one)
 
-    def frame_size(self, aspect_ratio: float, finding: Finding) -> tuple[int, int]:
+    def frame_size(self, aspect_ratio: float, preprocessing: Preprocessing) -> tuple[int, int]:
         """All of the video is searched. `fit` then moves the poses into the frame of the training."""
-        height = finding.search_height or finding.height
+        height = preprocessing.search_height or preprocessing.height
         return round(height * aspect_ratio), height
 
-    def usual(self, dataset: str, source: params.Source) -> Usual:
+    def training_statistics(self, dataset: str, source: params.Source) -> TrainingStatistics:
         clips = [row["clip"] for row in manifest.clips(paths.stage(dataset, "clips"), "train")]
         files = (arrays.reading(paths.stage(dataset, "pose") / clip / "pose.zip") for clip in clips)
         points = [body_points(file["keypoints"][:][:, 0]) for file in files if "keypoints" in file]
-        usual: Usual = {"body_points": np.concatenate(points)} if points else {}
-        if points and (scene := Scene.of(paths.stage(dataset, "clips") / clips[0])):
-            around = [arrays.reading(paths.stage(dataset, "clips") / clip / SCENE).attributes["boxes"] for clip in clips]
-            size = np.array(arrays.reading(paths.stage(dataset, "clips") / clips[0] / "frames.zip")["rgb"].shape[2:0:-1])
-            usual |= {"background": scene.background, "screen": scene.screen, "boxes": np.concatenate(around), "box_size": size}
-            usual |= {"bars": np.array(scene.bars)} if scene.bars else {}
-        return usual
+        if not points:
+            return {}
+        return {"body_points": np.concatenate(points), **scene_statistics([paths.stage(dataset, "clips") / clip for clip in clips])}
 
-    def fit(self, found: arrays.Clip, finding: Finding, usual: Usual, out: Path) -> str:
-        """For a cut-out person, the poses are those of a box, and its `Scene` is written beside `out`."""
-        size, attributes = (finding.width, finding.height), {**found.attributes, "width": finding.width, "height": finding.height}
-        trained, width = usual.get("body_points"), finding.width
-        if trained is not None and "background" in usual:
-            trained, width = boxes.out_of(trained, usual["boxes"], *usual["box_size"].tolist()), usual["background"].shape[1]
-        people, fits = found["keypoints"][:] if "keypoints" in found else None, None
-        if people is not None and trained is not None:
-            cuts = arrays.reading(out.with_name("frames.zip")).attributes["cuts"]
-            fits = fit_shots(body_points(people[:, 0]), cuts, trained, width)
-        how = _described(fits) if fits else "not scaled"
-        fits = fits or [Fit(1.0, (width - found.attributes["width"]) // 2, 0.0)] * len(found[found.names()[0]])
-        fitted: dict[str, Iterable[np.ndarray]] = {
-            name: map(lambda one, fit: cv2.warpAffine(one, fit.matrix, size, flags=cv2.INTER_NEAREST), found[name], fits)
-            for name in found.names()
-        }
-        if people is not None:
-            fitted["keypoints"] = people = np.stack([fit.apply(one) for one, fit in zip(people, fits, strict=True)])
-            if trained is not None:
-                people[:, 0] = with_legs(people[:, 0], trained)
-            if "background" in usual:
-                bars = usual["bars"].tolist() if "bars" in usual else ()
-                scene = Scene(usual["background"], usual["screen"], boxes.following(_held(people[:, 0])), bars)
-                scene.write(out.parent, range(len(people)))
-                fitted["keypoints"] = (boxes.keypoints_in(one, box, *size) for one, box in zip(people, scene.boxes, strict=True))
-        arrays.write(out, attributes, **fitted)
-        return f"the person is {how}"
+    def fit(self, found: arrays.Clip, preprocessing: Preprocessing, statistics: TrainingStatistics, out: Path) -> str:
+        trained = statistics.get("body_points")
+        cuts = [] if trained is None else arrays.reading(out.with_name("frames.zip")).attributes["cuts"]
+        fitted = fit_poses(found, trained, cuts=cuts, size=(preprocessing.width, preprocessing.height), width=preprocessing.width)
+        arrays.write(out, fitted.attributes, **fitted.arrays)
+        return fitted.description
 
-    def in_picture(self, finding: Finding, usual: Usual) -> Callable[[Picture], np.ndarray] | None:
+    def in_picture(self, preprocessing: Preprocessing, statistics: TrainingStatistics) -> Callable[[Picture], np.ndarray] | None:
         if self.layers > 1:
             return None
-        poses, seen = backends.load(finding.section(self.stage), device="cpu"), deque[np.ndarray](maxlen=REMEMBERED)
+        poses, seen = backends.load(preprocessing.section(self.stage), device="cpu"), deque[np.ndarray](maxlen=REMEMBERED)
 
         def find(rgb: Picture) -> np.ndarray:
-            (people,) = poses.find(scaled(rgb, finding.width, finding.height)[None])
+            (people,) = poses.find(scaled(rgb, preprocessing.width, preprocessing.height)[None])
             if not people:
                 raise InputError("There is no person in the picture.")
             keypoints = max(people, key=lambda person: person.score).keypoints
             seen.append(body_points(keypoints))
-            if usual and (fit := find_fit(np.stack(seen), usual["body_points"])):
-                keypoints = with_legs(fit.apply(keypoints), usual["body_points"])
-            size = finding.height, finding.width
+            if statistics and (fit := find_fit(np.stack(seen), statistics["body_points"])):
+                keypoints = with_legs(fit.apply(keypoints), statistics["body_points"])
+            size = preprocessing.height, preprocessing.width
             return np.concatenate([pose_map.draw_keypoints(keypoints[None], *size), pose_map.position(*size)], axis=-1)
 
         return find if poses.keypoints else None
 
 
-def _held(keypoints: np.ndarray) -> np.ndarray:
-    """Repeats the last pose in frames without one, so that its box stays in place, too."""
-    is_found = keypoints.any(axis=(1, 2))
-    return keypoints[is_found][np.maximum(is_found.cumsum() - 1, 0)]
+@dataclass(frozen=True)
+class FittedPoses:
+    arrays: dict[str, Iterable[np.ndarray]]
+    attributes: dict[str, Any]
+    """Both are those of pose.zip."""
+    description: str
+    """A sentence that says how the person was moved."""
+
+
+def fit_poses(found: arrays.Clip, trained: np.ndarray | None, *, cuts: list[int], size: tuple[int, int], width: int) -> FittedPoses:
+    """Scales and moves the poses of each shot to the body points of the training, `trained`. Without these, only centres them.
+
+    `size`: width and height of the maps. `width`: of the frame that `trained` is from.
+    """
+    people = found["keypoints"][:] if "keypoints" in found else None
+    fits = None
+    if people is not None and trained is not None:
+        fits = fit_shots(body_points(people[:, 0]), cuts, trained, width)
+    how = _described(fits) if fits else "not scaled"
+    centred = Fit(1.0, (width - found.attributes["width"]) // 2, 0.0)
+    fits = fits or [centred] * len(found[found.names()[0]])
+    fitted: dict[str, Iterable[np.ndarray]] = {
+        name: map(lambda one, fit: cv2.warpAffine(one, fit.matrix, size, flags=cv2.INTER_NEAREST), found[name], fits)
+        for name in found.names()
+    }
+    if people is not None:
+        people = np.stack([fit.apply(one) for one, fit in zip(people, fits, strict=True)])
+        if trained is not None:
+            people[:, 0] = with_legs(people[:, 0], trained)
+        fitted["keypoints"] = people
+    return FittedPoses(fitted, {**found.attributes, "width": size[0], "height": size[1]}, f"the person is {how}")
 
 
 def _described(fits: list[Fit]) -> str:

@@ -15,6 +15,7 @@ from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError
 from pipeline.io import arrays, manifest, palettes
 from pipeline.io.palettes import Palette
+from pipeline.params.tasks import Task
 
 POINTS = ("keypoints", "landmarks")
 """Arrays that have no height and width."""
@@ -27,10 +28,11 @@ def run_split(
     optical_flow: Path | None,
     out: Path,
     p: params.Dataset,
+    task: Task = "maps",
 ) -> None:
     """Writes `SPLIT.parquet` with the clips to use, `SPLIT_classes.csv` with the share of each class, and a table of the clips left out."""
     included = _included_clips(clips, split, p.exclude)
-    if split == "test" and "picture" in maps.folders:  # the parts of an edit have no files to check
+    if split == "test" and task == "edit":  # the parts of an edit have no files to check
         return pd.DataFrame(included).assign(start=0).to_parquet(out / f"{split}.parquet", index=False)
     rows, left_out = _select_frames(included, maps, p.min_frames)
     if left_out:

@@ -29,7 +29,7 @@ def run(dataset: str) -> int:
     empty = {file for file in used if sizes[file] == 0}
     problems = [f"{file}: is empty" for file in sorted(empty)]
     readable = [item for item in items if empty.isdisjoint(item.files)]
-    problems += [named(item.name, problem) for item in readable if (problem := _problem(item, root, entry.clips))]
+    problems += [named(item.name, problem) for item in readable if (problem := _problem(item, root, entry))]
     for problem in problems[:SHOWN]:
         print(problem)
     if len(problems) > SHOWN:
@@ -42,9 +42,9 @@ def run(dataset: str) -> int:
     return 1 if problems else 0
 
 
-def _problem(item: Item, root: Path, p: params.Clips) -> str:
+def _problem(item: Item, root: Path, entry: params.Entry) -> str:
     """Returns why the stage `clips` would refuse a sequence, or an empty string. Opens only its first file."""
-    if item.problem or not item.files or item.kind == "edit":  # rendered clips have no files, and edits no fixed length
+    if item.problem or not item.files or entry.task == "edit":  # rendered clips have no files, and edits no fixed length
         return item.problem
     first, num_frames = root / item.files[0], len(item.files)
     try:
@@ -53,9 +53,9 @@ def _problem(item: Item, root: Path, p: params.Clips) -> str:
             num_frames, width, height = properties.num_frames, properties.width, properties.height
         else:
             width, height = read_size(first)
-        centre_crop(width, height, p.crop, item.name)
+        centre_crop(width, height, entry.clips.crop, item.name)
         footage = Footage(iter(()), num_frames, "", shots=tuple(item.parameters.get("shots", ())))
-        plan_cuts(footage, item.parameters["test_frames"], p, item.name)
+        plan_cuts(footage, item.parameters["test_frames"], entry.clips, item.name)
     except InputError as error:
         return str(error)
     return ""

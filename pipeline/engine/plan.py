@@ -163,7 +163,7 @@ def job_maker(stage: Stage, dataset: str, all_params: Params, store: Store) -> M
 
     other_device = {"device": "cpu" if machine.device == "cuda" else "cuda"} if uses_torch else {}
 
-    is_edit, root = isinstance(entry.source, params.Edit), raw_files.root(params.raw_path(entry.source) or Path()).resolve()
+    root = raw_files.root(params.raw_path(entry.source) or Path()).resolve()
 
     def make_job(name: str, inputs: dict[str, Any], arguments: dict[str, Any]) -> Job:
         # Until `vid2vid update`, a project keeps results of an older version. It also keeps those of the other device. If none of the four
@@ -174,8 +174,9 @@ def job_maker(stage: Stage, dataset: str, all_params: Params, store: Store) -> M
         offered = {
             **arguments,
             **sections,
-            "maps": Maps(**{name: arguments.get(name) for name in MAPS}, picture=arguments.get("clips") if is_edit else None),
+            "maps": Maps(**{name: arguments.get(name) for name in MAPS}, picture=arguments.get("clips") if entry.task == "edit" else None),
             "root": root,
+            "task": entry.task,
             "made_by": {"key": key, **shared, "version": stage.version, "libraries": libraries, "inputs": inputs},
             "watch": paths.watch(dataset, stage.name, key),
             "device": machine.device,

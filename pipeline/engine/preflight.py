@@ -15,6 +15,7 @@ from pipeline.extraction import backends
 from pipeline.fingerprint import reached
 from pipeline.params.file import Params
 from pipeline.params.sources import cuts_out
+from pipeline.params.tasks import require_ability
 from pipeline.weights import hub
 
 
@@ -24,10 +25,8 @@ def check(stage: Stage, dataset: str, all_params: Params) -> None:
     _check_segmentation_model(dataset, all_params, where)
     _check_machine(all_params.machine, entry, where)
 
-    if stage.name in ("methods", "tables") and isinstance(entry.source, params.Edit):
-        raise InputError(f"{dataset} is an edit, but the paper's tables compare models of maps: its report has the scores")
-    if stage.name in ("methods", "tables") and entry.is_portrait:
-        raise InputError(f"{dataset} is a portrait, but the paper's tables compare models of sketches: make a data set with --task face")
+    if stage.name in ("methods", "tables"):
+        require_ability(entry.task, "tables", dataset)
     ahead = STAGES.keys() - upstream(stage)  # the others have run already
     used = {cls for name in ahead for cls in STAGES[name].sections().values()}
     missing = [line for name, cls in params.SECTIONS.items() if cls in used for line in _missing(dataset, entry, name)]

@@ -7,6 +7,7 @@ The parameters of a function say what the stage needs:
     any name, type params.X       the section X of params.yaml
     item, clip or split           what this call works on
     root                          the folder of the raw files
+    task                          the task of the data set: see pipeline/params/tasks.py
     own_labels                    the folder data/NAME.labels, which `vid2vid label` writes, or None
     method and seed               a method of pipeline/tables/methods.py and a random seed, if the stage trains each of them
     out                           the folder for the result

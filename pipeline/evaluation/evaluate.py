@@ -13,7 +13,6 @@ import numpy as np
 from jaxtyping import UInt8
 
 from pipeline import params, progress
-from pipeline.editing import parts
 from pipeline.errors import InputError
 from pipeline.evaluation import edit_scores
 from pipeline.evaluation.metric_names import REAL
@@ -23,6 +22,7 @@ from pipeline.extraction.segmenter.network import Segmenter
 from pipeline.io import arrays
 from pipeline.io.palettes import Palette
 from pipeline.io.split_table import read_index
+from pipeline.params.tasks import Task
 
 FrameAndLabel = tuple[UInt8[np.ndarray, "h w 3"], UInt8[np.ndarray, "h w"]]
 
@@ -38,10 +38,11 @@ def run(
     p: params.Evaluate,
     device: str,
     root: Path = Path(),
+    task: Task = "maps",
 ) -> None:
     """Writes metrics.json: the scores of the test clips, for vid2vid and for simple methods to compare with."""
     folders = [clips / name for name in read_index(dataset, "test")["clip"]]
-    if parts.is_part(folders[0]):
+    if task == "edit":
         scores = edit_scores.score(folders, synthesize, root)
         (out / "metrics.json").write_text(json.dumps(scores) + "\n")
         return

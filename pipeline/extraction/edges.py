@@ -15,7 +15,7 @@ from pipeline import params
 from pipeline.clips import scene_cuts
 from pipeline.clips.frame_gaps import fill_gaps, present, refuse_gaps, smoothed
 from pipeline.extraction import backends, face_sketch
-from pipeline.extraction.backends.edges import Draw, Landmarks
+from pipeline.extraction.backends.edges import Draw, LandmarkDetector
 from pipeline.io import arrays
 from pipeline.prefetch import ahead, behind
 from pipeline.progress import Tracked, track
@@ -34,9 +34,9 @@ class _Shot:
 
 def run_clip(clips: Path, out: Path, p: params.Edges, made_by: dict[str, Any], device: str, bar: str = "") -> None:
     """Writes `edges.zip` with `edge`, and for faces also `landmarks`."""
-    backend: Draw | Landmarks = backends.load(p, clips=clips, device=device)
+    backend: Draw | LandmarkDetector = backends.load(p, clips=clips, device=device)
     frames, attributes = arrays.reading(clips / "frames.zip"), made_by
-    if isinstance(backend, Landmarks):
+    if isinstance(backend, LandmarkDetector):
         shots = [backend.locate(Tracked(_Shot(frames["rgb"], shot), bar, len(shot))) for shot in scene_cuts.of_clip(frames)]
         found, landmarks = np.concatenate(shots), np.concatenate([smoothed(fill_gaps(shot, p.carry), p.smooth) for shot in shots])
         missing = np.flatnonzero(~present(landmarks)).tolist()
@@ -48,7 +48,7 @@ def run_clip(clips: Path, out: Path, p: params.Edges, made_by: dict[str, Any], d
             return arrays.write(out / "edges.zip", {**attributes, "width": width, "height": height}, landmarks=landmarks)
     with arrays.writing(out / "edges.zip", attributes) as writer, behind(writer.append) as append:
         for t, rgb in enumerate(track(ahead(frames["rgb"]), bar, len(frames["rgb"]))):
-            if isinstance(backend, Landmarks):
+            if isinstance(backend, LandmarkDetector):
                 append("edge", face_sketch.draw(rgb, landmarks[t]))
                 append("landmarks", landmarks[t])
             else:

@@ -9,6 +9,7 @@ from pydantic import Field, model_validator
 from pipeline.params import preprocessing, results
 from pipeline.params.section import Section
 from pipeline.params.sources import Cityscapes, Edit, FaceForensics, Paired, SampleStreet, Source, cuts_out, has_labels
+from pipeline.params.tasks import Task
 from pipeline.params.training import Train, TrainImageGenerator
 
 
@@ -33,12 +34,16 @@ class Entry(Section):
     tables: results.Tables
 
     @property
-    def is_portrait(self) -> bool:
-        return self.edges.backend == "face_landmarks"
+    def task(self) -> Task:
+        if isinstance(self.source, Edit):
+            return "edit"
+        if self.edges.backend == "face_landmarks":
+            return "portrait"
+        return "cut_out" if cuts_out(self.source) else "maps"
 
     @model_validator(mode="after")
     def _sections_fit_together(self) -> "Entry":
-        of_maps = _problems_of_edit if isinstance(self.source, Edit) else _problems_of_maps
+        of_maps = _problems_of_edit if self.task == "edit" else _problems_of_maps
         problems = [*of_maps(self), *_problems_of_training(self), *_problems_of_sizes(self)]
         if problems:
             raise ValueError(problems[0])
@@ -69,7 +74,7 @@ def _problems_of_maps(e: Entry) -> Iterator[str]:
         yield f"instances.backend is given, but {e.source.kind} does not have the instances of every frame"
     if not (e.segmentation.backend or e.pose.backend or e.edges.backend):
         yield "segmentation, pose and edges all have backend null, but the model needs at least one of these maps"
-    if e.is_portrait:
+    if e.task == "portrait":
         yield from _problems_of_single_frames(e, "a portrait", ("segmentation", "instances", "pose", "optical_flow"))
         if not (isinstance(e.source, FaceForensics) and e.source.one_crop) or e.clips.width != e.clips.height:
             yield "edges.backend is face_landmarks, which needs square clips of the source faceforensics with one_crop true"

@@ -14,11 +14,11 @@ from jinja2 import Environment, StrictUndefined
 from PIL import Image
 
 from pipeline import paths, visualize
-from pipeline.conditions.landmarks import Landmarks
 from pipeline.conditions.maps import MapKind, Maps
 from pipeline.evaluation.metric_names import METRICS
 from pipeline.io import arrays, manifest, outputs
 from pipeline.io.split_table import read_index
+from pipeline.params.tasks import Task
 from pipeline.trained import examples
 
 CARD = Path(__file__).with_name("model_card.md.j2")
@@ -26,10 +26,10 @@ COLUMNS = 4
 """Number of frames in the picture."""
 
 
-def write(dataset: str, kind: MapKind, folder: Path, licence: str | None) -> None:
+def write(dataset: str, task: Task, kind: MapKind, folder: Path, licence: str | None) -> None:
     """Adds the files to `folder`, which has the model of this data set. Without test videos, the card has no picture and no scores."""
     example = examples.of_dataset(dataset, kind)
-    if not kind.has(Landmarks):  # a portrait plays the landmarks that its references have
+    if task != "portrait":  # a portrait plays the landmarks that its references have
         example.save(folder)
     if (generated := paths.stage(dataset, "synthesize")).is_dir():
         with outputs.replacing(folder / "picture.jpg") as file:
@@ -50,7 +50,7 @@ def write(dataset: str, kind: MapKind, folder: Path, licence: str | None) -> Non
         "classes": list(kind.palette.names().values()) if kind.palette else [],
         "metrics": [metric for metric in METRICS if scores["vid2vid"].get(metric.key) is not None],
         "scores": scores,
-        "has_photographs": kind.has(Landmarks),
+        "has_photographs": task == "portrait",
         "shows_person": kind.shows_person,
     }
     template = Environment(trim_blocks=True, lstrip_blocks=True, keep_trailing_newline=True, undefined=StrictUndefined)

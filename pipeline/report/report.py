@@ -17,11 +17,11 @@ from pipeline import params, paths, visualize
 from pipeline.clips.figure.screen import Scene, real_frames
 from pipeline.clips.fit import with_bars
 from pipeline.conditions.maps import Maps
-from pipeline.editing import parts
 from pipeline.evaluation.metric_names import METHOD_LABELS, METRICS, REAL
 from pipeline.io import arrays
 from pipeline.io.palettes import Class, Palette
 from pipeline.io.split_table import read_index
+from pipeline.params.tasks import Task
 from pipeline.report import edit_report, page
 from pipeline.report.players import Video, name_of_real, write_videos
 
@@ -44,13 +44,14 @@ def run(
     dataset_name: str,
     made_by: dict[str, Any],
     root: Path = Path(),
+    task: Task = "maps",
 ) -> None:
     """Writes `index.html`, and the videos and pictures that it shows."""
     test, media = read_index(dataset, "test"), out / "media"
     scores, remarks = json.loads((evaluate / "metrics.json").read_text()), train / "remarks.txt"
     clip, methods = test["clip"].iloc[0], dict(METHOD_LABELS)
     made = arrays.reading(synthesize / clip / "frames.zip").attributes
-    if parts.is_part(clips / clip):
+    if task == "edit":
         template, methods[REAL] = "edit_report.html.j2", "truth"
         values = edit_report.write_media([clips / name for name in test["clip"]], synthesize, root, scores, out, p.crf)
     else:

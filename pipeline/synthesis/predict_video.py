@@ -57,11 +57,11 @@ def _last_frames(path: Path, rate: float, number: int, p: params.Clips) -> UInt8
 def _find_maps(
     rgb: UInt8[np.ndarray, "seen h w 3"], predictor: TrainedGenerator, model: ModelFolder, device: str
 ) -> Float[Tensor, "seen c h w"]:
-    finding = model.finding(predictor.kind)
-    assert finding  # the model has a data set
-    video_maps.require_finders(finding, model.labeller, model.name)
+    preprocessing = model.preprocessing(predictor.kind)
+    assert preprocessing  # the model has a data set
+    video_maps.require_finders(preprocessing, model.labeller, model.name)
     with TemporaryDirectory() as clip:
         arrays.write(Path(clip) / "frames.zip", {}, rgb=rgb)
-        maps = video_maps.find_maps(Path(clip), finding, model.labeller, device)
+        maps = video_maps.find_maps(Path(clip), preprocessing, model.labeller, device)
         require_suitable(maps, predictor, "--video")
         return maps_to_tensor(maps, range(len(rgb)))

@@ -12,7 +12,6 @@ from jaxtyping import UInt8
 
 from pipeline import launch, params, paths
 from pipeline.clips import raw_files
-from pipeline.clips.figure.screen import Scene
 from pipeline.clips.sources import image_files
 from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError
@@ -22,13 +21,14 @@ from pipeline.io.recording import USUAL_RATE, FrameFolder, read_video
 from pipeline.io.video import Video, sound
 from pipeline.io.video.writing import FORMATS, saving_images, writing_video
 from pipeline.params.file import load_or_released
+from pipeline.params.tasks import has_ability, require_ability
 from pipeline.progress import notice
 from pipeline.synthesis import map_files
 from pipeline.trained.folder import networks_in
 from pipeline.trained.generate import generate_first_frames
 from pipeline.trained.generator import TrainedImageGenerator
 from pipeline.trained.loading import load
-from pipeline.trained.model import Model
+from pipeline.trained.map_model import MapModel
 
 
 @outputs.cleaning_up()
@@ -68,19 +68,22 @@ def run(
     for line in sound.notices(original.path, prores=out.suffix.lower() == ".mov") if isinstance(original, Video) else ():
         notice(line)  # before the work
 
+    is_edit = trained.task == "edit"
+
     def write(made: Iterable[np.ndarray], file: Path, images: Path | None) -> None:
         with (
             outputs.replacing(images) if images else nullcontext() as folder,
-            writing_video(file, like=original, frames_per_second=frames_per_second, crf=crf, shows_original=trained.is_edit) as append,
+            writing_video(file, like=original, frames_per_second=frames_per_second, crf=crf, shows_original=is_edit) as append,
         ):
-            for rgb in saving_images(folder, made, original, is_edit=trained.is_edit) if folder else made:
+            for rgb in saving_images(folder, made, original, is_edit=is_edit) if folder else made:
                 append(rgb)
         print(f"{file} is ready.")
 
-    if refusal := trained.takes_only_video:
-        if original is None or first_frames or image_generator:
-            raise InputError(f"{model} only takes --video, without --first-frames and --image-generator: {refusal}")
+    if original is None or first_frames or image_generator:
+        require_ability(trained.task, "stored_maps", model)
+    elif not has_ability(trained.task, "stored_maps"):
         return write(trained.translate(original, face=face, whole_frame=whole_frame), *results[0])
+    assert isinstance(trained, MapModel)
     with TemporaryDirectory(dir=out.parent, prefix=outputs.UNFINISHED) as temporary:
         if original is not None:
             stored = trained.find_maps(original, Path(temporary), face)
@@ -93,7 +96,6 @@ def run(
         else:
             stored, own_rate = _maps_of_clip(trained, str(clip))
             frames_per_second = frames_per_second or own_rate
-        scene = Scene.of(paths.stage(trained.name, "clips") / clip if clip else Path(temporary))
         first, given = range(min(len(stored), trained.generator.network.past_frames)), None
         if first_frames:
             given = _read_first_frames(first_frames, len(first), stored.picture(0).shape)
@@ -102,7 +104,7 @@ def run(
                 TrainedImageGenerator(networks_in(image_generator), trained.device), stored, first, trained.device
             )
         for look, result in enumerate(results, start=seed):
-            write(trained.frames_of(stored, name, seed=look, first_frames=given, scene=scene), *result)
+            write(trained.frames_of(stored, name, seed=look, first_frames=given), *result)
 
 
 def prepare_torch(machine: params.Machine, device: str | None) -> str:
@@ -140,7 +142,7 @@ def _numbered(path: Path, number: int) -> Path:
     return path.with_stem(f"{path.stem}-{number}")
 
 
-def _maps_of_clip(model: Model, clip: str) -> tuple[Maps, float]:
+def _maps_of_clip(model: MapModel, clip: str) -> tuple[Maps, float]:
     """Returns the maps that the stages have made, and the frame rate."""
     if not model.folder.entry:
         raise InputError(f"--model {model.name}: --clip needs the name of a data set in {paths.PARAMS}")
@@ -149,7 +151,7 @@ def _maps_of_clip(model: Model, clip: str) -> tuple[Maps, float]:
     if clip not in manifest.keys(clips):
         test_clips = ", ".join(row["clip"] for row in manifest.clips(clips, "test"))
         raise InputError(f"--clip must name a clip of {model.name}, such as its test clips: {test_clips}")
-    return Maps.of_clip(model.name, clip), float(Fraction(arrays.reading(clips / clip / "frames.zip").attributes["frames_per_second"]))
+    return model.maps_of_clip(clip), float(Fraction(arrays.reading(clips / clip / "frames.zip").attributes["frames_per_second"]))
 
 
 def _read_first_frames(folder: Path, number: int, shape: tuple[int, ...]) -> UInt8[np.ndarray, "t h w 3"]:

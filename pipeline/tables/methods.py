@@ -14,6 +14,7 @@ from pipeline import params
 from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError
 from pipeline.io.split_table import read_index
+from pipeline.params.tasks import Task
 from pipeline.synthesis import synthesize
 from pipeline.trained.generator import Network
 from pipeline.training import train
@@ -100,6 +101,7 @@ def run(
     videos: params.Synthesize,
     made_by: dict[str, Any],
     device: str,
+    task: Task = "maps",
 ) -> None:
     """Writes the trained networks and, unless the method predicts the next frames, a folder with the video of each test clip."""
     chosen = METHODS[method]
@@ -138,4 +140,5 @@ def run(
             made_by=made_by,
             device=device,
             real_flow=optical_flow / clip if chosen.network.sees_real_flow else None,
+            task=task,
         )

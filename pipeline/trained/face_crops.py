@@ -8,9 +8,9 @@ from pipeline.clips import face_tracking, scene_cuts, tracking
 from pipeline.clips.face_tracking import Track
 from pipeline.clips.sources import Box
 from pipeline.clips.sources.faceforensics import crop_boxes
-from pipeline.conditions.condition import Picture
-from pipeline.conditions.finding import FaceCrop
+from pipeline.conditions.preprocessing import FaceCrop
 from pipeline.errors import InputError
+from pipeline.io.images.pixels import Picture
 from pipeline.io.video.writing import checked_frames
 from pipeline.progress import notice, track
 

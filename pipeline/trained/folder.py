@@ -2,14 +2,15 @@
 
 generator.safetensors, generator.json   the weights, and the conditions that they see: see generator.py
 references.npz                          the real frames that a portrait is made of
-finding.json                            how these are found in a video
-usual.npz                               the face or body of the training, to which those of other videos are fitted; the keys of an edit;
-                                        the frame rate of a portrait
+finding.json                            the preprocessing: how these are found in a video
+usual.npz                               the training statistics: the face or body, to which those of other videos are fitted; the scene of a
+                                        cut-out person; the keys of an edit; the frame rate of a portrait
 segmentation_model/                     the network that finds labels
 
 The model of a data set has only the first two lines in data/NAME/train. The rest is gathered from params.yaml and the other stages.
 """
 
+import json
 import shutil
 from dataclasses import dataclass
 from pathlib import Path
@@ -17,20 +18,24 @@ from pathlib import Path
 import numpy as np
 
 from pipeline import params, paths, weights
-from pipeline.conditions.condition import Usual
-from pipeline.conditions.finding import FaceCrop, Finding
+from pipeline.clips.figure.screen import Scene
+from pipeline.conditions.condition import TrainingStatistics
 from pipeline.conditions.maps import MapKind, Maps
+from pipeline.conditions.preprocessing import FaceCrop, Preprocessing
 from pipeline.errors import InputError, did_you_mean, unreadable
 from pipeline.extraction.segmenter import lines
 from pipeline.extraction.segmenter.metadata import palette_in
 from pipeline.io import manifest, outputs
 from pipeline.params.file import load
 from pipeline.params.sources import cuts_out
+from pipeline.params.tasks import Task
 from pipeline.progress import notice
 from pipeline.weights import hub
 
-FINDING, USUAL, LABELLER = "finding.json", "usual.npz", "segmentation_model/network.safetensors"
+PREPROCESSING_FILE, STATISTICS_FILE, LABELLER = "finding.json", "usual.npz", "segmentation_model/network.safetensors"
 REFERENCES = "references.npz"
+TASK_OF_NETWORK: dict[str, Task] = {"EditNetwork": "edit", "PortraitNetwork": "portrait"}
+"""By the class in generator.json."""
 
 
 @dataclass(frozen=True)
@@ -58,11 +63,31 @@ class ModelFolder:
             raise InputError(f"{model} is neither a data set nor the folder of a model{did_you_mean(model, datasets)}")
         return cls(path.name, networks, None)
 
-    def finding(self, kind: MapKind) -> Finding | None:
+    def task(self) -> Task:
+        """Returns the task that the model was trained for. Its files decide, because params.yaml may have been changed since."""
+        file = self.networks / "generator.json"
+        if not file.is_file():
+            return self.entry.task if self.entry else "maps"  # loading the generator reports the missing file
+        with unreadable(f"{self.networks}: the trained generator is damaged, train it again"):
+            description = json.loads(file.read_text())
+            network, kind = description["class"], MapKind.from_attributes(description["maps"])
+        if kind.body_channels and self._has_scene(kind):
+            return "cut_out"
+        return TASK_OF_NETWORK.get(network, "maps")
+
+    def _has_scene(self, kind: MapKind) -> bool:
+        if not self.entry:
+            return "background" in self.training_statistics(kind)
+        clips = paths.stage(self.name, "clips")
+        rows = manifest.clips(clips, "train") if paths.manifest(clips).is_file() else []
+        return Scene.of(clips / rows[0]["clip"]) is not None if rows else self.entry.task == "cut_out"
+
+    def preprocessing(self, kind: MapKind) -> Preprocessing | None:
         """Returns None for a folder that does not say how its maps are found."""
         if not self.entry:
-            with unreadable(f"{self.networks / FINDING} is damaged: export the model again"):
-                return Finding.model_validate_json((self.networks / FINDING).read_bytes()) if (self.networks / FINDING).is_file() else None
+            file = self.networks / PREPROCESSING_FILE
+            with unreadable(f"{file} is damaged: export the model again"):
+                return Preprocessing.model_validate_json(file.read_bytes()) if file.is_file() else None
         source, crop = self.entry.source, None
         if isinstance(source, params.FaceForensics):
             crop = FaceCrop(every=source.face_every, enlarge=source.face_enlarge, follow=source.face_follow)
@@ -71,15 +96,16 @@ class ModelFolder:
         size = {"width": self.entry.clips.width, "height": self.entry.clips.height, "search_height": 720 if cuts_out(source) else None}
         size |= {"ignore_flashes": isinstance(source, params.Edit) and source.ignore_flashes}
         bars = isinstance(source, params.VideoFiles | params.Frames) and source.cut_bars
-        return Finding.model_validate({**size, "face_crop": crop, "stages": stages, "scene_threshold": threshold, "cut_bars": bars})
+        return Preprocessing.model_validate({**size, "face_crop": crop, "stages": stages, "scene_threshold": threshold, "cut_bars": bars})
 
-    def usual(self, kind: MapKind) -> Usual:
+    def training_statistics(self, kind: MapKind) -> TrainingStatistics:
         if self.entry:
-            return kind.only.usual(self.name, self.entry.source) if kind.only else {}
-        if not (self.networks / USUAL).is_file():
+            return kind.only.training_statistics(self.name, self.entry.source) if kind.only else {}
+        file = self.networks / STATISTICS_FILE
+        if not file.is_file():
             return {}
-        with unreadable(f"{self.networks / USUAL} is damaged: export the model again"), np.load(self.networks / USUAL) as file:
-            return dict(file)
+        with unreadable(f"{file} is damaged: export the model again"), np.load(file) as stored:
+            return dict(stored)
 
     @property
     def labeller(self) -> Path:
@@ -97,27 +123,28 @@ class ModelFolder:
         """Adds all that finds the maps of a video to the exported model in `out`."""
         self.require_same_classes(kind)
         has_data = not self.entry or paths.stage(self.name, "clips").is_dir()
-        finding, usual = (self.finding(kind), self.usual(kind)) if has_data else (None, {})
-        for name in (FINDING, USUAL, LABELLER, REFERENCES):  # of another model that was exported here
+        preprocessing, statistics = (self.preprocessing(kind), self.training_statistics(kind)) if has_data else (None, {})
+        for name in (PREPROCESSING_FILE, STATISTICS_FILE, LABELLER, REFERENCES):  # of another model that was exported here
             (out / name).unlink(missing_ok=True)
         if (self.networks / REFERENCES).is_file():
             with outputs.replacing(out / REFERENCES) as file:
                 shutil.copyfile(self.networks / REFERENCES, file)
             notice(f"{out / REFERENCES} holds photographs of a real person: only share the model with their consent")
-        if not finding:
+        if not preprocessing:
             return notice(f"{out} takes maps, but no video: that needs the data set of the model, with its clips")
-        if usual:
-            with outputs.replacing(out / USUAL) as file:
-                np.savez_compressed(file, **usual)  # type: ignore[arg-type]
+        if statistics:
+            with outputs.replacing(out / STATISTICS_FILE) as file:
+                np.savez_compressed(file, **statistics)  # type: ignore[arg-type]
         if kind.palette and self.labeller.is_file():
             with outputs.replacing(out / LABELLER) as file:
                 shutil.copyfile(self.labeller, file)
-        with outputs.replacing(out / FINDING) as file:
-            file.write_text(finding.model_dump_json(indent=1), encoding="utf-8")
-        for stage, section in finding.stages.items():
+        with outputs.replacing(out / PREPROCESSING_FILE) as file:
+            file.write_text(preprocessing.model_dump_json(indent=1), encoding="utf-8")
+        for stage, section in preprocessing.stages.items():
             for option, value in section["options"].items():
                 if option.endswith("weights") and Path(str(value)).expanduser().exists():
-                    notice(f"{stage}.options.{option} is not copied: whoever uses the model needs {value}, or a new path in {FINDING}")
+                    needed = f"whoever uses the model needs {value}, or a new path in {PREPROCESSING_FILE}"
+                    notice(f"{stage}.options.{option} is not copied: {needed}")
 
 
 def networks_in(model: str | Path) -> Path:

@@ -1,18 +1,12 @@
-"""`vid2vid.load`: opens a trained model as the class that suits its network."""
+"""`vid2vid.load`: opens a trained model as the class of its task."""
 
 from pathlib import Path
 
-from models.edit_network import EditNetwork
-from models.portrait_network import PortraitNetwork
 from pipeline import launch
 from pipeline.errors import InputError
-from pipeline.trained.edit.model import EditModel
+from pipeline.params.tasks import Task
 from pipeline.trained.folder import ModelFolder
-from pipeline.trained.generator import TrainedGenerator
 from pipeline.trained.model import Model
-from pipeline.trained.portrait.model import PortraitModel
-
-CLASSES: dict[type, type[Model]] = {EditNetwork: EditModel, PortraitNetwork: PortraitModel}
 
 
 def load(model: str | Path, device: str = "cpu") -> Model:
@@ -22,5 +16,32 @@ def load(model: str | Path, device: str = "cpu") -> Model:
     if device == "cuda":
         launch.require_gpus(1)
     folder = ModelFolder.find(model)
-    generator = TrainedGenerator(folder.networks, device)
-    return CLASSES.get(type(generator.network), Model)(folder, generator, device)
+    loaded = _model_of(folder, folder.task(), device)
+    _ = loaded.generator  # report damaged weights now, and not at the first frame
+    return loaded
+
+
+def open_networks(networks: Path, task: Task, device: str) -> Model:
+    """For stages, which have the folder with the weights and know the task. The weights are read when they are first needed."""
+    return _model_of(ModelFolder(str(networks), networks, entry=None), task, device)
+
+
+def _model_of(folder: ModelFolder, task: Task, device: str) -> Model:
+    """Imports only the class of this task, because torch takes seconds. The imports are statements, so that fingerprint.py finds them."""
+    match task:
+        case "maps":
+            from pipeline.trained.map_model import MapModel
+
+            return MapModel(folder, task, device)
+        case "cut_out":
+            from pipeline.trained.cut_out_model import CutOutModel
+
+            return CutOutModel(folder, task, device)
+        case "portrait":
+            from pipeline.trained.portrait.model import PortraitModel
+
+            return PortraitModel(folder, task, device)
+        case "edit":
+            from pipeline.trained.edit.model import EditModel
+
+            return EditModel(folder, task, device)

@@ -1,24 +1,26 @@
-"""A trained model that turns videos or maps into frames: what `vid2vid.load` returns."""
+"""A trained model that turns videos or maps into frames: what `vid2vid.load` returns.
 
-from collections.abc import Iterable, Iterator, Mapping
+Each task has a subclass: see loading.py. Importing this module does not import torch.
+"""
+
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
-from itertools import count
+from functools import cached_property
 from pathlib import Path
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from pipeline.clips.figure.screen import Scene
-from pipeline.clips.frame_gaps import format_frames
-from pipeline.conditions.condition import Picture
-from pipeline.conditions.maps import Maps
+from pipeline import params
+from pipeline.conditions.maps import MapKind, Maps
 from pipeline.errors import InputError
-from pipeline.io import arrays
+from pipeline.io.images.pixels import Picture
 from pipeline.io.recording import read_video
-from pipeline.progress import notice, track
-from pipeline.trained import video_maps
-from pipeline.trained.folder import FINDING, ModelFolder
-from pipeline.trained.generate import FrameMaps, generate, read_one_by_one, require_large_enough, require_suitable, with_looks
-from pipeline.trained.generator import TrainedGenerator
+from pipeline.params.tasks import Task, require_ability
+from pipeline.trained.folder import ModelFolder
+
+if TYPE_CHECKING:
+    from pipeline.trained.generator import TrainedGenerator
 
 GivenMaps = Iterable[Mapping[str, np.ndarray] | np.ndarray] | Mapping[str, Iterable[np.ndarray]]
 
@@ -32,15 +34,36 @@ class Options:
     whole_frame: bool
 
 
-class Model:
-    has_whole_frame = False
-    is_edit = False
-    takes_only_video = ""
-    """If the model cannot begin with given frames or read stored maps, the reason."""
+@dataclass(frozen=True)
+class StoredClip:
+    """A test clip, and all that earlier stages have stored for generating it."""
 
-    def __init__(self, folder: ModelFolder, generator: TrainedGenerator, device: str) -> None:
-        self.folder, self.generator, self.device = folder, generator, device
-        self.name, self.kind = folder.name, generator.kind
+    folder: Path
+    maps: Maps
+    root: Path
+    """The folder of the raw files."""
+    image_generator: Path
+    """The folder with its weights. It is only read if `synthesize.first_frame` is image_generator."""
+    real_flow: Path | None
+    """The folder with the clip's optical flow, if the generator sees it."""
+
+
+class Model:
+    def __init__(self, folder: ModelFolder, task: Task, device: str) -> None:
+        self.folder = folder
+        self.name = folder.name
+        self.task: Task = task
+        self.device = device
+
+    @cached_property
+    def generator(self) -> "TrainedGenerator":
+        from pipeline.trained.generator import TrainedGenerator  # imports torch
+
+        return TrainedGenerator(self.folder.networks, self.device)
+
+    @property
+    def kind(self) -> MapKind:
+        return self.generator.kind
 
     def __repr__(self) -> str:
         return f"<model {self.name}: {self.kind} to video>"
@@ -57,66 +80,34 @@ class Model:
 
     def options(self, seed: int, face: int | None, whole_frame: bool) -> Options:
         """Raises InputError for those that this model does not have."""
-        if whole_frame and not self.has_whole_frame:
-            raise InputError(f"--whole-frame is for portraits, but {self.name} was trained on {self.kind}")
-        if face is not None and not ((finding := self.folder.finding(self.kind)) and finding.face_crop):
+        if whole_frame:
+            require_ability(self.task, "whole_frame", self.name, maps=str(self.kind))
+        if face is not None and not ((preprocessing := self.folder.preprocessing(self.kind)) and preprocessing.face_crop):
             raise InputError(f"--face is for models that follow a face, but {self.name} does not")
         return Options(seed, face, whole_frame)
 
     def _translate(self, frames: Iterable[Picture], options: Options) -> Iterator[Picture]:
-        with arrays.temporary_folder() as temporary:
-            maps = self.find_maps(frames, temporary, options.face)
-            yield from self.frames_of(maps, "the video", seed=options.seed, scene=Scene.of(temporary))
+        raise NotImplementedError
 
     def generate(self, maps: GivenMaps, *, seed: int = 0) -> Iterator[Picture]:
         """Yields a frame for the maps of each frame: a dictionary such as {"label": ..., "edge": ...}, or the only map that is needed.
 
         `maps` may also be one dictionary with the maps of all frames.
         """
-        checked: Iterable[FrameMaps] = self._checked(maps)
-        if self.generator.mixtures:  # the looks are chosen for the whole video
-            checked = list(checked)
-        return generate(self.generator, with_looks(lambda: checked, self.generator, seed), self.device)
+        raise NotImplementedError
 
-    def find_maps(self, frames: Iterable[Picture], out: Path, face: int | None = None) -> Maps:
-        """Writes the maps of a video to the empty folder `out`. A face or person is fitted to the one in the training."""
-        finding = self.folder.finding(self.kind)
-        if not finding:
-            raise InputError(
-                f"{self.name} does not say how its {' and '.join(self.kind.names())} are found in a video ({FINDING} is missing): "
-                "export it again in its project with `vid2vid export`, or give it maps with --maps or `generate`"
-            )
-        self.folder.require_same_classes(self.kind)
-        video_maps.require_finders(finding, self.folder.labeller, self.name)
-        usual = self.folder.usual(self.kind)
-        video_maps.write_clip(frames, self.kind, finding, out, face)
-        maps = video_maps.find_maps(out, finding, self.folder.labeller, self.device)
-        if (only := self.kind.only) and len(maps.missing()) < len(maps):
-            file, fitted = out / f"{only.stage}.zip", out / "fitted.zip"
-            if how := only.fit(arrays.reading(file), finding, usual, fitted):
-                fitted.replace(file)
-                notice(how)
-        return maps
+    def write_clip(self, clip: StoredClip, out: Path, p: params.Synthesize, made_by: dict[str, Any]) -> None:
+        """Writes the result of the stage `synthesize` for one clip to the folder `out`."""
+        raise NotImplementedError
 
-    def frames_of(
-        self, maps: Maps, name: str, *, seed: int = 0, first_frames: np.ndarray | None = None, scene: Scene | None = None
-    ) -> Iterator[Picture]:
-        """Returns a frame for each of the stored maps. `name` says in messages where they are from. `scene`: of a cut-out person."""
-        require_suitable(maps, self.generator, name)
-        self.report_missing(maps, name)
-        stored = read_one_by_one(maps, range(len(maps)), self.generator, seed)
-        made = generate(self.generator, stored, self.device, first_frames)
-        return track(map(scene.whole, made, count()) if scene else made, "generating", len(maps))
+    def backdrop(self, width: int, height: int) -> Callable[[Picture], Picture] | None:
+        """For `vid2vid play`: a function that adds the background to a generated frame, or None if frames have their own."""
+        return None
 
-    @staticmethod
-    def report_missing(maps: Maps, name: str) -> None:
-        if len(missing := maps.missing()) == len(maps):
-            raise InputError(f"{name}: a face or person is missing in every frame")
-        if missing:
-            notice(f"{name}: no face or person was found in frames {format_frames(missing, most=10)}, so the last one is held")
-
-    def _checked(self, video: GivenMaps) -> Iterator[FrameMaps]:
+    def _checked(self, video: GivenMaps) -> Iterator[dict[str, np.ndarray]]:
         """Converts the maps of users to the types that the stages store."""
+        from pipeline.trained.generate import require_large_enough  # imports torch
+
         if isinstance(video, Mapping):
             keys = list(video)
             video = (dict(zip(keys, one, strict=True)) for one in zip(*video.values(), strict=True))

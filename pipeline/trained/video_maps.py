@@ -8,34 +8,34 @@ from pathlib import Path
 
 from pipeline.clips import scene_cuts, trimming
 from pipeline.clips.fit import scaled
-from pipeline.conditions.condition import Picture
-from pipeline.conditions.finding import Finding
 from pipeline.conditions.maps import MapKind, Maps
+from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.errors import InputError
 from pipeline.extraction import backends
 from pipeline.io import arrays
+from pipeline.io.images.pixels import Picture
 from pipeline.io.video.writing import checked_frames
 from pipeline.progress import notice, track
 
 
-def write_clip(frames: Iterable[Picture], kind: MapKind, finding: Finding, out: Path, face: int | None = None) -> None:
+def write_clip(frames: Iterable[Picture], kind: MapKind, preprocessing: Preprocessing, out: Path, face: int | None = None) -> None:
     """Crops and scales all frames for the model, and writes them to frames.zip in the folder `out`. `face`: see `Model.translate`."""
     cuts: tuple[int, ...] = ()
-    if finding.face_crop:
+    if preprocessing.face_crop:
         from pipeline.trained.face_crops import cropped_to_face  # slow to import
 
         frames = rereadable(frames, out)
-        cropped, cuts = cropped_to_face(frames, finding.face_crop, face)
+        cropped, cuts = cropped_to_face(frames, preprocessing.face_crop, face)
     else:
-        frames = rereadable(frames, out) if kind.shows_person or finding.cut_bars else frames
+        frames = rereadable(frames, out) if kind.shows_person or preprocessing.cut_bars else frames
         if kind.shows_person:
             cuts = scene_cuts.shots(checked_frames(track(frames, "finding cuts", None)), scene_cuts.USUAL_THRESHOLD)
-        cropped = _without_bars(frames) if finding.cut_bars else checked_frames(frames)
+        cropped = _without_bars(frames) if preprocessing.cut_bars else checked_frames(frames)
     remaining = track(cropped, "reading the video", len(frames) if isinstance(frames, Sized) else None)
     first = next(remaining)
-    aspect_ratio = finding.width / finding.height if finding.face_crop else first.shape[1] / first.shape[0]
-    sizes = {one.frame_size(aspect_ratio, finding) for one in kind}
-    size = sizes.pop() if len(sizes) == 1 else (finding.width, finding.height)
+    aspect_ratio = preprocessing.width / preprocessing.height if preprocessing.face_crop else first.shape[1] / first.shape[0]
+    sizes = {one.frame_size(aspect_ratio, preprocessing) for one in kind}
+    size = sizes.pop() if len(sizes) == 1 else (preprocessing.width, preprocessing.height)
     arrays.write(out / "frames.zip", {"cuts": cuts}, rgb=(scaled(rgb, *size) for rgb in chain([first], remaining)))
 
 
@@ -55,23 +55,23 @@ def rereadable(frames: Iterable[Picture], folder: Path) -> Iterable[Picture]:
     return arrays.reading(folder / "given.zip")["rgb"]
 
 
-def find_maps(clip: Path, finding: Finding, labeller: Path, device: str) -> Maps:
+def find_maps(clip: Path, preprocessing: Preprocessing, labeller: Path, device: str) -> Maps:
     """Runs the stages on the frames in the folder `clip`, and writes all maps there. `labeller`: the file of the segmentation model."""
-    for stage in finding.stages:
+    for stage in preprocessing.stages:
         run = importlib.import_module(f"pipeline.extraction.{stage}").run_clip
-        offered = {"clips": clip, "segmentation_model": labeller.parent, **dict.fromkeys(finding.stages, clip)}
+        offered = {"clips": clip, "segmentation_model": labeller.parent, **dict.fromkeys(preprocessing.stages, clip)}
         folders = {name: folder for name, folder in offered.items() if name in inspect.signature(run).parameters}
-        section = finding.section(stage)
+        section = preprocessing.section(stage)
         what = "face landmarks" if str(section.backend).startswith("face_") else stage.replace("_", " ")
         run(**folders, out=clip, p=section, made_by={}, device=device, bar=f"finding {what}")
     return Maps.in_folder(clip)
 
 
-def require_finders(finding: Finding, labeller: Path, name: str) -> None:
+def require_finders(preprocessing: Preprocessing, labeller: Path, name: str) -> None:
     """Raises InputError if something is missing that `find_maps` needs. `name` is that of the model."""
-    if "segmentation" in finding.stages and not labeller.is_file():
+    if "segmentation" in preprocessing.stages and not labeller.is_file():
         raise InputError(f"{name} has no segmentation model to label a video ({labeller} is missing): give it label maps with --maps")
-    for section in map(finding.section, finding.stages):
+    for section in map(preprocessing.section, preprocessing.stages):
         if missing := backends.missing_libraries(section):
             raise InputError(f"{name} needs a library to find its maps: {missing[0]}")
         backends.check_options(section)

@@ -7,8 +7,8 @@ from torch.utils.data import default_collate
 
 from pipeline.extraction import face_shape
 from pipeline.io.images.pixels import resized
-from pipeline.trained.portrait.footage import Footage
 from pipeline.trained.portrait.references import References
+from pipeline.trained.portrait.training_frames import TrainingFrames
 from pipeline.training.windows import Window, Windows, single_frames
 
 SIDE = 192
@@ -19,8 +19,8 @@ LEAST_APART = 5
 
 class PortraitWindows(Windows):
     @cached_property
-    def footage(self) -> Footage:
-        return Footage.clear(self.clips, self.maps, self.index)
+    def footage(self) -> TrainingFrames:
+        return TrainingFrames.clear(self.clips, self.maps, self.index)
 
     @cached_property
     def references(self) -> References:

@@ -10,6 +10,7 @@ import threading
 from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext
+from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from types import FrameType
@@ -18,11 +19,10 @@ from models.edit_network import EditNetwork
 from models.portrait_network import PortraitNetwork
 from models.video_generator import VideoGenerator
 from pipeline import params, paths
-from pipeline.conditions.landmarks import Landmarks
 from pipeline.conditions.maps import Maps
-from pipeline.conditions.picture import Picture
 from pipeline.errors import InputError, is_out_of_memory
 from pipeline.io.split_table import read_index
+from pipeline.params.tasks import Task
 from pipeline.trained.generator import Network
 from pipeline.training import appearance, diagnostics, memory_probe, setup
 from pipeline.training.batch import StepInput, batches, carry, start_of_sequence
@@ -36,12 +36,22 @@ from pipeline.training.training_state import Row, TrainingState
 from pipeline.training.validation import Validation, hold_out
 from pipeline.training.windows import Windows
 
-OWN_NETWORKS: dict[type, tuple[type[Network], type[Windows]]] = {
-    Picture: (EditNetwork, KeyCrops),
-    Landmarks: (PortraitNetwork, PortraitWindows),
+OWN_NETWORKS: dict[Task, tuple[type[Network], type[Windows]]] = {
+    "edit": (EditNetwork, KeyCrops),
+    "portrait": (PortraitNetwork, PortraitWindows),
 }
-"""Conditions with a network of their own, and what reads its training data."""
+"""Tasks with a network of their own, and what reads its training data."""
 SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
+
+
+@dataclass(frozen=True)
+class HeldOut:
+    """The clips on which a training is measured, but which it does not learn from."""
+
+    validation: Validation
+    test_windows: Windows | None
+    same_windows: Windows | None
+    """The test windows on which the test loss is computed each time."""
 
 
 def run(
@@ -57,6 +67,7 @@ def run(
     stage: str,
     image: params.TrainImageGenerator | None = None,
     network: type[Network] = VideoGenerator,
+    task: Task = "maps",
 ) -> None:
     """Writes `networks/` (the trained generator), `losses.csv`, `remarks.txt` and `previews/`.
 
@@ -66,8 +77,9 @@ def run(
     devices = Devices(device)
     training_clips, validation_clips = hold_out(read_index(dataset, "train"), p.validation)
     kind = maps.of(training_clips["clip"].iloc[0]).kind
-    network, reader = OWN_NETWORKS.get(type(kind.only), (network, Windows))
-    if devices.device.type == "cuda" and reader is Windows and not image and not devices.any(paths.training_state(work).is_file()):
+    network, reader = OWN_NETWORKS.get(task, (network, Windows))
+    may_need_much_memory = devices.device.type == "cuda" and reader is Windows and not image
+    if may_need_much_memory and not devices.any(paths.training_state(work).is_file()):
         memory_probe.require_memory(p, training_clips, kind, devices, network)
     trainer = setup.pix2pix_hd(p, image.generator, kind, devices) if image else setup.vid2vid(p, kind, devices, network)
     process = {"rank": devices.rank, "world_size": devices.world_size}
@@ -78,46 +90,13 @@ def run(
     if test_windows and test_windows.kind != kind:
         raise InputError(f"the maps of the test clips are {test_windows.kind}, but those of the training clips are {kind}")
 
-    # Continue an interrupted training.
+    # Train, or continue an interrupted training.
     state = TrainingState(work, trainer.stateful(), devices)
     state.resume()
-    steps = windows.schedule.steps
     main_monitor = monitoring(watch, stage, windows.schedule, p, state.step) if devices.is_main else nullcontext()
     with _explain_out_of_memory(device), delayed_signals() as signals, main_monitor as monitor:
-        unlogged = deque[Callable[[], None]]()
-        for step, batch in batches(windows, state.step + 1, devices):
-            # Generate frames, and update all networks.
-            step_input = StepInput(step, batch, None if step.starts_sequence else state.carried)
-            fake, read_terms = trainer.step(step_input, p, devices)
-            state.step, state.carried = step.number, carry(fake, step_input.carried, p.group_strides)
-
-            # Show how the training goes.
-            test_terms = dict[str, float]()
-            if test_windows and same_windows and monitor and diagnostics.is_due(step):
-                test_terms = trainer.test_loss(start_of_sequence(same_windows, diagnostics.same_window(step), devices), p, devices)
-                if step.phase.discriminators:
-                    test_terms |= trainer.aucs(start_of_sequence(test_windows, step.number, devices), p, devices)
-            unlogged.append(partial(_log, state, monitor, step, read_terms, test_terms, p))
-            last, stopping = step.number == steps, devices.any(bool(signals))
-            if monitor:
-                if last or step.number % p.preview_every == 0:
-                    monitor.preview(preview(batch, fake, kind, warping=p.generator.warping), paths.preview(work, step.number), step.number)
-                if p.validation.every and step.phase.scales == p.generator.scales and (last or step.number % p.validation.every == 0):
-                    _validate(validation, trainer, state, monitor, p.validation.measure)
-                if p.checkpoints.keep and step.number % p.checkpoints.every == 0:
-                    _keep_checkpoint(trainer, state, p.checkpoints.keep)
-
-            # Log and save.
-            saves = last or stopping or step.number % p.save_every == 0
-            # On a GPU, log each step one step later, because reading its terms waits for the GPU. Before saving, log all.
-            while len(unlogged) > (0 if saves or devices.device.type == "cpu" else 1):
-                unlogged.popleft()()
-            if saves:
-                state.save()
-            if stopping:
-                signals.append(signal.SIGTERM)  # for the processes that have not received the signal
-                break
-            del batch, step_input, fake  # the next batch needs the memory
+        held_out = HeldOut(validation, test_windows, same_windows)
+        _train(trainer, windows, held_out=held_out, state=state, monitor=monitor, signals=signals, devices=devices, p=p)
 
     # Write the trained generator.
     if devices.is_main:
@@ -128,6 +107,65 @@ def run(
             if isinstance(windows, PortraitWindows):
                 windows.references.save(networks)
     devices.wait()
+
+
+def _train(
+    trainer: Trainer,
+    windows: Windows,
+    *,
+    held_out: HeldOut,
+    state: TrainingState,
+    monitor: Monitor | None,
+    signals: list[int],
+    devices: Devices,
+    p: params.Train,
+) -> None:
+    """The training loop. It ends after the last step, or when `signals` gets one. Only the main process has a `monitor`."""
+    unlogged = deque[Callable[[], None]]()
+    for step, batch in batches(windows, state.step + 1, devices):
+        # Generate frames, and update all networks.
+        step_input = StepInput(step, batch, None if step.starts_sequence else state.carried)
+        fake, read_terms = trainer.step(step_input, p, devices)
+        state.step = step.number
+        state.carried = carry(fake, step_input.carried, p.group_strides)
+
+        # Show how the training goes.
+        test_terms = _test_terms(trainer, step, held_out, devices, p) if monitor else {}
+        unlogged.append(partial(_log, state, monitor, step, read_terms, test_terms, p))
+        is_last = step.number == windows.schedule.steps
+        is_stopping = devices.any(bool(signals))
+        if monitor:
+            if is_last or step.number % p.preview_every == 0:
+                picture = preview(batch, fake, windows.kind, warping=p.generator.warping)
+                monitor.preview(picture, paths.preview(state.work, step.number), step.number)
+            has_all_scales = step.phase.scales == p.generator.scales
+            if p.validation.every and has_all_scales and (is_last or step.number % p.validation.every == 0):
+                _validate(held_out.validation, trainer, state, monitor, p.validation.measure)
+            if p.checkpoints.keep and step.number % p.checkpoints.every == 0:
+                _keep_checkpoint(trainer, state, p.checkpoints.keep)
+
+        # Log and save.
+        saves = is_last or is_stopping or step.number % p.save_every == 0
+        # On a GPU, log each step one step later, because reading its terms waits for the GPU. Before saving, log all.
+        delay = 0 if saves or devices.device.type == "cpu" else 1
+        while len(unlogged) > delay:
+            unlogged.popleft()()
+        if saves:
+            state.save()
+        if is_stopping:
+            signals.append(signal.SIGTERM)  # for the processes that have not received the signal
+            break
+        del batch, step_input, fake  # the next batch needs the memory
+
+
+def _test_terms(trainer: Trainer, step: Step, held_out: HeldOut, devices: Devices, p: params.Train) -> dict[str, float]:
+    """Returns the loss and the discriminators' AUC on test clips. Empty at steps at which they are not due."""
+    if not (held_out.test_windows and held_out.same_windows and diagnostics.is_due(step)):
+        return {}
+    terms = trainer.test_loss(start_of_sequence(held_out.same_windows, diagnostics.same_window(step), devices), p, devices)
+    if step.phase.discriminators:
+        terms |= trainer.aucs(start_of_sequence(held_out.test_windows, step.number, devices), p, devices)
+    return terms
 
 
 def _log(

@@ -7,7 +7,7 @@ from scipy.ndimage import gaussian_filter1d, maximum_filter1d
 
 from pipeline.io.keypoints import MIDDLE_OF_HIPS, NECK
 
-Box = Float[np.ndarray, "3"]
+PersonBox = Float[np.ndarray, "3"]
 ASPECT = 0.75
 """Width divided by height."""
 TORSO = 0.3
@@ -33,13 +33,13 @@ def following(keypoints: Float32[np.ndarray, "t 137 3"]) -> Float[np.ndarray, "t
     return np.column_stack([centre, gaussian_filter1d(maximum_filter1d(needed, 25), 8, mode="nearest").clip(16)])
 
 
-def into(box: Box, width: int, height: int) -> Float[np.ndarray, "2 3"]:
+def into(box: PersonBox, width: int, height: int) -> Float[np.ndarray, "2 3"]:
     """Returns the affine map from the whole frame to a picture of the box. A picture of another shape shows its middle."""
     scale = max(height, width / ASPECT) / box[2]
     return np.array([[scale, 0, (width - 1) / 2 - scale * box[0]], [0, scale, (height - 1) / 2 - scale * box[1]]])
 
 
-def cut(image: np.ndarray, box: Box, width: int, height: int) -> np.ndarray:
+def cut(image: np.ndarray, box: PersonBox, width: int, height: int) -> np.ndarray:
     matrix = into(box, width, height)
     smooth = cv2.GaussianBlur(image, (0, 0), 0.35 / matrix[0, 0]) if matrix[0, 0] < 0.7 else image
     return cv2.warpAffine(smooth, matrix, (width, height), flags=cv2.INTER_CUBIC, borderMode=cv2.BORDER_REPLICATE)
@@ -52,7 +52,7 @@ def out_of(points: Float[np.ndarray, "t n 2"], boxes: Float[np.ndarray, "t 3"], 
 
 
 def keypoints_in(
-    keypoints: Float32[np.ndarray, "*people 137 3"], box: Box, width: int, height: int
+    keypoints: Float32[np.ndarray, "*people 137 3"], box: PersonBox, width: int, height: int
 ) -> Float32[np.ndarray, "*people 137 3"]:
     matrix, score = into(box, width, height), keypoints[..., 2:]
     places = keypoints[..., :2] @ matrix[:, :2].T + matrix[:, 2]

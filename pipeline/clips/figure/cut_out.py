@@ -130,7 +130,7 @@ def _main_person(found: list[tuple[np.ndarray, float]], before: np.ndarray | Non
     return min((one for one, _ in found if one[BODY, 2].any()), key=cost, default=np.zeros((POINTS, 3), np.float32))
 
 
-def _square(rgb: Picture, homography: Homography, box: boxes.Box, height: int) -> tuple[Picture, np.ndarray, np.ndarray]:
+def _square(rgb: Picture, homography: Homography, box: boxes.PersonBox, height: int) -> tuple[Picture, np.ndarray, np.ndarray]:
     """Returns a steadied square around the box, the probability of the person in each pixel, and the affine map to the square.
 
     `height` is the height of the box in the square. The probability comes from MediaPipe's network for the points of a body.

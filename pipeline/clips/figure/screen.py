@@ -23,6 +23,8 @@ SCREENS = np.array([(40, 200, 40), (200, 40, 200), (40, 40, 200)], np.uint8)
 SURE = 0.15, 0.75
 """A pixel is all person below the first share of the screen's colour, and all background above the second."""
 FILE = "scene.zip"
+BOX_DECIMALS = 3
+"""Boxes are stored with this precision."""
 
 
 def share_of(screen: Colour, rgb: np.ndarray) -> np.ndarray:
@@ -56,7 +58,7 @@ def keyed(rgb: Picture, behind: Picture, screen: Colour) -> Picture:
     return cv2.blendLinear(as_levels(colours - spill[..., None] * high.astype(np.float32)), behind, cover, 1 - cover)
 
 
-def laid_over(background: Picture, rgb: Picture, box: boxes.Box, screen: Colour) -> Picture:
+def laid_over(background: Picture, rgb: Picture, box: boxes.PersonBox, screen: Colour) -> Picture:
     """Puts a picture of the box into the whole frame, without its screen."""
     size, whole = rgb.shape[1::-1], background.copy()
     back = cv2.invertAffineTransform(boxes.into(box, *size))
@@ -90,7 +92,7 @@ class Scene:
         return cls(file["background"][0], np.array(about["screen"], np.uint8), np.array(about["boxes"]), about.get("bars", ()))
 
     def write(self, clip: Path, frames: range, real: Iterable[Picture] = ()) -> None:
-        about = {"screen": self.screen.tolist(), "boxes": self.boxes[frames.start : frames.stop].round(3).tolist()}
+        about = {"screen": self.screen.tolist(), "boxes": self.boxes[frames.start : frames.stop].round(BOX_DECIMALS).tolist()}
         arrays.write(clip / FILE, about | ({"bars": self.bars} if self.bars else {}), background=[self.background], rgb=real)
 
     def whole(self, rgb: Picture, t: int) -> Picture:
@@ -100,6 +102,17 @@ class Scene:
         """For the drawing of a pose."""
         back = cv2.invertAffineTransform(boxes.into(self.boxes[t], *rgb.shape[1::-1]))
         return with_bars(cv2.warpAffine(rgb, back, self.background.shape[1::-1]), self.bars)
+
+
+def scene_statistics(clips: list[Path]) -> dict[str, np.ndarray]:
+    """Returns what the model of a cut-out person remembers of the scene of its training clips. Empty for other clips."""
+    scene = Scene.of(clips[0])
+    if not scene:
+        return {}
+    all_boxes = np.concatenate([arrays.reading(clip / FILE).attributes["boxes"] for clip in clips])
+    height, width = arrays.reading(clips[0] / "frames.zip")["rgb"].shape[1:3]
+    statistics = {"background": scene.background, "screen": scene.screen, "boxes": all_boxes, "box_size": np.array((width, height))}
+    return statistics | ({"bars": np.array(scene.bars)} if scene.bars else {})
 
 
 def real_frames(clip: Path) -> arrays.ArrayView:

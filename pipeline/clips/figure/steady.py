@@ -4,7 +4,7 @@ import cv2
 import numpy as np
 from jaxtyping import Float, UInt8
 
-from pipeline.clips.figure.boxes import ASPECT, Box
+from pipeline.clips.figure.boxes import ASPECT, PersonBox
 from pipeline.io.images.pixels import Picture, fitting_size, resized
 
 Homography = Float[np.ndarray, "3 3"]
@@ -26,7 +26,7 @@ class Steady:
         self._grey = self._scaled(reference)
         self._points, self._features = self._described(self._grey, None)
 
-    def find(self, rgb: Picture, person: Box | None = None) -> Homography | None:
+    def find(self, rgb: Picture, person: PersonBox | None = None) -> Homography | None:
         """Returns how pixels move to the reference. None if the camera has moved too far, or the picture has too few features.
 
         `person` is the box around somebody, whose movement would be taken for that of the camera.

@@ -6,22 +6,20 @@ from functools import cached_property
 import numpy as np
 
 from pipeline.clips import scene_cuts
-from pipeline.conditions.condition import Picture
 from pipeline.errors import InputError
 from pipeline.extraction import face_shape
 from pipeline.io import arrays
+from pipeline.io.images.pixels import Picture
 from pipeline.progress import notice, track
-from pipeline.trained.model import GivenMaps, Model, Options
+from pipeline.trained.map_model import MapModel
+from pipeline.trained.model import GivenMaps, Options, StoredClip
 from pipeline.trained.portrait.animation import Animation
 from pipeline.trained.portrait.driving import Driving, measures
 from pipeline.trained.portrait.references import References
 from pipeline.trained.portrait.whole_frame import in_whole_frame
 
 
-class PortraitModel(Model):
-    takes_only_video = "it is a portrait, which is made of its own footage; a model of the task face takes maps and first frames"
-    has_whole_frame = True
-
+class PortraitModel(MapModel):
     @cached_property
     def animation(self) -> Animation:
         return Animation(self.generator.network, References.load(self.folder.networks))
@@ -45,6 +43,12 @@ class PortraitModel(Model):
         """The map of a frame is the person's own 68 landmarks, as x and y in pixels of the result."""
         each = maps["landmarks"] if isinstance(maps, Mapping) else (one["landmarks"] if isinstance(one, Mapping) else one for one in maps)
         return self.animation.frames(face_shape.from_pixels(_checked(points), self.animation.side) for points in each)
+
+    def _generate_clip(self, clip: StoredClip, frames: range, first_frames: np.ndarray | None) -> Iterator[Picture]:
+        """The clip shows the portrait's own face, so its landmarks are used as they are."""
+        side = arrays.reading(clip.folder / "frames.zip")["rgb"].shape[1]
+        landmarks = clip.maps.files()["edges"]["landmarks"].take(frames)
+        return self.animation.frames(face_shape.from_pixels(landmarks, side))
 
 
 def _checked(points: np.ndarray) -> np.ndarray:

@@ -11,13 +11,18 @@ from jaxtyping import Float, Float32, Int, UInt8
 from models.portrait_network import SIDE
 from pipeline.errors import unreadable
 from pipeline.extraction import face_shape
-from pipeline.extraction.face_shape import BROWS, EYES, STEADY, Points
+from pipeline.extraction.face_shape import ALL_LIPS, BROWS, EYES, STEADY, Points
 from pipeline.io import arrays
 from pipeline.io.images.pixels import resized
 from pipeline.trained.folder import REFERENCES
-from pipeline.trained.portrait.footage import Footage
+from pipeline.trained.portrait.training_frames import TrainingFrames
 
 COUNT = 80
+"""The largest number of references."""
+BACKGROUND_FRAMES = 40
+"""At most this many frames give the background."""
+MOVING = 20
+"""A pixel counts as fully moving if it differs from the background by this many levels on average."""
 HEAD, MOUTH, EYE = range(3)
 """The regions. Each takes the references in which it looks most alike."""
 
@@ -41,23 +46,18 @@ class References:
     """The black bars that were cut off `whole`: top, bottom, left and right."""
 
     @classmethod
-    def of(cls, footage: Footage) -> "References":
-        """Begins with the most usual frame, and then always adds the one that is least like all before, in one of the regions."""
-        described = describe(footage.points)
-        unusual = sum(np.linalg.norm(region - np.median(region, axis=0), axis=1) for region in described)
-        chosen, nearest = [int(np.argmin(unusual))], np.full((len(described), len(footage)), np.inf)
-        for region in ([HEAD, MOUTH, HEAD, MOUTH, EYE] * COUNT)[: COUNT - 1]:
-            nearest = np.minimum(nearest, [np.linalg.norm(values - values[chosen[-1]], axis=1) for values in described])
-            chosen.append(int(nearest[region].argmax()))
-        some = np.stack([footage.rgb(n) for n in range(0, len(footage), 1 + len(footage) // 40)])
-        still = np.median(some, axis=0).astype(np.uint8)
-        varies = np.stack([resized(cv2.absdiff(rgb, still), (SIDE, SIDE)) for rgb in some]).mean(axis=(0, 3)).astype(np.float32)
-        firsts = [n for n, (_, t) in enumerate(footage.frames) if t == 0] or [0]  # only they are stored whole
-        whole = arrays.reading(footage.frames[min(firsts, key=lambda n: np.asarray(unusual)[n])][0] / "whole.zip")
-        numbers = np.unique(chosen)
-        rgb, varies = np.stack([footage.rgb(n) for n in numbers.tolist()]), np.minimum(cv2.GaussianBlur(varies, (0, 0), 0.8) / 20, 1)
+    def of(cls, frames: TrainingFrames) -> "References":
+        described = describe(frames.points)
+        from_median = np.asarray(sum(np.linalg.norm(region - np.median(region, axis=0), axis=1) for region in described))
+        numbers = _farthest_points(described, first=int(from_median.argmin()))
+        rgb = np.stack([frames.rgb(n) for n in numbers.tolist()])
+        still, varies = _background(frames)
+
+        clip_starts = [n for n, (_, t) in enumerate(frames.frames) if t == 0] or [0]  # only they are stored whole
+        clip, _ = frames.frames[min(clip_starts, key=lambda n: from_median[n])]
+        whole = arrays.reading(clip / "whole.zip")
         bars = np.array(whole.attributes["bars"]) if "bars" in whole.attributes else None
-        return cls(rgb, numbers, footage.points, still, varies, whole["rgb"][0], np.array(whole.attributes["box"]), bars)
+        return cls(rgb, numbers, frames.points, still, varies, whole["rgb"][0], np.array(whole.attributes["box"]), bars)
 
     def save(self, folder: Path) -> None:
         values = {field: getattr(self, field) for field in self.__dataclass_fields__}
@@ -85,18 +85,54 @@ class References:
         return np.stack([resized(rgb, (side, side)) for rgb in (*self.rgb, self.still)])
 
 
+def _farthest_points(described: list[np.ndarray], first: int) -> Int[np.ndarray, " n"]:
+    """Farthest point sampling: always adds the frame that is least like all before. The regions take turns."""
+    chosen = [first]
+    to_nearest = np.full((len(described), len(described[HEAD])), np.inf)
+    for region in ([HEAD, MOUTH, HEAD, MOUTH, EYE] * COUNT)[: COUNT - 1]:
+        to_last = [np.linalg.norm(values - values[chosen[-1]], axis=1) for values in described]
+        to_nearest = np.minimum(to_nearest, to_last)
+        chosen.append(int(to_nearest[region].argmax()))
+    return np.unique(chosen)
+
+
+def _background(frames: TrainingFrames) -> tuple[np.ndarray, np.ndarray]:
+    """Returns `still` and `varies` of References."""
+    some = np.stack([frames.rgb(n) for n in range(0, len(frames), 1 + len(frames) // BACKGROUND_FRAMES)])
+    still = np.median(some, axis=0).astype(np.uint8)
+    differences = np.stack([resized(cv2.absdiff(rgb, still), (SIDE, SIDE)) for rgb in some])
+    mean_difference = differences.mean(axis=(0, 3)).astype(np.float32)
+    return still, np.minimum(cv2.GaussianBlur(mean_difference, (0, 0), sigmaX=0.8) / MOVING, 1)
+
+
 def describe(points: Points) -> list[Float[np.ndarray, "faces _"]]:
-    """Returns numbers for each region that are near each other if it looks alike. A little of the head counts in all."""
+    """Returns a feature vector for each region: HEAD, MOUTH and EYE. Vectors are near each other if the region looks alike.
 
-    def flat(some: np.ndarray) -> np.ndarray:
-        return some.reshape(len(some), -1) / np.sqrt(some.shape[1])
-
-    (shape, placement), centre = face_shape.upright(points), points[:, STEADY].mean(axis=1, keepdims=True)
+    The factors weigh the features. The head counts a little in all regions, because it changes the view of them.
+    """
+    shape, placement = face_shape.upright(points)
     size = np.exp(placement[:, 2, None, None])
-    head = np.concatenate([2 * flat((points[:, STEADY] - centre) / size), 0.7 * flat(centre / size)], axis=1)
-    lips, eyes = (shape[:, part] - shape[:, part].mean(axis=1, keepdims=True) for part in (slice(48, 68), EYES))
-    gap = shape[:, 65:68, 1:] - shape[:, 63:60:-1, 1:]
-    mouth = np.concatenate([4 * flat(lips), 2 * flat(gap)], axis=1)
-    opening = shape[:, [41, 40, 47, 46], 1:] - shape[:, [37, 38, 43, 44], 1:]
-    around_eyes = np.concatenate([4 * flat(eyes), 8 * flat(opening), 2 * flat(shape[:, BROWS])], axis=1)
-    return [np.concatenate(parts, axis=1) for parts in ((head, mouth / 8), (mouth, head / 3), (around_eyes, head / 2))]
+    centre = points[:, STEADY].mean(axis=1, keepdims=True)
+    head_pose = (points[:, STEADY] - centre) / size
+    head = _joined(2 * _flat(head_pose), 0.7 * _flat(centre / size))
+
+    y = shape[..., 1:]
+    lip_gap = y[:, face_shape.INNER_LOWER_LIP] - y[:, face_shape.INNER_UPPER_LIP[::-1]]
+    mouth = _joined(4 * _flat(_centred(shape[:, ALL_LIPS])), 2 * _flat(lip_gap))
+
+    eye_opening = y[:, face_shape.BELOW_UPPER_EYELIDS] - y[:, face_shape.UPPER_EYELIDS]
+    eyes = _joined(4 * _flat(_centred(shape[:, EYES])), 8 * _flat(eye_opening), 2 * _flat(shape[:, BROWS]))
+    return [_joined(head, mouth / 8), _joined(mouth, head / 3), _joined(eyes, head / 2)]
+
+
+def _flat(points: Float[np.ndarray, "faces n axes"]) -> Float[np.ndarray, "faces _"]:
+    """Divides by sqrt(n), so that the distance of two vectors is the root mean square distance of their points."""
+    return points.reshape(len(points), -1) / np.sqrt(points.shape[1])
+
+
+def _centred(points: Points) -> Points:
+    return points - points.mean(axis=1, keepdims=True)
+
+
+def _joined(*features: np.ndarray) -> np.ndarray:
+    return np.concatenate(features, axis=1)

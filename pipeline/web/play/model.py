@@ -9,43 +9,42 @@ from typing import Any
 import numpy as np
 
 from pipeline import fingerprint, params, paths, weights
-from pipeline.clips.figure import boxes, screen
 from pipeline.conditions.condition import Camera, Condition
 from pipeline.conditions.edges import Edges
 from pipeline.conditions.face import Face
-from pipeline.conditions.finding import Finding
 from pipeline.conditions.maps import MapKind
-from pipeline.conditions.picture import Picture
+from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.errors import InputError
 from pipeline.io import outputs
 from pipeline.params.file import load_or_released
+from pipeline.params.tasks import Ability, require_ability
 from pipeline.progress import notice
 from pipeline.trained import examples
 from pipeline.trained.examples import Example
-from pipeline.trained.folder import ModelFolder
-from pipeline.trained.generator import TrainedGenerator
+from pipeline.trained.loading import load
 from pipeline.trained.onnx import export
 from pipeline.trained.onnx.step_module import StepByStep
 
 
 class TrainedModel:
-    """`name`: see `ModelFolder.find`. `size`: width and height of the frames; None = those of the training."""
+    """`name`: see `ModelFolder.find`. `size`: width and height of the frames; None = those of the training.
 
-    def __init__(self, name: str, size: tuple[int, int] | None) -> None:
-        self.folder = ModelFolder.find(name)
+    Raises InputError if the task of the model lacks the `ability`.
+    """
+
+    def __init__(self, name: str, size: tuple[int, int] | None, ability: Ability = "play") -> None:
+        self.model = load(name)
+        self.folder, self.task = self.model.folder, self.model.task
         self.entry, self.name, self.networks = self.folder.entry, self.folder.name, self.folder.networks
         self.shared = None if self.entry or size or not (self.networks / examples.FILE).is_file() else Example.load(self.networks)
         if self.entry and size:
             raise InputError(f"--size: {self.name} is played at {self.entry.clips.width}x{self.entry.clips.height}, the size of its clips")
-        self.generator = TrainedGenerator(self.networks, "cpu")
+        self.generator = self.model.generator
         self.kind: MapKind = self.generator.kind
-        if self.kind.has(Picture):
-            raise InputError(
-                f"{self.name} is an edit, which needs a whole video: use `vid2vid synthesize --video`, or export it without --onnx"
-            )
-        self.finding = self.folder.finding(self.kind)
-        usual_size = (256, 256) if self.kind.has(Face) else examples.SIZE  # the clips of faces are squares
-        trained_size = (self.finding.width, self.finding.height) if self.finding else usual_size
+        require_ability(self.task, ability, self.name)
+        self.preprocessing = self.folder.preprocessing(self.kind)
+        default_size = (256, 256) if self.kind.has(Face) else examples.SIZE  # the clips of faces are squares
+        trained_size = (self.preprocessing.width, self.preprocessing.height) if self.preprocessing else default_size
         self.size = size or (self.shared.size if self.shared else trained_size)
 
     def write(self, folder: Path, *, fast: bool = False) -> None:
@@ -68,18 +67,18 @@ class TrainedModel:
 
     def _canny(self) -> list[float] | None:
         """The thresholds with which a browser can find the edges of a camera picture by itself."""
-        section = self._finding(Edges(), *self.size).section(Edges.stage) if self.kind.only == Edges() else None
+        section = self._camera_preprocessing(Edges(), *self.size).section(Edges.stage) if self.kind.only == Edges() else None
         if not section or section.backend != "canny":
             return None
         return [section.options.get("low", 100.0), section.options.get("high", 200.0)]
 
-    def _finding(self, only: Condition, width: int, height: int) -> Finding:
+    def _camera_preprocessing(self, only: Condition, width: int, height: int) -> Preprocessing:
         """Returns how the maps of a camera are found."""
-        if self.finding:
-            return self.finding.model_copy(update={"width": width, "height": height})
+        if self.preprocessing:
+            return self.preprocessing.model_copy(update={"width": width, "height": height})
         notice(f"{self.name} does not say how its {only.title} are found, so a camera uses {only.finder}: export it again to change that")
         section = load_or_released().shared(params.SECTIONS[only.stage]).model_dump() | {"backend": only.finder, "options": {}}
-        return Finding(width=width, height=height, face_crop=None, stages={only.stage: section})
+        return Preprocessing(width=width, height=height, face_crop=None, stages={only.stage: section})
 
     def exported(self) -> Path | None:
         """Returns the folder with the exported model, or None if the model, its size or the code that exports it has changed since."""
@@ -103,16 +102,15 @@ class TrainedModel:
         return fingerprint.key_of({**code, **files, "size": self.size, "about": self._about()})
 
     def backdrop(self) -> Callable[[np.ndarray], np.ndarray] | None:
-        """For a cut-out person, returns a function that replaces the screen by the background where they usually stand."""
-        if not self.kind.body_channels or "background" not in (usual := self.folder.usual(self.kind)):
-            return None
-        behind = boxes.cut(usual["background"], np.median(usual["boxes"], axis=0), *self.size)
-        return lambda rgb: screen.keyed(rgb, behind, usual["screen"])
+        """See `Model.backdrop`."""
+        return self.model.backdrop(*self.size)
 
     def camera(self, exported: Path) -> Camera | None:
         """Returns None for models that need maps that are not found in single pictures, such as labels."""
         if not self.kind.only or self.kind.palette:
             return None
         about = json.loads((exported / "model.json").read_text())
-        finding = self._finding(self.kind.only, about["width"], about["height"])
-        return self.kind.only.camera(finding, self.folder.usual(self.kind) if finding == self.finding else {})
+        preprocessing = self._camera_preprocessing(self.kind.only, about["width"], about["height"])
+        return self.kind.only.camera(
+            preprocessing, self.folder.training_statistics(self.kind) if preprocessing == self.preprocessing else {}
+        )

@@ -9,8 +9,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from threading import Thread
 
-from pipeline import launch, params, paths
-from pipeline.conditions.landmarks import Landmarks
+from pipeline import launch, paths
 from pipeline.errors import InputError
 from pipeline.io import outputs
 from pipeline.report import model_card
@@ -18,8 +17,7 @@ from pipeline.synthesis import pretrained
 from pipeline.trained.folder import ModelFolder
 from pipeline.trained.generator import TrainedGenerator
 from pipeline.trained.onnx.run_model import Model
-from pipeline.trained.portrait.animation import Animation
-from pipeline.trained.portrait.references import References
+from pipeline.trained.portrait.model import PortraitModel
 from pipeline.web import local_page
 from pipeline.web.play import page
 from pipeline.web.play.model import TrainedModel
@@ -35,10 +33,9 @@ def play(model: str, size: str | None, port: int | None, browser: bool) -> None:
             raise InputError(f"--size: {model} is an exported model of one size: export it again with another --size")
         return local_page.serve(application(folder, None), listener, does, browser)
     trained = TrainedModel(model, _size(size))
-    if trained.kind.has(Landmarks):
+    if isinstance(trained.model, PortraitModel):
         with TemporaryDirectory() as described:
-            animation = Animation(trained.generator.network, References.load(trained.networks))
-            live = LivePortrait(trained.name, animation, Path(described), trained.folder.usual(trained.kind))
+            live = LivePortrait(trained.name, trained.model.animation, Path(described), trained.folder.training_statistics(trained.kind))
             return local_page.serve(application(Path(described), live.camera, Player(live)), listener, does, browser)
     if exported := trained.exported():
         return local_page.serve(
@@ -83,13 +80,13 @@ def export(model: str, folder: Path, onnx: bool, size: str | None, licence: str 
         found = ModelFolder.find(model)
         name = found.name
         pretrained.export(model, folder)
-        if found.entry and isinstance(found.entry.source, params.Edit):
+        if found.entry and found.task() == "edit":
             if licence:
                 with outputs.replacing(folder / "README.md") as card:
                     card.write_text(model_card.of_edit(name, licence), encoding="utf-8")
             print(f"{folder} is ready. It holds the keys, so whoever gets it can see these frames of your footage.")
         elif found.entry and paths.stage(name, "clips").is_dir():
-            model_card.write(name, TrainedGenerator(folder, "cpu").kind, folder, licence)
+            model_card.write(name, found.task(), TrainedGenerator(folder, "cpu").kind, folder, licence)
             print(f"{folder} is ready. To share it on the Hugging Face hub: hf upload OWNER/{name} {folder}")
             if not licence:
                 print("README.md there names no licence yet: add one with --licence, or others may not use the model")
@@ -97,9 +94,7 @@ def export(model: str, folder: Path, onnx: bool, size: str | None, licence: str 
     if licence:
         raise InputError("--licence is for the model card, which --onnx does not write")
     outputs.require_new_folder("FOLDER", folder)
-    trained = TrainedModel(model, _size(size))
-    if trained.kind.has(Landmarks):
-        raise InputError(f"{model} is a portrait, which has no ONNX form: export it without --onnx, or train a model with --task face")
+    trained = TrainedModel(model, _size(size), "onnx")
     print("converting the model to ONNX takes about a minute", flush=True)
     with outputs.replacing(folder) as unfinished:
         trained.write(unfinished)

@@ -9,10 +9,10 @@ from typing import Any
 import numpy as np
 
 from pipeline import visualize
-from pipeline.conditions.condition import Picture, Usual
+from pipeline.conditions.condition import TrainingStatistics
 from pipeline.conditions.landmarks import Landmarks
 from pipeline.extraction import face_shape
-from pipeline.io.images.pixels import resized
+from pipeline.io.images.pixels import Picture, resized
 from pipeline.trained.portrait.animation import Animation
 from pipeline.trained.portrait.driving import HEAD, Driving, measures
 
@@ -28,7 +28,7 @@ STEADY = 0.6
 class LivePortrait:
     """Has the interface of an exported model: see run_model.py."""
 
-    def __init__(self, name: str, animation: Animation, folder: Path, usual: Usual) -> None:
+    def __init__(self, name: str, animation: Animation, folder: Path, statistics: TrainingStatistics) -> None:
         """Writes the description and the example to `folder`."""
         self.animation, self.state = animation, dict[str, np.ndarray]()
         self._driving, self._seen = Driving(animation.references.filmed), deque[np.ndarray](maxlen=REMEMBERED)
@@ -39,13 +39,13 @@ class LivePortrait:
             "inputs": inputs,
             "width": animation.side,
             "height": animation.side,
-            "frames_per_second": float(usual.get("frames_per_second", RATE)),
+            "frames_per_second": float(statistics.get("frames_per_second", RATE)),
         }
         self.about |= {"people": True, "still": True, "classes": [], "things": 0}
         (folder / "landmarks.bin").write_bytes(zlib.compress(example.tobytes()))
         (folder / "model.json").write_text(json.dumps(self.about))
-        most_usual = animation.references.distances(np.median(animation.references.filmed, axis=0)).sum(axis=0).argmin()
-        visualize.save(folder / "still.png", animation.references.rgb[most_usual])
+        most_typical = animation.references.distances(np.median(animation.references.filmed, axis=0)).sum(axis=0).argmin()
+        visualize.save(folder / "still.png", animation.references.rgb[most_typical])
 
     def frame(self, **maps: np.ndarray) -> Picture:
         points = maps["landmarks"].astype(np.float64)

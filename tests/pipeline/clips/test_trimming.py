@@ -12,8 +12,8 @@ from pipeline.clips import raw_files, trimming
 from pipeline.clips.clips import run_item
 from pipeline.clips.sources import Box, items_of, open_item
 from pipeline.conditions.edges import Edges
-from pipeline.conditions.finding import Finding
 from pipeline.conditions.maps import MapKind
+from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.errors import InputError
 from pipeline.io import arrays, manifest, video
 from pipeline.params.file import load
@@ -165,6 +165,6 @@ def test_the_keys_of_an_edit_have_the_bars_and_are_in_no_fade(edited, project):
 
 
 def test_a_model_that_was_trained_without_bars_does_not_see_those_of_another_video(tmp_path):
-    finding = Finding(width=96, height=72, face_crop=None, stages={}, cut_bars=True)
-    video_maps.write_clip(iter(with_bars(scene(5), 20, 20)), MapKind(Edges()), finding, tmp_path)
+    preprocessing = Preprocessing(width=96, height=72, face_crop=None, stages={}, cut_bars=True)
+    video_maps.write_clip(iter(with_bars(scene(5), 20, 20)), MapKind(Edges()), preprocessing, tmp_path)
     assert np.array_equal(arrays.reading(tmp_path / "frames.zip")["rgb"][:], scene(5))

@@ -4,7 +4,7 @@ import pytest
 
 from pipeline import paths
 from pipeline.conditions.face import Face
-from pipeline.conditions.finding import FaceCrop, Finding
+from pipeline.conditions.preprocessing import FaceCrop, Preprocessing
 from pipeline.errors import InputError
 from pipeline.extraction import face_sketch
 from pipeline.extraction.backends.edges import face_sketch as landmarks
@@ -18,8 +18,8 @@ MOVEMENTS = np.linspace(-1, 1, 9)[:, None, None] * np.stack([np.full(68, 8.0), R
 """The head moves to the right, and the face changes."""
 
 
-def square(side: int, enlarge: float) -> Finding:
-    return Finding(width=side, height=side, face_crop=FaceCrop(every=1, enlarge=enlarge, follow=None), stages={})
+def square(side: int, enlarge: float) -> Preprocessing:
+    return Preprocessing(width=side, height=side, face_crop=FaceCrop(every=1, enlarge=enlarge, follow=None), stages={})
 
 
 def write(folder, landmarks, **attributes) -> None:
@@ -40,9 +40,9 @@ def test_a_face_makes_the_movements_of_another_one(project):
     (project / "fitted").mkdir()
     arrays.write(project / "fitted/frames.zip", {"cuts": []})
     source = load_or_released().example("faceforensics").source
-    assert source.test_share and not Face().usual("anna", source)  # many people
-    usual = Face().usual("anna", source.model_copy(update={"test_share": 0.0}))
-    Face().fit(arrays.reading(project / "new/edges.zip"), square(80, 2.0), usual, project / "fitted/edges.zip")
+    assert source.test_share and not Face().training_statistics("anna", source)  # many people
+    statistics = Face().training_statistics("anna", source.model_copy(update={"test_share": 0.0}))
+    Face().fit(arrays.reading(project / "new/edges.zip"), square(80, 2.0), statistics, project / "fitted/edges.zip")
     fitted = arrays.reading(project / "fitted" / "edges.zip")
     assert fitted.attributes["missing"] == [4]
     for t in {*range(9)} - {4}:

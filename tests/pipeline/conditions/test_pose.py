@@ -4,8 +4,8 @@ import numpy as np
 
 from pipeline import paths
 from pipeline.conditions.body_fit import body_points, find_fit
-from pipeline.conditions.finding import Finding
 from pipeline.conditions.pose import Pose
+from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.extraction import backends, pose_map
 from pipeline.extraction.backends.pose import Person, Poses
 from pipeline.io import arrays, manifest
@@ -13,7 +13,7 @@ from pipeline.io.keypoints import BODY, POINTS
 from pipeline.params.file import load_or_released
 
 SECTION = {"backend": "mediapipe", "options": {}, "people": 1, "batch_size": 1, "carry": 0, "missing": "cut"}
-FINDING = Finding(width=128, height=128, face_crop=None, stages={"pose": SECTION})
+PREPROCESSING = Preprocessing(width=128, height=128, face_crop=None, stages={"pose": SECTION})
 
 
 def standing(x: float, feet: float, height: float, num_frames: int = 5) -> np.ndarray:
@@ -40,8 +40,8 @@ def test_a_person_gets_the_height_and_position_of_the_one_in_the_training(projec
     write_pose(project / "new", standing(10, feet=40, height=30))
     (project / "moved").mkdir()
     arrays.write(project / "moved/frames.zip", {"cuts": []})
-    usual = Pose(1).usual("dance", load_or_released().example("dance").source)
-    assert "scaled by 2.00" in Pose(1).fit(arrays.reading(project / "new/pose.zip"), FINDING, usual, project / "moved/pose.zip")
+    statistics = Pose(1).training_statistics("dance", load_or_released().example("dance").source)
+    assert "scaled by 2.00" in Pose(1).fit(arrays.reading(project / "new/pose.zip"), PREPROCESSING, statistics, project / "moved/pose.zip")
     file = arrays.reading(project / "moved/pose.zip")
     moved = body_points(file["keypoints"][:][:, 0])
     np.testing.assert_allclose(moved[2, [0, 8, 14]], [[30, 20], [30, 50], [30, 80]])
@@ -56,6 +56,6 @@ def test_the_person_before_a_camera_is_moved_to_where_the_one_in_the_training_st
     poses = Poses(lambda rgb: [[Person(points, None, 1.0)]], keypoints=True, surface=False)
     monkeypatch.setattr(backends, "load", lambda section, device: poses)
     moved = points * (2, 2, 1) + (5, 7, 0)
-    maps, _ = Pose(1).camera(FINDING, {"body_points": moved[None, BODY, :2].astype(np.float64)})(np.zeros((128, 128, 3), np.uint8))
+    maps, _ = Pose(1).camera(PREPROCESSING, {"body_points": moved[None, BODY, :2].astype(np.float64)})(np.zeros((128, 128, 3), np.uint8))
     np.testing.assert_array_equal(maps["pose"][..., :3], pose_map.draw_keypoints(moved[None].astype(np.float32), 128, 128))
     assert maps["pose"].shape[-1] == 15

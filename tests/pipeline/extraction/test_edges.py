@@ -8,7 +8,7 @@ import pytest
 from pipeline import params
 from pipeline.errors import InputError
 from pipeline.extraction import edges
-from pipeline.extraction.backends.edges import Landmarks
+from pipeline.extraction.backends.edges import LandmarkDetector
 from pipeline.extraction.backends.edges.face_sketch import build as face_sketch
 from pipeline.extraction.backends.edges.face_sketch_dlib import build as face_sketch_dlib
 from pipeline.extraction.face_sketch import draw
@@ -56,7 +56,7 @@ def talking(shared_data: Path) -> list[np.ndarray]:
 
 
 @pytest.fixture(scope="module")
-def face_mesh() -> Landmarks:
+def face_mesh() -> LandmarkDetector:
     return face_sketch()
 
 

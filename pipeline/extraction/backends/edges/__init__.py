@@ -1,4 +1,4 @@
-"""Back-ends for edges. `build` returns a `Draw` for any kind of video, or `Landmarks` for faces."""
+"""Back-ends for edges. `build` returns a `Draw` for any kind of video, or a `LandmarkDetector` for faces."""
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
@@ -14,7 +14,7 @@ Frames = Iterable[UInt8[np.ndarray, "h w 3"]]
 
 
 @dataclass(frozen=True)
-class Landmarks:
+class LandmarkDetector:
     """Finds the 68 landmarks of the largest face. The stage then fills gaps, smooths the landmarks and draws them."""
 
     locate: Callable[[Frames], Float32[np.ndarray, "t 68 2"]]

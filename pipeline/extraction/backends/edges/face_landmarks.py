@@ -2,8 +2,8 @@
 
 from dataclasses import replace
 
-from pipeline.extraction.backends.edges import Landmarks, face_sketch
+from pipeline.extraction.backends.edges import LandmarkDetector, face_sketch
 
 
-def build() -> Landmarks:
+def build() -> LandmarkDetector:
     return replace(face_sketch.build(), sketches=False)

@@ -4,7 +4,7 @@ import numpy as np
 from jaxtyping import Float32
 
 from pipeline.clips import face_mesh, face_tracking
-from pipeline.extraction.backends.edges import Frames, Landmarks
+from pipeline.extraction.backends.edges import Frames, LandmarkDetector
 from pipeline.prefetch import ahead
 
 BOX_SMOOTHING = 2.0
@@ -14,8 +14,8 @@ MAX_GAP = 10
 """Number of frames in a row that the detector can miss. Their bounding boxes are interpolated."""
 
 
-def build() -> Landmarks:
-    return Landmarks(_locate)
+def build() -> LandmarkDetector:
+    return LandmarkDetector(_locate)
 
 
 def _locate(frames: Frames) -> Float32[np.ndarray, "t 68 2"]:

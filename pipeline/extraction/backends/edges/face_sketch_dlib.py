@@ -8,12 +8,12 @@ from jaxtyping import Float32
 
 from pipeline.clips import face_tracking
 from pipeline.errors import InputError, unreadable
-from pipeline.extraction.backends.edges import Frames, Landmarks
+from pipeline.extraction.backends.edges import Frames, LandmarkDetector
 from pipeline.prefetch import ahead
 from pipeline.weights import path_of
 
 
-def build(predictor_weights: str, enlarge: Literal[0, 1, 2, 3] = 0) -> Landmarks:
+def build(predictor_weights: str, enlarge: Literal[0, 1, 2, 3] = 0) -> LandmarkDetector:
     """`predictor_weights`: a shape predictor for 68 landmarks (.dat).
 
     `enlarge`: how many times frames are doubled in size, to find faces smaller than 80 pixels.
@@ -35,7 +35,7 @@ def build(predictor_weights: str, enlarge: Literal[0, 1, 2, 3] = 0) -> Landmarks
                 points[t] = [(point.x, point.y) for point in shape.parts()]
         return points
 
-    return Landmarks(locate)
+    return LandmarkDetector(locate)
 
 
 def _face(box: dlib.rectangle) -> face_tracking.Face:

@@ -3,9 +3,9 @@
 from pathlib import Path
 
 from pipeline.extraction.backends import _source_maps
-from pipeline.extraction.backends.edges import Landmarks
+from pipeline.extraction.backends.edges import LandmarkDetector
 
 
-def build(clips: Path) -> Landmarks:
+def build(clips: Path) -> LandmarkDetector:
     landmarks = _source_maps.read(clips, "edges")["landmarks"]
-    return Landmarks(lambda frames: landmarks[:])
+    return LandmarkDetector(lambda frames: landmarks[:])

@@ -13,15 +13,15 @@ from pipeline.conditions.maps import Maps
 from pipeline.conditions.tensors import tensor_to_frames
 from pipeline.extraction import face_shape
 from pipeline.io import arrays
-from pipeline.trained.portrait import footage
+from pipeline.trained.portrait import training_frames
 from pipeline.trained.portrait.animation import Animation
 from pipeline.trained.portrait.references import References
 from pipeline.trained.portrait.whole_frame import in_whole_frame
 from tests.pipeline.trained.portrait.faces import SIDE, face, filmed, picture, write_clips
 
 
-def clear(root, index) -> footage.Footage:
-    return footage.Footage.clear(root / "clips", Maps(edges=root / "edges"), index)
+def clear(root, index) -> training_frames.TrainingFrames:
+    return training_frames.TrainingFrames.clear(root / "clips", Maps(edges=root / "edges"), index)
 
 
 @pytest.fixture(scope="module")
@@ -88,5 +88,5 @@ def test_blurred_frames_and_those_around_a_hand_are_no_references(tmp_path, monk
     index, frames = write_clips(tmp_path, {"train": points}), [picture(one) for one in points]
     frames[50], frames[20][0, 0] = cv2.blur(frames[50], (9, 9)), 0
     arrays.write(tmp_path / "clips/train/frames.zip", {}, rgb=frames)
-    monkeypatch.setattr(footage, "_has_hand", lambda rgb, _: not rgb[0, 0].any())
+    monkeypatch.setattr(training_frames, "_has_hand", lambda rgb, _: not rgb[0, 0].any())
     assert {*range(60)} - {t for _, t in clear(tmp_path, index).frames} == {*range(12, 29), 50}

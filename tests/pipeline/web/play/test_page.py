@@ -25,7 +25,7 @@ from pipeline import params
 from pipeline.conditions import things
 from pipeline.conditions.edges import Edges
 from pipeline.conditions.face import Face
-from pipeline.conditions.finding import Finding
+from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.io import video
 from pipeline.synthesis import saved_maps
 from pipeline.trained.examples import Example
@@ -249,8 +249,8 @@ def moving_square(path: Path) -> Path:
 
 def test_a_video_file_drives_the_model_like_a_camera(chromium, outlines, serve, tmp_path):
     canny = params.Edges(backend="canny", options={}, carry=0, missing="cut", smooth=0.0)
-    finding = Finding(width=WIDTH, height=HEIGHT, face_crop=None, stages={"edges": canny.model_dump()})
-    page = opened(chromium, serve(application(outlines, Edges().camera(finding, {}))))
+    preprocessing = Preprocessing(width=WIDTH, height=HEIGHT, face_crop=None, stages={"edges": canny.model_dump()})
+    page = opened(chromium, serve(application(outlines, Edges().camera(preprocessing, {}))))
     film = page.evaluate(FILM)
     page.locator("#video-file").set_input_files(moving_square(tmp_path / "square.mp4"))
     page.wait_for_function(CHANGED, arg=film)

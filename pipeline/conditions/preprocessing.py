@@ -18,7 +18,7 @@ class FaceCrop(Section):
     follow: PositiveFloat | None
 
 
-class Finding(Section):
+class Preprocessing(Section):
     width: Pixels
     height: Pixels
     """Size of the training clips."""
@@ -39,7 +39,7 @@ class Finding(Section):
         return params.SECTIONS[stage].model_validate(self.stages[stage])
 
     @model_validator(mode="after")
-    def _stages_have_back_ends(self) -> "Finding":
+    def _stages_have_back_ends(self) -> "Preprocessing":
         if not all(stage in params.SECTIONS and isinstance(self.section(stage), params.Backend) for stage in self.stages):
             raise ValueError("one of the stages finds no maps")
         return self

@@ -28,14 +28,14 @@ BLURRED = 0.7
 
 
 @dataclass(frozen=True)
-class Footage:
+class TrainingFrames:
     frames: list[tuple[Path, int]]
     """The folder of the clip, and the number in it."""
     points: Float[np.ndarray, "n 68 2"]
     """From -1 to 1."""
 
     @classmethod
-    def clear(cls, clips: Path, maps: Maps, index: pd.DataFrame) -> "Footage":
+    def clear(cls, clips: Path, maps: Maps, index: pd.DataFrame) -> "TrainingFrames":
         """Returns the frames of these clips without those in which the face is covered, for example by a hand, or blurred."""
         frames, points = [], []
         for clip, start, length in index[["clip", "start", "num_frames"]].itertuples(index=False):
@@ -56,7 +56,7 @@ class Footage:
         return arrays.reading(folder / "frames.zip")["rgb"][t]
 
 
-def _is_clear(footage: Footage) -> Bool[np.ndarray, " n"]:
+def _is_clear(footage: TrainingFrames) -> Bool[np.ndarray, " n"]:
     hands, detail = np.zeros((2, len(footage)))
     for n in track(range(len(footage)), "looking for hands and blur", len(footage)):
         rgb = footage.rgb(n)

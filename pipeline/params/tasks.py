@@ -1,0 +1,45 @@
+"""The tasks that a model can have, and what each of them cannot do. `Entry.task` and `Model.task` say which one it is."""
+
+from typing import Literal
+
+from pipeline.errors import InputError
+
+Task = Literal["maps", "cut_out", "portrait", "edit"]
+"""maps: frames are generated from labels, edges or poses. cut_out: from poses, of a person who is then put before their background.
+portrait: real frames of a face are moved by landmarks. edit: the change in some edited frames is carried to all others.
+"""
+Ability = Literal["tables", "play", "onnx", "stored_maps", "whole_frame"]
+"""stored_maps: `vid2vid synthesize` takes maps or a clip in place of a video, and can begin with given frames."""
+
+_NEEDS_WHOLE_VIDEO = "{name} is an edit, which needs a whole video: use `vid2vid synthesize --video`, or export it without --onnx"
+_ONLY_VIDEO = "{name} only takes --video, without --first-frames and --image-generator: "
+_NO_WHOLE_FRAME = "--whole-frame is for portraits, but {name} was trained on {maps}"
+
+REFUSALS: dict[Task, dict[Ability, str]] = {
+    "maps": {"whole_frame": _NO_WHOLE_FRAME},
+    "cut_out": {"whole_frame": _NO_WHOLE_FRAME},
+    "portrait": {
+        "tables": "{name} is a portrait, but the paper's tables compare models of sketches: make a data set with --task face",
+        "onnx": "{name} is a portrait, which has no ONNX form: export it without --onnx, or train a model with --task face",
+        "stored_maps": _ONLY_VIDEO
+        + "it is a portrait, which is made of its own footage; a model of the task face takes maps and first frames",
+    },
+    "edit": {
+        "tables": "{name} is an edit, but the paper's tables compare models of maps: its report has the scores",
+        "play": _NEEDS_WHOLE_VIDEO,
+        "onnx": _NEEDS_WHOLE_VIDEO,
+        "stored_maps": _ONLY_VIDEO + "it is an edit, which changes the frames of a video",
+        "whole_frame": _NO_WHOLE_FRAME,
+    },
+}
+"""For each task, what it cannot do, with the message that says so. It can do all that is not listed."""
+
+
+def has_ability(task: Task, ability: Ability) -> bool:
+    return ability not in REFUSALS[task]
+
+
+def require_ability(task: Task, ability: Ability, name: str, *, maps: str = "") -> None:
+    """Raises InputError if the task lacks the ability. For the message: `name` of the data set or model, and the `maps` that it sees."""
+    if not has_ability(task, ability):
+        raise InputError(REFUSALS[task][ability].format(name=name, maps=maps))

@@ -1,0 +1,133 @@
+"""A model that generates frames from maps, such as labels, edges or poses. Portraits and cut-out people are special cases of it."""
+
+from collections.abc import Callable, Iterable, Iterator
+from fractions import Fraction
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+
+from pipeline import params
+from pipeline.clips.frame_gaps import format_frames
+from pipeline.conditions.maps import Maps
+from pipeline.conditions.preprocessing import Preprocessing
+from pipeline.errors import InputError
+from pipeline.io import arrays
+from pipeline.io.images.pixels import Picture
+from pipeline.io.video.encoding import encoding
+from pipeline.prefetch import behind
+from pipeline.progress import notice, track
+from pipeline.trained import video_maps
+from pipeline.trained.folder import PREPROCESSING_FILE
+from pipeline.trained.generate import FrameMaps, generate, generate_first_frames, read_one_by_one, require_suitable, with_looks
+from pipeline.trained.generator import TrainedImageGenerator
+from pipeline.trained.model import GivenMaps, Model, Options, StoredClip
+from pipeline.weights import load_once
+
+
+class MapModel(Model):
+    def _translate(self, frames: Iterable[Picture], options: Options) -> Iterator[Picture]:
+        with arrays.temporary_folder() as temporary:
+            maps = self.find_maps(frames, temporary, options.face)
+            yield from self.frames_of(maps, "the video", seed=options.seed)
+
+    def generate(self, maps: GivenMaps, *, seed: int = 0) -> Iterator[Picture]:
+        checked: Iterable[FrameMaps] = self._checked(maps)
+        if self.generator.mixtures:  # the looks are chosen for the whole video
+            checked = list(checked)
+        return generate(self.generator, with_looks(lambda: checked, self.generator, seed), self.device)
+
+    # Stored maps
+
+    def find_maps(self, frames: Iterable[Picture], out: Path, face: int | None = None) -> Maps:
+        """Writes the maps of a video to the empty folder `out`. A face or person is fitted to the one in the training."""
+        preprocessing = self.folder.preprocessing(self.kind)
+        if not preprocessing:
+            raise InputError(
+                f"{self.name} does not say how its {' and '.join(self.kind.names())} are found in a video "
+                f"({PREPROCESSING_FILE} is missing): "
+                "export it again in its project with `vid2vid export`, or give it maps with --maps or `generate`"
+            )
+        self.folder.require_same_classes(self.kind)
+        video_maps.require_finders(preprocessing, self.folder.labeller, self.name)
+        self.folder.training_statistics(self.kind)  # report a damaged file before the work
+        video_maps.write_clip(frames, self.kind, preprocessing, out, face)
+        maps = video_maps.find_maps(out, preprocessing, self.folder.labeller, self.device)
+        is_found = len(maps.missing()) < len(maps)
+        return self._fit(maps, preprocessing, out) if is_found else maps
+
+    def _fit(self, maps: Maps, preprocessing: Preprocessing, folder: Path) -> Maps:
+        """Replaces the maps in `folder` by those that are adapted to the training, if their kind needs that."""
+        if only := self.kind.only:
+            file, fitted = folder / f"{only.stage}.zip", folder / "fitted.zip"
+            if how := only.fit(arrays.reading(file), preprocessing, self.folder.training_statistics(self.kind), fitted):
+                fitted.replace(file)
+                notice(how)
+        return maps
+
+    def maps_of_clip(self, clip: str) -> Maps:
+        """Returns the maps that the stages have made for a clip of the model's data set."""
+        return Maps.of_clip(self.name, clip)
+
+    def frames_of(self, maps: Maps, name: str, *, seed: int = 0, first_frames: np.ndarray | None = None) -> Iterator[Picture]:
+        """Returns a frame for each of the stored maps. `name` says in messages where they are from."""
+        require_suitable(maps, self.generator, name)
+        self.report_missing(maps, name)
+        return track(self._generate_video(maps, seed, first_frames), "generating", len(maps))
+
+    def _generate_video(self, maps: Maps, seed: int, first_frames: np.ndarray | None) -> Iterator[Picture]:
+        stored = read_one_by_one(maps, range(len(maps)), self.generator, seed)
+        return generate(self.generator, stored, self.device, first_frames)
+
+    @staticmethod
+    def report_missing(maps: Maps, name: str) -> None:
+        if len(missing := maps.missing()) == len(maps):
+            raise InputError(f"{name}: a face or person is missing in every frame")
+        if missing:
+            notice(f"{name}: no face or person was found in frames {format_frames(missing, most=10)}, so the last one is held")
+
+    # The stage `synthesize`
+
+    def write_clip(self, clip: StoredClip, out: Path, p: params.Synthesize, made_by: dict[str, Any]) -> None:
+        """Writes `frames.zip` and `video.mp4`, of the longest run of frames without a missing face or person."""
+        require_suitable(clip.maps, self.generator, str(clip.folder))
+        frames = clip.maps.usable_frames(len(clip.maps))
+        if not frames:
+            return
+        first = frames[: self.generator.network.past_frames]
+        made = self._generate_clip(clip, frames, self._first_frames(clip, first, p))
+        whole_frame = self._whole_frames(clip.folder)
+
+        real = arrays.reading(clip.folder / "frames.zip").attributes
+        attributes = {name: real[name] for name in ("clip", "sequence", "split", "frames_per_second")}
+        attributes |= {"first_frame": real["first_frame"] + frames.start, "begins_with": p.first_frame}
+        attributes["given_frames"] = len(first) if p.first_frame == "given" else 0
+        with (
+            arrays.writing(out / "frames.zip", {**made_by, **attributes}) as writer,
+            encoding(out / "video.mp4", Fraction(real["frames_per_second"]), p.crf, generated=True) as encode,
+            behind(writer.append) as save,
+            behind(encode) as show,
+        ):
+            for t, rgb in enumerate(made, start=frames.start):
+                save("rgb", rgb)
+                show(whole_frame(rgb, t))
+
+    def _first_frames(self, clip: StoredClip, first: range, p: params.Synthesize) -> np.ndarray | None:
+        """Returns None if the generator begins by itself."""
+        if p.first_frame == "given":
+            return arrays.reading(clip.folder / "frames.zip")["rgb"][first.start : first.stop]
+        if p.first_frame == "image_generator":
+            image_generator = load_once(TrainedImageGenerator, clip.image_generator, self.device)
+            return generate_first_frames(image_generator, clip.maps, first, self.device)
+        return None
+
+    def _generate_clip(self, clip: StoredClip, frames: range, first_frames: np.ndarray | None) -> Iterator[Picture]:
+        flows = None
+        if clip.real_flow:
+            stored = arrays.reading(clip.real_flow / "optical_flow.zip")["optical_flow_1"]
+            flows = (stored[t] for t in frames)
+        return generate(self.generator, read_one_by_one(clip.maps, frames, self.generator), self.device, first_frames, flows)
+
+    def _whole_frames(self, clip: Path) -> Callable[[Picture, int], Picture]:
+        """Returns a function that turns generated frame `t` of the clip in this folder into what video.mp4 shows."""
+        return lambda rgb, t: rgb

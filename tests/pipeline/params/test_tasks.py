@@ -1,0 +1,36 @@
+import subprocess
+import sys
+from typing import get_args
+
+import pytest
+
+from pipeline.errors import InputError
+from pipeline.params.file import load
+from pipeline.params.tasks import REFUSALS, Task, require_ability
+from pipeline.trained.folder import ModelFolder
+from tests.conftest import REPOSITORY
+
+STORED = REPOSITORY / "tests/second_release"
+
+
+@pytest.mark.parametrize(("dataset", "task"), [("edges", "maps"), ("person", "cut_out"), ("portrait", "portrait"), ("edit", "edit")])
+def test_settings_and_stored_model_have_the_same_task(monkeypatch, dataset, task):
+    monkeypatch.chdir(STORED)
+    assert load(STORED / "params.yaml").entry(dataset).task == task
+    assert ModelFolder.find(dataset).task() == task
+
+
+def test_exported_model_has_its_task():
+    assert ModelFolder("mine", STORED / "exported_edit", None).task() == "edit"
+
+
+def test_refusal_names_the_model():
+    assert REFUSALS.keys() == set(get_args(Task))
+    require_ability("portrait", "play", "anna")
+    with pytest.raises(InputError, match="anna is a portrait, which has no ONNX form"):
+        require_ability("portrait", "onnx", "anna")
+
+
+def test_the_stage_synthesize_leaves_torch_to_the_model():
+    program = "import sys, pipeline.synthesis.synthesize; assert 'torch' not in sys.modules"
+    subprocess.run([sys.executable, "-c", program], cwd=REPOSITORY, check=True)
