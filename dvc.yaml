@@ -14,6 +14,7 @@ stages:
       deps:
         - data/${key}.files.csv
         - pipeline/clips
+        - pipeline/editing
         - pipeline/io
         - pipeline/params
         - pipeline/sample_world
@@ -161,6 +162,7 @@ stages:
         - pipeline/clips
         - pipeline/conditions
         - pipeline/dataset
+        - pipeline/editing
         - pipeline/extraction
         - pipeline/io
         - pipeline/params
@@ -183,6 +185,7 @@ stages:
         - pipeline/clips
         - pipeline/conditions
         - pipeline/dataset
+        - pipeline/editing
         - pipeline/extraction
         - pipeline/io
         - pipeline/params
@@ -205,6 +208,7 @@ stages:
         - models
         - pipeline/clips
         - pipeline/conditions
+        - pipeline/editing
         - pipeline/extraction
         - pipeline/io
         - pipeline/params
@@ -249,6 +253,7 @@ stages:
         - models
         - pipeline/clips
         - pipeline/conditions
+        - pipeline/editing
         - pipeline/extraction
         - pipeline/io
         - pipeline/params
@@ -271,6 +276,7 @@ stages:
         - data/${item.segmentation.weights_from}/segmentation_model/manifest.csv
         - models
         - pipeline/clips
+        - pipeline/editing
         - pipeline/evaluation
         - pipeline/extraction
         - pipeline/io
@@ -300,6 +306,7 @@ stages:
         - data/${key}/train/manifest.csv
         - pipeline/clips
         - pipeline/conditions
+        - pipeline/editing
         - pipeline/evaluation
         - pipeline/extraction
         - pipeline/io

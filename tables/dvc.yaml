@@ -20,6 +20,7 @@ stages:
         - models
         - pipeline/clips
         - pipeline/conditions
+        - pipeline/editing
         - pipeline/extraction
         - pipeline/io
         - pipeline/params
@@ -57,6 +58,7 @@ stages:
         - models
         - pipeline/clips
         - pipeline/conditions
+        - pipeline/editing
         - pipeline/evaluation
         - pipeline/extraction
         - pipeline/io

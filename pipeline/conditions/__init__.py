@@ -9,8 +9,8 @@ from pipeline.conditions.face import Face
 from pipeline.conditions.instances import Instances
 from pipeline.conditions.labels import Labels
 from pipeline.conditions.landmarks import Landmarks
-from pipeline.conditions.picture import Picture
+from pipeline.conditions.picture import InputVideo
 from pipeline.conditions.pose import Pose
 
-KINDS: tuple[type[Condition], ...] = (Labels, Instances, Edges, Face, Landmarks, Pose, Picture)
+KINDS: tuple[type[Condition], ...] = (Labels, Instances, Edges, Face, Landmarks, Pose, InputVideo)
 """In the order of their channels in the networks' input."""

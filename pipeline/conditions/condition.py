@@ -12,7 +12,7 @@ from pipeline.conditions.preprocessing import Preprocessing, for_new_video
 from pipeline.conditions.transform import Transform
 from pipeline.extraction.pose_map import Dropped
 from pipeline.io import arrays
-from pipeline.io.images.pixels import Picture as Picture
+from pipeline.io.images.pixels import Picture
 
 Camera = Callable[[Picture], tuple[dict[str, np.ndarray], Picture]]
 """Returns the maps of a picture by name, and a drawing of them. Raises InputError if it has no face or person."""

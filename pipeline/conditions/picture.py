@@ -7,10 +7,11 @@ import numpy as np
 from pipeline import params, paths
 from pipeline.conditions import condition
 from pipeline.conditions.transform import Transform
+from pipeline.io.images.pixels import Picture
 
 
 @dataclass(frozen=True)
-class Picture(condition.Condition):
+class InputVideo(condition.Condition):
     stage, name, title = "picture", "picture", "pictures"  # the stage `clips` writes picture.zip
 
     @property
@@ -20,7 +21,7 @@ class Picture(condition.Condition):
     def augmented(self, maps: np.ndarray, transform: Transform) -> np.ndarray:
         return transform.rgb(maps)
 
-    def draw(self, one: np.ndarray) -> list[condition.Picture]:
+    def draw(self, one: np.ndarray) -> list[Picture]:
         return [one]
 
     def stages(self, entry: params.Entry) -> dict[str, params.Backend]:

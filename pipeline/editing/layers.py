@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
-from typing import Any, ClassVar, Protocol
+from typing import Any, ClassVar, Protocol, runtime_checkable
 
 from pipeline.io.images.pixels import Picture
 
@@ -44,6 +44,7 @@ class Drawn:
         return Drawn(self.filmed, rgb, self.coverage | coverage)
 
 
+@runtime_checkable
 class Layer(Protocol):
     kind: ClassVar[str]
     """One of ORDER."""

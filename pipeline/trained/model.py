@@ -3,6 +3,7 @@
 Each task has a subclass: see loading.py. Importing this module does not import torch.
 """
 
+from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import cached_property
@@ -48,7 +49,7 @@ class StoredClip:
     """The folder with the clip's optical flow, if the generator sees it."""
 
 
-class Model:
+class Model(ABC):
     def __init__(self, folder: ModelFolder, task: Task, device: str) -> None:
         self.folder = folder
         self.name = folder.name
@@ -86,19 +87,19 @@ class Model:
             raise InputError(f"--face is for models that follow a face, but {self.name} does not")
         return Options(seed, face, whole_frame)
 
-    def _translate(self, frames: Iterable[Picture], options: Options) -> Iterator[Picture]:
-        raise NotImplementedError
+    @abstractmethod
+    def _translate(self, frames: Iterable[Picture], options: Options) -> Iterator[Picture]: ...
 
+    @abstractmethod
     def generate(self, maps: GivenMaps, *, seed: int = 0) -> Iterator[Picture]:
         """Yields a frame for the maps of each frame: a dictionary such as {"label": ..., "edge": ...}, or the only map that is needed.
 
         `maps` may also be one dictionary with the maps of all frames.
         """
-        raise NotImplementedError
 
+    @abstractmethod
     def write_clip(self, clip: StoredClip, out: Path, p: params.Synthesize, made_by: dict[str, Any]) -> None:
         """Writes the result of the stage `synthesize` for one clip to the folder `out`."""
-        raise NotImplementedError
 
     def backdrop(self, width: int, height: int) -> Callable[[Picture], Picture] | None:
         """For `vid2vid play`: a function that adds the background to a generated frame, or None if frames have their own."""

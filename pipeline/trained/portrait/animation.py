@@ -9,11 +9,11 @@ from jaxtyping import Float, Float32
 
 from models.portrait_network import SIDE, PortraitNetwork
 from pipeline.conditions.tensors import frames_to_tensor
-from pipeline.editing.motion import pixel_places
 from pipeline.extraction import face_shape
 from pipeline.io.images.pixels import Picture, as_levels, resized
 from pipeline.prefetch import ahead
 from pipeline.trained.portrait.references import References
+from pipeline.warping import pixel_grid
 
 Choice = Float[np.ndarray, "3 3"]
 """For each region: the old reference, the new one, and the share of the new one."""
@@ -84,4 +84,4 @@ class Animation:
         return (rows, columns) if width else None
 
     def _pixels(self, flow: Float32[np.ndarray, "s s 2"]) -> Float32[np.ndarray, "side side 2"]:
-        return cv2.scaleAdd(resized(flow, (self.side, self.side)), self.side / 2, pixel_places(self.side, self.side))
+        return cv2.scaleAdd(resized(flow, (self.side, self.side)), self.side / 2, pixel_grid(self.side, self.side))
