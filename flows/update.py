@@ -7,8 +7,8 @@ from pipeline import paths
 from pipeline.engine import preflight, store_admin
 from pipeline.engine.plan import plan
 from pipeline.engine.stages import STAGES, is_unused
-from pipeline.engine.store import Store
 from pipeline.errors import InputError
+from pipeline.io.store import Store
 from pipeline.params.file import Params, load
 from pipeline.project import create, edit_params
 

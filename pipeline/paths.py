@@ -9,7 +9,7 @@ data/<dataset>/<stage>/manifest.csv   results of a stage, with their keys in the
 data/<dataset>/<stage>/<clip>/        files of a clip, hard links to the store
 reports/<dataset>/index.html          report; also <dataset>.quality and <dataset>.tables
 runs/<id>/                            tracebacks, and TensorBoard curves of trainings
-.store/                               finished results (pipeline/engine/store.py)
+.store/                               finished results (pipeline/io/store.py)
 ~/.cache/vid2vid/weights/             downloaded weights (pipeline/weights/__init__.py)
 """
 

@@ -22,10 +22,12 @@ FIRST, SECOND = passing(wall(0, 20), 20), passing(wall(1, 6) // np.uint8([4, 4, 
 TRUE = passing(painted(wall(0, 20)), 20)
 
 
-def new(*arguments: str, steps: int = 2) -> None:
+def new(*arguments: str, steps: int = 2, carry: str = "look") -> None:
     main(["new", *arguments, "--task", "edit", "--name", "shot", "--quick"])
     train = {"steps": steps, "generator": {"width": 8}, "augmentation": {"crop": [32, 32]}}
-    change_params(paths.PARAMS, {"machine": {"workers": 1, "threads": 1}, "datasets": {"shot": {"train": train}}})
+    change_params(
+        paths.PARAMS, {"machine": {"workers": 1, "threads": 1}, "datasets": {"shot": {"train": train, "source": {"carry": carry}}}}
+    )
 
 
 def result() -> np.ndarray:
@@ -67,11 +69,48 @@ def test_one_key_edits_its_shot_and_no_other(project, capsys):
 
     before = {file: file.read_bytes() for file in paths.keys("shot").iterdir()}
     main(["keys", "shot", "--add", "2", "--frame", "10"])
-    added = {*paths.keys("shot").iterdir()} - before.keys()
+    added = {*paths.keys("shot").glob("*.png")} - before.keys()
     assert len(added) == 2 and max(added).name > "frame_0019.png" and all(file.read_bytes() == old for file, old in before.items())
     for command in ("play shot", "export shot web --onnx", "synthesize --model shot --clip shot_000000 --out x.mp4"):
         with pytest.raises(SystemExit, match="is an edit"):
             main(command.split())
+
+
+def test_paint_on_a_grade_trains_nothing_and_is_corrected_in_a_draft(project, capsys):
+    def graded(rgb):
+        return cv2.add(rgb, (20, 0, -15, 0))
+
+    true = passing(painted(graded(wall(0, 20))), 8)
+    new(str(save(Path("plate"), FIRST[:8])), "--edited", str(save(Path("keys"), {3: true[3]})), carry="auto")
+    made, said = result(), capsys.readouterr()
+    assert "the key at frame 3 has a grade and paint in 1 place" in said.err and "nothing to train" in said.out
+    assert min(map(cv2.PSNR, made, true)) > 40 and Path("reports/shot/grade.cube").is_file()
+    (place,) = json.loads((paths.stage("shot", "evaluate") / "metrics.json").read_text())["coverage_of"]
+    assert place == "paint at (84, 40) in frame 3" and place in Path("reports/shot/index.html").read_text()
+
+    main(["export", "shot", "model"])
+    np.testing.assert_array_equal(list(vid2vid.load("model").translate("plate")), made)
+    other_take = wall(2, 0)
+    assert cv2.PSNR(next(vid2vid.load("model").translate([other_take])), graded(other_take)) > 45
+
+    main(["keys", "shot", "--frame", "6"])
+    draft = paths.keys("shot") / "frame_0006.png"
+    np.testing.assert_array_equal(Image.open(draft), made[6])
+    Image.fromarray(made[6]).save(draft, compress_level=1)
+    run("shot", "clips")
+    assert "not edited: frame_0006.png" in capsys.readouterr().err
+    Image.fromarray(cv2.circle(made[6].copy(), (30, 70), 6, (20, 20, 240), -1)).save(draft)
+    np.testing.assert_allclose(result()[0, 70, 42], (20, 20, 240), atol=8)
+
+
+def test_new_paint_does_not_train_the_look_again(project):
+    look = cv2.applyColorMap(FIRST[1], cv2.COLORMAP_JET)[:, ::-1].copy()
+    new(str(save(Path("plate"), FIRST[:6])), "--edited", str(save(Path("keys"), {1: look})), carry="auto")
+    run("shot", *in_order(["train"]))
+    before = manifest.keys(paths.stage("shot", "train"))
+    save(paths.keys("shot"), {4: TRUE[4]})
+    np.testing.assert_allclose(result()[2, 40, 86], (230, 20, 20), atol=8)
+    assert manifest.keys(paths.stage("shot", "train")) == before
 
 
 def test_a_pair_is_learned_from_and_its_last_fifth_is_scored(project):

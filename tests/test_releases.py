@@ -22,8 +22,8 @@ from pipeline import paths
 from pipeline.engine import store_admin, worker
 from pipeline.engine.plan import Job, plan
 from pipeline.engine.stages import STAGES
-from pipeline.engine.store import Store
 from pipeline.io import arrays, manifest
+from pipeline.io.store import Store
 from pipeline.params.file import Params, load
 from tests.conftest import REPOSITORY
 

@@ -26,7 +26,9 @@ MOST_ENLARGED = 1.25
 def run_item(item: Item, root: Path, out: Path, p: params.Clips, made_by: dict[str, Any]) -> None:
     """Writes the clips of a source item. Clips that the source cannot crop, such as those without a face, are left out and listed."""
     if write_clips := getattr(module_of(item.kind), "write_clips", None):
-        return manifest.write_table(paths.clips_table(out), write_clips(item, root, out, p, made_by), COLUMNS)
+        written = write_clips(item, root, out, p, made_by)
+        own_keys = ["key"] if any("key" in row for row in written) else []  # others get a key that is derived from the item's
+        return manifest.write_table(paths.clips_table(out), [{"key": "", **row} for row in written], COLUMNS + own_keys)
     footage = open_item(item, root)
     rows: list[dict[str, Any]] = []
     left_out: list[dict[str, Any]] = []

@@ -5,19 +5,26 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from pipeline import paths
 from pipeline.editing.keys import ARRAYS, Key
 from pipeline.editing.layers import Shot
 from pipeline.io import arrays, manifest
 from pipeline.io.recording import Recording, open_recording
+from pipeline.io.store import Store
 
 FILE = "part.zip"
 
 
 def write(clip: Path, frames: range, keys: Mapping[int, Key], attributes: dict[str, Any]) -> None:
-    """`keys`: that at the first frame, and that after the last frame, if there are any."""
-    named = {"first" if t == frames.start else "following": key for t, key in keys.items()}
-    stored = {f"{name}_{array}": [getattr(key, array)] for name, key in named.items() for array in ARRAYS}
-    arrays.write(clip / FILE, {**attributes, "first_frame": frames.start, "num_frames": len(frames)}, **stored)
+    """A part of a look has the key at its first frame and that after its last frame. Other layers have all keys of a whole shot."""
+    attributes = {**attributes, "first_frame": frames.start, "num_frames": len(frames)}
+    if all(key.carry == "look" for key in keys.values()):
+        named = {"first" if t == frames.start else "following": key for t, key in keys.items()}
+        stored = {f"{name}_{array}": [getattr(key, array)] for name, key in named.items() for array in ARRAYS}
+    else:
+        stored = {f"keys_{array}": [getattr(key, array) for key in keys.values()] for array in ARRAYS}
+        attributes["carry"] = [(t, key.carry) for t, key in keys.items()]
+    arrays.write(clip / FILE, attributes, **stored)
 
 
 @dataclass(frozen=True)
@@ -37,8 +44,14 @@ class StoredPart:
     def keys(self) -> dict[int, Key]:
         """Returns them by their frame."""
         file = arrays.reading(self.folder / FILE)
+
+        def key(name: str, n: int, carry: str) -> Key:
+            return Key(file[f"{name}_source"][n], file[f"{name}_edited"][n], file[f"{name}_changed"][n], carry)
+
+        if "carry" in self.attributes:
+            return {t: key("keys", n, carry) for n, (t, carry) in enumerate(self.attributes["carry"])}
         names = {self.frames.start: "first", self.frames.stop: "following"}
-        return {t: Key(*(file[f"{name}_{array}"][0] for array in ARRAYS)) for t, name in names.items() if f"{name}_source" in file}
+        return {t: key(name, 0, "look") for t, name in names.items() if f"{name}_source" in file}
 
     def recording(self, root: Path) -> Recording:
         """Opens the footage with the reader that made the part. `root` is the folder of the raw files."""
@@ -47,7 +60,13 @@ class StoredPart:
     def shot(self, root: Path) -> Shot:
         """Returns as much of the shot as the part needs: up to the key after it."""
         has_next_key = "following_source" in arrays.reading(self.folder / FILE)
-        return Shot(range(self.frames.start, self.frames.stop + has_next_key), self.recording(root).read, progress="shot")
+        frames = range(self.frames.start, self.frames.stop + has_next_key)
+        return shot_of(self.recording(root), frames, self.attributes.get("content", ""))
+
+
+def shot_of(recording: Recording, frames: range, content: str) -> Shot:
+    """`content`: the hash of these frames."""
+    return Shot(frames, recording.read, "following paint", recording.numbers, Store(paths.store()), content)
 
 
 def all_keys(clips: Path) -> dict[int, Key]:

@@ -31,6 +31,8 @@ def run_split(
     task: Task = "maps",
 ) -> None:
     """Writes `SPLIT.parquet` with the clips to use, `SPLIT_classes.csv` with the share of each class, and a table of the clips left out."""
+    if task == "edit" and not manifest.clips(clips, split):  # paint and grades need no training
+        return pd.DataFrame({"clip": []}).to_parquet(out / f"{split}.parquet", index=False)
     included = _included_clips(clips, split, p.exclude)
     if split == "test" and task == "edit":  # the parts of an edit have no files to check
         return pd.DataFrame(included).assign(start=0).to_parquet(out / f"{split}.parquet", index=False)

@@ -10,6 +10,7 @@ import numpy as np
 
 from pipeline.editing.alignment import LEAST_GAIN, Misalignment, edges, likeness
 from pipeline.editing.keys import Key, Saved, equal_share, with_margin
+from pipeline.editing.tracks import pixel_hash
 from pipeline.errors import InputError
 from pipeline.io import images
 from pipeline.io.images.pixels import Picture, as_levels, resized
@@ -17,6 +18,8 @@ from pipeline.io.recording import Recording, frame_at
 from pipeline.io.video import Video
 from pipeline.progress import track
 
+DRAFTS = "drafts.txt"
+"""A draft shows the result so far, for people to correct. This file has a hash of each, so that it is no key until its pixels change."""
 SAME_SHAPE, MOST_STRETCHED = 0.01, 0.06
 """By how much the aspect ratio of a key may differ from that of the frames: without a notice, and at most."""
 SEARCHED = 3
@@ -40,14 +43,14 @@ class KeyFile:
 
 def find_keys(folder: Path, names: Sequence[str], recording: Recording) -> tuple[dict[int, Path], list[str]]:
     """Returns the files of edited keys by their frame, and notices about the others and about doubtful ones."""
-    numbers = recording.numbers
+    numbers, drafts = recording.numbers, read_drafts(folder)
     found, notices, unchanged, doubtful = dict[int, Path](), list[str](), list[str](), list[_Doubtful]()
     for name in track(names, "reading keys", len(names)):
         if (t := _frame_of(folder / name, recording)) is None:
             notices.append(f"{name} is left out: a number in its name must be a frame, {numbers[0]} to {numbers[-1]}")
             continue
-        file = read_key(folder / name, recording, t)
-        if not file.key.changed.any():
+        is_draft = bool(drafts) and pixel_hash(images.read_layer(folder / name)[0]) in drafts
+        if is_draft or not (file := read_key(folder / name, recording, t)).key.changed.any():
             unchanged.append(name)
             continue
         if t in found:
@@ -58,6 +61,16 @@ def find_keys(folder: Path, names: Sequence[str], recording: Recording) -> tuple
             doubtful.append(_Doubtful.of(file))
     notices += _about_numbers(doubtful, recording)
     return found, [*([f"left out, because they are not edited: {', '.join(unchanged)}"] if unchanged else []), *notices]
+
+
+def read_drafts(folder: Path) -> list[str]:
+    """Returns the hashes of the pixels of the drafts in a folder of keys."""
+    return (folder / DRAFTS).read_text(encoding="ascii", errors="ignore").split() if (folder / DRAFTS).is_file() else []
+
+
+def note_draft(folder: Path, rgb: Picture) -> None:
+    with (folder / DRAFTS).open("a") as file:
+        file.write(f"{pixel_hash(rgb)}\n")
 
 
 def likeliest_numbers(name: str) -> list[int]:

@@ -55,6 +55,8 @@ class Key:
     edited: Picture
     changed: UInt8[np.ndarray, "h w"]
     """255 in and near the edit, 0 elsewhere."""
+    carry: str = "look"
+    """How the edit is carried to other frames: auto, grade, paint or look. See edit.py."""
 
     @classmethod
     def of(cls, source: Picture, saved: Picture, how: Saved = Saved.LOSSLESS, other_readings: Sequence[Picture] = ()) -> "Key":
@@ -71,7 +73,8 @@ class Key:
                 if not _looks_like_rounding(saved, reading, as_saved.changed):
                     return as_saved
         difference = saved - _as_converted(readings, saved, how)
-        changed = _above_noise(difference, source)
+        excess = above_noise(difference, source)
+        changed = (excess > 1) & (excess.max() > CLEAR)
         near = with_margin(changed)
         if changed.mean() > MOSTLY or not _is_explained(difference, source, near == 0, how):
             return as_saved
@@ -80,10 +83,10 @@ class Key:
     def on(self, frame: Picture) -> "Key":
         """Returns the same change of a copy of `source`, which may be compressed, scaled, or read more accurately."""
         if frame.shape == self.source.shape:
-            return Key(frame, on_other_reading(frame, self.source, self.edited), self.changed)
+            return Key(frame, on_other_reading(frame, self.source, self.edited), self.changed, self.carry)
         size = frame.shape[1::-1]
         change = resized(self.edited.astype(np.float32) - self.source, size)
-        return Key(frame, as_levels(frame + change), resized(self.changed, size))
+        return Key(frame, as_levels(frame + change), resized(self.changed, size), self.carry)
 
 
 ARRAYS = ("source", "edited", "changed")
@@ -94,11 +97,15 @@ def as_arrays(keys: Mapping[int, Key]) -> dict[str, np.ndarray]:
     """Returns keys as a model stores them: their frames, and each field of all keys in one array."""
     if not keys:
         return {}
-    return {"frames": np.array([*keys]), **{name: np.stack([getattr(key, name) for key in keys.values()]) for name in ARRAYS}}
+    fields = {name: np.stack([getattr(key, name) for key in keys.values()]) for name in (*ARRAYS, "carry")}
+    return {"frames": np.array([*keys]), **fields}
 
 
 def from_arrays(stored: Mapping[str, np.ndarray]) -> dict[int, Key]:
-    return {int(t): Key(*(stored[name][n] for name in ARRAYS)) for n, t in enumerate(stored.get("frames", ()))}
+    """Keys of older models are all carried as a look."""
+    frames = [int(t) for t in stored.get("frames", ())]
+    carry = stored.get("carry", ["look"] * len(frames))
+    return {t: Key(stored["source"][n], stored["edited"][n], stored["changed"][n], str(carry[n])) for n, t in enumerate(frames)}
 
 
 def on_other_reading(frame: Picture, before: Picture, after: Picture) -> Picture:
@@ -152,14 +159,13 @@ def _sample(image: np.ndarray) -> Float32[np.ndarray, "n 3"]:
     return image[::8, ::8].reshape(-1, 3).astype(np.float32)
 
 
-def _above_noise(difference: Float32[np.ndarray, "h w 3"], source: Picture) -> Bool[np.ndarray, "h w"]:
-    """Returns where the difference is more than compression can cause."""
+def above_noise(difference: Float32[np.ndarray, "h w 3"], source: Picture) -> Float32[np.ndarray, "h w"]:
+    """Returns the difference as a multiple of what compression can cause."""
     of_pixels = cv2.GaussianBlur(strength(difference), (0, 0), PIXEL_BLUR)
     of_areas = strength(cv2.GaussianBlur(difference, (0, 0), AREA_BLUR))
     pixel_limit = NOISE + PIXEL_TEXTURE * texture(source, PIXEL_BLUR)
     area_limit = TINT + AREA_TEXTURE * texture(source, AREA_BLUR)
-    excess = np.maximum(of_pixels / pixel_limit, of_areas / area_limit)
-    return (excess > 1) & (excess.max() > CLEAR)
+    return np.maximum(of_pixels / pixel_limit, of_areas / area_limit)
 
 
 def _is_explained(difference: Float32[np.ndarray, "h w 3"], source: Picture, dropped: Bool[np.ndarray, "h w"], how: Saved) -> bool:

@@ -1,13 +1,19 @@
 """A result is the footage with layers over it. This file has the interface of a layer, and draws layers in their order."""
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, ClassVar, Protocol, runtime_checkable
 
+import numpy as np
+
 from pipeline.io.images.pixels import Picture
+from pipeline.io.store import Store
 
 ORDER = ("remove", "look", "grade", "colour", "paint", "blur", "alpha")
 """The kinds of layers, from the bottom to the top."""
+
+LOST = 0.5
+"""A layer with a lower coverage has lost its place in that frame."""
 
 Track = dict[str, Any]
 """What a layer has found out about a shot: small arrays by name, which can be stored."""
@@ -21,7 +27,12 @@ class Shot:
     read: Callable[[range], Iterable[Picture]]
     """Returns successive frames as they were filmed. They are counted from the start of the footage."""
     progress: str = ""
-    """What progress bars call the shot; empty = show none."""
+    """The title of the progress bar while it is followed; empty = show no bars."""
+    numbers: Sequence[int] = ()
+    """The number of each frame of the footage for people; empty = counted from 0."""
+    store: Store | None = None
+    content: str = ""
+    """Where tracks are kept, and a hash of the frames: see tracks.py."""
 
     def frame(self, t: int) -> Picture:
         return next(iter(self.read(range(t, t + 1))))
@@ -35,13 +46,15 @@ class Drawn:
     rgb: Picture
     coverage: dict[str, float] = field(default_factory=dict)
     """How sure each of these layers is in this frame, from 0 to 1, by its name."""
+    grade: Callable[[np.ndarray], np.ndarray] | None = None
+    """The table of colours among them. It can also be applied to more than 8 bits."""
 
     @classmethod
     def of(cls, filmed: Picture) -> "Drawn":
         return cls(filmed, filmed)
 
     def with_layer(self, rgb: Picture, coverage: dict[str, float]) -> "Drawn":
-        return Drawn(self.filmed, rgb, self.coverage | coverage)
+        return replace(self, rgb=rgb, coverage=self.coverage | coverage)
 
 
 @runtime_checkable

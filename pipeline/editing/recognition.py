@@ -22,7 +22,6 @@ class KeySearch:
         self._keys = keys
         self._thumbnails = {t: resized(key.source, THUMBNAIL).astype(np.float32) for t, key in keys.items()}
         self._differences: dict[int, list[float]] = {t: [] for t in keys}
-        self.num_frames = 0
 
     def looking_at(self, frames: Iterable[Picture]) -> Iterator[Picture]:
         """Yields the frames of a video, and compares each with all keys."""
@@ -30,7 +29,6 @@ class KeySearch:
             thumbnail = resized(rgb, THUMBNAIL)
             for t, wanted in self._thumbnails.items():
                 self._differences[t].append(_difference(wanted, thumbnail))
-            self.num_frames += 1
             yield rgb
 
     def found(self) -> dict[int, Key]:

@@ -18,11 +18,11 @@ from pipeline.conditions.maps import Maps
 from pipeline.engine import check_data, preflight
 from pipeline.engine.first_release import version_in_key
 from pipeline.engine.stages import MAPS, STAGES, Stage
-from pipeline.engine.store import Store
 from pipeline.errors import InputError
 from pipeline.extraction import backends
 from pipeline.fingerprint import key_of
 from pipeline.io import manifest
+from pipeline.io.store import Store
 from pipeline.params.file import Params
 
 

@@ -15,11 +15,11 @@ from typing import Any
 from pipeline import launch, paths, progress
 from pipeline.engine.plan import Job, plan
 from pipeline.engine.stages import STAGES, Stage, skip_if_unused
-from pipeline.engine.store import ALL_RESULTS, Store
 from pipeline.engine.worker import Outcome, call, compute, compute_in_workers
 from pipeline.errors import InputError, storage_problem
 from pipeline.fingerprint import key_of
 from pipeline.io import manifest
+from pipeline.io.store import ALL_RESULTS, Store
 from pipeline.params.file import load
 
 
@@ -133,9 +133,9 @@ def publish(stage: Stage, jobs: list[Job], store: Store, folder: Path) -> int:
 
 
 def _clip_rows(jobs: list[Job], store: Store) -> list[dict[str, Any]]:
-    """Returns the clips of all source items. The key of a clip is derived from the key of its item."""
+    """Returns the clips of all source items. The key of a clip is derived from that of its item, unless it has its own."""
     return [
-        {"clip": row["clip"], "key": key_of({"item": job.key, "clip": row["clip"]}), "item_key": job.key, **row}
+        {"clip": row["clip"], "key": row.pop("key", "") or key_of({"item": job.key, "clip": row["clip"]}), "item_key": job.key, **row}
         for job in jobs
         for row in manifest.table(paths.clips_table(store.path(job.key)))
     ]

@@ -7,10 +7,10 @@ from typing import Any
 from pipeline import params, paths
 from pipeline.clips import raw_files
 from pipeline.engine.stages import STAGES
-from pipeline.engine.store import ALL_RESULTS, Store
 from pipeline.errors import InputError
 from pipeline.io import manifest
 from pipeline.io.outputs import link_or_copy
+from pipeline.io.store import ALL_RESULTS, Store
 from pipeline.params.file import load
 
 

@@ -46,7 +46,12 @@ def score(clips: list[Path], synthesize: Path, root: Path) -> dict[str, Any]:
     if not parts[0].attributes["is_pair"]:
         scores["vid2vid"]["coverage"] = float(np.mean([*coverage.values()]))
     test = {"clips": len(clips), "frames": len(coverage), "given_frames": sum(t in coverage for t in keys)}
-    return {**{method: rounded(values) for method, values in scores.items()}, "test": test, "coverage": [*coverage.items()]}
+    places = defaultdict[str, list[tuple[int, float]]](list)
+    for part in parts:
+        for name, values in _made(part, synthesize).attributes.get("coverage_of", {}).items():
+            places[name] += zip(part.frames, values, strict=True)
+    by_frame = {"coverage": [*coverage.items()], **({"coverage_of": places} if places else {})}
+    return {**{method: rounded(values) for method, values in scores.items()}, "test": test, **by_frame}
 
 
 def _made(part: StoredPart, synthesize: Path) -> arrays.Clip:

@@ -148,6 +148,9 @@ class Apolloscape(Section):
     path: str
 
 
+Carry = Literal["auto", "grade", "paint", "look"]
+
+
 class Edit(Section):
     """Footage of which some or all frames have been edited. The model learns the edit, and applies it to the other frames."""
 
@@ -168,6 +171,11 @@ class Edit(Section):
     """Round accurately when frames are converted to RGB. false = videos are read 1 to 2 levels too dark, as older data sets have them."""
     ignore_flashes: bool = False
     """Do not take a flash for a cut, nor the next picture of an animation that holds each for several frames."""
+    carry: Carry = "look"
+    """How keys are carried to other frames. `auto` takes each apart into a grade, paint and a look; only a look needs a training.
+    `grade` keeps only the change of all colours, `paint` sticks all local changes to their surfaces, and `look` trains on all."""
+    carry_at: dict[int, Carry] = {}  # noqa: RUF012  # pydantic copies it
+    """Replaces `carry` for the keys of these frames, as in {50: paint}."""
 
     @model_validator(mode="after")
     def _has_edited_frames(self) -> "Edit":

@@ -13,9 +13,9 @@ from ruamel.yaml.nodes import MappingNode
 from ruamel.yaml.representer import RoundTripRepresenter
 
 from pipeline import paths
-from pipeline.engine.store import Store
 from pipeline.errors import InputError, one_line
 from pipeline.io import outputs
+from pipeline.io.store import Store
 from pipeline.params import yaml_file
 
 NO_WRAPPING = 1_000_000

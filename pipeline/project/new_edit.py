@@ -7,12 +7,13 @@ from typing import Any
 
 from pipeline import params, paths, visualize
 from pipeline.clips import raw_files, trimming
+from pipeline.clips.edit_parts import StoredPart
 from pipeline.clips.sources.edit import images_among, require_same_frames, shots_of
-from pipeline.editing.key_files import find_keys, likeliest_numbers, read_key
+from pipeline.editing.key_files import find_keys, likeliest_numbers, note_draft, read_key
 from pipeline.editing.parts import worst_covered
 from pipeline.errors import InputError
-from pipeline.io import outputs
-from pipeline.io.images.pixels import fitting_size
+from pipeline.io import arrays, manifest, outputs
+from pipeline.io.images.pixels import Picture, fitting_size
 from pipeline.io.recording import USUAL_RATE, FrameFolder, Recording, files_of, frame_at, open_recording
 from pipeline.io.video.writing import losses
 from pipeline.params.file import load
@@ -50,7 +51,8 @@ def run(name: str, path: Path, edited: Path | None, *, quick: bool, truth: Path 
     print(f"{paths.PARAMS} has {name} now:")
     print(f"  footage   {len(recording)} frames of {recording.width}x{recording.height}{rate}")
     print(f"  keys      {about_keys}")
-    print(f"  time      {recipes.expected_edit_time(recipe, len(recording), recording.size)}")
+    time = recipes.expected_edit_time(recipe, len(recording), recording.size)
+    print(f"  time      {time}" + (" for a look, such as colouring; paint and grades need no training" if folder else ""))
 
 
 def _footage_and_edit(path: Path, edited: Path | None) -> tuple[Path, Path | None]:
@@ -76,6 +78,7 @@ def _source(path: Path, keys: Path | None, truth: Path | None, recipe: recipes.E
         "scene_threshold": SCENE_THRESHOLD,
         "accurate_colours": True,
         "ignore_flashes": True,
+        "carry": "auto" if keys else "look",
     }
 
 
@@ -113,7 +116,8 @@ def _choose_keys(folder: Path, recording: Recording) -> str:
     is_clear = trimming.find(track(recording, "finding fades", len(recording))).kept
     if not is_clear.any():
         is_clear = ~is_clear
-    shots = [[t for t in shot if is_clear[t]] for shot in shots_of(recording, SCENE_THRESHOLD, ignore_flashes=True)]
+    frames = track(recording, "finding cuts", len(recording))
+    shots = [[t for t in shot if is_clear[t]] for shot in shots_of(recording, frames, SCENE_THRESHOLD, ignore_flashes=True)]
     shots = [shot for shot in shots if shot]
     chosen = [shot[round(place * (len(shot) - 1))] for shot in shots for place in (PLACES if len(shot) >= SHORT_SHOT else [0.5])]
     names = [_write_frame(folder, recording, t).name for t in chosen]
@@ -136,17 +140,35 @@ def _copy_keys(edited: Path, folder: Path, recording: Recording) -> str:
     return f"{len(files)}, copied to {folder}/: make further changes there"
 
 
-def _write_frame(folder: Path, recording: Recording, t: int) -> Path:
-    """Never replaces a file."""
+def _write_frame(folder: Path, recording: Recording, t: int, result: Picture | None = None) -> Path:
+    """Writes the `result` so far, or else the frame as it was filmed. Never replaces a file."""
     file = folder / f"frame_{recording.numbers[t]:04d}.png"
     if not file.exists():
+        if result is not None:
+            note_draft(folder, result)
         with outputs.replacing(file) as unfinished:
-            visualize.save(unfinished, frame_at(recording, t))
+            visualize.save(unfinished, frame_at(recording, t) if result is None else result)
     return file
 
 
+def _parts(dataset: str) -> list[StoredPart]:
+    """Returns the test clips of the last run, if it has got as far as a result."""
+    clips, made = paths.stage(dataset, "clips"), paths.stage(dataset, "synthesize")
+    if not (paths.manifest(clips).is_file() and paths.manifest(made).is_file()):
+        return []
+    parts = [StoredPart(clips / row["clip"]) for row in manifest.clips(clips, "test")]
+    return parts if [part.folder.name for part in parts] == [*manifest.keys(made)] else []
+
+
+def _result_at(dataset: str, t: int) -> Picture | None:
+    for part in _parts(dataset):
+        if t in part.frames:
+            return arrays.reading(paths.stage(dataset, "synthesize") / part.folder.name / "frames.zip")["rgb"][t - part.frames.start]
+    return None
+
+
 def keys(dataset: str, add: int, frames: list[int]) -> None:
-    """Writes the frames that the keys cover worst, or those that are named, and lists the keys."""
+    """Writes the frames that the keys cover worst, or those that are named, with the result so far. Also lists the keys."""
     load(paths.PARAMS).require(dataset)
     source = load(paths.PARAMS).entry(dataset).source
     if not isinstance(source, params.Edit) or not source.keys:
@@ -162,12 +184,12 @@ def keys(dataset: str, add: int, frames: list[int]) -> None:
         if not metrics.is_file():
             raise InputError(f"--add needs a result to see which frames are covered worst: first `vid2vid run {dataset}`, or use --frame")
         coverage = dict(json.loads(metrics.read_text())["coverage"])
-        used = [t for t, value in coverage.items() if value == 1 and t in taken] or taken or [0]
+        used = parts[0].attributes["keys"] if (parts := _parts(dataset)) else taken or [0]
         waiting = {*taken, *chosen}  # some of them may not be edited yet
         chosen += [t for t in worst_covered(coverage, used, add + len(waiting)) if t not in waiting][:add]
     for name in names:
         print(f"{folder / name}")
     for t in chosen:
-        print(f"{_write_frame(folder, recording, t)}: {'it is there already' if t in taken else 'new'}")
+        print(f"{_write_frame(folder, recording, t, _result_at(dataset, t))}: {'it is there already' if t in taken else 'new'}")
     if chosen:
         print(f"Edit the new frames, then: vid2vid run {dataset}")

@@ -1,5 +1,6 @@
 """The report of an edit: the whole result, a slider between before and after, and the frames that need a key most."""
 
+import shutil
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
@@ -7,7 +8,9 @@ from typing import Any
 from PIL import Image
 
 from pipeline.clips.edit_parts import StoredPart
+from pipeline.clips.frame_gaps import format_frames
 from pipeline.editing.keys import on_other_reading
+from pipeline.editing.layers import LOST
 from pipeline.editing.parts import worst_covered
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture, fitting_size, resized
@@ -19,7 +22,8 @@ from pipeline.progress import track
 
 SHOWN_SIDE = 1280
 """The footage before the edit and the single frames are shrunk to this size. The result keeps its own."""
-WORST = 4
+WORST, WELL_COVERED = 4, 0.99
+"""The page shows this many frames that need a key most, unless they are covered this well."""
 
 
 def write_media(clips: list[Path], synthesize: Path, root: Path, scores: dict[str, Any], out: Path, crf: int) -> dict[str, Any]:
@@ -28,12 +32,19 @@ def write_media(clips: list[Path], synthesize: Path, root: Path, scores: dict[st
     attributes, recording, coverage = parts[0].attributes, parts[0].recording(root), dict(scores["coverage"])
     frames, numbers = range(min(coverage), max(coverage) + 1), recording.numbers
     worst = [] if attributes["is_pair"] else worst_covered(coverage, attributes["keys"], WORST)
+    worst = [t for t in worst if coverage[t] < WELL_COVERED]
     made = (rgb for clip in clips for rgb in arrays.reading(synthesize / clip.name / "frames.zip")["rgb"])
     _write_videos(recording, frames, made, out, rate=attributes["frames_per_second"], crf=crf, stills={frames[0], *worst})
 
     def x_of(t: int) -> float:
         """Returns the place of a frame in a curve, from 0 to 100."""
         return round(100 * (t - frames[0]) / max(1, len(frames) - 1), 2)
+
+    def curve(name: str, values: list[Any]) -> dict[str, Any]:
+        """`values`: pairs of a frame and its coverage."""
+        lost = [numbers[t] for t, value in values if value < LOST]
+        points = " ".join(f"{x_of(t):.2f},{100 * (1 - value):.1f}" for t, value in values)
+        return {"name": name, "points": points, "lost": format_frames(lost, most=6) if lost and name.startswith("paint") else ""}
 
     unedited = [part.frames for part in parts if part.attributes["stays"]]
     return {
@@ -45,7 +56,9 @@ def write_media(clips: list[Path], synthesize: Path, root: Path, scores: dict[st
         "notices": attributes["notices"],
         "unedited": [f"{numbers[span[0]]} to {numbers[span[-1]]}" for span in unedited],
         "edited_frames": len(frames) - sum(map(len, unedited)),
-        "coverage": " ".join(f"{x_of(t):.2f},{100 * (1 - value):.1f}" for t, value in coverage.items()),
+        "found": list(dict.fromkeys(line for part in parts for line in part.attributes.get("found", []))),
+        "grades": _copy_grades(synthesize, out),
+        "coverages": [curve(name, values) for name, values in scores.get("coverage_of", {"": scores["coverage"]}).items()],
         "worst": [{"frame": t, "number": numbers[t], "coverage": coverage[t]} for t in worst],
     }
 
@@ -73,6 +86,15 @@ def _write_videos(
             if t in stills:
                 _save(media / f"{t}.before.jpg", resized(filmed, size))
                 _save(media / f"{t}.after.jpg", resized(rgb, size))
+
+
+def _copy_grades(synthesize: Path, out: Path) -> list[str]:
+    """Returns the names of the copies. A single grade needs no number."""
+    files = sorted(synthesize.glob("*/grade_*.cube"))
+    names = ["grade.cube"] if len(files) == 1 else [file.name for file in files]
+    for file, name in zip(files, names, strict=True):
+        shutil.copyfile(file, out / name)
+    return names
 
 
 def _save(path: Path, rgb: Picture) -> None:

@@ -113,7 +113,7 @@ def loss_curves(losses: pd.DataFrame) -> list[dict[str, Any]]:
     """Returns each loss term as the points of an SVG polyline in a square of 100 x 100. Infinite and missing values are left out."""
     curves = []
     for term in losses.columns.drop("step"):
-        known = losses[np.isfinite(losses[term])]
+        known = losses[np.isfinite(losses[term].astype(float))]
         if len(known):
             steps, values = known["step"], known[term]
             top, bottom = max(values.max(), 1e-6), min(values.min(), 0.0)

@@ -58,7 +58,7 @@ def run(
     results = _results(out, lossless, looks, [*([seen] if seen else []), *(footage(trained.name, entry) if entry else [])])
     if looks and not trained.generator.mixtures:
         raise InputError(f"--looks: {model} knows only one look; train a model with train.appearance")
-    trained.options(seed, face, whole_frame)
+    options = trained.options(seed, face, whole_frame)
     crf = (entry.synthesize if entry else all_params.shared(params.Synthesize)).crf
 
     original = read_video(seen) if seen else None
@@ -82,7 +82,7 @@ def run(
     if original is None or first_frames or image_generator:
         require_ability(trained.task, "stored_maps", model)
     elif not has_ability(trained.task, "stored_maps"):
-        return write(trained.translate(original, face=face, whole_frame=whole_frame), *results[0])
+        return write(trained.translate_for_writing(original, options), *results[0])
     assert isinstance(trained, MapModel)
     with TemporaryDirectory(dir=out.parent, prefix=outputs.UNFINISHED) as temporary:
         if original is not None:

@@ -75,6 +75,10 @@ class ModelFolder:
             return "cut_out"
         return TASK_OF_NETWORK.get(network, "maps")
 
+    def is_trained(self) -> bool:
+        """Returns False for an edit that has no look."""
+        return not json.loads((self.networks / "generator.json").read_text()).get("untrained")
+
     def _has_scene(self, kind: MapKind) -> bool:
         if not self.entry:
             return "background" in self.training_statistics(kind)

@@ -67,7 +67,8 @@ def _load(folder: Path, name: str, device: str) -> tuple[Any, MapKind]:
     with unreadable(f"{folder}: the trained {readable_name} is damaged, train it again"):
         values = json.loads(description.read_text())
         network = CLASSES[values["class"]](**values["generator"])
-        network.load_state_dict(load_file(folder / f"{name}.safetensors"))
+        if not values.get("untrained"):
+            network.load_state_dict(load_file(folder / f"{name}.safetensors"))
         kind = MapKind.from_attributes(values["maps"])
     # Without eval(): batch norms use the statistics of each frame, as in NVIDIA's published models.
     network.to(device, memory_format=torch.channels_last)  # type: ignore[call-overload]

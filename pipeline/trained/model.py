@@ -16,7 +16,7 @@ from pipeline import params
 from pipeline.conditions.maps import MapKind, Maps
 from pipeline.errors import InputError
 from pipeline.io.images.pixels import Picture
-from pipeline.io.recording import read_video
+from pipeline.io.recording import Recording, read_video
 from pipeline.params.tasks import Task, require_ability
 from pipeline.trained.folder import ModelFolder
 
@@ -78,6 +78,10 @@ class Model(ABC):
         from 1 on the left; None = the largest. `whole_frame`: put the face of a portrait into the whole picture of its footage.
         """
         return self._translate(read_video(frames) if isinstance(frames, str | Path) else frames, self.options(seed, face, whole_frame))
+
+    def translate_for_writing(self, recording: Recording, options: Options) -> Iterator[np.ndarray]:
+        """Like `translate`. But if the footage has more than 8 bits, frames may be floats, in levels of 255."""
+        return self._translate(recording, options)
 
     def options(self, seed: int, face: int | None, whole_frame: bool) -> Options:
         """Raises InputError for those that this model does not have."""

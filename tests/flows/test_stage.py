@@ -13,8 +13,8 @@ from flows import environment
 from pipeline.engine import worker
 from pipeline.engine.plan import Job
 from pipeline.engine.stages import STAGES
-from pipeline.engine.store import Store
 from pipeline.engine.worker import Outcome
+from pipeline.io.store import Store
 from tests.flows.processes import assert_ended
 from tests.flows.tiny_project import DATASET, REPOSITORY, Project
 

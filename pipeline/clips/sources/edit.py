@@ -1,12 +1,13 @@
 """A video, or a folder of its frames, with edited keys or with an edited copy of all frames.
 
-Each key is a training clip of one frame: frames.zip has the edit, and picture.zip the frame as it was filmed, both at the size of the
-clips. need.zip says where to train most. Test clips are the parts between keys (edit_parts.py). They have no frames of their own, unless
-there is a truth to score them by.
+Each key of a look is a training clip of one frame: frames.zip has the edit, and picture.zip the frame as it was filmed, both at the size
+of the clips. need.zip says where to train most. Paint and grades need no training, and so have no training clips.
+
+Test clips are shots, or the parts between the keys of a look (edit_parts.py). They have no frames of their own, unless there is a truth.
 """
 
-from collections.abc import Callable
-from dataclasses import dataclass, field
+from collections.abc import Callable, Iterable
+from dataclasses import KW_ONLY, dataclass, field, replace
 from pathlib import Path, PurePosixPath
 from typing import Any
 
@@ -15,11 +16,15 @@ import numpy as np
 from pipeline import params
 from pipeline.clips import edit_parts, scene_cuts
 from pipeline.clips.sources import Item, item_name, rate
-from pipeline.editing.key_files import find_keys, read_key
+from pipeline.editing.edit import Edit
+from pipeline.editing.key_files import DRAFTS, find_keys, read_key
 from pipeline.editing.keys import Key, Saved, equal_share
-from pipeline.editing.parts import Part, parts_of
+from pipeline.editing.layers import Shot
+from pipeline.editing.parts import parts_of
+from pipeline.editing.tracks import FrameHashes, pixel_hash
 from pipeline.editing.training_need import NEIGHBOURS, training_need
 from pipeline.errors import InputError
+from pipeline.fingerprint import key_of
 from pipeline.io import arrays, folders
 from pipeline.io.images.files import DPX, IMAGES
 from pipeline.io.images.pixels import Picture, resized
@@ -33,9 +38,10 @@ def items(source: params.Edit, files: list[str]) -> list[Item]:
     keys = images_among([file.removeprefix("/keys/") for file in files if file.startswith("/keys/")])
     truth = files_of([file.removeprefix("/truth/") for file in files if file.startswith("/truth/")])
     parameters = source.model_dump(include={"truth_keys", "frames_per_second", "scene_threshold"})
-    parameters |= source.model_dump(include={"accurate_colours", "ignore_flashes"}, exclude_defaults=True)
+    parameters |= source.model_dump(include={"accurate_colours", "ignore_flashes", "carry", "carry_at"}, exclude_defaults=True)
     parameters |= {"files": own, "keys": keys if source.keys else None, "truth": truth if source.truth else None}
     hashed = {setting: {n: f"/{setting}/{name}" for n, name in enumerate(names)} for setting, names in (("keys", keys), ("truth", truth))}
+    hashed |= {"drafts": {0: f"/keys/{DRAFTS}"}} if f"/keys/{DRAFTS}" in files else {}
     places = {setting: folders.root(path).absolute() for setting, path in params.other_paths(source).items()}
     return [Item(item_name(Path(source.path).stem), source.kind, tuple(own), parameters, hashed, folders=places)] if own else []
 
@@ -47,55 +53,97 @@ def write_clips(item: Item, root: Path, out: Path, p: params.Clips, made_by: dic
     recording, truth = open_recording(root, item.files, accurate=accurate), None
     if settings["truth"] is not None:
         truth = require_same_frames(open_recording(item.folders["truth"], settings["truth"], accurate=accurate), recording)
-    shots = shots_of(recording, settings["scene_threshold"], ignore_flashes=settings.get("ignore_flashes", False))
     key_frames, read_key_at, notices = _keys(item, recording, truth)
-    own_rate = str(recording.frames_per_second) if isinstance(recording, Video) else rate(settings["frames_per_second"])
-    clips = _Clips(item, out, own_rate, made_by)
-
-    for t in track(key_frames, "keys", len(key_frames)):
-        shot = next(shot for shot in shots if t in shot)
-        clips.write_key(t, read_key_at(t), _neighbours(recording, shot, t), (p.width, p.height))
+    hashes = FrameHashes()
+    frames = hashes.looking_at(track(recording, "finding cuts", len(recording)))
+    shots = shots_of(recording, frames, settings["scene_threshold"], ignore_flashes=settings.get("ignore_flashes", False))
 
     shared = {"files": item.files, "side": max(p.width, p.height), "keys": key_frames, "is_pair": is_pair, "notices": notices}
     shared |= {"accurate_colours": True} if accurate else {}
-    for part in _test_parts(shots, key_frames, is_pair=is_pair):
-        stays = not is_pair and not part.keys
-        if stays:
-            first, last = recording.numbers[part.frames[0]], recording.numbers[part.frames[-1]]
-            notice(f"frames {first} to {last} stay as they are, because their shot has no key: `vid2vid keys` writes one")
-        folder, attributes = clips.begin("test", part.frames, recording.size)
-        edit_parts.write(folder, part.frames, {t: read_key_at(t) for t in part.keys}, {**attributes, **shared, "stays": stays})
-        if truth is not None:
-            pictures = track(truth.read(part.frames), "storing the truth", len(part.frames))
-            arrays.write(folder / "frames.zip", attributes, rgb=(resized(rgb, recording.size) for rgb in pictures))
-    return clips.rows
+    clips = _Clips(item, out, p, made_by, recording=recording, truth=truth, shared=shared)
+    for shot in shots:
+        own = [t for t in key_frames if t in shot]
+        if is_pair:  # only the end is edited: by the network alone, as it will edit other footage
+            clips.write_keys(own, read_key_at, shot)
+            if held_out := range(max(shot.start, _first_held_out(len(recording))), shot.stop):
+                clips.write_part(held_out, {})
+        elif own and settings.keys() & {"carry", "carry_at"}:
+            keys = {t: replace(read_key_at(t), carry=_carry(settings, recording.numbers[t])) for t in own}
+            clips.write_layers(keys, edit_parts.shot_of(recording, shot, hashes.of(shot)))
+        else:
+            clips.write_look(own, read_key_at, shot)
+    return sorted(clips.rows, key=lambda row: row["split"] == "test")
+
+
+def _carry(settings: dict[str, Any], number: int) -> str:
+    return settings.get("carry_at", {}).get(number, settings.get("carry", "look"))
 
 
 @dataclass
 class _Clips:
-    """Makes the folders of the clips of an item, and collects their rows of the manifest."""
+    """Writes the clips of an item, and collects their rows of the manifest."""
 
     item: Item
     out: Path
-    frames_per_second: str
+    p: params.Clips
     made_by: dict[str, Any]
+    _: KW_ONLY
+    recording: Recording
+    truth: Recording | None
+    shared: dict[str, Any]
+    """Attributes of all test clips."""
     rows: list[dict[str, Any]] = field(default_factory=list)
 
-    def begin(self, split: str, frames: range, size: tuple[int, int]) -> tuple[Path, dict[str, Any]]:
+    def write_layers(self, keys: dict[int, Key], shot: Shot) -> None:
+        """Takes the keys of a shot apart. Only the rest is trained on."""
+        edit = Edit.of(keys, shot)
+        found = [f"the key at frame {shot.numbers[t]} has {edit.described(t)}" for t in keys]
+        for line in found:
+            notice(line)
+        if edit.is_only_look:
+            return self.write_look([*edit.rest], edit.rest.__getitem__, shot.frames, found=found)
+        self.write_keys([*edit.rest], edit.rest.__getitem__, shot.frames)
+        self.write_part(shot.frames, keys, content=shot.content, found=found)
+
+    def write_look(self, key_frames: list[int], key_at: Callable[[int], Key], shot: range, **attributes: Any) -> None:
+        self.write_keys(key_frames, key_at, shot)
+        for part in parts_of(shot, key_frames):
+            self.write_part(part.frames, {t: key_at(t) for t in part.keys}, **attributes)
+
+    def write_keys(self, key_frames: list[int], key_at: Callable[[int], Key], shot: range) -> None:
+        size = self.p.width, self.p.height
+        for t in track(key_frames, "keys", len(key_frames)):
+            key = key_at(t)
+            source, edited = resized(key.source, size), resized(key.edited, size)
+            need = training_need(source, edited, _neighbours(self.recording, shot, t))
+            folder, attributes = self._begin("train", range(t, t + 1), size)
+            arrays.write(folder / "frames.zip", attributes, rgb=[edited])
+            arrays.write(folder / "picture.zip", attributes, picture=[source])
+            arrays.write(folder / "need.zip", attributes, need=[need])
+            if self.item.parameters.keys() & {"carry", "carry_at"}:  # so that other paint trains nothing
+                self.rows[-1]["key"] = key_of({"arrays": [pixel_hash(array) for array in (source, edited, need)]})
+
+    def write_part(self, frames: range, keys: dict[int, Key], **more: Any) -> None:
+        stays = not keys and not self.shared["is_pair"]
+        if stays:
+            first, last = self.recording.numbers[frames[0]], self.recording.numbers[frames[-1]]
+            notice(f"frames {first} to {last} stay as they are, because their shot has no key: `vid2vid keys` writes one")
+        folder, attributes = self._begin("test", frames, self.recording.size)
+        edit_parts.write(folder, frames, keys, {**attributes, **self.shared, "stays": stays, **more})
+        if self.truth is not None:
+            pictures = track(self.truth.read(frames), "storing the truth", len(frames))
+            arrays.write(folder / "frames.zip", attributes, rgb=(resized(rgb, self.recording.size) for rgb in pictures))
+
+    def _begin(self, split: str, frames: range, size: tuple[int, int]) -> tuple[Path, dict[str, Any]]:
         """Returns the folder of a new clip, and the attributes of its files."""
+        is_video = isinstance(self.recording, Video)
+        own_rate = str(self.recording.frames_per_second) if is_video else rate(self.item.parameters["frames_per_second"])
         name = f"{self.item.name}_{'key_' if split == 'train' else ''}{frames.start:06d}"
         row = {"clip": name, "split": split, "sequence": self.item.name, "first_frame": frames.start, "num_frames": len(frames)}
-        row |= {"frames_per_second": self.frames_per_second, "labelled": 0, "width": size[0], "height": size[1]}
+        row |= {"frames_per_second": own_rate, "labelled": 0, "width": size[0], "height": size[1]}
         self.rows.append(row)
         (self.out / name).mkdir()
         return self.out / name, {**self.made_by, **row, "source_kind": self.item.kind}
-
-    def write_key(self, t: int, key: Key, neighbours: list[Picture], size: tuple[int, int]) -> None:
-        folder, attributes = self.begin("train", range(t, t + 1), size)
-        source, edited = resized(key.source, size), resized(key.edited, size)
-        arrays.write(folder / "frames.zip", attributes, rgb=[edited])
-        arrays.write(folder / "picture.zip", attributes, picture=[source])
-        arrays.write(folder / "need.zip", attributes, need=[training_need(source, edited, neighbours)])
 
 
 def _neighbours(recording: Recording, shot: range, t: int) -> list[Picture]:
@@ -103,26 +151,17 @@ def _neighbours(recording: Recording, shot: range, t: int) -> list[Picture]:
     return [rgb for other, rgb in zip(around, recording.read(around), strict=True) if other - t in NEIGHBOURS]
 
 
-def _test_parts(shots: list[range], key_frames: list[int], *, is_pair: bool) -> list[Part]:
-    """Of a pair, only the end is edited: by the network alone, as it will edit other footage."""
-    if not is_pair:
-        return [part for shot in shots for part in parts_of(shot, key_frames)]
-    first = _first_held_out(shots[-1].stop)
-    return [Part(range(max(shot.start, first), shot.stop), None, None) for shot in shots if shot.stop > first]
-
-
 def images_among(names: list[str]) -> list[str]:
     return [name for name in names if PurePosixPath(name).suffix.lower() in (*IMAGES, DPX)]
 
 
-def shots_of(recording: Recording, threshold: float | None, *, ignore_flashes: bool) -> list[range]:
-    """Returns the frames between cuts. Each subfolder of a folder of frames begins a shot."""
+def shots_of(recording: Recording, frames: Iterable[Picture], threshold: float | None, *, ignore_flashes: bool) -> list[range]:
+    """Returns the frames between cuts. Each subfolder of a folder of frames begins a shot. Reads all `frames` of the recording."""
     cuts = set[int]()
     if isinstance(recording, FrameFolder):
         parents = [PurePosixPath(file).parent for file in recording.files]
         cuts |= {t for t in range(1, len(parents)) if parents[t] != parents[t - 1]}
-    if threshold:
-        cuts |= {*scene_cuts.shots(track(recording, "finding cuts", len(recording)), threshold, ignore_flashes=ignore_flashes)}
+    cuts |= {*scene_cuts.shots(frames, threshold or np.inf, ignore_flashes=ignore_flashes)}
     return scene_cuts.between(sorted(cuts), len(recording))
 
 

@@ -2,9 +2,11 @@
 
 import cv2
 import numpy as np
-from jaxtyping import Float32, UInt8
+from jaxtyping import Float32, Real, UInt8
 
 Picture = UInt8[np.ndarray, "_ _ 3"]
+Levels = Real[np.ndarray, "_ _ 3"]
+"""A Picture, or the same as floats that have not been rounded."""
 
 REPLACED = 32.0
 """In levels of 255. A pixel that changes this much has been painted over."""

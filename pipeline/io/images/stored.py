@@ -10,7 +10,7 @@ import numpy as np
 from jaxtyping import Float32, UInt, UInt8
 
 from pipeline.io.images.colour_profiles import MatrixProfile
-from pipeline.io.images.pixels import Picture, as_levels
+from pipeline.io.images.pixels import Levels, Picture, as_levels
 
 PNG_HEADER = 33
 """The length of the signature and the first chunk of a PNG file, in bytes."""
@@ -44,7 +44,7 @@ class StoredImage:
         opacity = self.opacity()
         return as_levels(self.colours()), None if opacity is None else as_levels(255 * opacity)
 
-    def with_change(self, before: Picture, after: Picture) -> "StoredImage":
+    def with_change(self, before: Picture, after: Levels) -> "StoredImage":
         """Adds the change of an edit. `before` is this image as it was read: in sRGB, and black where it is transparent."""
         change = without_black(after, self.opacity()) - without_black(before, self.opacity())
         colours = self.colours() + change
@@ -65,7 +65,7 @@ class StoredImage:
         path.write_bytes(content)
 
 
-def without_black(rgb: Picture, opacity: Float32[np.ndarray, "h w"] | None) -> Float32[np.ndarray, "h w 3"]:
+def without_black(rgb: Levels, opacity: Float32[np.ndarray, "h w"] | None) -> Float32[np.ndarray, "h w 3"]:
     """Returns the colours of a transparent image that is shown on black. They are 0 where nothing of it is seen."""
     if opacity is None:
         return rgb.astype(np.float32)

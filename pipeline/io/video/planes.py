@@ -14,7 +14,7 @@ from av.video.reformatter import ColorRange
 from jaxtyping import Float32
 
 from pipeline.io.images.deep import in_16_bits
-from pipeline.io.images.pixels import Picture, painted_share, resized, with_change
+from pipeline.io.images.pixels import Levels, Picture, painted_share, resized, with_change
 from pipeline.io.images.stored import StoredImage, without_black
 from pipeline.io.video.display import BT709, UNKNOWN, Display, is_yuv
 
@@ -113,14 +113,14 @@ H264 = Format()
 PRORES = H264.as_prores()
 
 
-def edited_frame(frame: Any, before: Picture, after: Picture, source: Format, result: Format) -> Any:
+def edited_frame(frame: Any, before: Picture, after: Levels, source: Format, result: Format) -> Any:
     """Returns a decoded frame plus the change from `before` to `after`, in the format `result`. `before` is the frame as it was read."""
     assert source.display
     before, after = source.display.as_stored(before), source.display.as_stored(after)
     return _edited(_read_planes(frame, source), before, after, result)
 
 
-def edited_image(image: StoredImage, before: Picture, after: Picture, result: Format) -> Any:
+def edited_image(image: StoredImage, before: Picture, after: Levels, result: Format) -> Any:
     """Like `edited_frame`, for RGB footage."""
     planes = list(cv2.split(cv2.transform(image.colours(), result.from_rgb())))
     if result.has_alpha:
@@ -129,7 +129,7 @@ def edited_image(image: StoredImage, before: Picture, after: Picture, result: Fo
     return _edited(planes, before, after, result)
 
 
-def _edited(planes: list[Plane], before: Picture, after: Picture, result: Format) -> Any:
+def _edited(planes: list[Plane], before: Picture, after: Levels, result: Format) -> Any:
     alpha = planes[3] if result.has_alpha else None
     old, new = (with_even_size(without_black(rgb, alpha)) for rgb in (before, after))
     painted = painted_share(new - old)

@@ -14,7 +14,7 @@ from jaxtyping import UInt8
 
 from pipeline.errors import InputError
 from pipeline.io import outputs
-from pipeline.io.images.pixels import Picture
+from pipeline.io.images.pixels import Levels, as_levels
 from pipeline.io.images.stored import StoredImage
 from pipeline.io.recording import FrameFolder, Recording, read_video
 from pipeline.io.video import Video, planes, sound
@@ -58,7 +58,7 @@ def writing_video(
     crf: int,
     generated: bool = True,
     shows_original: bool = True,
-) -> Iterator[Callable[[Picture], None]]:
+) -> Iterator[Callable[[Levels], None]]:
     """Yields a function that appends a frame: see `write_video`. `shows_original`: false if the frames are no edit of `like`."""
     path, original = Path(path).expanduser(), read_video(like) if isinstance(like, str | Path) else like
     outputs.require_file("write_video", path, FORMATS, [original.path] if original is not None else [])
@@ -69,9 +69,9 @@ def writing_video(
             seconds, tracks = _times_and_sound(original, None if frames_per_second is None else rate, stack)
         written = 0
         encode: Callable[[Any], None]
-        convert: Callable[[Picture], Any]
+        convert: Callable[[Levels], Any]
 
-        def append(rgb: Picture) -> None:
+        def append(rgb: Levels) -> None:
             nonlocal written, encode, convert
             if not written:  # the format depends on the size of the frames
                 format, convert = _conversion(path, original, rgb.shape[:2], shows_original)
@@ -102,14 +102,14 @@ def _rate(path: Path, given: SupportsFloat | str | None, original: Recording | N
 
 def _conversion(
     path: Path, original: Recording | None, size: tuple[int, ...], shows_original: bool
-) -> tuple[Format, Callable[[Picture], Any]]:
+) -> tuple[Format, Callable[[Levels], Any]]:
     """Returns the format of the result, and a function that prepares each frame for the encoder. `size`: height and width."""
     is_prores = path.suffix.lower() == ".mov"
     plain = PRORES if is_prores else H264
     if size[0] % 2 or size[1] % 2:
         notice(f"{path.name} repeats the last row or column of {size[1]}x{size[0]}, because video needs even sizes")
     if original is None:
-        return plain, lambda rgb: rgb
+        return plain, as_levels
     source = original.format
     is_edit = shows_original and size == (original.height, original.width)
     for line in _lost_in_picture(original, is_prores=is_prores) if is_edit else ():
@@ -120,19 +120,19 @@ def _conversion(
         result = source.as_prores() if is_prores else source.as_h264()
         return result, _adding_changes(original, result)
     primaries, transfer = (BT709 if tag == UNSPECIFIED else tag for tag in (source.primaries, source.transfer))
-    return replace(plain, primaries=primaries, transfer=transfer), lambda rgb: rgb
+    return replace(plain, primaries=primaries, transfer=transfer), as_levels
 
 
-def _adding_changes(original: Recording, result: Format) -> Callable[[Picture], Any]:
+def _adding_changes(original: Recording, result: Format) -> Callable[[Levels], Any]:
     """Returns a function that takes the next frame after the edit, and returns that of `original` plus the change."""
     has_planes = isinstance(original, Video) and original.format.subsampling
     originals = original.decoded() if isinstance(original, Video) and has_planes else original.stored()
 
-    def convert(after: Picture) -> Any:
+    def convert(after: Levels) -> Any:
         frame = next(originals, None)
         if frame is None:  # the result is longer
             after = result.display.as_stored(after) if result.display else after
-            return planes.edited_image(StoredImage.of(after), after, after, result)
+            return planes.edited_image(StoredImage.of(as_levels(after)), as_levels(after), after, result)
         if isinstance(original, Video) and has_planes:
             return planes.edited_frame(frame, original.display.rgb(frame), after, original.format, result)
         before, image = frame
@@ -157,7 +157,7 @@ def _lost_in_picture(original: Recording, *, is_prores: bool) -> Iterator[str]:
         yield f"{name} has an alpha channel, but an .mp4 file shows it on black: `vid2vid synthesize` keeps it in .mov or PNG files"
 
 
-def saving_images(folder: Path, frames: Iterable[Picture], original: Recording | None, *, is_edit: bool) -> Iterator[Picture]:
+def saving_images(folder: Path, frames: Iterable[Levels], original: Recording | None, *, is_edit: bool) -> Iterator[Levels]:
     """Yields the frames, and saves each as a PNG file. Those of a folder of frames keep their names.
 
     `is_edit`: save the frames of `original` plus their change, which keeps their depth, alpha channel and colour profile.

@@ -1,5 +1,6 @@
-"""The model of an edit. It uses its keys where it recognizes their frames, and the network alone in any other video."""
+"""The model of an edit. It uses its keys where it recognizes their frames, and only the network and the grade in other videos."""
 
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sized
 from itertools import islice
 from pathlib import Path
@@ -7,18 +8,26 @@ from typing import Any
 
 import numpy as np
 
-from pipeline import params
+from pipeline import params, paths
 from pipeline.clips import scene_cuts
 from pipeline.clips.edit_parts import StoredPart
+from pipeline.clips.frame_gaps import format_frames
+from pipeline.conditions.preprocessing import Preprocessing
+from pipeline.editing.blending import Change
+from pipeline.editing.edit import Edit, table_for_other_footage
+from pipeline.editing.grade import Grade, at_full_depth
 from pipeline.editing.keys import Key, from_arrays
-from pipeline.editing.layers import Layer, Shot, render
+from pipeline.editing.layers import LOST, Drawn, Layer, Shot, render
 from pipeline.editing.look import Look
 from pipeline.editing.recognition import KeySearch
+from pipeline.editing.tracks import FrameHashes
 from pipeline.errors import InputError
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 from pipeline.io.recording import Recording
+from pipeline.io.store import Store
 from pipeline.io.video.writing import checked_frames
+from pipeline.prefetch import behind
 from pipeline.progress import notice, track
 from pipeline.trained.folder import PREPROCESSING_FILE
 from pipeline.trained.model import GivenMaps, Model, Options, StoredClip
@@ -27,50 +36,101 @@ from pipeline.trained.video_maps import rereadable
 
 class EditModel(Model):
     def write_clip(self, clip: StoredClip, out: Path, p: params.Synthesize, made_by: dict[str, Any]) -> None:
-        """Writes `frames.zip` at the size of the footage. Its attribute `coverage` says for each frame how well the keys cover it."""
-        part, coverage = StoredPart(clip.folder), list[float]()
-        layers = [] if part.attributes["stays"] else self._layers(part.keys(), part.attributes["side"])
-        with arrays.writing(out / "frames.zip", {**made_by, "coverage": coverage}) as writer:
-            for drawn in render(layers, part.shot(clip.root), part.frames):
-                writer.append("rgb", drawn.rgb)
-                coverage.append(round(min(drawn.coverage.values(), default=0.0), 3))
+        """Writes `frames.zip` at the size of the footage, with the coverage of each frame, and a .cube file for each grade."""
+        part = StoredPart(clip.folder)
+        shot, network = part.shot(clip.root), self._network(part.attributes["side"])
+        edit = Edit.of(part.keys(), shot)
+        layers: list[Layer] = [Look(network, {})] if part.attributes["is_pair"] else edit.layers(network)
+        coverage, attributes = list[dict[str, float]](), dict(made_by)
+        with arrays.writing(out / "frames.zip", attributes) as writer, behind(writer.append) as save:
+            for drawn in _rendered(layers, shot, part.frames):
+                save("rgb", drawn.rgb)
+                coverage.append({name: round(value, 3) for name, value in drawn.coverage.items()})
+            attributes["coverage"] = [min(of_frame.values(), default=0.0) for of_frame in coverage]
+            if edit.places:
+                attributes["coverage_of"] = {name: [one[name] for one in coverage] for name in coverage[0] if name != Grade.kind}
+        for t, table in edit.tables.items():
+            if not any(table is other for earlier, other in edit.tables.items() if earlier < t):
+                (out / f"grade_{shot.numbers[t]:04d}.cube").write_text(table.as_cube())
 
     def generate(self, maps: GivenMaps, *, seed: int = 0) -> Iterator[Picture]:
         """The maps of an edit are the frames themselves."""
         return self.translate(one["picture"] for one in self._checked(maps))
 
+    def translate_for_writing(self, recording: Recording, options: Options) -> Iterator[np.ndarray]:
+        if recording.bits <= 8 or recording.format.has_alpha:
+            return self._translate(recording, options)
+        both = zip(self._drawn(recording), recording.stored(), strict=True)
+        return (at_full_depth(drawn, image.colours()) for drawn, (_, image) in both)
+
     def _translate(self, frames: Iterable[Picture], options: Options) -> Iterator[Picture]:
+        return (drawn.rgb for drawn in self._drawn(frames))
+
+    def _drawn(self, frames: Iterable[Picture]) -> Iterator[Drawn]:
         """Yields each frame edited, at its own size."""
         settings = self.folder.preprocessing(self.kind)
         if not settings:
             raise InputError(f"{self.name} is not complete ({PREPROCESSING_FILE} is missing): export it again with `vid2vid export`")
-        keys, side = from_arrays(self.folder.training_statistics(self.kind)), max(settings.width, settings.height)
+        keys = from_arrays(self.folder.training_statistics(self.kind))
+        network = self._network(max(settings.width, settings.height))
         with arrays.temporary_folder() as temporary:
-            frames = rereadable(frames, temporary)
-            search, read = KeySearch(keys), _reader(frames)
-            looked_at = track(frames, "finding keys and cuts", len(frames) if isinstance(frames, Sized) else None)
-            cuts = scene_cuts.shots(
-                search.looking_at(checked_frames(looked_at)), settings.scene_threshold or np.inf, ignore_flashes=settings.ignore_flashes
-            )
-            found = search.found()
+            shots, found = _survey(rereadable(frames, temporary), keys, settings)
             if found:
                 notice(f"{len(found)} of the {len(keys)} keys are used, at frames {', '.join(map(str, found))}")
-            else:
-                notice("the video has none of the frames of the keys, so the network alone applies the look")
-            for span in scene_cuts.between(cuts, search.num_frames):
-                shot = Shot(span, read, progress="shot")
-                own_keys = {t: key.on(shot.frame(t)) for t, key in found.items() if t in span}
+            for_other_footage = [] if found else self._layers_for_other_footage(keys, network)
+            for shot in shots:
+                own_keys = {t: key.on(shot.frame(t)) for t, key in found.items() if t in shot.frames}
                 if found and not own_keys:
-                    notice(f"frames {span.start} to {span.stop - 1} stay as they are, because their shot has no key")
-                    yield from read(span)
-                else:
-                    yield from (drawn.rgb for drawn in render(self._layers(own_keys, side), shot))
+                    notice(f"frames {shot.frames[0]} to {shot.frames[-1]} stay as they are, because their shot has no key")
+                yield from _rendered(for_other_footage or Edit.of(own_keys, shot).layers(network), shot, shot.frames)
 
-    def _layers(self, keys: Mapping[int, Key], side: int) -> list[Layer]:
-        """`side`: the longer side of the frames of the training."""
-        from pipeline.editing.look_network import LookNetwork  # imports torch
+    def _layers_for_other_footage(self, keys: Mapping[int, Key], network: Callable[[Picture], Change]) -> list[Layer]:
+        layers, applied = list[Layer](), []
+        if self.folder.is_trained():
+            layers.append(Look(network, {}))
+            applied.append("the network alone applies the look")
+        if table := table_for_other_footage(keys):
+            layers.append(Grade({0: table}))
+            applied.append("the grade is applied, but no paint")
+        if not layers:
+            raise InputError(f"{self.name} has only paint, which needs the frames of its keys, but the video has none of them")
+        notice(f"the video has none of the frames of the keys, so {' and '.join(applied)}")
+        return layers
 
-        return [Look(LookNetwork(self.generator.network, side), keys)]
+    def _network(self, side: int) -> Callable[[Picture], Change]:
+        """Returns the network of the look. It is loaded at its first call. `side`: the longer side of the frames of the training."""
+
+        def change(rgb: Picture) -> Change:
+            from pipeline.editing.look_network import LookNetwork  # imports torch
+
+            return LookNetwork(self.generator.network, side)(rgb)
+
+        return change
+
+
+def _rendered(layers: list[Layer], shot: Shot, frames: range) -> Iterator[Drawn]:
+    """Also shows the progress, unless the look does, and names the frames in which paint is lost."""
+    title = "" if any(isinstance(layer, Look) for layer in layers) else "drawing"
+    lost = defaultdict[str, list[int]](list)
+    for t, drawn in zip(frames, track(render(layers, shot, frames), title, len(frames)), strict=True):
+        for name, value in drawn.coverage.items():
+            if value < LOST and name != Look.kind:
+                lost[name].append(shot.numbers[t] if shot.numbers else t)
+        yield drawn
+    for name, numbers in lost.items():
+        notice(f"the {name} is lost or unsure in frames {format_frames(numbers, most=6)}: paint it in one of them, too")
+
+
+def _survey(frames: Iterable[Picture], keys: Mapping[int, Key], settings: Preprocessing) -> tuple[list[Shot], dict[int, Key]]:
+    """Reads a video once. Returns its shots, and the keys that belong to its frames. Tracks are only stored in a project."""
+    search, hashes = KeySearch(keys), FrameHashes()
+    shown = track(frames, "finding keys and cuts", len(frames) if isinstance(frames, Sized) else None)
+    looked_at = hashes.looking_at(search.looking_at(checked_frames(shown)))
+    cuts = scene_cuts.shots(looked_at, settings.scene_threshold or np.inf, ignore_flashes=settings.ignore_flashes)
+    store = Store(paths.store()) if paths.store().is_dir() else None
+    numbers = frames.numbers if isinstance(frames, Recording) else ()
+    spans = scene_cuts.between(cuts, len(hashes))
+    return [Shot(span, _reader(frames), "following paint", numbers, store, hashes.of(span)) for span in spans], search.found()
 
 
 def _reader(frames: Iterable[Picture]) -> Callable[[range], Iterable[Picture]]:

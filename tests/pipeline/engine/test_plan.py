@@ -9,7 +9,7 @@ import pytest
 from pipeline import params, paths
 from pipeline.engine.plan import job_maker
 from pipeline.engine.stages import STAGES
-from pipeline.engine.store import Store
+from pipeline.io.store import Store
 from pipeline.params.file import load
 from pipeline.project import new_from_footage
 from tests.pipeline.params.settings import PATH, changed

@@ -5,9 +5,9 @@ from pipeline.clips import clips
 from pipeline.engine import runner
 from pipeline.engine.plan import Job
 from pipeline.engine.stages import STAGES
-from pipeline.engine.store import Store
 from pipeline.errors import InputError
 from pipeline.io import manifest
+from pipeline.io.store import Store
 
 
 def finished(store: Store, item: str, reasons: list[str], made: int = 0) -> Job:

@@ -9,10 +9,10 @@ import pytest
 
 from pipeline import paths
 from pipeline.engine import runner, store_admin
-from pipeline.engine.store import ALL_RESULTS, Store
 from pipeline.engine.worker import compute
 from pipeline.errors import InputError
 from pipeline.io import manifest
+from pipeline.io.store import ALL_RESULTS, Store
 from tests.conftest import PARAMS_TEXT
 from tests.pipeline.engine.test_check_data import footage  # noqa: F401
 
@@ -62,7 +62,7 @@ def test_two_processes_can_store_the_same_result(tmp_path):
 WRITER = """
 import sys, time
 from pathlib import Path
-from pipeline.engine.store import ALL_RESULTS, Store
+from pipeline.io.store import ALL_RESULTS, Store
 for n in range(1000):
     with Store(Path(sys.argv[1])).writing(f"{n:04x}") as folder:
         (folder / "a").write_text("x" * 1000)

@@ -1,6 +1,6 @@
 """Stores finished results, so that nothing is computed twice. Several processes and machines can share a store.
 
-.store/<2 hex>/<key>/   read-only files of a result; the key is a hash of everything it depends on (see plan.py)
+.store/<2 hex>/<key>/   read-only files of a result; the key is a hash of everything it depends on (see engine/plan.py)
 .store/work/<key>/      checkpoints of an unfinished result
 .store/planned/<stage>@<dataset>/  manifest of a stage that has not finished
 .store/tmp/             results that are being written

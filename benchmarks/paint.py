@@ -1,0 +1,156 @@
+"""How well paint sticks, in made-up shots whose right result is known in each frame.
+
+FOLDER has shots of DAVIS 2016, each with video.mp4 and the true masks of one thing in masks.npz. A word is written on the first frame of
+one shot. That picture then moves and waves like cloth under a changing light, and the thing of another shot passes before it.
+The PSNR leaves out the keys. The time is that of following and drawing, in CPU seconds for each frame and place.
+"""
+
+import argparse
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, replace
+from pathlib import Path
+from time import process_time
+
+import cv2
+import numpy as np
+
+from benchmarks.measure import print_table
+from pipeline.editing.layers import Drawn, Shot
+from pipeline.editing.paint import Paint, Place
+from pipeline.io.video import Video
+from pipeline.warping import pixel_grid
+
+FRAMES = 40
+YELLOW = np.array([250, 210, 20], np.float32)
+NEAR = 15
+"""In pixels: the side of the square around each pixel of the word that counts as near it."""
+GRAIN = 1.5
+"""The standard deviation of the noise, in levels."""
+
+
+@dataclass(frozen=True)
+class Case:
+    filmed: np.ndarray
+    below: np.ndarray
+    """The footage with the layers under the paint."""
+    right: np.ndarray
+    near: np.ndarray
+    keys: tuple[int, ...] = (0,)
+
+
+def sway(progress: float) -> float:
+    return float(40 * np.sin(3 * progress))
+
+
+def pan_away_and_back(progress: float) -> float:
+    return float(800 * np.sin(np.pi * progress) ** 2)
+
+
+def levels(values: np.ndarray) -> np.ndarray:
+    return np.clip(values + 0.5, 0, 255).astype(np.uint8)
+
+
+def first_frame(shot: Path) -> np.ndarray:
+    return next(iter(Video(shot / "video.mp4"))).astype(np.float32)
+
+
+def passing_thing(shot: Path) -> Iterator[tuple[np.ndarray, np.ndarray]]:
+    """Yields the colours and the matte of the shot's thing, at 55 % of its size, on its way from left to right."""
+    masks = np.load(shot / "masks.npz")["masks"]
+    for t, rgb in enumerate(Video(shot / "video.mp4").read(range(FRAMES))):
+        height, width = masks[t].shape
+        centre = np.argwhere(masks[t]).mean(axis=0)[::-1]
+        target = np.array([(0.1 + 0.8 * t / FRAMES) * width, 0.55 * height])
+        placement = np.column_stack([0.55 * np.eye(2), target - 0.55 * centre])
+        matte = cv2.GaussianBlur(masks[t].astype(np.float32), (0, 0), 0.8)
+        yield cv2.warpAffine(rgb, placement, (width, height)), cv2.warpAffine(matte, placement, (width, height))[..., None]
+
+
+def cloth_coordinates(height: int, width: int, t: int, pan: float) -> np.ndarray:
+    """Returns the point of the picture that each pixel of frame t shows."""
+    x, y = np.moveaxis(pixel_grid(height, width), -1, 0)
+    waved = np.stack([x + pan + 2 * np.sin(y / 50 + t / 5), y + 2 * np.sin(x / 70 + t / 4)], axis=-1)
+    return cv2.transform(waved, cv2.getRotationMatrix2D((width / 2, height / 2), 14 * t / FRAMES, 0.9 - 0.25 * t / FRAMES))
+
+
+def word_on_cloth(background: Path, thing: Path, pan: Callable[[float], float] = sway) -> Case:
+    plain = first_frame(background)
+    height, width = plain.shape[:2]
+    word = np.zeros((height, width), np.uint8)
+    cv2.putText(word, "OPEN", (int(0.4 * width), int(0.6 * height)), cv2.FONT_HERSHEY_DUPLEX, 2, 255, 5, cv2.LINE_AA)
+    change = word[..., None] / np.float32(255) * (YELLOW - plain)
+    random, filmed, right, near = np.random.default_rng(0), [], [], []
+    for t, (colours, matte) in enumerate(passing_thing(thing)):
+        x, y = cv2.split(cloth_coordinates(height, width, t, pan(t / FRAMES)))
+        light = 1 - 0.35 * t / FRAMES * pixel_grid(height, width)[..., :1] / width
+        grain = random.normal(0, GRAIN, plain.shape)
+        cloth = cv2.remap(plain, x, y, cv2.INTER_CUBIC, borderMode=cv2.BORDER_REFLECT)
+        for frames, picture in ((filmed, cloth), (right, cloth + cv2.remap(change, x, y, cv2.INTER_CUBIC))):
+            frames.append(levels((1 - matte) * light * picture + matte * colours + grain))
+        near.append(cv2.dilate(cv2.remap(word, x, y, cv2.INTER_LINEAR), np.ones((NEAR, NEAR), np.uint8)) > 0)
+    footage = np.stack(filmed)
+    return Case(footage, footage, np.stack(right), np.stack(near))
+
+
+def on_a_grade(case: Case) -> Case:
+    """Warmer, with brighter shadows."""
+    table = levels(255 * np.linspace(0, 1, 256)[:, None, None] ** np.array([0.7, 0.85, 1.1]))
+    below, right = (np.stack([cv2.LUT(rgb, table) for rgb in frames]) for frames in (case.filmed, case.right))
+    return replace(case, below=below, right=right)
+
+
+def lost(case: Case, other: Path) -> Case:
+    """The picture dissolves into another one in frames 4 to 9. No paint is right from then on, and coverage should be 0."""
+    picture, shares = first_frame(other), np.clip((np.arange(FRAMES) - 3) / 6, 0, 1)
+    filmed, right = (
+        np.stack([levels(rgb + share * (picture - rgb)) for rgb, share in zip(frames, shares, strict=True)])
+        for frames in (case.filmed, case.right)
+    )
+    return replace(case, filmed=filmed, below=filmed, right=right)
+
+
+def cases(folder: Path) -> Iterator[tuple[str, Case]]:
+    yield "car-shadow, dog", word_on_cloth(folder / "car-shadow", folder / "dog")
+    yield "blackswan, horsejump-high", word_on_cloth(folder / "blackswan", folder / "horsejump-high")
+    case = word_on_cloth(folder / "camel", folder / "blackswan")
+    yield "camel, blackswan", case
+    yield "... with two keys", replace(case, keys=(0, FRAMES - 1))
+    yield "... on a grade", on_a_grade(case)
+    yield "... lost after frame 9", lost(case, folder / "libby")
+    yield "... leaves and returns", word_on_cloth(folder / "camel", folder / "blackswan", pan_away_and_back)
+
+
+def painted_result(case: Case) -> list[Drawn]:
+    masks = {t: (case.below[t] != case.right[t]).any(axis=-1).astype(np.uint8) * 255 for t in case.keys}
+    paint = Paint([Place(f"word {t}", t, case.filmed[t], case.below[t], case.right[t], masks[t]) for t in case.keys])
+    shot = Shot(range(FRAMES), lambda frames: case.filmed[frames.start : frames.stop])
+    below = (Drawn(rgb, filmed=filmed) for rgb, filmed in zip(case.below, case.filmed, strict=True))
+    return list(paint.draw(paint.follow(shot), shot, shot.frames, below))
+
+
+def psnr(result: list[np.ndarray], case: Case, where: np.ndarray) -> str:
+    frames = [t for t in range(FRAMES) if t not in case.keys]
+    error = sum(cv2.norm(result[t], case.right[t], cv2.NORM_L2SQR, where[t].astype(np.uint8)) for t in frames) / (3 * where[frames].sum())
+    return f"{10 * np.log10(255**2 / error):.1f} dB" if error else "exact"
+
+
+def scores(case: Case) -> list[str]:
+    start = process_time()
+    drawn = painted_result(case)
+    seconds = (process_time() - start) / FRAMES / len(case.keys)
+    result = [frame.rgb for frame in drawn]
+    coverage = np.mean([min(frame.coverage.values()) for frame in drawn])
+    errors = [psnr(list(case.below), case, case.near), psnr(result, case, case.near), psnr(result, case, ~case.near)]
+    return [*errors, f"{coverage:.2f}", f"{seconds:.3f}"]
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(prog="python -m benchmarks.paint", description=__doc__)
+    parser.add_argument("folder", type=Path)
+    cv2.setNumThreads(1)
+    rows = [[name, *scores(case)] for name, case in cases(parser.parse_args().folder)]
+    print_table(["case", "unedited, near the word", "near the word", "elsewhere", "coverage", "seconds"], rows)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,86 @@
+"""Keys are taken apart into what is known to be in them, and the layers together give the known result."""
+
+from dataclasses import replace
+
+import cv2
+import numpy as np
+import pytest
+
+from pipeline.editing import paint
+from pipeline.editing.edit import Edit
+from pipeline.editing.keys import Key
+from pipeline.editing.layers import Shot, render
+from pipeline.io.images.pixels import as_levels
+from pipeline.io.store import Store
+from tests.pipeline.editing.scene import painted, passing, wall
+
+LENGTH = 6
+WALL = wall(0, LENGTH)
+FILMED = passing(WALL, LENGTH)
+SHOT = Shot(range(LENGTH), lambda span: FILMED[span.start : span.stop])
+
+
+def graded(rgb: np.ndarray) -> np.ndarray:
+    return as_levels(255 * (rgb / 255) ** np.array([0.8, 1.0, 1.2]))
+
+
+def with_dot(rgb: np.ndarray) -> np.ndarray:
+    return cv2.circle(rgb.copy(), (40, 70), 6, (20, 20, 240), -1)
+
+
+def vignetted(rgb: np.ndarray) -> np.ndarray:
+    return as_levels(rgb * np.linspace(0.5, 1, rgb.shape[1])[:, None])
+
+
+def edit_of(pictures: dict[int, np.ndarray], carry: str = "auto", shot: Shot = SHOT) -> Edit:
+    return Edit.of({t: replace(Key.of(FILMED[t], passing(picture, LENGTH)[t]), carry=carry) for t, picture in pictures.items()}, shot)
+
+
+def no_network(rgb: np.ndarray) -> np.ndarray:
+    raise AssertionError("the network is not needed")
+
+
+@pytest.mark.parametrize(
+    ("keys", "true", "found"),
+    [
+        ({1: with_dot(painted(WALL))}, with_dot(painted(WALL)), "paint in 2 places"),
+        ({1: graded(WALL)}, graded(WALL), "a grade"),
+        ({1: painted(graded(WALL))}, painted(graded(WALL)), "a grade and paint in 1 place"),
+        ({1: painted(WALL), 4: with_dot(WALL)}, with_dot(painted(WALL)), "paint in 1 place"),
+        ({1: painted(WALL), 4: graded(WALL)}, graded(painted(WALL)), "paint in 1 place"),
+    ],
+    ids=["paint", "grade", "paint on a grade", "paint in two keys", "paint and grade in two keys"],
+)
+def test_paint_and_grades_need_no_network(keys, true, found):
+    edit = edit_of(keys)
+    made = [drawn.rgb for drawn in render(edit.layers(no_network), SHOT)]
+    assert edit.described(1) == found and min(map(cv2.PSNR, made, passing(true, LENGTH))) > 38
+
+
+@pytest.mark.parametrize("change", [vignetted, lambda rgb: as_levels(2.0 * rgb - cv2.GaussianBlur(rgb, (0, 0), 2))])
+def test_what_no_table_does_is_a_look_and_takes_the_grades_of_other_keys_along(change):
+    edit = edit_of({1: change(WALL), 4: graded(WALL)})
+    assert edit.is_only_look and [*edit.rest] == [1, 4]
+
+
+def test_a_change_that_is_no_surface_goes_to_the_look_without_the_grade_and_the_paint(monkeypatch):
+    monkeypatch.setattr("pipeline.editing.edit.is_surface", lambda place, track, shot: place.mask[70].any())
+    tinted = WALL.copy()
+    tinted[30:50, 80:100, 0] += 40
+    edit = edit_of({0: with_dot(graded(tinted))})
+    assert edit.described(0) == "a grade and paint in 1 place and a look, which needs a training"
+    assert np.abs(edit.rest[0].edited.astype(int) - passing(tinted, 1)[0]).max() <= 2
+
+
+@pytest.mark.parametrize(("carry", "found"), [("look", "a look, which needs a training"), ("grade", "a grade")])
+def test_a_setting_overrules_what_is_found(carry, found):
+    assert edit_of({1: painted(graded(WALL))}, carry).described(1) == found
+
+
+def test_a_place_is_followed_once_whatever_its_colour(tmp_path, monkeypatch):
+    followed, follow = [], paint.follow_places
+    monkeypatch.setattr(paint, "follow_places", lambda places, shot: followed.append(len(places)) or follow(places, shot))
+    shot, blue = replace(SHOT, store=Store(tmp_path), content="wall"), cv2.rectangle(WALL.copy(), (80, 30), (100, 50), (9, 9, 250), -1)
+    for picture in (painted(WALL), blue, with_dot(blue)):
+        list(render(edit_of({1: picture}, shot=shot).layers(no_network), shot))
+    assert sum(followed) == 2

@@ -1,0 +1,171 @@
+"""Paint on a wall whose motion is known. The right result is the same shot of a wall that really has the paint."""
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+
+import cv2
+import numpy as np
+import pytest
+
+from pipeline.editing import paint
+from pipeline.editing.layers import Drawn, Shot, render
+from pipeline.editing.paint import Paint, Place, follow_places, is_surface
+
+HEIGHT, WIDTH = 96, 160
+RED, BLUE = (230, 20, 20), (20, 20, 230)
+SLOW = [2 * t for t in range(7)]
+Frames = list[np.ndarray]
+
+
+def wall(seed: int = 0) -> np.ndarray:
+    noise = np.random.default_rng(seed).random((HEIGHT, 3 * WIDTH), np.float32)
+    grey = cv2.normalize(cv2.GaussianBlur(noise, (0, 0), 2), None, 60, 190, cv2.NORM_MINMAX)
+    return (grey[..., None] * (1, 0.9, 0.8)).astype(np.uint8)
+
+
+def with_dot(picture: np.ndarray, x: int = 80, colour: tuple[int, int, int] = RED) -> np.ndarray:
+    return cv2.circle(picture.copy(), (x, 48), 8, colour, -1, cv2.LINE_AA)
+
+
+def panned(picture: np.ndarray, shifts: Sequence[float] = SLOW) -> Frames:
+    return [cv2.warpAffine(picture, np.array([[1.0, 0, -x], [0, 1, 0]]), (WIDTH, HEIGHT), flags=cv2.INTER_CUBIC) for x in shifts]
+
+
+def shot_of(frames: Frames, first: int = 0) -> Shot:
+    return Shot(range(first, first + len(frames)), lambda span: frames[span.start - first : span.stop - first])
+
+
+def place_of(filmed: Frames, right: Frames, t: int = 0) -> Place:
+    return Place(f"key {t}", t, filmed[t], filmed[t], right[t], (filmed[t] != right[t]).any(axis=-1).astype(np.uint8) * 255)
+
+
+def drawn(filmed: Frames, *places: Place) -> list[Drawn]:
+    return list(render([Paint(places)], shot_of(filmed)))
+
+
+def worst_error(result: list[Drawn], right: Frames) -> float:
+    """The largest mean error of 5 x 5 pixels, in levels. A missing dot has about 100."""
+    return max(cv2.blur(cv2.absdiff(one.rgb, rgb).mean(axis=-1), (5, 5)).max() for one, rgb in zip(result, right, strict=True))
+
+
+def coverage(result: list[Drawn]) -> list[float]:
+    return [min(one.coverage.values()) for one in result]
+
+
+def test_paint_follows_both_ways_equals_its_key_and_touches_nothing_else() -> None:
+    filmed, right = panned(wall()), panned(with_dot(wall()))
+    result = drawn(filmed, place_of(filmed, right, 3))
+    assert np.array_equal(result[3].rgb, right[3])
+    assert worst_error(result, right) < 3
+    assert coverage(result) == [1] * len(filmed)
+    assert all(np.array_equal(one.rgb[:, 95:], rgb[:, 95:]) for one, rgb in zip(result, filmed, strict=True))
+    assert np.array_equal(filmed, panned(wall()))
+
+
+def test_a_track_depends_only_on_footage_frame_and_mask(monkeypatch: pytest.MonkeyPatch) -> None:
+    filmed = panned(wall(), SLOW[:4])
+    place, other = place_of(filmed, panned(with_dot(wall())), 2), place_of(filmed, panned(with_dot(wall(), 120)), 3)
+    (alone,) = follow_places([place], shot_of(filmed))
+    monkeypatch.setattr(paint, "CHUNK", 2)
+    _, together = follow_places([replace(other, t=13), replace(place, t=12, edited=filmed[0])], shot_of(filmed, first=10))
+    assert all(alone[name].tobytes() == together[name].tobytes() for name in alone)
+
+
+def test_paint_on_a_grade_takes_the_light_in_any_range_of_frames() -> None:
+    def dimmed(frames: Frames) -> Frames:
+        return [(rgb * (1 - 0.05 * t)).astype(np.uint8) for t, rgb in enumerate(frames)]
+
+    graded = wall()[..., ::-1].copy()
+    filmed, below, right = (dimmed(panned(one)) for one in (wall(), graded, with_dot(graded)))
+    layer, shot = Paint([replace(place_of(below, right), source=filmed[0])]), shot_of(filmed)
+    result = layer.draw(layer.follow(shot), shot, range(4, 7), (Drawn(below[t], filmed=filmed[t]) for t in range(4, 7)))
+    assert worst_error(list(result), right[4:]) < 6
+
+
+def test_a_thing_hides_paint_without_lowering_its_coverage() -> None:
+    def behind_a_board(frames: Frames) -> Frames:
+        return [cv2.rectangle(rgb, (20 * t - 60, 0), (20 * t, HEIGHT), (30, 160, 60), -1) for t, rgb in enumerate(frames)]
+
+    filmed, right = (behind_a_board(panned(one, [0] * 10)) for one in (wall(), with_dot(wall())))
+    result = drawn(filmed, place_of(filmed, right))
+    assert worst_error(result, right) < 15
+    assert min(coverage(result)) > 0.95
+
+
+def test_a_growing_highlight_makes_no_hole() -> None:
+    spot = cv2.GaussianBlur(cv2.circle(np.zeros((HEIGHT, WIDTH, 3), np.uint8), (80, 48), 4, (255, 255, 255), -1), (0, 0), 1.5)
+    filmed = [cv2.addWeighted(rgb, 1, spot, 0.05 * t, 0) for t, rgb in enumerate(panned(wall(), [0] * 9))]
+    assert drawn(filmed, place_of(filmed, [with_dot(filmed[0])]))[-1].rgb[45:52, 77:84, 1].max() < 40
+
+
+def test_paint_leaves_the_picture_and_returns() -> None:
+    shifts = [0, 10, 25, 45, 65, 85, 105, 120, 120, 105, 85, 65, 45]
+    filmed, right = panned(wall(), shifts), panned(with_dot(wall()), shifts)
+    result = drawn(filmed, place_of(filmed, right))
+    assert worst_error(result[-2:], right[-2:]) < 5
+    assert min(coverage(result)) > 0.95
+
+
+@pytest.mark.parametrize("returns", [False, True])
+def test_lost_paint_goes_with_its_coverage_until_its_surface_is_found(returns: bool) -> None:
+    end = [wall(), with_dot(wall())] if returns else [wall(1)] * 2
+    filmed, right = (
+        panned(one, [0, 0]) + panned(wall(1), [0] * 6) + panned(last, [45])
+        for one, last in zip([wall(), with_dot(wall())], end, strict=True)
+    )
+    result = drawn(filmed, place_of(filmed, right))
+    assert coverage(result)[4:] == [0, 0, 0, 0, returns]
+    assert worst_error(result[4:], right[4:]) < 5
+
+
+def test_paint_turns_away_with_its_surface() -> None:
+    def turned(picture: np.ndarray) -> Frames:
+        return [cv2.warpAffine(picture, np.array([[0.9**t, 0, 80 * (1 - 0.9**t)], [0, 1, 0]]), (WIDTH, HEIGHT)) for t in range(8)]
+
+    filmed, right = turned(wall()), turned(with_dot(wall()))
+    assert worst_error(drawn(filmed, place_of(filmed, right)), right) < 15
+
+
+def half_transparent(picture: np.ndarray) -> np.ndarray:
+    return cv2.addWeighted(picture, 0.5, with_dot(picture), 0.5, 0)
+
+
+@pytest.mark.parametrize(("painted", "limit"), [(with_dot, 2), (half_transparent, 4)])
+def test_the_footage_shows_through_soft_paint(painted: Callable[[np.ndarray], np.ndarray], limit: float) -> None:
+    """The footage gets fine stripes that the key does not have."""
+    striped = wall() + (np.arange(HEIGHT) % 2 * 20).astype(np.uint8)[:, None, None] - 10
+    filmed, right = (panned(one, [0]) + panned(other, [0]) for one, other in ((wall(), striped), (painted(wall()), painted(striped))))
+    assert worst_error(drawn(filmed, place_of(filmed, right)), right) < limit
+
+
+def test_an_erased_mark_leaves_no_ghost() -> None:
+    shifts = [0, 0.5, 1.3, 2.6]
+    filmed, right = panned(with_dot(wall(), colour=(255, 255, 255)), shifts), panned(wall(), shifts)
+    assert worst_error(drawn(filmed, place_of(filmed, right)), right) < 4
+
+
+def test_two_keys_are_met_without_a_jump_or_a_double_image() -> None:
+    filmed = panned(wall())
+    first, last = place_of(filmed, panned(with_dot(wall()))), place_of(filmed, panned(with_dot(wall(), 86)), 6)
+    result = drawn(filmed, first, last)
+    assert np.array_equal(result[0].rgb, first.edited) and np.array_equal(result[6].rgb, last.edited)
+    assert worst_error(result, [panned(with_dot(wall(), 80 + t))[t] for t in range(7)]) < 8
+
+
+def test_a_repainted_place_fades_and_other_places_last() -> None:
+    filmed = panned(wall(), SLOW[:5])
+    red, blue, far = (panned(with_dot(wall(), x, colour)) for x, colour in ((80, RED), (80, BLUE), (130, RED)))
+    result = drawn(filmed, place_of(filmed, red), place_of(filmed, blue, 4), place_of(filmed, far, 1))
+    assert result[2].rgb[48, 76].tolist() == pytest.approx((125, 20, 125), abs=3)
+    assert all(one.rgb[48, 130 - 2 * t].tolist() == pytest.approx(RED, abs=3) for t, one in enumerate(result))
+
+
+@pytest.mark.parametrize("is_rigid", [True, False])
+def test_a_tinted_thing_is_a_surface_only_if_it_keeps_its_shape(is_rigid: bool) -> None:
+    filmed = panned(wall(), [0] * 6)
+    for t, rgb in enumerate(filmed):
+        rgb[35:60, 60:90] = wall(1 if is_rigid else 1 + t)[:25, :30]
+    tinted = filmed[0].copy()
+    tinted[35:60, 60:90, 0] //= 2
+    place = place_of(filmed, [tinted])
+    assert is_surface(place, follow_places([place], shot_of(filmed))[0], shot_of(filmed)) == is_rigid
