@@ -2,13 +2,14 @@
 
 from fractions import Fraction
 from pathlib import Path
-from typing import Any
-
-import pandas as pd
+from typing import TYPE_CHECKING, Any
 
 from pipeline import paths
 from pipeline.errors import InputError
 from pipeline.io import manifest
+
+if TYPE_CHECKING:
+    import pandas as pd  # slow, and `write` does without it
 
 COLUMNS = ["clip", "split", "sequence", "first_frame", "num_frames", "seconds", "frames_per_second", "width", "height", "labelled"]
 
@@ -21,8 +22,10 @@ def write(dataset: str) -> None:
     manifest.write_table(paths.clip_list(dataset), rows, COLUMNS)
 
 
-def per_split(rows: list[dict[str, Any]]) -> pd.DataFrame:
+def per_split(rows: list[dict[str, Any]]) -> "pd.DataFrame":
     """Returns a table with the number of clips, frames, seconds and labelled frames in each split."""
+    import pandas as pd
+
     clips = pd.DataFrame(rows).astype({"seconds": float})
     clips["sizes"] = clips["width"].astype(str) + "x" + clips["height"].astype(str)
     return clips.groupby("split").agg(
@@ -36,6 +39,8 @@ def per_split(rows: list[dict[str, Any]]) -> pd.DataFrame:
 
 def described(dataset: str) -> str:
     """Returns the text that `vid2vid describe` prints."""
+    import pandas as pd
+
     if not paths.clip_list(dataset).is_file():
         raise InputError(f"{paths.clip_list(dataset)} is missing: `dvc repro clips@{dataset}` makes it")
     parts = [f"{dataset}, from {paths.clip_list(dataset)}:", per_split(manifest.table(paths.clip_list(dataset))).to_string()]
@@ -50,6 +55,8 @@ def described(dataset: str) -> str:
     return "\n".join(parts)
 
 
-def _shares(class_table: Path) -> pd.Series:
+def _shares(class_table: Path) -> "pd.Series":
     """Returns the share of each class. Names such as NA or 007 stay as they are."""
+    import pandas as pd
+
     return pd.read_csv(class_table, dtype={"class": str}, keep_default_na=False).set_index("class")["share"]

@@ -6,8 +6,8 @@ Shapes: `t` frames, `n` points, `c` coordinates.
 from collections.abc import Iterable
 
 import numpy as np
+import scipy  # loads ndimage on first use, which is slow
 from jaxtyping import Bool, Float32
-from scipy.ndimage import gaussian_filter1d
 
 from pipeline import params
 from pipeline.errors import InputError
@@ -56,7 +56,7 @@ def smoothed(points: Float32[np.ndarray, "t n c"], deviation: float) -> Float32[
     """Applies a Gaussian over time, with a standard deviation in frames. Frames on different sides of a gap are not mixed."""
     result = points.copy()
     for run in runs(np.flatnonzero(present(points)).tolist()) if deviation else ():
-        result[run] = gaussian_filter1d(points[run], deviation, axis=0, mode="nearest")
+        result[run] = scipy.ndimage.gaussian_filter1d(points[run], deviation, axis=0, mode="nearest")
     return result
 
 

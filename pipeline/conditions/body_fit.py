@@ -7,8 +7,8 @@ Now" (arXiv:1808.07371).
 from dataclasses import dataclass, replace
 
 import numpy as np
+import scipy  # loads ndimage on first use, which is slow
 from jaxtyping import Float, Float32
-from scipy.ndimage import gaussian_filter1d
 
 from pipeline.io.keypoints import BODY
 
@@ -80,7 +80,7 @@ def _kept_inside(person: Float[np.ndarray, "t 25 2"], fit: Fit, width: int) -> l
     x = person[seen, :, 0] * fit.scale + fit.right
     if not len(seen) or np.all((np.nanmin(x, axis=1) >= 0) & (np.nanmax(x, axis=1) < width)):
         return [fit] * len(person)
-    middle = gaussian_filter1d(np.nanmean(x, axis=1), 2, mode="nearest")
+    middle = scipy.ndimage.gaussian_filter1d(np.nanmean(x, axis=1), 2, mode="nearest")
     margin = min(1.2 * float(np.nanmax(np.abs(x - middle[:, None]))), width / 2)
     ends = np.array([middle.min(), middle.max()])
     shifts = np.interp(range(len(person)), seen, np.interp(middle, ends, ends.clip(margin, width - margin)) - middle)

@@ -5,8 +5,8 @@ from dataclasses import dataclass
 
 import cv2
 import numpy as np
+import scipy  # loads ndimage on first use, which is slow
 from jaxtyping import Bool
-from scipy.ndimage import binary_dilation, binary_erosion, binary_fill_holes, find_objects
 
 from pipeline.io.palettes import Palette
 
@@ -89,7 +89,7 @@ def things_in(maps: dict[str, np.ndarray], excerpt: int, palette: Palette) -> It
     """Takes the maps of some frames."""
     names = {c.id: c.name for c in palette.classes if c.thing and c.name != "building"}  # those of the built-in street count as things
     for t, instance in enumerate(maps.get("instance", ())):
-        frame, boxes = {name: values[t] for name, values in maps.items()}, find_objects(instance)
+        frame, boxes = {name: values[t] for name, values in maps.items()}, scipy.ndimage.find_objects(instance)
         is_thing = np.isin(frame["label"], [*names])  # without the windows of a car
         for number in np.unique(instance[is_thing & (instance > 0)]).tolist():
             rows, columns = boxes[number - 1]
@@ -98,8 +98,8 @@ def things_in(maps: dict[str, np.ndarray], excerpt: int, palette: Palette) -> It
             label, area = int(np.bincount(frame["label"][near][inside & is_thing[near]]).argmax()), int(inside.sum())
             at_border = columns.start == 0 or columns.stop == instance.shape[1] or rows.stop == instance.shape[0]
             is_single = not at_border and _is_single(inside, widest=WIDEST if {*names[label].split(" or ")} & PEOPLE else LONGEST)
-            touched = others[binary_dilation(inside) & ~inside].mean() if is_single else 1.0
-            hidden = (binary_erosion(_hull(inside)) & others).sum() / area  # without the steps of slanted outlines
+            touched = others[scipy.ndimage.binary_dilation(inside) & ~inside].mean() if is_single else 1.0
+            hidden = (scipy.ndimage.binary_erosion(_hull(inside)) & others).sum() / area  # without the steps of slanted outlines
             is_free = bool(rows.start > 0 and (touched <= MOST_TOUCHED or hidden <= MOST_HIDDEN))
             yield Thing(label, excerpt, frame, number, area, is_single, float(touched), is_free, _shape(inside))
 
@@ -107,7 +107,7 @@ def things_in(maps: dict[str, np.ndarray], excerpt: int, palette: Palette) -> It
 def _is_single(inside: Bool[np.ndarray, "h w"], widest: float) -> bool:
     """`widest`: width / height."""
     _, _, width, height = cv2.boundingRect(inside.view(np.uint8))
-    has_holes = binary_fill_holes(inside).sum() > MOST_COVERED * inside.sum()
+    has_holes = scipy.ndimage.binary_fill_holes(inside).sum() > MOST_COVERED * inside.sum()
     return bool(inside.sum() >= LEAST_PIXELS and not has_holes and 1 / LONGEST <= width / height <= widest)
 
 

@@ -2,8 +2,8 @@
 
 import cv2
 import numpy as np
+import scipy  # loads ndimage on first use, which is slow
 from jaxtyping import Float, Float32
-from scipy.ndimage import gaussian_filter1d, maximum_filter1d
 
 from pipeline.io.keypoints import MIDDLE_OF_HIPS, NECK
 
@@ -28,9 +28,10 @@ def following(keypoints: Float32[np.ndarray, "t 137 3"]) -> Float[np.ndarray, "t
         return np.stack([np.interp(range(len(keypoints)), seen, column) for column in values.T], axis=1)
 
     low, high = in_all_frames(low - margin), in_all_frames(high + margin * (1, 0.6))
-    centre = gaussian_filter1d((low + high) / 2, 2, axis=0, mode="nearest")
+    centre = scipy.ndimage.gaussian_filter1d((low + high) / 2, 2, axis=0, mode="nearest")
     needed = (2 * np.maximum(high - centre, centre - low) / (ASPECT, 1)).max(axis=1)
-    return np.column_stack([centre, gaussian_filter1d(maximum_filter1d(needed, 25), 8, mode="nearest").clip(16)])
+    heights = scipy.ndimage.gaussian_filter1d(scipy.ndimage.maximum_filter1d(needed, 25), 8, mode="nearest")
+    return np.column_stack([centre, heights.clip(16)])
 
 
 def into(box: PersonBox, width: int, height: int) -> Float[np.ndarray, "2 3"]:
