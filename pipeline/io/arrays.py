@@ -1,7 +1,7 @@
 """Reads and writes the arrays of a clip: a Zarr v3 group in a zip file, with one Blosc-compressed chunk per frame.
 
 `zarr.storage.ZipStore` can read these files. We do not write with it, because it stores the current time, so equal arrays would give
-different files. It is also several times slower for small frames.
+different files. It is also several times slower for small frames, and slow to import.
 """
 
 import json
@@ -16,10 +16,7 @@ from zipfile import ZIP_STORED, ZipFile, ZipInfo
 
 import numcodecs.blosc
 import numpy as np
-import zarr
 from numcodecs.blosc import Blosc
-from zarr.codecs import BloscCodec
-from zarr.storage import MemoryStore
 
 from pipeline.errors import InputError, unreadable
 
@@ -47,24 +44,34 @@ class Writer:
         self._arrays[name] = t + 1, shape, dtype
 
     def write_metadata(self, attributes: dict[str, Any]) -> None:
-        metadata: dict[str, Any] = {}
-        group = zarr.create_group(MemoryStore(metadata), attributes=json.loads(json.dumps(attributes)))
-        for name, (num_frames, shape, dtype) in self._arrays.items():
-            group.create_array(
-                name,
-                shape=(num_frames, *shape),
-                chunks=(1, *shape),
-                dtype=dtype,
-                fill_value=0,
-                compressors=[BloscCodec(cname="zstd", clevel=5, shuffle="shuffle" if dtype.itemsize > 1 else "noshuffle")],
-            )
-        for name in sorted(metadata):
-            self._write(name, metadata[name].to_bytes())
+        files = {f"{name}/zarr.json": _array_metadata(*array) for name, array in self._arrays.items()}
+        files["zarr.json"] = {"attributes": attributes, "zarr_format": 3, "node_type": "group"}
+        for name in sorted(files):
+            self._write(name, json.dumps(files[name], indent=2).encode())
 
     def _write(self, name: str, content: bytes) -> None:
         entry = ZipInfo(name, date_time=(1980, 1, 1, 0, 0, 0))  # always the same time, so that equal arrays give equal files
         entry.create_system, entry.external_attr = 3, 0o444 << 16  # a read-only file, made on Unix
         self._zip.writestr(entry, content)
+
+
+def _array_metadata(num_frames: int, shape: tuple[int, ...], dtype: np.dtype) -> dict[str, Any]:
+    """Returns the content of an array's zarr.json, as the library zarr writes it. `shape` is that of a frame."""
+    byte_order = {"configuration": {"endian": "little"}} if dtype.itemsize > 1 else {}
+    shuffle = "shuffle" if dtype.itemsize > 1 else "noshuffle"
+    blosc = {"typesize": dtype.itemsize, "cname": "zstd", "clevel": 5, "shuffle": shuffle, "blocksize": 0}
+    return {
+        "shape": [num_frames, *shape],
+        "data_type": dtype.name,
+        "chunk_grid": {"name": "regular", "configuration": {"chunk_shape": [1, *shape]}},
+        "chunk_key_encoding": {"name": "default", "configuration": {"separator": "/"}},
+        "fill_value": dtype.type(0).item(),
+        "codecs": [{"name": "bytes", **byte_order}, {"name": "blosc", "configuration": blosc}],
+        "attributes": {},
+        "zarr_format": 3,
+        "node_type": "array",
+        "storage_transformers": [],
+    }
 
 
 def _chunk(name: str, t: int, frame_axes: int) -> str:

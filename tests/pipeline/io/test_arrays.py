@@ -6,7 +6,8 @@ import numcodecs.blosc
 import numpy as np
 import pytest
 import zarr
-from zarr.storage import ZipStore
+from zarr.codecs import BloscCodec
+from zarr.storage import MemoryStore, ZipStore
 
 from pipeline.errors import InputError
 from pipeline.io import arrays
@@ -21,6 +22,18 @@ def path(tmp_path) -> Path:
     path = tmp_path / "clip.zip"
     arrays.write(path, {"palette": ["a", "b"]}, rgb=RGB, optical_flow_1=FLOW)
     return path
+
+
+@pytest.mark.parametrize("dtype", ["bool", "uint8", "int8", "uint16", "int32", "int64", "float16", "float32", "float64"])
+def test_the_metadata_is_what_zarr_writes(tmp_path, dtype):
+    attributes, files = {"name": "Straße", "values": [0.5, None], "empty": {}}, {}
+    codec = BloscCodec(cname="zstd", clevel=5, shuffle="shuffle" if np.dtype(dtype).itemsize > 1 else "noshuffle")
+    group = zarr.create_group(MemoryStore(files), attributes=attributes)
+    group.create_array("a", shape=(2, 3, 4), chunks=(1, 3, 4), dtype=dtype, fill_value=0, compressors=[codec])
+    arrays.write(tmp_path / "clip.zip", attributes, a=np.zeros((2, 3, 4), dtype))
+    with ZipFile(tmp_path / "clip.zip") as written:
+        for name, content in files.items():
+            assert written.read(name) == content.to_bytes()
 
 
 def test_written_arrays_can_be_read_by_zarr(path):
