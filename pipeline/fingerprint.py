@@ -10,9 +10,11 @@ import csv
 import hashlib
 import json
 from collections.abc import Callable, Iterable
+from contextlib import suppress
+from dataclasses import asdict, dataclass
 from functools import cache
 from importlib.metadata import PackageNotFoundError, version
-from importlib.util import find_spec
+from importlib.util import cache_from_source, find_spec
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -64,7 +66,7 @@ def reached_modules(*roots: str) -> list[str]:
 
     Modules that are imported by name, such as back-ends, must be among `roots`.
     """
-    return sorted(reached(roots, lambda module: [name for name in _imports(module) if name.split(".")[0] in OWN_PACKAGES]))
+    return sorted(reached(roots, lambda module: [name for name in _summary(module).imports if name.split(".")[0] in OWN_PACKAGES]))
 
 
 def edited(modules: Iterable[str]) -> dict[str, str]:
@@ -73,11 +75,39 @@ def edited(modules: Iterable[str]) -> dict[str, str]:
     return {module: found for module in modules if (found := module_hash(module)) != released.get(module)}
 
 
-@cache
 def module_hash(module: str) -> str:
     """Returns a hash of the module and its data files."""
+    return _summary(module).hash
+
+
+@dataclass(frozen=True)
+class _Summary:
+    hash: str
+    imports: list[str]
+
+
+@cache
+def _summary(module: str) -> _Summary:
+    """Parsing a hundred modules would take a second in each stage, so the summary is kept in __pycache__, if that can be written."""
     data = {file.name: file_sha256(file) for file in data_files(module)}
-    return key_of({"code": _without_comments(syntax_tree(module)), "data": data})[:16]
+    key = key_of({"source": _source(module), "data": data, "context": _context()})
+    kept = Path(cache_from_source(str(module_file(module)))).with_suffix(".json")
+    with suppress(OSError, ValueError, KeyError):  # missing, half written, or out of date
+        return _Summary(**json.loads(kept.read_text())[key])
+    code = _without_comments(syntax_tree(module))
+    summary = _Summary(hash=key_of({"code": code, "data": data})[:16], imports=sorted(_imports(module)))
+    with suppress(OSError):
+        kept.parent.mkdir(exist_ok=True)
+        kept.write_text(json.dumps({key: asdict(summary)}))
+    return summary
+
+
+@cache
+def _context() -> str:
+    """Returns a hash of what a summary depends on besides its module: this file, which modules there are, and the settings."""
+    modules = all_modules()
+    settings = [_source(module) for module in modules if module.startswith("pipeline.params.")]
+    return key_of({"fingerprint": file_sha256(Path(__file__)), "modules": modules, "settings": settings})
 
 
 @cache
@@ -105,7 +135,7 @@ def data_files(module: str) -> list[Path]:
 
 def library_versions(modules: list[str]) -> dict[str, str]:
     """Returns the versions of the libraries in COMPUTING that the modules import."""
-    imported = {name.split(".")[0] for module in modules for name in _imports(module)}
+    imported = {name.split(".")[0] for module in modules for name in _summary(module).imports}
     return {COMPUTING[name]: _version(name) for name in sorted(imported & COMPUTING.keys())}
 
 
@@ -123,13 +153,17 @@ def module_file(module: str) -> Path | None:
 
 
 @cache
-def syntax_tree(module: str) -> ast.Module:
+def _source(module: str) -> str:
     path = module_file(module)
     assert path is not None, module
-    return ast.parse(path.read_text())
+    return path.read_text()
 
 
 @cache
+def syntax_tree(module: str) -> ast.Module:
+    return ast.parse(_source(module))
+
+
 def _imports(module: str) -> frozenset[str]:
     names, settings = set[str](), set[str]()
     for node in ast.walk(syntax_tree(module)):

@@ -14,6 +14,12 @@ def double(x):
 '''
 
 
+@pytest.fixture(autouse=True)
+def real_context():
+    """It is cached, so it must be computed before a test replaces ROOT."""
+    fingerprint._context()
+
+
 def test_comments_docstrings_and_formatting_do_not_change_the_hash(tmp_path, monkeypatch):
     monkeypatch.setattr(fingerprint, "ROOT", tmp_path)
     codes = {"first": CODE, "formatted": "def double(x):\n\n    return (2*x)", "edited": CODE.replace("2 * x", "3 * x")}
@@ -21,6 +27,20 @@ def test_comments_docstrings_and_formatting_do_not_change_the_hash(tmp_path, mon
         (tmp_path / f"{name}.py").write_text(code)
     first, formatted, edited = map(fingerprint.module_hash, codes)
     assert first == formatted != edited
+
+
+def test_a_kept_hash_is_used_until_the_module_changes(tmp_path, monkeypatch):
+    def hash_in_a_new_process(code: str) -> str:
+        (tmp_path / "kept.py").write_text(code)
+        for function in (fingerprint._summary, fingerprint._source, fingerprint.syntax_tree):
+            function.cache_clear()
+        return fingerprint.module_hash("kept")
+
+    monkeypatch.setattr(fingerprint, "ROOT", tmp_path)
+    first = hash_in_a_new_process(CODE)
+    assert hash_in_a_new_process(CODE) == first
+    assert fingerprint.syntax_tree.cache_info().misses == 0
+    assert hash_in_a_new_process(CODE.replace("2 * x", "3 * x")) != first
 
 
 def test_the_hashes_of_the_release_are_current():
