@@ -8,12 +8,19 @@ import os
 import re
 import signal
 import sys
+from contextlib import suppress
+from typing import Any
 
+import dvc.stage.run  # type: ignore[import-untyped]
 import psutil  # type: ignore[import-untyped]
 from dvc.cli import main  # type: ignore[import-untyped]
 from dvc.stage.exceptions import StageCmdFailedError  # type: ignore[import-untyped]
 
 from pipeline import launch
+from pipeline.engine.stages import STAGES, skip_if_unused
+from pipeline.errors import InputError
+
+STAGE_COMMAND = re.compile(r"(?:vid2vid stage|python -m flows\.stage) (\S+) --dataset (\S+)")
 
 
 def is_news(record: logging.LogRecord) -> bool:
@@ -25,11 +32,25 @@ def is_news(record: logging.LogRecord) -> bool:
     return error is None or (status is not None and not 1 <= int(status[1]) <= 130)  # -9, or 137 from a shell: killed by signal 9
 
 
+def skip_unused_stages() -> None:
+    """Lets this process write the empty outputs of unused stages. A data set has up to nine, and starting each takes half a second."""
+    run_command = dvc.stage.run.cmd_run
+
+    def run_unless_unused(stage: Any, dry: bool = False, **options: Any) -> None:
+        command = STAGE_COMMAND.fullmatch(str(stage.cmd))
+        with suppress(InputError, OSError):  # the stage's own process reports them
+            if command and command[1] in STAGES and not dry and skip_if_unused(command[1], command[2]):
+                return
+        run_command(stage, dry=dry, **options)
+
+    dvc.stage.run.cmd_run = run_unless_unused
+
+
 def stop(*_: object) -> None:
     """Handles SIGTERM."""
-    dvc = psutil.Process()
-    running = dvc.children(recursive=True)
-    for child in dvc.children():
+    this = psutil.Process()
+    running = this.children(recursive=True)
+    for child in this.children():
         child.terminate()
     psutil.wait_procs(running)
     raise KeyboardInterrupt  # DVC releases its locks
@@ -40,6 +61,7 @@ if __name__ == "__main__":
         logging.getLogger(name).setLevel(logging.ERROR)  # `--quiet` changes the level of the logger `dvc`
     for handler in logging.getLogger("dvc").handlers:
         handler.addFilter(is_news)
+    skip_unused_stages()
     parent = os.getppid()
     signal.signal(signal.SIGTERM, stop)
     launch.terminate_when(lambda: os.getppid() != parent)
