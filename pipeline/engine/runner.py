@@ -13,6 +13,7 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 from pipeline import launch, paths, progress
+from pipeline.clips import clip_table
 from pipeline.engine.plan import Job, plan
 from pipeline.engine.stages import STAGES, Stage, skip_if_unused
 from pipeline.engine.worker import Outcome, call, compute, compute_in_workers
@@ -67,7 +68,8 @@ def run(stage_name: str, dataset: str, map_jobs: MapJobs | None = None) -> Summa
         if machine.device == "cuda" and machine.task_runner == "local" and any("torch" in job.libraries for job in missing):
             launch.require_gpus(launch.this_process().local_world_size)
         if map_jobs is None:
-            workers = min(machine.workers, len(missing))
+            # Checking a split is mostly faster than starting a process.
+            workers = 1 if stage.per == "split" else min(machine.workers, len(missing))
             map_jobs = partial(compute_in_workers, workers=workers) if workers > 1 else partial(map, compute)
         computed, failed = 0, list[Outcome]()
         with progress.Bar(f"{stage_name}@{dataset}", len(missing)) as bar:
@@ -83,8 +85,6 @@ def run(stage_name: str, dataset: str, map_jobs: MapJobs | None = None) -> Summa
         if not failed:
             shutil.rmtree(planned, ignore_errors=True)
         if stage.per == "item" and not failed:
-            from pipeline.clips import clip_table  # imports pandas, which is slow
-
             clip_table.write(dataset)
         return Summary(stage_name, dataset, computed, len(jobs) - computed - len(failed), failed, time.monotonic() - start, left_out)
 
