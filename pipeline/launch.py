@@ -3,11 +3,16 @@
 import ctypes
 import os
 import signal
+import sys
 import time
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
+from functools import partial
+from importlib.machinery import ModuleSpec, PathFinder
 from threading import Thread
+from types import ModuleType
+from typing import Any
 
 from pipeline.errors import InputError
 
@@ -41,8 +46,8 @@ def terminate_when(ended: Callable[[], bool]) -> None:
     Thread(target=watch, daemon=True).start()
 
 
-def _keep_memory() -> None:
-    """Keeps freed memory for the next tensors. Otherwise, Linux hands out the same pages again in each step, and fills them with zeros."""
+def keep_memory() -> None:
+    """Keeps freed memory for the next arrays. Otherwise, Linux hands out the same pages again in each step, and fills them with zeros."""
     with suppress(AttributeError):  # only glibc has `mallopt`
         for option in (-1, -3):  # M_TRIM_THRESHOLD and M_MMAP_THRESHOLD
             ctypes.CDLL(None).mallopt(option, 2**30)
@@ -84,9 +89,44 @@ def make_reproducible(device: str, threads: int) -> None:
     """Results may depend on the number of threads."""
     import torch
 
-    _keep_memory()
+    keep_memory()
     torch.set_num_threads(threads)
     # use_deterministic_algorithms does the same, but imports torch's compiler, which takes three seconds.
     # On a GPU, some operations have no deterministic version.
     torch.set_deterministic_debug_mode("error" if device == "cpu" else "default")
     torch.utils.deterministic.fill_uninitialized_memory = False  # type: ignore[attr-defined]  # it would take a tenth of a training's time
+
+
+@contextmanager
+def reproducible_torch(device: str, threads: int) -> Iterator[None]:
+    """Like `make_reproducible`, but does not import torch. If the block imports it, it is set up as a part of that import."""
+    hook = _AfterImport("torch", partial(make_reproducible, device, threads))
+    if "torch" in sys.modules:
+        hook.set_up()
+    sys.meta_path.insert(0, hook)
+    try:
+        yield
+    finally:
+        sys.meta_path.remove(hook)
+
+
+@dataclass(eq=False)
+class _AfterImport:
+    """An entry of `sys.meta_path`. It calls `set_up` when Python has loaded the module, before the import statement returns."""
+
+    module: str
+    set_up: Callable[[], None]
+
+    def find_spec(self, name: str, path: Any, target: ModuleType | None = None) -> ModuleSpec | None:
+        if name != self.module:
+            return None
+        spec = PathFinder.find_spec(name, path, target)
+        assert spec and spec.loader, f"{name} is not on sys.path"
+        load = spec.loader.exec_module
+
+        def load_and_set_up(module: ModuleType) -> None:
+            load(module)
+            self.set_up()
+
+        spec.loader.exec_module = load_and_set_up  # type: ignore[method-assign]
+        return spec

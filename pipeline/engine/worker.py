@@ -54,14 +54,14 @@ def compute(job: Job) -> Outcome:
 
 def call(job: Job, out: Path) -> None:
     """Calls the function of the stage, which writes to `out`."""
+    launch.keep_memory()
     if "opencv-python-headless" in job.libraries:
         import cv2
 
         cv2.setNumThreads(job.threads)
-    if "torch" in job.libraries:
-        launch.make_reproducible(job.device, job.threads)
     work = {"work": job.store.work(job.key)} if job.stage.takes("work") else {}
-    job.stage.load()(**job.arguments, **work, out=out)
+    with launch.reproducible_torch(job.device, job.threads) if "torch" in job.libraries else nullcontext():
+        job.stage.load()(**job.arguments, **work, out=out)
 
 
 def compute_in_workers(jobs: list[Job], workers: int) -> Iterator[Outcome]:

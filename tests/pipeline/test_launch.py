@@ -1,3 +1,5 @@
+import subprocess
+import sys
 from unittest.mock import Mock
 
 import pytest
@@ -59,3 +61,22 @@ def test_new_chooses_only_a_gpu_that_can_compute(error, device, project, monkeyp
     pretend_gpu(monkeypatch, (7, 0), error)
     main(["new", "--like", "smoke", "--name", "mine"])
     assert load(paths.PARAMS).machine.device == device
+
+
+IMPORTS_TORCH_LATE = """
+import sys
+from pipeline import launch
+
+with launch.reproducible_torch("cpu", threads=3):
+    assert "torch" not in sys.modules
+    import torch
+
+    assert torch.get_num_threads() == 3 and torch.are_deterministic_algorithms_enabled()
+with launch.reproducible_torch("cpu", threads=1):
+    assert torch.get_num_threads() == 1
+"""
+
+
+@pytest.mark.slow
+def test_torch_is_set_up_when_it_is_imported():
+    subprocess.run([sys.executable, "-c", IMPORTS_TORCH_LATE], check=True)
