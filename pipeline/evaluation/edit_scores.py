@@ -10,11 +10,11 @@ import numpy as np
 
 from pipeline import warping
 from pipeline.clips.edit_parts import StoredPart
-from pipeline.evaluation.frame_metrics import psnr
+from pipeline.evaluation.frame_metrics import psnr, rounded
 from pipeline.evaluation.metric_names import REAL, UNEDITED
-from pipeline.evaluation.scoring import rounded
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture, fitting_size, resized
+from pipeline.prefetch import ahead
 from pipeline.progress import track
 
 NEAR_KEY = 3
@@ -28,7 +28,7 @@ def score(clips: list[Path], synthesize: Path, root: Path) -> dict[str, Any]:
     coverage = {t: value for part in parts for t, value in zip(part.frames, _made(part, synthesize).attributes["coverage"], strict=True)}
     measured = defaultdict[tuple[str, str], list[float]](list)  # by method and name
     before: dict[str, Picture] = {}
-    for t, videos in track(_frames(parts, synthesize, root), "scores", len(coverage)):
+    for t, videos in track(ahead(_frames(parts, synthesize, root)), "scores", len(coverage)):
         if REAL in videos and min(abs(t - key) for key in keys) > NEAR_KEY:
             for method, rgb in videos.items():
                 measured[method, "squared_error"].append(cv2.norm(rgb, videos[REAL], cv2.NORM_L2SQR) / rgb.size / 255**2)
@@ -75,7 +75,8 @@ def flicker(now: dict[str, Picture], before: dict[str, Picture]) -> dict[tuple[s
     grey, earlier = warping.small_grey(now[UNEDITED]), warping.small_grey(before[UNEDITED])
     back = warping.optical_flow(grey, earlier)
     right = warping.flow_is_right(warping.warped(earlier, back), grey) > 0.5
-    steps = {method: (now[method] - warping.warped(before[method].astype(np.float32), back))[right] / 255 for method in now}
+    steps = {method: now[method] - warping.warped(before[method].astype(np.float32), back) for method in now}
+    steps = {method: step.reshape(-1, 3).compress(right.ravel(), axis=0) / 255 for method, step in steps.items()}  # a faster step[right]
     found = {(method, "warping_error"): step for method, step in steps.items()}
     found |= {(method, "change_flicker"): step - steps[UNEDITED] for method, step in steps.items()}
     return {key: float(np.square(step).mean()) for key, step in found.items() if step.size}

@@ -1,12 +1,11 @@
 """Scores of single frames and of pairs of frames. Colours are scaled to [0, 1] before they are compared."""
 
+from collections.abc import Mapping
+
 import cv2
 import numpy as np
-import torch
 from jaxtyping import Float16, UInt8
-from torch import Tensor
 
-from models.warp import warp
 from pipeline import warping
 from pipeline.io.arrays import CONFIDENT
 from pipeline.io.images.pixels import fitting_size, resized
@@ -39,11 +38,16 @@ def warping_error(
 
     `optical_flow` is from `frame` to `earlier`. Returns None if no pixel has confident optical flow.
     """
+    import torch  # slow, and the scores of an edit do without it
+
+    from models.warp import warp
+
     confident = torch.from_numpy(confidence >= CONFIDENT)
     if not confident.any():
         return None
-    warped = warp(_image(earlier), torch.from_numpy(optical_flow.astype(np.float32)).movedim(-1, 0)[None])
-    squared = (_image(frame) - warped)[0].double().square().mean(dim=0)  # h w
+    image, earlier_image = (torch.tensor(rgb).movedim(-1, 0)[None].float() / 255 for rgb in (frame, earlier))  # 1 3 h w
+    warped = warp(earlier_image, torch.from_numpy(optical_flow.astype(np.float32)).movedim(-1, 0)[None])
+    squared = (image - warped)[0].double().square().mean(dim=0)  # h w
     return float(squared[confident].mean())
 
 
@@ -57,5 +61,6 @@ def own_flicker(frame: UInt8[np.ndarray, "h w 3"], earlier: UInt8[np.ndarray, "h
     return float(np.square((frame - moved) / 255).mean())
 
 
-def _image(rgb: UInt8[np.ndarray, "h w 3"]) -> Tensor:
-    return torch.tensor(rgb).movedim(-1, 0)[None].float() / 255  # 1 3 h w
+def rounded(values: Mapping[str, float | None]) -> dict[str, float | None]:
+    """Rounds to six significant digits, so that rounding errors do not show. NaN becomes None."""
+    return {name: None if value is None or np.isnan(value) else float(f"{value:.6g}") for name, value in values.items()}

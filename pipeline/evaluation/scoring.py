@@ -14,7 +14,7 @@ from pipeline import params, progress
 from pipeline.clips.figure.screen import Scene, real_frames
 from pipeline.errors import InputError
 from pipeline.evaluation import motion_distance, perceptual_distance
-from pipeline.evaluation.frame_metrics import gradient_energy, own_flicker, psnr, squared_error, warping_error
+from pipeline.evaluation.frame_metrics import gradient_energy, own_flicker, psnr, rounded, squared_error, warping_error
 from pipeline.evaluation.metric_names import METRICS, REAL
 from pipeline.evaluation.perceptual_distance import FrameFeatures
 from pipeline.evaluation.video_fid import VideoNetwork, frechet_distance
@@ -158,11 +158,6 @@ def _video_fid(windows: Features, method: str) -> float | None:
     if method != REAL:
         return frechet_distance(real, windows[method])
     return frechet_distance(real[::2], real[1::2]) if len(real) >= 4 else None
-
-
-def rounded(values: Mapping[str, float | None]) -> dict[str, float | None]:
-    """Rounds to six significant digits, so that rounding errors do not show. NaN becomes None."""
-    return {name: None if value is None or np.isnan(value) else float(f"{value:.6g}") for name, value in values.items()}
 
 
 def _distances(videos: Mapping[str, ReadFrame], clip: RealClip, network: FrameFeatures, pairs: int) -> dict[str, dict[str, float | None]]:

@@ -8,7 +8,7 @@ import pandas as pd
 
 from pipeline import params
 from pipeline.conditions.maps import Maps
-from pipeline.evaluation.evaluate import score_all
+from pipeline.evaluation.clip_scores import score_all
 from pipeline.evaluation.metric_names import METRICS, REAL
 from pipeline.evaluation.scoring import RealClip, real_clips
 from pipeline.io import manifest
