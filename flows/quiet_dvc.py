@@ -3,6 +3,7 @@
 SIGTERM lets the stage save its work, and then ends DVC. So does the end of the process that started this one.
 """
 
+import gc
 import logging
 import os
 import re
@@ -61,6 +62,7 @@ if __name__ == "__main__":
         logging.getLogger(name).setLevel(logging.ERROR)  # `--quiet` changes the level of the logger `dvc`
     for handler in logging.getLogger("dvc").handlers:
         handler.addFilter(is_news)
+    gc.set_threshold(50_000)  # DVC parses dvc.lock after each stage, and collecting garbage would take much of that time
     skip_unused_stages()
     parent = os.getppid()
     signal.signal(signal.SIGTERM, stop)

@@ -48,7 +48,8 @@ def run_command(stage: str, dataset: str) -> int:
 
             summary = stage_flow.run(stage, dataset, abandoned)
         else:
-            from pipeline.engine import runner
+            with launch.fast_imports():
+                from pipeline.engine import runner
 
             launch.terminate_when(abandoned)
             summary = runner.run(stage, dataset)

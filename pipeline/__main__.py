@@ -8,6 +8,7 @@ from importlib.metadata import version
 from pathlib import Path
 from typing import Any
 
+from pipeline import launch
 from pipeline.errors import InputError, storage_problem
 
 TASKS = ("edit", "portrait", "face", "person", "street", "edges")
@@ -222,7 +223,9 @@ def _add(commands: Any, name: str, function: str, help: str) -> argparse.Argumen
 
     def run(**arguments: Any) -> int | None:
         module, called = function.split(":")
-        status: int | None = getattr(import_module(module), called)(**arguments)
+        with launch.fast_imports():
+            imported = import_module(module)
+        status: int | None = getattr(imported, called)(**arguments)
         return status
 
     command: argparse.ArgumentParser = commands.add_parser(name, help=help)

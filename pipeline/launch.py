@@ -1,6 +1,8 @@
 """Which processes train together, when a process ends, and how torch computes. Imports torch only when needed: that takes seconds."""
 
+import atexit
 import ctypes
+import gc
 import os
 import signal
 import sys
@@ -51,6 +53,21 @@ def keep_memory() -> None:
     with suppress(AttributeError):  # only glibc has `mallopt`
         for option in (-1, -3):  # M_TRIM_THRESHOLD and M_MMAP_THRESHOLD
             ctypes.CDLL(None).mallopt(option, 2**30)
+
+
+@contextmanager
+def fast_imports() -> Iterator[None]:
+    """Keeps the garbage collector away from the objects of imported modules. It would search them again and again: a second for torch."""
+    num_modules, was_enabled = len(sys.modules), gc.isenabled()
+    gc.disable()
+    try:
+        yield
+    finally:
+        if len(sys.modules) > num_modules:  # frozen garbage is never freed, so this must not happen for each job
+            gc.freeze()
+            atexit.register(gc.unfreeze)  # triton warns about objects that are left at the exit
+        if was_enabled:
+            gc.enable()
 
 
 def require_gpus(number: int) -> None:
@@ -125,7 +142,8 @@ class _AfterImport:
         load = spec.loader.exec_module
 
         def load_and_set_up(module: ModuleType) -> None:
-            load(module)
+            with fast_imports():
+                load(module)
             self.set_up()
 
         spec.loader.exec_module = load_and_set_up  # type: ignore[method-assign]

@@ -61,7 +61,9 @@ def call(job: Job, out: Path) -> None:
         cv2.setNumThreads(job.threads)
     work = {"work": job.store.work(job.key)} if job.stage.takes("work") else {}
     with launch.reproducible_torch(job.device, job.threads) if "torch" in job.libraries else nullcontext():
-        job.stage.load()(**job.arguments, **work, out=out)
+        with launch.fast_imports():
+            function = job.stage.load()
+        function(**job.arguments, **work, out=out)
 
 
 def compute_in_workers(jobs: list[Job], workers: int) -> Iterator[Outcome]:
