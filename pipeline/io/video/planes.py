@@ -32,6 +32,9 @@ SUBSAMPLING = {(1, 1): "444", (2, 1): "422", (2, 2): "420"}
 ROUNDING = 0.6
 """In levels. A plane differs by at most this much from the same frame in 8-bit RGB, unless that has clipped or interpolated it."""
 
+STRIPE = 32
+"""In rows. Most edits leave most stripes of a frame as they are, and the floats of one stripe fit into the processor's cache."""
+
 
 @dataclass(frozen=True)
 class Format:
@@ -117,7 +120,24 @@ def edited_frame(frame: Any, before: Picture, after: Levels, source: Format, res
     """Returns a decoded frame plus the change from `before` to `after`, in the format `result`. `before` is the frame as it was read."""
     assert source.display
     before, after = source.display.as_stored(before), source.display.as_stored(after)
+    is_same_format = (source.pixels, source.codes()) == (result.pixels, result.codes())
+    if is_same_format and not result.has_alpha and frame.width % 2 == frame.height % 2 == 0:
+        return _edited_in_stripes(_planar(frame, source), before, after, result)
     return _edited(_read_planes(frame, source), before, after, result)
+
+
+def _edited_in_stripes(frame: Any, before: Picture, after: Levels, format: Format) -> Any:
+    """A faster `_edited` for a frame that keeps its format. It copies the frame, and converts only the stripes that have changed."""
+    edited = av.VideoFrame(frame.width, frame.height, format.pixels)
+    stored = [_numbers(plane, format) for plane in edited.planes]
+    for numbers, plane in zip(stored, frame.planes, strict=True):
+        numbers[:] = _numbers(plane, format)
+    for top in range(0, frame.height, STRIPE):
+        rows = slice(top, top + STRIPE)
+        if not np.array_equal(before[rows], after[rows]):
+            stripes = [numbers[rows.start * len(numbers) // frame.height : rows.stop * len(numbers) // frame.height] for numbers in stored]
+            _store_edited(stripes, _in_levels(stripes, format), before[rows], after[rows], format)
+    return edited
 
 
 def edited_image(image: StoredImage, before: Picture, after: Levels, result: Format) -> Any:
@@ -130,13 +150,20 @@ def edited_image(image: StoredImage, before: Picture, after: Levels, result: For
 
 
 def _edited(planes: list[Plane], before: Picture, after: Levels, result: Format) -> Any:
+    height, width = before.shape[:2]
+    frame = av.VideoFrame(width + width % 2, height + height % 2, result.pixels)
+    _store_edited([_numbers(plane, result) for plane in frame.planes], planes, before, after, result)
+    return frame
+
+
+def _store_edited(out: list[np.ndarray], planes: list[Plane], before: Picture, after: Levels, result: Format) -> None:
+    """Writes `planes` plus the change to `out`, which has the numbers of each plane in the format `result`."""
     alpha = planes[3] if result.has_alpha else None
     old, new = (with_even_size(without_black(rgb, alpha)) for rgb in (before, after))
     painted = painted_share(new - old)
     old_planes, new_planes = (cv2.split(cv2.transform(rgb, result.from_rgb())) for rgb in (old, new))
-    frame = av.VideoFrame(old.shape[1], old.shape[0], result.pixels)
     for number, (zero, step) in enumerate(result.codes()):
-        stored = _numbers(frame.planes[number], result)
+        stored = out[number]
         size = stored.shape[::-1]
         plane = resized(with_even_size(planes[number]) if planes[number].shape == before.shape[:2] else planes[number], size)
         if number < 3:
@@ -144,7 +171,6 @@ def _edited(planes: list[Plane], before: Picture, after: Levels, result: Format)
                 plane, resized(old_planes[number], size), resized(new_planes[number], size), resized(painted, size), ROUNDING
             )
         stored[:] = np.rint(plane * step + zero).clip(0, 2**result.bits - 1)
-    return frame
 
 
 def as_image(frame: Any, rgb: Picture, display: Display, source: Format) -> StoredImage:
@@ -168,9 +194,15 @@ def with_even_size(image: np.ndarray) -> np.ndarray:
 
 
 def _read_planes(frame: Any, format: Format) -> list[Plane]:
-    planar = frame if frame.format.name.replace("yuvj", "yuv") == format.pixels else frame.reformat(format=format.pixels)
-    stored = (_numbers(plane, format).astype(np.float32) for plane in planar.planes)
-    return [(numbers - zero) / step for numbers, (zero, step) in zip(stored, format.codes(), strict=True)]
+    return _in_levels([_numbers(plane, format) for plane in _planar(frame, format).planes], format)
+
+
+def _planar(frame: Any, format: Format) -> Any:
+    return frame if frame.format.name.replace("yuvj", "yuv") == format.pixels else frame.reformat(format=format.pixels)
+
+
+def _in_levels(stored: list[np.ndarray], format: Format) -> list[Plane]:
+    return [(numbers.astype(np.float32) - zero) / step for numbers, (zero, step) in zip(stored, format.codes(), strict=True)]
 
 
 def _numbers(plane: Any, format: Format) -> np.ndarray:

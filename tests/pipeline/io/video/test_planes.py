@@ -85,6 +85,18 @@ def test_untouched_pixels_reach_the_encoder_as_they_were_decoded(tmp_path, kind)
         assert (old != new).mean() == pytest.approx(20 * 20 / (96 * 160), rel=0.02)
 
 
+@pytest.mark.parametrize("rows", [slice(0), slice(31, 34), slice(None)])
+@pytest.mark.parametrize("kind", ["untagged", "full range", "ProRes 422"])
+def test_stripes_give_the_same_numbers_as_whole_frames(tmp_path, kind, rows):
+    name, codec, pixels, tags = KINDS[kind]
+    source = footage(tmp_path / name, codec, pixels, frames=[FRAMES[0][:90, :150]], **tags)
+    frame, before, format = next(source.decoded()), next(iter(source)), source.format
+    after = before.copy()
+    after[rows] = np.random.default_rng(0).integers(0, 256, after[rows].shape)
+    whole = planes._edited(planes._read_planes(frame, format), before, after, format)
+    np.testing.assert_equal(numbers(planes.edited_frame(frame, before, after, format, format)), numbers(whole))
+
+
 def test_paint_hides_what_is_brighter_than_white(tmp_path):
     source = footage(tmp_path / "in.mp4", "libx264", "yuv420p")
     frame = av.VideoFrame.from_ndarray(
