@@ -28,3 +28,11 @@ def test_unused_stage_imports_nothing_slow(project):
     )
     assert not {"numpy", "pandas", "torch"} & set(done.stdout.split())
     assert manifest.keys(paths.stage("smoke", "pose")) == {}
+
+
+@pytest.mark.slow
+def test_the_stages_of_an_edit_start_without_slow_libraries():
+    modules = [STAGES[name].module for name in ("clips", "dataset", "train", "synthesize", "evaluate", "report")]
+    program = f"import sys, pipeline.engine.runner, pipeline.trained.edit.model, {', '.join(modules)}; print(*sys.modules)"
+    done = subprocess.run([sys.executable, "-c", program], cwd=REPOSITORY, capture_output=True, text=True, check=True)
+    assert not {"scipy.ndimage", "torch", "zarr"} & set(done.stdout.split())
