@@ -4,7 +4,9 @@ from pathlib import Path
 
 from pipeline import launch, params
 from pipeline.conditions.maps import Maps
+from pipeline.io import manifest
 from pipeline.params.tasks import Task
+from pipeline.training import untrained
 
 
 def run(
@@ -22,6 +24,8 @@ def run(
     task: Task = "maps",
 ) -> None:
     """See `train.run`."""
+    if task == "edit" and not manifest.clips(clips, "train"):
+        return untrained.write(out, p)
     with launch.fast_imports():
         from pipeline.training import train
 

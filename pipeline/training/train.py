@@ -24,7 +24,7 @@ from pipeline.errors import InputError, is_out_of_memory
 from pipeline.io.split_table import read_index
 from pipeline.params.tasks import Task
 from pipeline.trained.generator import Network
-from pipeline.training import appearance, diagnostics, memory_probe, setup, untrained
+from pipeline.training import appearance, diagnostics, memory_probe, setup
 from pipeline.training.batch import StepInput, batches, carry, start_of_sequence
 from pipeline.training.devices import Devices
 from pipeline.training.key_crops import KeyCrops
@@ -73,9 +73,6 @@ def run(
 
     `image` is given only for the stage train_image_generator, and `network` only for baselines: see pipeline/tables/methods.py.
     """
-    if task == "edit" and read_index(dataset, "train").empty:
-        return untrained.write(out, p)
-
     # Build the networks, and find the clips.
     devices = Devices(device)
     training_clips, validation_clips = hold_out(read_index(dataset, "train"), p.validation)
