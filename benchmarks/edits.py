@@ -5,6 +5,7 @@ Takes the first 100 frames at 960x540, with frames 0, 50 and 99 as keys, and tra
 """
 
 import argparse
+from collections.abc import Mapping, Sequence
 from contextlib import chdir
 from itertools import pairwise
 from pathlib import Path
@@ -42,19 +43,21 @@ def main() -> None:
     for path in parser.parse_args().videos:
         true = [resized(rgb, SIZE) for rgb in Video(path).read(range(FRAMES))]
         grey = [cv2.cvtColor(cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY), cv2.COLOR_GRAY2RGB) for rgb in true]
-        rows += [[path.stem, *row] for row in compared(grey, true, trained(grey, true))]
+        rows += [[path.stem, *row] for row in compared(grey, true, trained(grey, {t: true[t] for t in KEYS}))]
     print_table(["video", "method", "PSNR", "flicker", "time"], rows)
 
 
-def trained(grey: list[np.ndarray], true: list[np.ndarray]) -> LookNetwork:
+def trained(filmed: Sequence[np.ndarray], keys: Mapping[int, np.ndarray]) -> LookNetwork:
+    """Trains on all of the keys as a look."""
     with TemporaryDirectory() as project, chdir(project):
-        for t, rgb in enumerate(grey):
-            visualize.save(Path(f"grey/{t}.png"), rgb)
-        for t in KEYS:
-            visualize.save(Path(f"keys/{t}.png"), true[t])
-        vid2vid(["new", "grey", "--task", "edit", "--name", "grey", "--edited", "keys", "--quick"])
-        vid2vid(["run", "grey", "--stage", "train"])
-        return LookNetwork(TrainedGenerator(paths.networks(paths.stage("grey", "train")), "cpu").network, max(SIZE))
+        for t, rgb in enumerate(filmed):
+            visualize.save(Path(f"shot/{t}.png"), rgb)
+        for t, rgb in keys.items():
+            visualize.save(Path(f"keys/{t}.png"), rgb)
+        vid2vid(["new", "shot", "--task", "edit", "--name", "shot", "--edited", "keys", "--quick"])
+        paths.PARAMS.write_text(paths.PARAMS.read_text().replace("carry: auto", "carry: look"))
+        vid2vid(["run", "shot", "--stage", "train"])
+        return LookNetwork(TrainedGenerator(paths.networks(paths.stage("shot", "train")), "cpu").network, max(SIZE))
 
 
 def compared(grey: list[np.ndarray], true: list[np.ndarray], network: LookNetwork) -> list[list[str]]:

@@ -2,21 +2,27 @@
 
 FOLDER has shots of DAVIS 2016, each with video.mp4 and the true masks of one thing in masks.npz. A word is written on the first frame of
 one shot. That picture then moves and waves like cloth under a changing light, and the thing of another shot passes before it.
-The PSNR leaves out the keys. The time is that of following and drawing, in CPU seconds for each frame and place.
+The PSNR leaves out the keys. The time is that of taking the keys apart, following and drawing,
+in CPU seconds for each frame and place.
 """
 
 import argparse
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from time import process_time
 
 import cv2
 import numpy as np
 
+from benchmarks.edits import no_network, trained
 from benchmarks.measure import print_table
-from pipeline.editing.layers import Drawn, Shot
-from pipeline.editing.paint import Paint, Place
+from pipeline.editing.edit import Edit
+from pipeline.editing.keys import Key
+from pipeline.editing.layers import Drawn, Shot, render
+from pipeline.editing.look import Look
+from pipeline.io.store import Store
 from pipeline.io.video import Video
 from pipeline.warping import pixel_grid
 
@@ -79,7 +85,8 @@ def word_on_cloth(background: Path, thing: Path, pan: Callable[[float], float] =
     word = np.zeros((height, width), np.uint8)
     cv2.putText(word, "OPEN", (int(0.4 * width), int(0.6 * height)), cv2.FONT_HERSHEY_DUPLEX, 2, 255, 5, cv2.LINE_AA)
     change = word[..., None] / np.float32(255) * (YELLOW - plain)
-    random, filmed, right, near = np.random.default_rng(0), [], [], []
+    random = np.random.default_rng(0)
+    filmed, right, near = (list[np.ndarray]() for _ in range(3))
     for t, (colours, matte) in enumerate(passing_thing(thing)):
         x, y = cv2.split(cloth_coordinates(height, width, t, pan(t / FRAMES)))
         light = 1 - 0.35 * t / FRAMES * pixel_grid(height, width)[..., :1] / width
@@ -120,12 +127,25 @@ def cases(folder: Path) -> Iterator[tuple[str, Case]]:
     yield "... leaves and returns", word_on_cloth(folder / "camel", folder / "blackswan", pan_away_and_back)
 
 
+def keys_of(case: Case) -> dict[int, Key]:
+    return {t: replace(Key.of(case.filmed[t], case.right[t]), carry="auto") for t in case.keys}
+
+
+def shot_of(case: Case, store: Store | None = None) -> Shot:
+    return Shot(range(FRAMES), lambda frames: case.filmed[frames.start : frames.stop], store=store)
+
+
 def painted_result(case: Case) -> list[Drawn]:
-    masks = {t: (case.below[t] != case.right[t]).any(axis=-1).astype(np.uint8) * 255 for t in case.keys}
-    paint = Paint([Place(f"word {t}", t, case.filmed[t], case.below[t], case.right[t], masks[t]) for t in case.keys])
-    shot = Shot(range(FRAMES), lambda frames: case.filmed[frames.start : frames.stop])
-    below = (Drawn(rgb, filmed=filmed) for rgb, filmed in zip(case.below, case.filmed, strict=True))
-    return list(paint.draw(paint.follow(shot), shot, shot.frames, below))
+    """Takes the keys apart, as a run does."""
+    with TemporaryDirectory() as folder:
+        shot = shot_of(case, Store(Path(folder)))
+        return list(render(Edit.of(keys_of(case), shot).layers(no_network), shot))
+
+
+def look_alone(case: Case) -> list[str]:
+    network = trained(list(case.filmed), {t: case.right[t] for t in case.keys})
+    result = [frame.rgb for frame in render([Look(network, keys_of(case))], shot_of(case))]
+    return [psnr(result, case, case.near), psnr(result, case, ~case.near)]
 
 
 def psnr(result: list[np.ndarray], case: Case, where: np.ndarray) -> str:
@@ -147,9 +167,14 @@ def scores(case: Case) -> list[str]:
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.paint", description=__doc__)
     parser.add_argument("folder", type=Path)
+    parser.add_argument("--look", type=int, default=0, metavar="N", help="also train a look for each of the first N cases, in minutes")
+    arguments = parser.parse_args()
     cv2.setNumThreads(1)
-    rows = [[name, *scores(case)] for name, case in cases(parser.parse_args().folder)]
-    print_table(["case", "unedited, near the word", "near the word", "elsewhere", "coverage", "seconds"], rows)
+    rows = [
+        [name, *scores(case), *(look_alone(case) if number < arguments.look else ["", ""])]
+        for number, (name, case) in enumerate(cases(arguments.folder))
+    ]
+    print_table(["case", "unedited, near", "near the word", "elsewhere", "coverage", "seconds", "look, near", "look, elsewhere"], rows)
 
 
 if __name__ == "__main__":

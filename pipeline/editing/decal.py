@@ -28,9 +28,11 @@ SLACK = 0.6
 LIGHT_BLUR = 9.0
 """In pixels of the patch. Light changes more slowly over a surface than this."""
 SHADOW, SHADOW_HUE, SOFT_EDGE = (0.1, 0.9), 0.08, 0.2
-"""A shadow lowers log brightness within this range, changes the hue by less than this, and makes at most this share of its step in a pixel."""
+"""A shadow lowers log brightness within this range, changes the hue by less than this, and makes this share of its step in a pixel."""
 ERASED_EDGE = (4.0, 12.0)
 """In levels for each pixel. An edge of the footage that is this much weaker in the key has been painted out."""
+PART, UNCHANGED = 0.8, 0.2
+"""Paint repeats a part of other paint if it has less than the first share of its amount, and differs by less than the second."""
 BORDER = 12
 """In pixels around the paint. Things that hide it are recognized by their part beside it, too."""
 
@@ -206,12 +208,20 @@ class Decal:
         suspected *= self.taken(np.ones_like(self.mask), points) > 0.5
         return 1 - occlusion(filmed.astype(np.float32), lit(source, self._light(t, points)), suspected, round(3 * self.patch.step))
 
+    def repeats(self, other: "Decal") -> bool:
+        """True if this is only a part of another key's paint, unchanged and where that is drawn anyway. The rest was hidden."""
+        t, warp = self.place.t, other.warp(self.place.t)
+        if t == other.place.t or np.abs(self.change).sum() > PART * np.abs(other.change).sum() * np.prod(warp.scales):
+            return False
+        frame = Drawn(self.place.source, self.place.below)
+        drawn = other.change_in(frame, t, box=self.box, points=warp.to_key(self.pixels), scale=warp.scales[1])
+        return bool(np.abs(drawn - self.change)[self.mask > 0].sum() < UNCHANGED * np.abs(self.change).sum())
+
     def change_in(self, frame: Drawn, t: int, *, box: Box, points: Points, scale: float) -> Colours:
         """Returns opacity * visible * (exp(light) * premultiplied paint - alpha * below) for a box of the frame."""
         paint = self.taken(self.premultiplied, points, scale=scale)
         change = np.exp(self._light(t, points)) * paint[..., :3] - paint[..., 3:] * (frame.rgb[box].astype(np.float32) + BLACK)
-        filmed = frame.rgb if frame.filmed is None else frame.filmed
-        return change * (self.at("opacity", t) * self.visible(t, filmed[box], points, scale))[..., None]
+        return change * (self.at("opacity", t) * self.visible(t, frame.filmed[box], points, scale))[..., None]
 
     def _light(self, t: int, points: Points) -> Colours:
         light, shade = (self.patch.at(self.at(name, t).astype(np.float32), points) for name in ("light", "shadow"))

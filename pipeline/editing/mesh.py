@@ -217,7 +217,7 @@ class MeshFit:
         prior, pull = self.bend_cost + self.skew_cost + self.step_cost, self.bend_cost @ bend + self.skew_cost @ skew
         step = np.zeros(len(bend))
         for iteration in range(ITERATIONS):
-            matrix, gradient = self._normal_equations(sum(_block_sums(moved, *view) for view in views))
+            matrix, gradient = self._normal_equations(np.sum([_block_sums(moved, *view) for view in views], axis=0))
             step -= cv2.solve(matrix + prior, gradient + pull + prior @ step, flags=cv2.DECOMP_CHOLESKY)[1].ravel()
             shift = cv2.merge(list(step.reshape(2, *patch.nodes.shape[:2]).astype(np.float32)))
             if iteration < ITERATIONS - 1:

@@ -12,7 +12,7 @@ The track of a place has these arrays, with one entry for each frame of the shot
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from itertools import combinations
+from itertools import combinations, permutations
 from typing import ClassVar
 
 import cv2
@@ -245,7 +245,9 @@ class Paint:
         return {place.name: track for place, track in zip(self.places, tracks, strict=True)}
 
     def draw(self, track: Track, shot: Shot, frames: range, below: Iterable[Drawn]) -> Iterator[Drawn]:
-        links: dict[Decal, list[Link]] = {Decal(place, track[place.name], shot.frames.start): [] for place in self.places}
+        decals = [Decal(place, track[place.name], shot.frames.start) for place in self.places]
+        repeated = {part: whole for part, whole in permutations(decals, 2) if part.repeats(whole)}
+        links: dict[Decal, list[Link]] = {decal: [] for decal in decals if decal not in repeated}
         for one, other in combinations(links, 2):
             if one.place.t != other.place.t and (pair := _links(one, other)):
                 links[one].append(pair[0])
@@ -255,6 +257,8 @@ class Paint:
             for decal in links:
                 warp, weight, coverage[decal.place.name] = _blended(decal, links[decal], t)
                 _add_paint(rgb, frame, t, decal=decal, warp=warp, weight=weight)
+            for part, whole in repeated.items():
+                coverage[part.place.name] = coverage.get(whole.place.name, float(whole.at("coverage", t)))
             for place in self.places:
                 if place.t == t:
                     np.copyto(rgb, place.edited, where=place.mask[..., None] > 0)

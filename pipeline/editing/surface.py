@@ -47,7 +47,7 @@ MEMORY_RATE = 0.7
 """The share of a gradual change, such as a highlight or a crease, that is learned in each frame."""
 UNREST = 0.016
 """A surface that changes by this difference in each frame, such as a glossy one, needs twice the difference to count as hidden."""
-SEARCH_EVERY = 4
+SEARCH_EVERY = 8
 """In frames. A search costs as much as following several frames."""
 LEAST_FEATURES = 6
 """Fewer matches may agree by chance."""
@@ -220,7 +220,8 @@ class Follower:
             views.append((log_grey(last.shown), LAST_WEIGHT * self.support * eroded(unshaded, 4)))
         now = self._compared(rgb, self.fit.refined(warp, log_grey(rough.shown), views), last)
         match = correlation(self.log_key, log_grey(now.shown), eroded(now.visible, 1) * self.support)
-        is_seen = self.share(now.visible) > SEEN and match > (MATCH if last.is_seen else SURE_MATCH) and now.warp.is_plausible
+        needed = max(MATCH, SURE_MATCH * last.match) if last.is_seen else SURE_MATCH  # a sudden fall means another surface
+        is_seen = self.share(now.visible) > SEEN and match > needed and now.warp.is_plausible
         return replace(now, match=match, is_seen=is_seen)
 
     def _learned(self, now: Sighting) -> Sighting:

@@ -19,7 +19,7 @@ Frames = list[np.ndarray]
 
 def wall(seed: int = 0) -> np.ndarray:
     noise = np.random.default_rng(seed).random((HEIGHT, 3 * WIDTH), np.float32)
-    grey = cv2.normalize(cv2.GaussianBlur(noise, (0, 0), 2), None, 60, 190, cv2.NORM_MINMAX)
+    grey = cv2.normalize(cv2.GaussianBlur(noise, (0, 0), 2), noise, 60, 190, cv2.NORM_MINMAX)
     return (grey[..., None] * (1, 0.9, 0.8)).astype(np.uint8)
 
 
@@ -78,7 +78,7 @@ def test_paint_on_a_grade_takes_the_light_in_any_range_of_frames() -> None:
     graded = wall()[..., ::-1].copy()
     filmed, below, right = (dimmed(panned(one)) for one in (wall(), graded, with_dot(graded)))
     layer, shot = Paint([replace(place_of(below, right), source=filmed[0])]), shot_of(filmed)
-    result = layer.draw(layer.follow(shot), shot, range(4, 7), (Drawn(below[t], filmed=filmed[t]) for t in range(4, 7)))
+    result = layer.draw(layer.follow(shot), shot, range(4, 7), (Drawn(filmed[t], below[t]) for t in range(4, 7)))
     assert worst_error(list(result), right[4:]) < 6
 
 
@@ -150,6 +150,18 @@ def test_two_keys_are_met_without_a_jump_or_a_double_image() -> None:
     result = drawn(filmed, first, last)
     assert np.array_equal(result[0].rgb, first.edited) and np.array_equal(result[6].rgb, last.edited)
     assert worst_error(result, [panned(with_dot(wall(), 80 + t))[t] for t in range(7)]) < 8
+
+
+def test_a_key_that_shows_half_of_the_paint_does_not_cut_it() -> None:
+    filmed, right = panned(wall(), [0] * 4), panned(with_dot(wall()), [0] * 4)
+    filmed[1][:, 80:110] = right[1][:, 80:110] = (30, 160, 60)
+    assert worst_error(drawn(filmed, place_of(filmed, right), place_of(filmed, right, 1))[1:], right[1:]) < 10
+
+
+def test_a_soft_shadow_darkens_paint_and_does_not_hide_it() -> None:
+    light = 1 - 0.45 * cv2.GaussianBlur((np.arange(WIDTH) > 75).astype(np.float32)[None], (0, 0), 4)[..., None]
+    filmed, right = ([rgb, (rgb * light).astype(np.uint8)] for rgb in (wall()[:, :WIDTH].copy(), with_dot(wall()[:, :WIDTH])))
+    assert worst_error(drawn(filmed, place_of(filmed, right)), right) < 8
 
 
 def test_a_repainted_place_fades_and_other_places_last() -> None:
