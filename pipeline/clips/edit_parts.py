@@ -45,11 +45,11 @@ class StoredPart:
         """Returns them by their frame."""
         file = arrays.reading(self.folder / FILE)
 
-        def key(name: str, n: int, carry: str) -> Key:
-            return Key(file[f"{name}_source"][n], file[f"{name}_edited"][n], file[f"{name}_changed"][n], carry)
+        def key(name: str, n: int, carry: str, shot: int = -1) -> Key:
+            return Key(file[f"{name}_source"][n], file[f"{name}_edited"][n], file[f"{name}_changed"][n], carry, shot)
 
         if "carry" in self.attributes:
-            return {t: key("keys", n, carry) for n, (t, carry) in enumerate(self.attributes["carry"])}
+            return {t: key("keys", n, carry, self.frames.start) for n, (t, carry) in enumerate(self.attributes["carry"])}
         names = {self.frames.start: "first", self.frames.stop: "following"}
         return {t: key(name, 0, "look") for t, name in names.items() if f"{name}_source" in file}
 

@@ -2,9 +2,9 @@
 
 How a key, a frame that somebody has edited, reaches another frame:
 
-1. key_files.py reads the file and finds its frame. alignment.py moves it onto that frame, if it lies beside it.
+1. key_files.py reads the file and finds its frame. alignment.py moves it onto that frame, if it is shifted or stretched.
 2. keys.py separates the edit from what saving has done to the picture. The result is a `Key`: the frame before and after the edit.
-3. edit.py takes the keys of a shot apart into a grade, paint and the rest. splitting.py does what the pixels of one key can tell.
+3. edit.py takes the keys of a shot apart into a grade, paint and the rest. splitting.py splits one key without using other frames.
 4. layers.py draws layers over the footage. Each follows a shot, and can then draw any of its frames. tracks.py stores what it finds.
 
 The layers:

@@ -1,27 +1,32 @@
-"""Decides which layers carry the keys of a shot: each part of a key in the simplest way that holds.
+"""Decides which layers carry the keys of a shot: each part of a key gets the simplest layer that reproduces it.
 
 A grade is a table of colours. A local change is paint if it can be followed as a surface. Only the rest needs the look's network.
 """
 
-from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 
 import cv2
 import numpy as np
 
 from pipeline.editing.blending import Change
 from pipeline.editing.grade import ColourTable, Grade
-from pipeline.editing.keys import MOSTLY, Key, with_margin
-from pipeline.editing.layers import Layer, Shot
+from pipeline.editing.keys import GLOBAL_EDIT_SHARE, Key, with_margin
+from pipeline.editing.layers import Drawn, Layer, Shot, Track
 from pipeline.editing.look import Look
 from pipeline.editing.paint import Paint, Place, is_surface
 from pipeline.editing.splitting import Mask, SplitKey, fit_table, outside, split
 from pipeline.io.images.pixels import Picture, as_levels
 
 SAME_GRADE = 0.5
-"""In levels of 255. Keys share one table if that misses none of them by more, on average, than their own tables do plus this much."""
-UNREACHABLE = 6.0
-"""In levels. The look lies below the grade. A place whose colours the grade misses by more, such as red on black and white, is paint."""
+"""In levels of 255. Keys share one table if its mean error on each key is at most this much above that of the key's own table."""
+MAX_INVERSE_ERROR = 6.0
+"""In levels. The grade is applied after the look, so the look cannot produce every colour, such as red on black and white.
+
+A place whose colours it would miss by more is paint.
+"""
+SAME_PAINT = 12.0
+"""In levels. A key of the look shows the paint of another key if it differs from it by less, on average."""
 
 
 @dataclass
@@ -30,23 +35,33 @@ class Edit:
 
     tables: dict[int, ColourTable] = field(default_factory=dict)
     places: list[Place] = field(default_factory=list)
-    rest: dict[int, Key] = field(default_factory=dict)
-    """The keys of the look. Its network is trained on them, and on nothing else."""
+    look_keys: dict[int, Key] = field(default_factory=dict)
+    """The rest. The network is trained on these keys, and on nothing else."""
+    has_look: bool = False
+    """Also true if the keys of the look are in frames that have been cut off."""
+    incomplete: set[int] = field(default_factory=set)
+    """The keys of which a setting drops a part."""
 
     @classmethod
-    def of(cls, keys: Mapping[int, Key], shot: Shot) -> "Edit":
-        """Follows the local changes through the shot, to see which are paint."""
-        splits, looks = _split_all(keys)
-        edit = cls(_tables(splits), rest=looks)
-        candidates = [place for t, one in splits.items() for place in edit._candidates(t, one, shot)]
+    def of(cls, keys: Mapping[int, Key], shot: Shot, cut_off: Sequence[Key] = ()) -> "Edit":
+        """Follows the local changes through the shot, to see which are paint.
+
+        `cut_off`: keys of this shot whose frames are missing in a trimmed copy. Their grade and their look still apply.
+        """
+        splits, looks = _split_all({**{-1 - n: key for n, key in enumerate(cut_off)}, **keys})
+        own = {t: one for t, one in splits.items() if t in keys}
+        edit = cls(_tables(own) or _tables(splits), look_keys={t: key for t, key in looks.items() if t in keys})
+        edit.incomplete = {t for t, one in own.items() if not one.is_explained or (one.places and one.key.carry == "grade")}
+        candidates = [place for t, one in own.items() for place in edit._candidates(t, one, shot)]
         tracks = Paint(candidates).follow(shot)
         for place in candidates:
             ungraded = edit._ungraded(place)
             if keys[place.t].carry == "paint" or ungraded is None or is_surface(place, tracks[place.name], shot):
                 edit.places.append(place)
             else:
-                edit._add_to_rest(place, ungraded)
-        edit.rest = dict(sorted(edit.rest.items()))
+                edit._add_to_look(place, ungraded)
+        edit.look_keys = {t: edit._without_paint(t, key, shot, tracks) for t, key in sorted(edit.look_keys.items())}
+        edit.has_look = bool(looks or edit.look_keys)
         return edit
 
     @property
@@ -54,8 +69,8 @@ class Edit:
         return not self.tables and not self.places
 
     def layers(self, network: Callable[[Picture], Change]) -> list[Layer]:
-        """`network` is only called if there is a rest."""
-        layers: list[Layer] = [Look(network, self.rest)] if self.rest else []
+        """`network` is only called if there is a look."""
+        layers: list[Layer] = [Look(network, self.look_keys)] if self.has_look else []
         if self.tables:
             layers.append(Grade(self.tables))
         if self.places:
@@ -68,20 +83,38 @@ class Edit:
         found = ["a grade"] if t in self.tables else []
         if count:
             found.append("paint in 1 place" if count == 1 else f"paint in {count} places")
-        if t in self.rest:
+        if t in self.look_keys:
             found.append("a look, which needs a training")
-        return " and ".join(found) or "nothing to carry"
+        sentence = " and ".join(found) or "nothing to carry"
+        if t in self.incomplete:
+            return f"{sentence}; source.carry drops its other changes"
+        is_painted_without_look = count and t not in self.look_keys and any(map(_is_global, self.look_keys.values()))
+        return f"{sentence}, which keeps its own colours and does not get the look" if is_painted_without_look else sentence
 
     def _candidates(self, t: int, one: SplitKey, shot: Shot) -> list[Place]:
         if one.key.carry == "grade":
             return []
-        source, edited, below = one.key.source, one.key.edited, one.below
+        source, edited, below = one.key.source, one.key.edited, one.graded
         if self.tables:
             table = Grade(self.tables).table_at(t)
             below = as_levels(table(source))
-            if not one.table:  # it was painted on the frame as it was filmed, so that a patch needs the grade, too
+            if not one.table:  # this key has no grade, so its paint gets that of the shot
                 edited = as_levels(table(edited))
-        return [Place(_name(mask, shot.numbers[t] if shot.numbers else t), t, source, below, edited, mask) for mask in one.places]
+        names = [_name(mask, shot.numbers[t] if shot.numbers else t) for mask in one.places]
+        unique = [name if name not in names[:n] else f"{name}, number {n + 1}" for n, name in enumerate(names)]
+        return [Place(name, t, source, below, edited, mask) for name, mask in zip(unique, one.places, strict=True)]
+
+    def _without_paint(self, t: int, key: Key, shot: Shot, tracks: Track) -> Key:
+        """A corrected draft shows the paint of other keys. The look must not learn it, so the look around it is continued there."""
+        others = [place for place in self.places if place.t != t]
+        if not others or not _is_global(key):
+            return key
+        (drawn,) = Paint(others).draw(tracks, shot, range(t, t + 1), [Drawn(key.source, key.edited)])
+        (alone,) = Paint(others).draw(tracks, shot, range(t, t + 1), [Drawn.of(key.source)])
+        is_paint = (alone.rgb != key.source).any(axis=-1)
+        if not is_paint.any() or cv2.absdiff(drawn.rgb, key.edited)[is_paint].mean() > SAME_PAINT:
+            return key
+        return replace(key, edited=cv2.inpaint(key.edited, with_margin(is_paint), 3, cv2.INPAINT_TELEA))
 
     def _ungraded(self, place: Place) -> Picture | None:
         """Returns the colours that the grade turns into those of the place, or None if there are none."""
@@ -91,14 +124,14 @@ class Edit:
         left, top, width, height = cv2.boundingRect(place.mask)
         box = slice(top, top + height), slice(left, left + width)
         ungraded = place.source.copy()
-        ungraded[box] = table.undone(place.edited[box], start=place.source[box])
+        ungraded[box] = table.inverse(place.edited[box], start=place.source[box])
         error = np.abs(table(ungraded[box]) - place.edited[box])[inside[box]].mean()
-        return ungraded if error < UNREACHABLE else None
+        return ungraded if error < MAX_INVERSE_ERROR else None
 
-    def _add_to_rest(self, place: Place, ungraded: Picture) -> None:
-        earlier = self.rest[place.t].edited if place.t in self.rest else place.source
+    def _add_to_look(self, place: Place, ungraded: Picture) -> None:
+        earlier = self.look_keys[place.t].edited if place.t in self.look_keys else place.source
         edited = np.where(place.mask[..., None] > 0, ungraded, earlier)
-        self.rest[place.t] = Key(place.source, edited, with_margin((edited != place.source).any(axis=-1)))
+        self.look_keys[place.t] = Key(place.source, edited, with_margin((edited != place.source).any(axis=-1)))
 
 
 def table_for_other_footage(keys: Mapping[int, Key]) -> ColourTable | None:
@@ -109,17 +142,21 @@ def table_for_other_footage(keys: Mapping[int, Key]) -> ColourTable | None:
 def _split_all(keys: Mapping[int, Key]) -> tuple[dict[int, SplitKey], dict[int, Key]]:
     """Returns the keys that can be taken apart, and those that are a look as a whole."""
     splits = {t: split(key) for t, key in keys.items() if key.carry != "look"}
-    splits = {t: one for t, one in splits.items() if one.is_whole or one.key.carry != "auto"}
-    if any((key.changed > 0).mean() > MOSTLY for t, key in keys.items() if t not in splits):
+    splits = {t: one for t, one in splits.items() if one.is_explained or one.key.carry != "auto"}
+    if any(_is_global(key) for t, key in keys.items() if t not in splits):
         # That look has its own colours, and a table on top of it would change them twice.
         splits = {t: one for t, one in splits.items() if not one.table or one.key.carry != "auto"}
     return splits, {t: Key(key.source, key.edited, key.changed) for t, key in keys.items() if t not in splits}
 
 
+def _is_global(key: Key) -> bool:
+    return bool((key.changed > 0).mean() > GLOBAL_EDIT_SHARE)
+
+
 def _tables(splits: Mapping[int, SplitKey]) -> dict[int, ColourTable]:
     """Keys with the same grade get one table, which has seen the colours of all of them."""
     graded = {t: one for t, one in splits.items() if one.table or one.key.carry == "grade"}
-    unpainted = {t: (one.key, outside(one.places if one.table else [], one.key)) for t, one in graded.items()}
+    unpainted = {t: (one.key, outside(one.places if one.table and one.is_explained else [], one.key)) for t, one in graded.items()}
     tables = {t: one.table or fit_table([unpainted[t]]) for t, one in graded.items()}
     if len(tables) < 2:
         return tables

@@ -45,7 +45,7 @@ class ColourTable:
 
             after = before + matrix(before) + curves(red, green, blue, luma) + grid(before)
 
-        Curves go on straight and the grid fades out where there are no samples. So colours that the key does not show get a like change.
+        Curves go on straight and the grid fades out where there are no samples. So colours that the key does not show get a similar change.
         """
         terms, penalty = _terms(before), _penalty()
         target, weight = after.astype(np.float64), np.ones(len(before))
@@ -84,7 +84,7 @@ class ColourTable:
         change = cv2.blendLinear(below, above, 1 - (red - lower), red - lower)
         return np.clip(colours + change, 0, 255, dtype=np.float32)
 
-    def undone(self, graded: Picture, start: Picture) -> Picture:
+    def inverse(self, graded: Picture, start: Picture) -> Picture:
         """Returns colours that the table turns into `graded`, as nearly as it can. The search begins at `start`."""
         colours = start.astype(np.float32)
         for _ in range(30):
@@ -133,7 +133,8 @@ def at_full_depth(drawn: Drawn, colours: Float32[np.ndarray, "h w 3"]) -> np.nda
     """Returns a result whose grade has not been rounded to 8 bits. `colours` is the filmed frame with all its bits, in levels of 255."""
     if drawn.grade is None:
         return drawn.rgb
-    exact_change = drawn.grade(colours) - colours
+    in_range = colours.clip(0, 255)  # colours beyond it get the same change, and are not clipped
+    exact_change = drawn.grade(in_range) - in_range
     rounded_change = as_levels(drawn.grade(drawn.filmed)).astype(np.float32) - drawn.filmed
     return drawn.rgb + exact_change - rounded_change
 

@@ -82,7 +82,7 @@ def likeliest_numbers(name: str) -> list[int]:
 
 
 def read_key(path: Path, recording: Recording, t: int) -> KeyFile:
-    """The file may have another size than the frame, may lie a little beside it, and may be a transparent layer over it."""
+    """The file may have another size than the frame, may be a little shifted or stretched, and may be a transparent layer over it."""
     source = frame_at(recording, t)
     size = source.shape[1::-1]
     rgb, alpha = _read_nearest(path, source)
@@ -108,7 +108,7 @@ def read_key(path: Path, recording: Recording, t: int) -> KeyFile:
         notices.append(f"{path.name} is {misalignment.described(compared)}, and has been aligned with its frame")
     how = Saved.COMPRESSED if images.is_lossy(path) else Saved.RESAMPLED if is_resampled else Saved.LOSSLESS
     key = Key.of(small_source, saved, how, others)
-    return KeyFile(path, t, key if compared == size else key.on(source), notices)
+    return KeyFile(path, t, key if compared == size else key.transferred_to(source), notices)
 
 
 def _read_nearest(path: Path, source: Picture) -> tuple[Picture, np.ndarray | None]:
@@ -157,7 +157,7 @@ def _frame_of(path: Path, recording: Recording) -> int | None:
     likeliest, best = frames[0], max(frames, key=lambda t: fits[t])
     if numbers[0] not in recording.numbers:
         return best if _is_peak(path, recording, best, 1.0) else None
-    return best if fits[best] > max(UNLIKE, fits[likeliest] + _chance(fits[likeliest])) else likeliest
+    return best if fits[best] > max(UNLIKE, fits[likeliest] + _likeness_margin(fits[likeliest])) else likeliest
 
 
 def _is_peak(path: Path, recording: Recording, t: int, share: float) -> bool:
@@ -198,10 +198,13 @@ def _about_numbers(keys: list[_Doubtful], recording: Recording) -> Iterator[str]
         best, own = int(fits.argmax()), numbers[key.t]
         if max(fits[best], key.aligned_fit) < UNLIKE:
             yield f"{key.name} does not look like frame {own}: if it shows another frame, give it that number"
-        elif fits[best] > max(fits[key.t] + _chance(fits[key.t]), key.aligned_fit - LEAST_GAIN):
+        elif fits[best] > max(fits[key.t] + _likeness_margin(fits[key.t]), key.aligned_fit - LEAST_GAIN):
             yield f"{key.name} fits frame {numbers[best]} better than {own}: rename it (the first frame is {numbers[0]})"
 
 
-def _chance(fit: float) -> float:
-    """Returns by how much another frame may fit better by chance. That is little for a key that fits very well, or very badly."""
+def _likeness_margin(fit: float) -> float:
+    """Returns by how much another frame may fit better by chance: TIE + min(0.4 * (1 - fit), 0.01 + 0.08 * fit).
+
+    The first term is small for a key that fits nearly perfectly, and the second for a painting that fits no frame well.
+    """
     return TIE + min(0.4 * (1 - fit), 0.01 + 0.08 * fit)

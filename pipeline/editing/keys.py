@@ -1,7 +1,7 @@
 """Keys: frames that somebody has edited. Separates the edit from what reading and saving have done to the rest of the frame."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import Enum
 from itertools import product
 
@@ -21,7 +21,7 @@ PIXEL_TEXTURE, AREA_TEXTURE = 1 / 2, 1 / 16
 """At edges, these shares of `texture` are added to NOISE and TINT."""
 CLEAR = 1.7
 """An edit is this many times as strong as NOISE or TINT somewhere. Strong compression can exceed them a little."""
-MOSTLY = 0.4
+GLOBAL_EDIT_SHARE = 0.4
 """If a larger share of a frame has changed, all of it counts as edited."""
 MARGIN = 3
 """In pixels. This much around a change belongs to the edit."""
@@ -57,6 +57,8 @@ class Key:
     """255 in and near the edit, 0 elsewhere."""
     carry: str = "look"
     """How the edit is carried to other frames: auto, grade, paint or look. See edit.py."""
+    shot: int = -1
+    """The first frame of its shot, if the keys of that shot are different layers. A model then knows which belong together."""
 
     @classmethod
     def of(cls, source: Picture, saved: Picture, how: Saved = Saved.LOSSLESS, other_readings: Sequence[Picture] = ()) -> "Key":
@@ -69,24 +71,24 @@ class Key:
         if how is not Saved.COMPRESSED:
             reading = max(readings, key=lambda one: equal_share(saved, one))
             if equal_share(saved, reading) > 0.5:
-                as_saved = cls(source, on_other_reading(source, reading, saved), with_margin((saved != reading).any(axis=-1)))
+                as_saved = cls(source, transfer_change(source, reading, saved), with_margin((saved != reading).any(axis=-1)))
                 if not _looks_like_rounding(saved, reading, as_saved.changed):
                     return as_saved
         difference = saved - _as_converted(readings, saved, how)
         excess = above_noise(difference, source)
         changed = (excess > 1) & (excess.max() > CLEAR)
         near = with_margin(changed)
-        if changed.mean() > MOSTLY or not _is_explained(difference, source, near == 0, how):
+        if changed.mean() > GLOBAL_EDIT_SHARE or not _is_explained(difference, source, near == 0, how):
             return as_saved
         return cls(source, np.where(near[..., None] > 0, as_levels(source + difference), source), near)
 
-    def on(self, frame: Picture) -> "Key":
+    def transferred_to(self, frame: Picture) -> "Key":
         """Returns the same change of a copy of `source`, which may be compressed, scaled, or read more accurately."""
         if frame.shape == self.source.shape:
-            return Key(frame, on_other_reading(frame, self.source, self.edited), self.changed, self.carry)
+            return replace(self, source=frame, edited=transfer_change(frame, self.source, self.edited))
         size = frame.shape[1::-1]
         change = resized(self.edited.astype(np.float32) - self.source, size)
-        return Key(frame, as_levels(frame + change), resized(self.changed, size), self.carry)
+        return replace(self, source=frame, edited=as_levels(frame + change), changed=resized(self.changed, size))
 
 
 ARRAYS = ("source", "edited", "changed")
@@ -97,18 +99,20 @@ def as_arrays(keys: Mapping[int, Key]) -> dict[str, np.ndarray]:
     """Returns keys as a model stores them: their frames, and each field of all keys in one array."""
     if not keys:
         return {}
-    fields = {name: np.stack([getattr(key, name) for key in keys.values()]) for name in (*ARRAYS, "carry")}
+    fields = {name: np.stack([getattr(key, name) for key in keys.values()]) for name in (*ARRAYS, "carry", "shot")}
     return {"frames": np.array([*keys]), **fields}
 
 
 def from_arrays(stored: Mapping[str, np.ndarray]) -> dict[int, Key]:
     """Keys of older models are all carried as a look."""
     frames = [int(t) for t in stored.get("frames", ())]
-    carry = stored.get("carry", ["look"] * len(frames))
-    return {t: Key(stored["source"][n], stored["edited"][n], stored["changed"][n], str(carry[n])) for n, t in enumerate(frames)}
+    carry, shot = stored.get("carry", ["look"] * len(frames)), stored.get("shot", [-1] * len(frames))
+    return {
+        t: Key(stored["source"][n], stored["edited"][n], stored["changed"][n], str(carry[n]), int(shot[n])) for n, t in enumerate(frames)
+    }
 
 
-def on_other_reading(frame: Picture, before: Picture, after: Picture) -> Picture:
+def transfer_change(frame: Picture, before: Picture, after: Picture) -> Picture:
     """Adds the change from `before` to `after` to another reading of the same frame."""
     frame, before, after = (rgb.astype(np.float32) for rgb in (frame, before, after))
     return as_levels(with_change(frame, before, after, painted_share(after - before)[..., None], READER_ERROR))
@@ -134,7 +138,7 @@ def texture(rgb: Picture, blur: float) -> Float32[np.ndarray, "h w"]:
 def _looks_like_rounding(saved: Picture, reading: Picture, near: UInt8[np.ndarray, "h w"]) -> bool:
     """Returns whether the pixels that differ are spread over the frame, and most of them differ very little."""
     differences = cv2.absdiff(saved, reading).max(axis=-1)
-    return bool((near > 0).mean() > MOSTLY and np.median(differences[differences > 0]) <= READER_ERROR)
+    return bool((near > 0).mean() > GLOBAL_EDIT_SHARE and np.median(differences[differences > 0]) <= READER_ERROR)
 
 
 def _as_converted(readings: list[Picture], saved: Picture, how: Saved) -> Float32[np.ndarray, "h w 3"]:

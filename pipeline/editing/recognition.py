@@ -23,7 +23,7 @@ class KeySearch:
         self._thumbnails = {t: resized(key.source, THUMBNAIL).astype(np.float32) for t, key in keys.items()}
         self._differences: dict[int, list[float]] = {t: [] for t in keys}
 
-    def looking_at(self, frames: Iterable[Picture]) -> Iterator[Picture]:
+    def comparing(self, frames: Iterable[Picture]) -> Iterator[Picture]:
         """Yields the frames of a video, and compares each with all keys."""
         for rgb in frames:
             thumbnail = resized(rgb, THUMBNAIL)

@@ -8,7 +8,7 @@ import numpy as np
 from jaxtyping import Bool, Float32, UInt8
 
 from pipeline.editing.grade import ColourTable
-from pipeline.editing.keys import MOSTLY, Key, above_noise, with_margin
+from pipeline.editing.keys import GLOBAL_EDIT_SHARE, Key, above_noise, with_margin
 from pipeline.io.images.pixels import Picture, as_levels, strength
 
 Mask = UInt8[np.ndarray, "_ _"]
@@ -16,13 +16,15 @@ Mask = UInt8[np.ndarray, "_ _"]
 
 SAMPLES, REFINING_SAMPLES = 4000, 120_000
 """The numbers of pixels to which a table is fitted, and with which it is then refined."""
-REFINEMENTS, MISSED = 4, 0.001
+REFINEMENTS, MAX_OUTLIER_SHARE = 4, 0.001
 """A table is refined up to this often, as long as it misses this share of the pixels."""
 CLEARLY_PAINT = 40.0
 """In levels of 255. A pixel that the fitted table misses by more is painted, and must not bend it."""
+NO_NOISE, FINE_PAINT = 1.0, 10.0
+"""In levels of brightness. If a table misses nearly all pixels by less than the first, those that it misses by the second are paint."""
 CLEAR_ON_GRADE = 2.5
 """Paint on a grade is this many times as strong as the noise of compression somewhere."""
-SCATTERED, SCATTERED_AREA = 4, 0.05
+MIN_SCATTERED_PLACES, SCATTERED_AREA = 4, 0.05
 """Changes in this many places, which cover this share of the frame, may be a grade."""
 GAP = 0.025
 """As a share of the longer side. Changes that are nearer to each other are one place, as the letters of a word are."""
@@ -40,22 +42,22 @@ SHARPENED = 0.15
 class SplitKey:
     key: Key
     table: ColourTable | None
-    below: Picture
+    graded: Picture
     """The frame with the table applied."""
     places: list[Mask]
-    """Where the key differs from `below`."""
-    is_whole: bool
+    """Where the key differs from `graded`."""
+    is_explained: bool
     """Whether the table and the places are all that the key changes. Otherwise, it is a look."""
 
 
 def split(key: Key) -> SplitKey:
-    if (key.changed > 0).mean() > MOSTLY:
+    if (key.changed > 0).mean() > GLOBAL_EDIT_SHARE:
         return _on_grade(key)
     places = _places((key.edited != key.source).any(axis=-1))
-    if len(places) >= SCATTERED and _area(places) > SCATTERED_AREA:  # it may be a grade that changes only some colours
-        graded = _on_grade(key)
-        if graded.is_whole and _area(graded.places) < _area(places) / 4:
-            return graded
+    if len(places) >= MIN_SCATTERED_PLACES and _area(places) > SCATTERED_AREA:  # it may be a grade that changes only some colours
+        as_grade = _on_grade(key)
+        if as_grade.is_explained and _area(as_grade.places) < _area(places) / 4:
+            return as_grade
     return SplitKey(key, None, key.source, places, _are_local(places))
 
 
@@ -69,7 +71,7 @@ def fit_table(keys: Sequence[tuple[Key, Bool[np.ndarray, "h w"]]]) -> ColourTabl
     for _ in range(REFINEMENTS):
         error = np.abs(after - table(before[:, None])[:, 0]).max(axis=1)
         is_grade = error < CLEARLY_PAINT
-        if (error[is_grade] > TABLE_ERROR).mean() < MISSED:
+        if (error[is_grade] > TABLE_ERROR).mean() < MAX_OUTLIER_SHARE:
             break
         table = table.refined(before[is_grade], after[is_grade])
     return table
@@ -79,14 +81,23 @@ def _on_grade(key: Key) -> SplitKey:
     is_unpainted = np.ones(key.changed.shape, bool)
     for _ in range(2):  # the second fit leaves out the paint that the first one has found
         table = fit_table([(key, is_unpainted)])
-        below = as_levels(table(key.source))
-        residual = key.edited.astype(np.float32) - below
-        excess = above_noise(residual, below)
-        places = _places((excess > 1) & (strength(residual) > TABLE_ERROR), is_clear=excess > CLEAR_ON_GRADE)
+        graded = as_levels(table(key.source))
+        residual = key.edited.astype(np.float32) - graded
+        excess = above_noise(residual, graded)
+        is_fine = _fine_paint(residual)
+        changed = ((excess > 1) | (with_margin(is_fine) > 0)) & (strength(residual) > TABLE_ERROR)
+        places = _places(changed, is_clear=(excess > CLEAR_ON_GRADE) | is_fine)
         is_unpainted = outside(places, key)
         if not places or not _are_local(places):
             break
-    return SplitKey(key, table, below, places, _are_local(places) and _is_noise(residual, below, is_unpainted))
+    return SplitKey(key, table, graded, places, _are_local(places) and _is_noise(residual, graded, is_unpainted))
+
+
+def _fine_paint(residual: Float32[np.ndarray, "h w 3"]) -> Bool[np.ndarray, "h w"]:
+    """In a key without the noise of compression, single pixels count, as those of a thin line or a removed spot."""
+    error = np.abs(cv2.cvtColor(residual, cv2.COLOR_RGB2GRAY))
+    has_no_noise = np.quantile(error[::2, ::2], 0.9) < NO_NOISE
+    return (error > FINE_PAINT) & has_no_noise
 
 
 def outside(places: list[Mask], key: Key) -> Bool[np.ndarray, "h w"]:
@@ -112,9 +123,9 @@ def _are_local(places: list[Mask]) -> bool:
     return len(places) <= MOST_PLACES and _area(places) <= LARGEST_AREA
 
 
-def _is_noise(residual: Float32[np.ndarray, "h w 3"], below: Picture, where: Bool[np.ndarray, "h w"]) -> bool:
+def _is_noise(residual: Float32[np.ndarray, "h w 3"], graded: Picture, where: Bool[np.ndarray, "h w"]) -> bool:
     """Returns whether what the table misses is small, and has nothing to do with the detail of the picture."""
-    brightness = cv2.cvtColor(below, cv2.COLOR_RGB2GRAY).astype(np.float32)
+    brightness = cv2.cvtColor(graded, cv2.COLOR_RGB2GRAY).astype(np.float32)
     detail = (brightness - cv2.GaussianBlur(brightness, (0, 0), 1.5))[where]
     error = cv2.cvtColor(residual, cv2.COLOR_RGB2GRAY)[where]
     sharpening = abs(error @ detail) / (detail @ detail + 1)

@@ -20,7 +20,7 @@ class FrameHashes:
     def __init__(self) -> None:
         self._hashes: list[str] = []
 
-    def looking_at(self, frames: Iterable[Picture]) -> Iterator[Picture]:
+    def hashing(self, frames: Iterable[Picture]) -> Iterator[Picture]:
         """Yields all frames of the footage, and remembers a hash of each."""
         for rgb in frames:
             self._hashes.append(pixel_hash(rgb))

@@ -9,7 +9,7 @@ from PIL import Image
 
 from pipeline.clips.edit_parts import StoredPart
 from pipeline.clips.frame_gaps import format_frames
-from pipeline.editing.keys import on_other_reading
+from pipeline.editing.keys import transfer_change
 from pipeline.editing.layers import LOST
 from pipeline.editing.parts import worst_covered
 from pipeline.io import arrays
@@ -70,7 +70,7 @@ def _write_videos(
     if isinstance(recording, Video) and not recording.accurate:  # the stages have read the footage too dark
         too_dark = recording.read(frames)
         recording = recording.with_other_reader()
-        made = map(on_other_reading, recording.read(frames), too_dark, made)
+        made = map(transfer_change, recording.read(frames), too_dark, made)
     is_whole_video = isinstance(recording, Video) and len(frames) == len(recording)  # of a pair, only the end is edited
     timing: dict[str, Any] = {"like": recording} if is_whole_video else {"frames_per_second": rate}
     media, size = out / "media", fitting_size(recording.size, SHOWN_SIDE)

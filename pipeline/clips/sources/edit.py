@@ -54,8 +54,11 @@ def write_clips(item: Item, root: Path, out: Path, p: params.Clips, made_by: dic
     if settings["truth"] is not None:
         truth = require_same_frames(open_recording(item.folders["truth"], settings["truth"], accurate=accurate), recording)
     key_frames, read_key_at, notices = _keys(item, recording, truth)
+    numbers = [recording.numbers[t] for t in key_frames]
+    if unknown := sorted(settings.get("carry_at", {}).keys() - {*numbers}):
+        raise InputError(f"source.carry_at names frame {unknown[0]}, which has no key: the keys are at {', '.join(map(str, numbers))}")
     hashes = FrameHashes()
-    frames = hashes.looking_at(track(recording, "finding cuts", len(recording)))
+    frames = hashes.hashing(track(recording, "finding cuts", len(recording)))
     shots = shots_of(recording, frames, settings["scene_threshold"], ignore_flashes=settings.get("ignore_flashes", False))
 
     shared = {"files": item.files, "side": max(p.width, p.height), "keys": key_frames, "is_pair": is_pair, "notices": notices}
@@ -101,8 +104,8 @@ class _Clips:
         for line in found:
             notice(line)
         if edit.is_only_look:
-            return self.write_look([*edit.rest], edit.rest.__getitem__, shot.frames, found=found)
-        self.write_keys([*edit.rest], edit.rest.__getitem__, shot.frames)
+            return self.write_look([*edit.look_keys], edit.look_keys.__getitem__, shot.frames, found=found)
+        self.write_keys([*edit.look_keys], edit.look_keys.__getitem__, shot.frames)
         self.write_part(shot.frames, keys, content=shot.content, found=found)
 
     def write_look(self, key_frames: list[int], key_at: Callable[[int], Key], shot: range, **attributes: Any) -> None:

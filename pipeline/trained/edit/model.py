@@ -79,10 +79,12 @@ class EditModel(Model):
                 notice(f"{len(found)} of the {len(keys)} keys are used, at frames {', '.join(map(str, found))}")
             for_other_footage = [] if found else self._layers_for_other_footage(keys, network)
             for shot in shots:
-                own_keys = {t: key.on(shot.frame(t)) for t, key in found.items() if t in shot.frames}
+                own_keys = {t: key.transferred_to(shot.frame(t)) for t, key in found.items() if t in shot.frames}
                 if found and not own_keys:
                     notice(f"frames {shot.frames[0]} to {shot.frames[-1]} stay as they are, because their shot has no key")
-                yield from _rendered(for_other_footage or Edit.of(own_keys, shot).layers(network), shot, shot.frames)
+                original_shots = {key.shot for key in own_keys.values() if key.shot >= 0}
+                cut_off = [key for key in keys.values() if key.shot in original_shots and not any(key is one for one in found.values())]
+                yield from _rendered(for_other_footage or Edit.of(own_keys, shot, cut_off).layers(network), shot, shot.frames)
 
     def _layers_for_other_footage(self, keys: Mapping[int, Key], network: Callable[[Picture], Change]) -> list[Layer]:
         layers, applied = list[Layer](), []
@@ -125,7 +127,7 @@ def _survey(frames: Iterable[Picture], keys: Mapping[int, Key], settings: Prepro
     """Reads a video once. Returns its shots, and the keys that belong to its frames. Tracks are only stored in a project."""
     search, hashes = KeySearch(keys), FrameHashes()
     shown = track(frames, "finding keys and cuts", len(frames) if isinstance(frames, Sized) else None)
-    looked_at = hashes.looking_at(search.looking_at(checked_frames(shown)))
+    looked_at = hashes.hashing(search.comparing(checked_frames(shown)))
     cuts = scene_cuts.shots(looked_at, settings.scene_threshold or np.inf, ignore_flashes=settings.ignore_flashes)
     store = Store(paths.store()) if paths.store().is_dir() else None
     numbers = frames.numbers if isinstance(frames, Recording) else ()

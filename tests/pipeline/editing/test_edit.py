@@ -28,6 +28,10 @@ def with_dot(rgb: np.ndarray) -> np.ndarray:
     return cv2.circle(rgb.copy(), (40, 70), 6, (20, 20, 240), -1)
 
 
+def with_ring(rgb: np.ndarray) -> np.ndarray:
+    return cv2.circle(rgb.copy(), (40, 70), 18, (240, 240, 20), 2)
+
+
 def vignetted(rgb: np.ndarray) -> np.ndarray:
     return as_levels(rgb * np.linspace(0.5, 1, rgb.shape[1])[:, None])
 
@@ -48,8 +52,9 @@ def no_network(rgb: np.ndarray) -> np.ndarray:
         ({1: painted(graded(WALL))}, painted(graded(WALL)), "a grade and paint in 1 place"),
         ({1: painted(WALL), 4: with_dot(WALL)}, with_dot(painted(WALL)), "paint in 1 place"),
         ({1: painted(WALL), 4: graded(WALL)}, graded(painted(WALL)), "paint in 1 place"),
+        ({1: with_ring(with_dot(WALL))}, with_ring(with_dot(WALL)), "paint in 2 places"),
     ],
-    ids=["paint", "grade", "paint on a grade", "paint in two keys", "paint and grade in two keys"],
+    ids=["paint", "grade", "paint on a grade", "paint in two keys", "paint and grade in two keys", "places with one centre"],
 )
 def test_paint_and_grades_need_no_network(keys, true, found):
     edit = edit_of(keys)
@@ -60,7 +65,7 @@ def test_paint_and_grades_need_no_network(keys, true, found):
 @pytest.mark.parametrize("change", [vignetted, lambda rgb: as_levels(2.0 * rgb - cv2.GaussianBlur(rgb, (0, 0), 2))])
 def test_what_no_table_does_is_a_look_and_takes_the_grades_of_other_keys_along(change):
     edit = edit_of({1: change(WALL), 4: graded(WALL)})
-    assert edit.is_only_look and [*edit.rest] == [1, 4]
+    assert edit.is_only_look and [*edit.look_keys] == [1, 4]
 
 
 def test_a_change_that_is_no_surface_goes_to_the_look_without_the_grade_and_the_paint(monkeypatch):
@@ -69,12 +74,34 @@ def test_a_change_that_is_no_surface_goes_to_the_look_without_the_grade_and_the_
     tinted[30:50, 80:100, 0] += 40
     edit = edit_of({0: with_dot(graded(tinted))})
     assert edit.described(0) == "a grade and paint in 1 place and a look, which needs a training"
-    assert np.abs(edit.rest[0].edited.astype(int) - passing(tinted, 1)[0]).max() <= 2
+    assert np.abs(edit.look_keys[0].edited.astype(int) - passing(tinted, 1)[0]).max() <= 2
 
 
-@pytest.mark.parametrize(("carry", "found"), [("look", "a look, which needs a training"), ("grade", "a grade")])
+@pytest.mark.parametrize(
+    ("carry", "found"), [("look", "a look, which needs a training"), ("grade", "a grade; source.carry drops its other changes")]
+)
 def test_a_setting_overrules_what_is_found(carry, found):
     assert edit_of({1: painted(graded(WALL))}, carry).described(1) == found
+
+
+def test_a_faint_spot_on_a_grade_is_kept():
+    retouched = graded(WALL)
+    retouched[40:45, 60:65] -= 20
+    edit = edit_of({1: retouched})
+    (drawn,) = render(edit.layers(no_network), SHOT, range(1, 2))
+    key = passing(retouched, 2)[1]
+    assert (drawn.rgb[40:45, 58:63] == key[40:45, 58:63]).all() and cv2.PSNR(drawn.rgb, key) > 50
+
+
+def test_the_look_does_not_learn_the_paint_of_a_draft():
+    edit = edit_of({1: painted(WALL), 4: painted(vignetted(WALL))})
+    assert np.abs(edit.look_keys[4].edited.astype(int) - passing(vignetted(WALL), 5)[4])[32:48, 74:90].mean() < 20  # the paint: 90
+
+
+def test_a_trimmed_copy_keeps_the_grade_of_a_key_that_is_cut_off():
+    grade, word = (replace(Key.of(FILMED[0], passing(one, 1)[0]), carry="auto") for one in (graded(WALL), painted(WALL)))
+    (drawn,) = render(Edit.of({0: word}, SHOT, cut_off=[grade]).layers(no_network), SHOT, range(3, 4))
+    assert cv2.PSNR(drawn.rgb, passing(graded(painted(WALL)), 4)[3]) > 38
 
 
 def test_a_place_is_followed_once_whatever_its_colour(tmp_path, monkeypatch):
