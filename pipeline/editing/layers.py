@@ -8,6 +8,7 @@ import numpy as np
 
 from pipeline.io.images.pixels import Picture
 from pipeline.io.store import Store
+from pipeline.prefetch import ahead
 
 ORDER = ("remove", "look", "grade", "colour", "paint", "blur", "alpha")
 """The kinds of layers, from the bottom to the top."""
@@ -72,7 +73,7 @@ class Layer(Protocol):
 def render(layers: Sequence[Layer], shot: Shot, frames: range | None = None) -> Iterator[Drawn]:
     """Yields the result of these frames of a shot, by default of all."""
     frames = shot.frames if frames is None else frames
-    drawn: Iterator[Drawn] = map(Drawn.of, shot.read(frames))
+    drawn: Iterator[Drawn] = map(Drawn.of, ahead(shot.read(frames)))
     for layer in sorted(layers, key=lambda one: ORDER.index(one.kind)):
         drawn = layer.draw(layer.follow(shot), shot, frames, drawn)
     return drawn

@@ -25,6 +25,7 @@ from pipeline.editing.mesh import Mesh, Warp, blurred, bounds, grid, is_inside, 
 from pipeline.editing.surface import MATCH, Follower, Frame, correlation
 from pipeline.editing.tracks import pixel_hash, stored_tracks
 from pipeline.io.images.pixels import Picture, as_levels
+from pipeline.prefetch import ahead
 from pipeline.warping import Weight
 
 __all__ = ["Paint", "Place", "follow_places", "is_surface"]
@@ -80,7 +81,7 @@ def _followed(places: Sequence[Place], shot: Shot, frames: range) -> list[Arrays
     """Returns the tracks in one direction of time. Each starts at its key."""
     followers = [Follower(place.source, place.mask) for place in places]
     records, before = [[_record(follower)] for follower in followers], None
-    for frame in progress.track(_read(shot, frames), shot.progress, len(frames)):
+    for frame in progress.track(ahead(_read(shot, frames)), shot.progress, len(frames)):
         camera = np.eye(3) if before is None else frame.camera_motion(before)
         for place, follower, record in zip(places, followers, records, strict=True):
             if (frame.t - place.t) * frames.step > 0:
@@ -208,9 +209,9 @@ def _link(one: Decal, other: Decal, warp: Warp) -> Link:
 def _blended(decal: Decal, links: Sequence[Link], t: int) -> tuple[Warp, Weight, float]:
     """Returns the warp of a decal, the weight of each of its pixels, and its coverage. They pass linearly from one key to the next."""
     mesh, weight, coverage = decal.at("mesh", t), np.ones_like(decal.mask), float(decal.at("coverage", t))
-    ahead = [link for link in links if (link.other.place.t - decal.place.t) * (t - decal.place.t) > 0]
+    on_the_way = [link for link in links if (link.other.place.t - decal.place.t) * (t - decal.place.t) > 0]
     start, trust = decal.place.t, _trust(decal, t)
-    for link in sorted(ahead, key=lambda link: abs(link.other.place.t - decal.place.t)):
+    for link in sorted(on_the_way, key=lambda link: abs(link.other.place.t - decal.place.t)):
         other = link.other
         if other.place.t == start:  # another place of a key that has been counted
             continue

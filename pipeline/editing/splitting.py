@@ -22,6 +22,8 @@ CLEARLY_PAINT = 40.0
 """In levels of 255. A pixel that the fitted table misses by more is painted, and must not bend it."""
 NO_NOISE, FINE_PAINT = 1.0, 10.0
 """In levels of brightness. If a table misses nearly all pixels by less than the first, those that it misses by the second are paint."""
+COLOUR_STEP = 16
+"""In levels. Colours are compared in cubes of this side."""
 CLEAR_ON_GRADE = 2.5
 """Paint on a grade is this many times as strong as the noise of compression somewhere."""
 MIN_SCATTERED_PLACES, SCATTERED_AREA = 4, 0.05
@@ -84,7 +86,7 @@ def _on_grade(key: Key) -> SplitKey:
         graded = as_levels(table(key.source))
         residual = key.edited.astype(np.float32) - graded
         excess = above_noise(residual, graded)
-        is_fine = _fine_paint(residual)
+        is_fine = _fine_paint(residual, key.source)
         changed = ((excess > 1) | (with_margin(is_fine) > 0)) & (strength(residual) > TABLE_ERROR)
         places = _places(changed, is_clear=(excess > CLEAR_ON_GRADE) | is_fine)
         is_unpainted = outside(places, key)
@@ -93,11 +95,18 @@ def _on_grade(key: Key) -> SplitKey:
     return SplitKey(key, table, graded, places, _are_local(places) and _is_noise(residual, graded, is_unpainted))
 
 
-def _fine_paint(residual: Float32[np.ndarray, "h w 3"]) -> Bool[np.ndarray, "h w"]:
-    """In a key without the noise of compression, single pixels count, as those of a thin line or a removed spot."""
+def _fine_paint(residual: Float32[np.ndarray, "h w 3"], source: Picture) -> Bool[np.ndarray, "h w"]:
+    """In a key without the noise of compression, single pixels count, as those of a thin line or a removed spot.
+
+    But the table must be right for most other pixels of their colour. It often misses rare colours.
+    """
     error = np.abs(cv2.cvtColor(residual, cv2.COLOR_RGB2GRAY))
-    has_no_noise = np.quantile(error[::2, ::2], 0.9) < NO_NOISE
-    return (error > FINE_PAINT) & has_no_noise
+    if np.quantile(error[::2, ::2], 0.9) >= NO_NOISE:
+        return np.zeros(error.shape, bool)
+    colour = np.ravel_multi_index(tuple(np.moveaxis(source // COLOUR_STEP, -1, 0)), (256 // COLOUR_STEP,) * 3)
+    is_right = strength(residual) <= TABLE_ERROR
+    share_right = np.bincount(colour.ravel(), is_right.ravel()) / (np.bincount(colour.ravel()) + 1)
+    return (error > FINE_PAINT) & (share_right[colour] > 0.8)
 
 
 def outside(places: list[Mask], key: Key) -> Bool[np.ndarray, "h w"]:

@@ -29,8 +29,8 @@ numcodecs.blosc.use_threads = False  # with threads, the order of the blocks may
 class Writer:
     """Appends frames to named arrays. Use `writing` to create one."""
 
-    def __init__(self, archive: ZipFile) -> None:
-        self._zip = archive
+    def __init__(self, archive: ZipFile, level: int) -> None:
+        self._zip, self._level = archive, level
         self._arrays: dict[str, tuple[int, tuple[int, ...], np.dtype]] = {}
         """Number of frames of each array, and their shape and dtype."""
 
@@ -39,12 +39,12 @@ class Writer:
         t, shape, dtype = self._arrays.get(name, (0, frame.shape, frame.dtype))
         assert (frame.shape, frame.dtype) == (shape, dtype), (name, frame.shape, frame.dtype)
         shuffle = Blosc.SHUFFLE if dtype.itemsize > 1 else Blosc.NOSHUFFLE
-        codec = Blosc(cname="zstd", clevel=5, shuffle=shuffle, typesize=dtype.itemsize)
+        codec = Blosc(cname="zstd", clevel=self._level, shuffle=shuffle, typesize=dtype.itemsize)
         self._write(_chunk(name, t, frame.ndim), codec.encode(np.ascontiguousarray(frame)))
         self._arrays[name] = t + 1, shape, dtype
 
     def write_metadata(self, attributes: dict[str, Any]) -> None:
-        files = {f"{name}/zarr.json": _array_metadata(*array) for name, array in self._arrays.items()}
+        files = {f"{name}/zarr.json": _array_metadata(*array, self._level) for name, array in self._arrays.items()}
         files["zarr.json"] = {"attributes": attributes, "zarr_format": 3, "node_type": "group"}
         for name in sorted(files):
             self._write(name, json.dumps(files[name], indent=2).encode())
@@ -55,11 +55,11 @@ class Writer:
         self._zip.writestr(entry, content)
 
 
-def _array_metadata(num_frames: int, shape: tuple[int, ...], dtype: np.dtype) -> dict[str, Any]:
+def _array_metadata(num_frames: int, shape: tuple[int, ...], dtype: np.dtype, level: int) -> dict[str, Any]:
     """Returns the content of an array's zarr.json, as the library zarr writes it. `shape` is that of a frame."""
     byte_order = {"configuration": {"endian": "little"}} if dtype.itemsize > 1 else {}
     shuffle = "shuffle" if dtype.itemsize > 1 else "noshuffle"
-    blosc = {"typesize": dtype.itemsize, "cname": "zstd", "clevel": 5, "shuffle": shuffle, "blocksize": 0}
+    blosc = {"typesize": dtype.itemsize, "cname": "zstd", "clevel": level, "shuffle": shuffle, "blocksize": 0}
     return {
         "shape": [num_frames, *shape],
         "data_type": dtype.name,
@@ -80,10 +80,10 @@ def _chunk(name: str, t: int, frame_axes: int) -> str:
 
 
 @contextmanager
-def writing(path: Path, attributes: dict[str, Any]) -> Iterator[Writer]:
-    """Creates a file. `attributes` hold JSON values and are saved at the end of the block."""
+def writing(path: Path, attributes: dict[str, Any], *, fast: bool = False) -> Iterator[Writer]:
+    """Creates a file. `attributes` hold JSON values and are saved at the end of the block. `fast`: compress less, for large frames."""
     with ZipFile(path, "w", ZIP_STORED) as archive:
-        writer = Writer(archive)
+        writer = Writer(archive, level=1 if fast else 5)
         yield writer
         writer.write_metadata(attributes)
 

@@ -77,7 +77,7 @@ def _write_videos(
     media.mkdir(exist_ok=True)
     with (
         writing_video(out / "result.mp4", **timing, crf=crf) as append_result,
-        writing_video(media / "before.mp4", **timing, crf=crf + 4, generated=False) as append_before,
+        writing_video(media / "before.mp4", **timing, crf=crf + 4, generated=False, fast=True) as append_before,
         behind(append_before) as append_before_later,
     ):
         for t, rgb, filmed in zip(track(frames, "result.mp4", len(frames)), ahead(made), ahead(recording.read(frames)), strict=True):

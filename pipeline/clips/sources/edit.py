@@ -30,6 +30,7 @@ from pipeline.io.images.files import DPX, IMAGES
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.io.recording import FrameFolder, Recording, files_of, frame_at, open_recording
 from pipeline.io.video import Video
+from pipeline.prefetch import ahead
 from pipeline.progress import notice, track
 
 
@@ -58,7 +59,7 @@ def write_clips(item: Item, root: Path, out: Path, p: params.Clips, made_by: dic
     if unknown := sorted(settings.get("carry_at", {}).keys() - {*numbers}):
         raise InputError(f"source.carry_at names frame {unknown[0]}, which has no key: the keys are at {', '.join(map(str, numbers))}")
     hashes = FrameHashes()
-    frames = hashes.hashing(track(recording, "finding cuts", len(recording)))
+    frames = track(ahead(hashes.hashing(recording)), "finding cuts", len(recording))
     shots = shots_of(recording, frames, settings["scene_threshold"], ignore_flashes=settings.get("ignore_flashes", False))
 
     shared = {"files": item.files, "side": max(p.width, p.height), "keys": key_frames, "is_pair": is_pair, "notices": notices}

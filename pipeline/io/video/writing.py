@@ -58,6 +58,7 @@ def writing_video(
     crf: int,
     generated: bool = True,
     shows_original: bool = True,
+    fast: bool = False,
 ) -> Iterator[Callable[[Levels], None]]:
     """Yields a function that appends a frame: see `write_video`. `shows_original`: false if the frames are no edit of `like`."""
     path, original = Path(path).expanduser(), read_video(like) if isinstance(like, str | Path) else like
@@ -76,7 +77,7 @@ def writing_video(
             if not written:  # the format depends on the size of the frames
                 format, convert = _conversion(path, original, rgb.shape[:2], shows_original)
                 encode = stack.enter_context(
-                    encoding(unfinished, rate, crf, generated=generated, format=format, seconds=seconds, sound=tracks)
+                    encoding(unfinished, rate, crf, generated=generated, format=format, seconds=seconds, sound=tracks, fast=fast)
                 )
             encode(convert(rgb))
             written += 1

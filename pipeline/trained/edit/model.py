@@ -42,7 +42,7 @@ class EditModel(Model):
         edit = Edit.of(part.keys(), shot)
         layers: list[Layer] = [Look(network, {})] if part.attributes["is_pair"] else edit.layers(network)
         coverage, attributes = list[dict[str, float]](), dict(made_by)
-        with arrays.writing(out / "frames.zip", attributes) as writer, behind(writer.append) as save:
+        with arrays.writing(out / "frames.zip", attributes, fast=True) as writer, behind(writer.append) as save:
             for drawn in _rendered(layers, shot, part.frames):
                 save("rgb", drawn.rgb)
                 coverage.append({name: round(value, 3) for name, value in drawn.coverage.items()})
