@@ -103,6 +103,7 @@ def test_paint_on_a_grade_trains_nothing_and_is_corrected_in_a_draft(project, ca
     np.testing.assert_allclose(result()[0, 70, 42], (20, 20, 240), atol=8)
 
 
+@pytest.mark.slow
 def test_new_paint_does_not_train_the_look_again(project):
     look = cv2.applyColorMap(FIRST[1], cv2.COLORMAP_JET)[:, ::-1].copy()
     new(str(save(Path("plate"), FIRST[:6])), "--edited", str(save(Path("keys"), {1: look})), carry="auto")
