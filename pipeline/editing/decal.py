@@ -29,6 +29,10 @@ LIGHT_BLUR = 9.0
 """In pixels of the patch. Light changes more slowly over a surface than this."""
 SHADOW, SHADOW_HUE, SOFT_EDGE = (0.1, 0.9), 0.08, 0.2
 """A shadow lowers log brightness within this range, changes the hue by less than this, and makes this share of its step in a pixel."""
+SHADOW_DETAIL = 0.018
+"""In log brightness. A shadow changes the fine detail of a surface by less. A dark thing brings its own."""
+FALSE_GAP = 0.3
+"""A hole in a thing belongs to it if this share of the hole differs a little from the surface."""
 ERASED_EDGE = (4.0, 12.0)
 """In levels for each pixel. An edge of the footage that is this much weaker in the key has been painted out."""
 PART, UNCHANGED = 0.8, 0.2
@@ -117,7 +121,10 @@ def shadow(now: Colours, expected: Colours) -> Plane:
     square, slope = np.ones((13, 13), np.uint8), cv2.magnitude(*(cv2.Sobel(ratio, -1, dx, 1 - dx, ksize=1, scale=0.5) for dx in (1, 0)))
     is_soft = slope < 0.01 + SOFT_EDGE * cv2.morphologyEx(ratio, cv2.MORPH_GRADIENT, square)
     keeps_hue = blurred(contrast(now, lit(expected, cv2.merge([ratio] * 3))) / (grey(now) + 30), 1) < SHADOW_HUE
-    count, labels = cv2.connectedComponents(eroded((is_soft & keeps_hue & (ratio > -SHADOW[1])).astype(np.uint8), 1), connectivity=4)
+    keeps_detail = blurred(np.abs(ratio - blurred(ratio, 2.5)), 2) < SHADOW_DETAIL
+    count, labels = cv2.connectedComponents(
+        eroded((is_soft & keeps_hue & keeps_detail & (ratio > -SHADOW[1])).astype(np.uint8), 1), connectivity=4
+    )
     is_open = np.bincount(labels[np.abs(ratio) < SHADOW[0] / 2], minlength=count) > 50
     is_open[0] = False
     body = eroded((is_open[labels] & (ratio < -SHADOW[0])).astype(np.uint8), 2)  # the fringe of a dark thing has none
@@ -132,7 +139,18 @@ def hidden_area(differs: Plane, suspected: Weight, closing: int) -> Weight:
     is_proof = (smooth > THIN_THING) | (eroded(smooth, 2) > THICK_THING)
     is_thing = np.bincount(labels[is_proof], minlength=count) >= 3
     is_thing[0] = False
-    return eroded(dilated(is_thing.astype(np.uint8)[labels], closing), closing).astype(np.float32)
+    area = eroded(dilated(is_thing.astype(np.uint8)[labels], closing), closing)
+    return np.maximum(area, _false_gaps(area, smooth > OUTLINE[0] / 2)).astype(np.float32)
+
+
+def _false_gaps(area: np.ndarray, differs: np.ndarray) -> np.ndarray:
+    """Returns 1 in the holes of a thing where it only has the surface's colour. A real gap, as under an arm, hardly differs at all."""
+    count, labels = cv2.connectedComponents(1 - area, connectivity=4)
+    inner = eroded(1 - area, 2) > 0
+    share = np.bincount(labels[inner], differs[inner], minlength=count) / (np.bincount(labels[inner], minlength=count) + 1)
+    is_false = share > FALSE_GAP
+    is_false[np.concatenate([labels[0], labels[-1], labels[:, 0], labels[:, -1]])] = False  # these are no holes
+    return is_false.astype(np.uint8)[labels]
 
 
 def occlusion(now: Colours, expected: Colours, suspected: Weight, closing: int) -> Weight:

@@ -87,7 +87,7 @@ class Edit:
             found.append("a look, which needs a training")
         sentence = " and ".join(found) or "nothing to carry"
         if t in self.incomplete:
-            return f"{sentence}; source.carry drops its other changes"
+            return f"{sentence}; your setting drops its other changes"
         is_painted_without_look = count and t not in self.look_keys and any(map(_is_global, self.look_keys.values()))
         return f"{sentence}, which keeps its own colours and does not get the look" if is_painted_without_look else sentence
 

@@ -41,6 +41,8 @@ PLAIN = 0.012
 """In log brightness. Fainter detail is noise, and agrees with any other plain surface."""
 UNFAMILIAR = 0.1
 """In log brightness: more than light changes from one frame to the next."""
+EXPOSURE_SPREAD = 0.1
+"""In log brightness. A change of the exposure varies over the patch by less than this, or than its own size."""
 LAST_WEIGHT = 0.1
 """The weight of the frame before, against 1 for the key. It holds a surface whose look has changed."""
 MEMORY_RATE = 0.7
@@ -197,9 +199,12 @@ class Follower:
         """What differs from both the key and the memory hides the surface. If most of it has changed alike, that is the exposure."""
         shown, inside = warp.rectified(rgb)
         inside, light = inside * self.inside, last.light
-        changes = (log_grey(shown) - log_grey(lit(last.memory, light)))[inside * self.support > 0.2][::3]
-        if len(changes) and np.ptp(quantiles := np.percentile(changes, (20, 50, 80))) < 0.1 and last.is_seen:
-            light = light + np.float32(quantiles[1])
+        was_clear = eroded(last.visible * inside, 4) > 0.5
+        changes = blurred(log_grey(shown) - log_grey(lit(last.memory, light)), 2)[was_clear][::3]
+        if len(changes) and last.is_seen:
+            low, middle, high = np.percentile(changes, (25, 50, 75))
+            if high - low < max(EXPOSURE_SPREAD, abs(middle)):
+                light = light + np.float32(middle)
         remembered = lit(last.memory, light)
         shade = shadow(shown, remembered) * inside
         shown = lit(shown, cv2.merge([-shade] * 3))

@@ -184,12 +184,16 @@ def keys(dataset: str, add: int, frames: list[int]) -> None:
         if not metrics.is_file():
             raise InputError(f"--add needs a result to see which frames are covered worst: first `vid2vid run {dataset}`, or use --frame")
         coverage = dict(json.loads(metrics.read_text())["coverage"])
-        used = parts[0].attributes["keys"] if (parts := _parts(dataset)) else taken or [0]
+        key_frames = parts[0].attributes["keys"] if (parts := _parts(dataset)) else taken or [0]
         waiting = {*taken, *chosen}  # some of them may not be edited yet
-        chosen += [t for t in worst_covered(coverage, used, add + len(waiting)) if t not in waiting][:add]
+        chosen += [t for t in worst_covered(coverage, key_frames, add + len(waiting)) if t not in waiting][:add]
+    used = {numbers[t] for part in _parts(dataset)[:1] for t in part.attributes["keys"]}
     for name in names:
-        print(f"{folder / name}")
+        state = "a key" if used & {*likeliest_numbers(name)} else "no key"
+        print(f"{folder / name}: {state} in the last run" if used else folder / name)
     for t in chosen:
-        print(f"{_write_frame(folder, recording, t, _result_at(dataset, t))}: {'it is there already' if t in taken else 'new'}")
+        result = _result_at(dataset, t)
+        advice = "" if result is None else "; delete it first to get the result so far"
+        print(f"{_write_frame(folder, recording, t, result)}: {f'it is there already{advice}' if t in taken else 'new'}")
     if chosen:
         print(f"Edit the new frames, then: vid2vid run {dataset}")

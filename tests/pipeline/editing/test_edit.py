@@ -78,7 +78,7 @@ def test_a_change_that_is_no_surface_goes_to_the_look_without_the_grade_and_the_
 
 
 @pytest.mark.parametrize(
-    ("carry", "found"), [("look", "a look, which needs a training"), ("grade", "a grade; source.carry drops its other changes")]
+    ("carry", "found"), [("look", "a look, which needs a training"), ("grade", "a grade; your setting drops its other changes")]
 )
 def test_a_setting_overrules_what_is_found(carry, found):
     assert edit_of({1: painted(graded(WALL))}, carry).described(1) == found

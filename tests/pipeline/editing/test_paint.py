@@ -8,6 +8,7 @@ import numpy as np
 import pytest
 
 from pipeline.editing import paint
+from pipeline.editing.decal import hidden_area
 from pipeline.editing.layers import Drawn, Shot, render
 from pipeline.editing.paint import Paint, Place, follow_places, is_surface
 
@@ -181,3 +182,11 @@ def test_a_tinted_thing_is_a_surface_only_if_it_keeps_its_shape(is_rigid: bool) 
     tinted[35:60, 60:90, 0] //= 2
     place = place_of(filmed, [tinted])
     assert is_surface(place, follow_places([place], shot_of(filmed))[0], shot_of(filmed)) == is_rigid
+
+
+@pytest.mark.parametrize(("in_the_hole", "is_hidden"), [(0.03, True), (0.0, False)], ids=["of the surface's colour", "a real gap"])
+def test_a_hole_in_a_thing_shows_paint_only_if_it_shows_the_surface(in_the_hole, is_hidden):
+    differs = np.zeros((100, 100), np.float32)
+    differs[25:75, 25:75] = 1
+    differs[38:62, 38:62] = in_the_hole
+    assert hidden_area(differs, np.ones_like(differs), 3)[50, 50] == is_hidden
