@@ -63,12 +63,10 @@ def run(
 
     original = read_video(seen) if seen else None
     if isinstance(original, FrameFolder) and not frames_per_second:
-        frames_per_second = getattr(entry and entry.source, "frames_per_second", None) or USUAL_RATE
-        notice(f"{seen} is a folder, so the result gets {frames_per_second:g} frames/s: --frames-per-second sets another rate")
-    for line in sound.notices(original.path, prores=out.suffix.lower() == ".mov") if isinstance(original, Video) else ():
-        notice(line)  # before the work
-
-    is_edit = trained.task == "edit"
+        frames_per_second = _rate_of_folder(original, entry)
+    if isinstance(original, Video):
+        for line in sound.notices(original.path, prores=out.suffix.lower() == ".mov"):
+            notice(line)  # before the work
 
     def write(made: Iterable[np.ndarray], file: Path, images: Path | None) -> None:
         with (
@@ -105,6 +103,13 @@ def run(
             )
         for look, result in enumerate(results, start=seed):
             write(trained.frames_of(stored, name, seed=look, first_frames=given), *result)
+
+
+def _rate_of_folder(folder: FrameFolder, entry: params.Entry | None) -> float:
+    """Returns the rate of the model's data set, if that has one."""
+    rate = getattr(entry.source, "frames_per_second", None) if entry else None
+    notice(f"{folder.path} is a folder, so the result gets {rate or USUAL_RATE:g} frames/s: --frames-per-second sets another rate")
+    return rate or USUAL_RATE
 
 
 def prepare_torch(machine: params.Machine, device: str | None) -> str:
