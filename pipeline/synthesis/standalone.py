@@ -67,6 +67,7 @@ def run(
     if isinstance(original, Video):
         for line in sound.notices(original.path, prores=out.suffix.lower() == ".mov"):
             notice(line)  # before the work
+    is_edit = trained.task == "edit"
 
     def write(made: Iterable[np.ndarray], file: Path, images: Path | None) -> None:
         with (
