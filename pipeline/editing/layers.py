@@ -16,6 +16,9 @@ ORDER = ("remove", "look", "grade", "colour", "paint", "blur", "alpha")
 LOST = 0.5
 """A layer with a lower coverage has lost its place in that frame."""
 
+CHUNK = 24
+"""Frames that are in memory at once while a shot is read backwards."""
+
 Track = dict[str, Any]
 """What a layer has found out about a shot: small arrays by name, which can be stored."""
 
@@ -34,9 +37,20 @@ class Shot:
     store: Store | None = None
     content: str = ""
     """Where tracks are kept, and a hash of the frames: see tracks.py."""
+    device: str = "cpu"
+    """Where SAM 2 runs."""
 
     def frame(self, t: int) -> Picture:
         return next(iter(self.read(range(t, t + 1))))
+
+    def in_order(self, frames: range) -> Iterator[Picture]:
+        """Like `read`, but the frames may also go backwards."""
+        if frames.step == 1:
+            yield from self.read(frames)
+            return
+        for start in range(0, len(frames), CHUNK):
+            chunk = frames[start : start + CHUNK]
+            yield from reversed(list(self.read(range(chunk[-1], chunk[0] + 1))))
 
 
 @dataclass(frozen=True)

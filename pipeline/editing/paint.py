@@ -32,8 +32,6 @@ __all__ = ["Paint", "Place", "follow_places", "is_surface"]
 
 TRACK_VERSION = 1
 """Raise it when a change of the code changes tracks, so that stored ones are not used."""
-CHUNK = 24
-"""Frames that are in memory at once while the shot is read backwards."""
 LIGHT_GRID, SHADOW_GRID, HIDDEN_GRID = 12, 32, 64
 """Points along each side of the patch."""
 FADE, PATIENCE = 3, 50
@@ -81,7 +79,7 @@ def _followed(places: Sequence[Place], shot: Shot, frames: range) -> list[Arrays
     """Returns the tracks in one direction of time. Each starts at its key."""
     followers = [Follower(place.source, place.mask) for place in places]
     records, before = [[_record(follower)] for follower in followers], None
-    for frame in progress.track(ahead(_read(shot, frames)), shot.progress, len(frames)):
+    for frame in progress.track(ahead(map(Frame, frames, shot.in_order(frames))), shot.progress, len(frames)):
         camera = np.eye(3) if before is None else frame.camera_motion(before)
         for place, follower, record in zip(places, followers, records, strict=True):
             if (frame.t - place.t) * frames.step > 0:
@@ -89,15 +87,6 @@ def _followed(places: Sequence[Place], shot: Shot, frames: range) -> list[Arrays
                 record.append(_record(follower))
         before = frame
     return [_with_hindsight({name: np.stack([one[name] for one in record]) for name in record[0]}) for record in records]
-
-
-def _read(shot: Shot, frames: range) -> Iterator[Frame]:
-    if frames.step == 1:
-        yield from map(Frame, frames, shot.read(frames))
-        return
-    for start in range(0, len(frames), CHUNK):
-        chunk = frames[start : start + CHUNK]
-        yield from map(Frame, chunk, reversed(list(shot.read(range(chunk[-1], chunk[0] + 1)))))
 
 
 def _record(follower: Follower) -> Arrays:
