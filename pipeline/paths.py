@@ -5,6 +5,7 @@ data/<dataset>.clips.csv              clips with their splits (in git)
 data/<dataset>.labels/                pictures that somebody has labelled with `vid2vid label` (in git)
 data/<dataset>.palette.yaml           the classes of a labelling tool (in git)
 data/<dataset>.keys/                  frames that somebody has edited (in git)
+data/<dataset>.things/<name>/         masks of a thing (in git)
 data/<dataset>/<stage>/manifest.csv   results of a stage, with their keys in the store
 data/<dataset>/<stage>/<clip>/        files of a clip, hard links to the store
 reports/<dataset>/index.html          report; also <dataset>.quality and <dataset>.tables

@@ -13,6 +13,7 @@ look.py    the rest. It divides the shot at its keys (parts.py), and asks a trai
            motion.py follows the keys by optical flow, and blending.py adds what the network has missed in them.
 grade.py   a table of colours.
 paint.py   each painted place is followed as a piece of surface (surface.py) by a mesh (mesh.py), and drawn on it (decal.py).
+things/    what is marked by masks. It is followed by its outline, and removed, coloured, blurred or cut out.
 
-recognition.py finds the frames of keys in another copy of the footage. training_need.py says where the network should be trained most.
+recognition.py finds the frames of keys and masks in another copy of the footage. training_need.py says where the network should be trained most.
 """

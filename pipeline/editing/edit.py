@@ -16,6 +16,8 @@ from pipeline.editing.layers import Drawn, Layer, Shot, Track
 from pipeline.editing.look import Look
 from pipeline.editing.paint import Paint, Place, is_surface
 from pipeline.editing.splitting import Mask, SplitKey, fit_table, outside, split
+from pipeline.editing.things.in_keys import Things
+from pipeline.editing.things.thing import Followed
 from pipeline.io.images.pixels import Picture, as_levels
 
 SAME_GRADE = 0.5
@@ -31,7 +33,7 @@ SAME_PAINT = 12.0
 
 @dataclass
 class Edit:
-    """The keys of a shot, taken apart."""
+    """The keys of a shot, taken apart, and its things."""
 
     tables: dict[int, ColourTable] = field(default_factory=dict)
     places: list[Place] = field(default_factory=list)
@@ -41,16 +43,19 @@ class Edit:
     """Also true if the keys of the look are in frames that have been cut off."""
     incomplete: set[int] = field(default_factory=set)
     """The keys of which a setting drops a part."""
+    things: Things = field(default_factory=Things)
 
     @classmethod
-    def of(cls, keys: Mapping[int, Key], shot: Shot, cut_off: Sequence[Key] = ()) -> "Edit":
+    def of(cls, keys: Mapping[int, Key], shot: Shot, cut_off: Sequence[Key] = (), things: Sequence[Followed] = ()) -> "Edit":
         """Follows the local changes through the shot, to see which are paint.
 
         `cut_off`: keys of this shot whose frames are missing in a trimmed copy. Their grade and their look still apply.
         """
+        of_things = Things(things)
+        keys = of_things.taken_from(keys)
         splits, looks = _split_all({**{-1 - n: key for n, key in enumerate(cut_off)}, **keys})
         own = {t: one for t, one in splits.items() if t in keys}
-        edit = cls(_tables(own) or _tables(splits), look_keys={t: key for t, key in looks.items() if t in keys})
+        edit = cls(_tables(own) or _tables(splits), look_keys={t: key for t, key in looks.items() if t in keys}, things=of_things)
         edit.incomplete = {t for t, one in own.items() if not one.is_explained or (one.places and one.key.carry == "grade")}
         candidates = [place for t, one in own.items() for place in edit._candidates(t, one, shot)]
         tracks = Paint(candidates).follow(shot)
@@ -66,7 +71,7 @@ class Edit:
 
     @property
     def is_only_look(self) -> bool:
-        return not self.tables and not self.places
+        return not self.tables and not self.places and not self.things.followed
 
     def layers(self, network: Callable[[Picture], Change]) -> list[Layer]:
         """`network` is only called if there is a look."""
@@ -75,12 +80,12 @@ class Edit:
             layers.append(Grade(self.tables))
         if self.places:
             layers.append(Paint(self.places))
-        return layers
+        return [*layers, *self.things.layers()]
 
     def described(self, t: int) -> str:
         """Says what was found in the key at frame t."""
         count = sum(place.t == t for place in self.places)
-        found = ["a grade"] if t in self.tables else []
+        found = [*self.things.found.get(t, []), *(["a grade"] if t in self.tables else [])]
         if count:
             found.append("paint in 1 place" if count == 1 else f"paint in {count} places")
         if t in self.look_keys:

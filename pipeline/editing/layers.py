@@ -10,7 +10,7 @@ from pipeline.io.images.pixels import Picture
 from pipeline.io.store import Store
 from pipeline.prefetch import ahead
 
-ORDER = ("remove", "look", "grade", "colour", "paint", "blur", "alpha")
+ORDER = ("mattes", "remove", "look", "grade", "colour", "paint", "blur", "alpha")
 """The kinds of layers, from the bottom to the top."""
 
 LOST = 0.5
@@ -63,6 +63,18 @@ class Drawn:
     """How sure each of these layers is in this frame, from 0 to 1, by its name."""
     grade: Callable[[np.ndarray], np.ndarray] | None = None
     """The table of colours among them. It can also be applied to more than 8 bits."""
+    mattes: dict[str, np.ndarray] = field(default_factory=dict)
+    """The soft mask of each thing, by its name."""
+    cleared: Picture | None = None
+    invented: float = 0.0
+    """The frame without the removed things, and the share of their hole that no frame shows."""
+    alpha: np.ndarray | None = None
+    """From 0 to 255, if something is cut out. `rgb` is not multiplied by it."""
+
+    @property
+    def scene(self) -> Picture:
+        """The frame as if the removed things had never been there."""
+        return self.filmed if self.cleared is None else self.cleared
 
     @classmethod
     def of(cls, filmed: Picture) -> "Drawn":

@@ -9,9 +9,10 @@ from itertools import chain, islice, repeat
 from typing import ClassVar
 
 import cv2
+import numpy as np
 
 from pipeline.editing.blending import Change, FollowedKey, Residual, blend
-from pipeline.editing.keys import Key
+from pipeline.editing.keys import Key, with_margin
 from pipeline.editing.layers import Drawn, Shot, Track
 from pipeline.editing.motion import Correspondence, FlowChain, Step, follow_backwards
 from pipeline.editing.parts import Part, parts_of
@@ -75,6 +76,9 @@ class Look:
                 rgb, coverage = self.keys[part.first_key].edited, 1.0
             else:
                 rgb, coverage = blend(frame.rgb, change, keys)
+            if frame.cleared is not None:  # the keys may show the removed thing, so the network works alone there
+                hole = with_margin((frame.cleared != frame.filmed).any(axis=-1))
+                rgb = np.where(hole[..., None] > 0, blend(frame.rgb, change, [])[0], rgb)
             yield frame.with_layer(rgb, {self.kind: coverage})
 
     def _follow_next_key(self, part: Part, shot: Shot, title: str) -> Iterator[tuple[Correspondence | None, Step | None]]:

@@ -1,11 +1,11 @@
 """`datasets.NAME.source`: where the frames come from. docs/guide/own-data.md shows the folder layouts."""
 
 from pathlib import Path
-from typing import Annotated, Literal
+from typing import Annotated, Any, Literal
 
 from pydantic import Field, PositiveFloat, model_validator
 
-from pipeline.params.section import Count, CountOrZero, Fraction, Pixels, Rate, Section
+from pipeline.params.section import Ascending, Count, CountOrZero, Fraction, Pixels, Rate, Section
 
 
 class SampleStreet(Section):
@@ -151,6 +151,44 @@ class Apolloscape(Section):
 Carry = Literal["auto", "grade", "paint", "look"]
 
 
+FrameRange = Annotated[list[CountOrZero], Field(min_length=2, max_length=2), Ascending]
+"""The numbers of the first and the last frame."""
+SPELLINGS = {"color": "colour", "cut-out": "cut_out", "cut out": "cut_out", "cutout": "cut_out"}
+
+
+class Thing(Section):
+    """What is done with a thing. `horse: remove` is short for `horse: {do: remove}`, and `dog: "#2060ff"` for a colour."""
+
+    do: Literal["remove", "cut_out", "blur", "colour", "mask"]
+    """`mask` changes nothing, and only writes the masks of all frames."""
+    colour: Annotated[str, Field(pattern=r"^#[0-9a-fA-F]{6}$")] | None = None
+    """Red, green and blue, as in "#2060ff"; null = the colours that a key gives it."""
+    invert: bool = False
+    """Do it to everything but the thing."""
+    still: bool = False
+    """Do not follow the masks, but hold them still in the picture, as over a time stamp."""
+    frames: FrameRange | None = None
+    """Do it only from the first to the last of these frames; null = in all."""
+
+    @model_validator(mode="before")
+    @classmethod
+    def _in_full(cls, given: Any) -> Any:
+        if given is None:
+            raise ValueError('say what is done: remove, cut_out, blur, colour, or a colour in quotes, as in "#2060ff"')
+        if isinstance(given, str):
+            given = {"do": "colour", "colour": given} if given.startswith("#") else {"do": given}
+        if not isinstance(given, dict):
+            return given
+        named = {SPELLINGS.get(name, name): value for name, value in given.items()}
+        return named | ({"do": SPELLINGS.get(named["do"], named["do"])} if isinstance(named.get("do"), str) else {})
+
+    @model_validator(mode="after")
+    def _is_possible(self) -> "Thing":
+        if self.invert and self.do == "remove":
+            raise ValueError("everything but a thing cannot be removed: use `do: cut_out` without invert")
+        return self
+
+
 class Edit(Section):
     """Footage of which some or all frames have been edited. The model learns the edit, and applies it to the other frames."""
 
@@ -176,12 +214,22 @@ class Edit(Section):
     `grade` keeps only the change of all colours, `paint` sticks all local changes to their surfaces, and `look` trains on all."""
     carry_at: dict[int, Carry] = {}  # noqa: RUF012  # pydantic copies it
     """Replaces `carry` for the keys of these frames, as in {50: paint}."""
+    things: dict[Annotated[str, Field(pattern=r"^[^./][^/]*$")], Thing] = {}  # noqa: RUF012
+    """What is done with each thing, by its name. Its masks are in the folder of that name in data/NAME.things, beside `keys`."""
 
     @model_validator(mode="after")
     def _has_edited_frames(self) -> "Edit":
         if self.keys is None and self.truth is None:
             raise ValueError("keys and truth are both null, but one must name the edited frames")
+        if self.keys is None and self.things:
+            raise ValueError("things need a folder for keys, beside which their masks are; it may be empty")
         return self
+
+    @property
+    def things_folder(self) -> Path:
+        """data/shot.keys -> data/shot.things"""
+        keys = Path(str(self.keys)).expanduser()
+        return keys.with_name(f"{keys.name.removesuffix('.keys')}.things")
 
 
 Source = SampleStreet | Frames | Videos | FaceForensics | Paired | Cityscapes | Apolloscape | Edit
@@ -195,9 +243,18 @@ def raw_path(source: Source) -> Path | None:
 def other_paths(source: Source) -> dict[str, Path]:
     """Returns the settings that name raw data outside of `path`."""
     named = {"keys": source.keys, "truth": source.truth} if isinstance(source, Edit) else {}
+    if isinstance(source, Edit) and source.keys:
+        if source.things or source.things_folder.is_dir():
+            named["things"] = str(source.things_folder)
+        if source.things and not Path(source.keys).expanduser().exists():  # git keeps no empty folder
+            del named["keys"]
     if isinstance(source, Frames) and source.palette and source.palette.endswith(".palette.yaml"):
         named = {"palette": source.palette}  # `vid2vid new` has written it, and DVC must see edits
     return {setting: Path(path).expanduser() for setting, path in named.items() if path}
+
+
+def has_things(source: Source) -> bool:
+    return isinstance(source, Edit) and bool(source.things)
 
 
 def cuts_out(source: Source) -> bool:

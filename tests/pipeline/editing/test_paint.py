@@ -7,7 +7,7 @@ import cv2
 import numpy as np
 import pytest
 
-from pipeline.editing import paint
+from pipeline.editing import layers
 from pipeline.editing.decal import hidden_area
 from pipeline.editing.layers import Drawn, Shot, render
 from pipeline.editing.paint import Paint, Place, follow_places, is_surface
@@ -67,7 +67,7 @@ def test_a_track_depends_only_on_footage_frame_and_mask(monkeypatch: pytest.Monk
     filmed = panned(wall(), SLOW[:4])
     place, other = place_of(filmed, panned(with_dot(wall())), 2), place_of(filmed, panned(with_dot(wall(), 120)), 3)
     (alone,) = follow_places([place], shot_of(filmed))
-    monkeypatch.setattr(paint, "CHUNK", 2)
+    monkeypatch.setattr(layers, "CHUNK", 2)
     _, together = follow_places([replace(other, t=13), replace(place, t=12, edited=filmed[0])], shot_of(filmed, first=10))
     assert all(alone[name].tobytes() == together[name].tobytes() for name in alone)
 

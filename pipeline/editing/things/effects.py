@@ -1,0 +1,139 @@
+"""The layers of things. The lowest finds the matte of each thing, and the others remove it, colour it, blur it or cut it out."""
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import reduce
+from itertools import tee
+from typing import ClassVar
+
+import cv2
+import numpy as np
+
+from pipeline.editing.grade import ColourTable
+from pipeline.editing.layers import Drawn, Shot, Track
+from pipeline.editing.things.outlines import Mask
+from pipeline.editing.things.pixels import blurred_inside, blurred_outside, with_own_colours, with_table
+from pipeline.editing.things.removal import Background, Hole
+from pipeline.editing.things.thing import Followed
+from pipeline.io.images.pixels import Picture
+
+Plates = Mapping[int, tuple[Picture, Mask]]
+"""By frame: a key that shows what is behind a removed thing, and where it does."""
+
+
+@dataclass(frozen=True)
+class _OfThings:
+    things: Sequence[Followed]
+
+    def follow(self, shot: Shot) -> Track:
+        """Each thing follows itself, once for all layers."""
+        return {}
+
+    def _active(self, t: int, *, invert: bool) -> list[Followed]:
+        return [thing for thing in self.things if thing.is_active(t) and thing.settings.invert == invert]
+
+
+@dataclass(frozen=True)
+class Mattes(_OfThings):
+    kind: ClassVar[str] = "mattes"
+
+    def draw(self, track: Track, shot: Shot, frames: range, below: Iterable[Drawn]) -> Iterator[Drawn]:
+        below, *copies = tee(below, 1 + len(self.things))
+        streams = [thing.mattes(frames, (frame.filmed for frame in copy)) for thing, copy in zip(self.things, copies, strict=True)]
+        for t, frame, *found in zip(frames, below, *streams, strict=True):
+            mattes, coverage = {}, {}
+            for thing, (matte, sure) in zip(self.things, found, strict=True):
+                mattes[thing.name] = matte
+                coverage[thing.title] = sure if thing.is_active(t) else 1.0
+            yield replace(frame.with_layer(frame.rgb, coverage), mattes=mattes)
+
+
+@dataclass(frozen=True)
+class Remove(_OfThings):
+    others: Sequence[Followed]
+    """Things that stay. They must not be copied into the hole."""
+    plates: Plates
+
+    kind: ClassVar[str] = "remove"
+
+    def follow(self, shot: Shot) -> Track:
+        """The thing is a hole in all frames, also in those where it stays: they cannot show what is behind it."""
+        hole = Hole(
+            lambda t: _union(thing.mask(t) for thing in self.things),
+            (lambda t: _union(thing.mask(t) for thing in self.others)) if self.others else None,
+            self.plates,
+        )
+        for thing in (*self.things, *self.others):  # so that one progress bar comes after the other
+            thing.follow(shot.frames)
+        return {"background": Background(hole, shot)}
+
+    def draw(self, track: Track, shot: Shot, frames: range, below: Iterable[Drawn]) -> Iterator[Drawn]:
+        below, copy = tee(below)
+        for t, frame, filled in zip(frames, below, track["background"].fill(frames, (one.filmed for one in copy)), strict=True):
+            active = self._active(t, invert=False)
+            if not active:
+                yield frame
+                continue
+            rgb = filled.rgb
+            if len(active) < len(self.things):
+                rgb = np.where(self._is_nearest(active, t)[..., None], rgb, frame.rgb)
+            yield replace(frame, rgb=rgb, cleared=rgb, invented=filled.invented)
+
+    def _is_nearest(self, some: Sequence[Followed], t: int) -> np.ndarray:
+        """Returns the pixels that are nearer to these things than to the other removed ones."""
+        groups = some, [thing for thing in self.things if thing not in some]
+        to_some, to_rest = (cv2.distanceTransform(~_union(thing.mask(t) for thing in group), cv2.DIST_L2, 3) for group in groups)
+        return to_some <= to_rest
+
+
+@dataclass(frozen=True)
+class Colour(_OfThings):
+    tables: Mapping[str, ColourTable]
+    """By the name of the thing."""
+
+    kind: ClassVar[str] = "colour"
+
+    def draw(self, track: Track, shot: Shot, frames: range, below: Iterable[Drawn]) -> Iterator[Drawn]:
+        for t, frame in zip(frames, below, strict=True):
+            rgb = frame.rgb
+            if spared := self._active(t, invert=True):
+                rgb = with_table(rgb, self.tables[spared[0].name], ~_matte_of(spared, frame))
+            for thing in self._active(t, invert=False):
+                rgb = with_table(rgb, self.tables[thing.name], frame.mattes[thing.name])
+            yield frame.with_layer(rgb, {})
+
+
+@dataclass(frozen=True)
+class Blur(_OfThings):
+    kind: ClassVar[str] = "blur"
+
+    def draw(self, track: Track, shot: Shot, frames: range, below: Iterable[Drawn]) -> Iterator[Drawn]:
+        for t, frame in zip(frames, below, strict=True):
+            rgb = frame.rgb
+            if spared := self._active(t, invert=True):
+                rgb = blurred_outside(rgb, _matte_of(spared, frame))
+            for thing in self._active(t, invert=False):
+                rgb = blurred_inside(rgb, frame.mattes[thing.name], thing.largest_area)
+            yield frame.with_layer(rgb, {})
+
+
+@dataclass(frozen=True)
+class CutOut(_OfThings):
+    kind: ClassVar[str] = "alpha"
+
+    def draw(self, track: Track, shot: Shot, frames: range, below: Iterable[Drawn]) -> Iterator[Drawn]:
+        for t, frame in zip(frames, below, strict=True):
+            kept, holes = self._active(t, invert=False), self._active(t, invert=True)
+            alpha = _matte_of(kept, frame) if kept else np.full(frame.rgb.shape[:2], 255, np.uint8)
+            if holes:
+                alpha = cv2.min(alpha, ~_matte_of(holes, frame))
+            yield replace(frame, rgb=with_own_colours(frame.rgb, alpha), alpha=alpha)
+
+
+def _matte_of(things: Sequence[Followed], frame: Drawn) -> Mask:
+    """Where two things touch, their soft edges add up to a whole."""
+    return reduce(cv2.add, (frame.mattes[thing.name] for thing in things))
+
+
+def _union(masks: Iterable[Mask]) -> Mask:
+    return reduce(cv2.max, masks)

@@ -1,0 +1,160 @@
+"""Takes out of the keys what belongs to things: their colours, and what is behind removed ones. Only the rest is a grade, paint or a look.
+
+A key may also be a corrected draft, which shows the things as they are in the result.
+"""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+
+import cv2
+import numpy as np
+from jaxtyping import Bool
+
+from pipeline.editing.grade import LUMA, ColourTable
+from pipeline.editing.keys import GLOBAL_EDIT_SHARE, NOISE, Key, with_margin
+from pipeline.editing.layers import Layer
+from pipeline.editing.splitting import fit_table
+from pipeline.editing.things.effects import Blur, Colour, CutOut, Mattes, Remove
+from pipeline.editing.things.outlines import Mask
+from pipeline.editing.things.pixels import blurred_inside, blurred_outside, tint, with_table
+from pipeline.editing.things.thing import Followed, grown
+from pipeline.io.images.pixels import Picture, as_levels, strength
+
+Where = Bool[np.ndarray, "_ _"]
+
+REACH = 0.02
+"""As a share of the longer side. Changes this near to a thing belong to it, because nobody paints exactly within an outline."""
+EDGE = 2
+"""In pixels. Colours this near to the outline are mixed with the background."""
+COLOURED_SHARE = 0.3
+"""A key gives a thing its colours if it changes this share of it."""
+PAINTED = 24.0
+"""In levels of 255. In a draft, a pixel that differs more from the blurred or coloured thing is paint on it."""
+STILL_THERE = 0.5
+"""If the detail of a key correlates this well with that of its frame, it still shows the thing."""
+
+
+@dataclass
+class Things:
+    """The things of a shot, with what its keys say about them."""
+
+    followed: Sequence[Followed] = ()
+    plates: dict[int, tuple[Picture, Mask]] = field(default_factory=dict)
+    found: dict[int, list[str]] = field(default_factory=dict)
+    """What each key has, for people."""
+    _coloured: dict[str, list[tuple[Key, Where]]] = field(default_factory=dict)
+
+    def layers(self) -> list[Layer]:
+        def doing(action: str) -> list[Followed]:
+            return [thing for thing in self.followed if thing.settings.do == action]
+
+        removed = [thing for thing in doing("remove") if thing.thing.masks]
+        staying = [thing for thing in self.followed if thing.settings.do != "remove" and thing.thing.masks]
+        tables = {thing.name: table for thing in doing("colour") if (table := self.table(thing))}
+        coloured = [thing for thing in self.followed if thing.name in tables]
+        layers = (
+            Mattes(self.followed),
+            Remove(removed, staying, self.plates),
+            Colour(coloured, tables),
+            Blur(doing("blur")),
+            CutOut(doing("cut_out")),
+        )
+        return [layer for layer in layers if layer.things]
+
+    def table(self, thing: Followed) -> ColourTable | None:
+        """Returns None if the colours should come from a key, but no key of this shot gives any."""
+        if thing.settings.colour:
+            return tint(thing.settings.colour, _usual_brightness(thing))
+        return fit_table(self._coloured[thing.name]) if thing.name in self._coloured else None
+
+    def taken_from(self, keys: Mapping[int, Key]) -> dict[int, Key]:
+        """Returns the keys without what belongs to things. Keys that have nothing else are left out."""
+        rest = {t: self._take(t, key) for t, key in keys.items()}
+        return {t: key for t, key in rest.items() if key is keys[t] or key.changed.any()}
+
+    def _take(self, t: int, key: Key) -> Key:
+        things = [thing for thing in self.followed if thing.is_active(t) and thing.settings.do in ("remove", "colour", "blur")]
+        areas = {thing: area for thing in things if (area := ~thing.mask(t) if thing.settings.invert else thing.mask(t)).any()}
+        if not areas:
+            return key
+        near = {thing: grown(area, REACH * max(area.shape)) > 0 for thing, area in areas.items()}
+        grade = _grade_outside(key, np.any([*near.values()], axis=0))
+        plain = replace(key, source=as_levels(grade(key.source))) if grade else key
+        taken = np.zeros(key.changed.shape, bool)
+        for thing, area in areas.items():
+            if thing.settings.do == "remove":
+                taken |= near[thing] & self._take_plate(t, plain, thing=thing, near=near[thing], grade=grade)
+            elif thing.settings.do == "colour" and not thing.settings.colour:
+                taken |= near[thing] & self._take_colours(t, plain, thing=thing, area=area)
+            else:
+                taken |= near[thing] & self._drafted(t, plain, thing=thing, area=area)
+        if not taken.any():
+            return key
+        edited = np.where(taken[..., None], plain.source, key.edited)
+        return replace(key, edited=edited, changed=key.changed if grade else with_margin((edited != key.source).any(axis=-1)))
+
+    def _take_plate(self, t: int, key: Key, *, thing: Followed, near: Where, grade: ColourTable | None) -> bool:
+        gap = REACH * max(near.shape) / 2
+        painted = ~grown(~grown(255 * (_changed(key) & near).astype(np.uint8), gap), gap - 1)  # closes the gaps in it
+        on_thing = (painted > 0) & (thing.mask(t) > 0)
+        if not on_thing.any() or _same_detail(key, on_thing) > STILL_THERE:
+            return False
+        picture = key.edited.copy()
+        if grade:  # the background is filled in below the grade
+            picture[near] = grade.inverse(picture[near][:, None], start=picture[near][:, None])[:, 0]
+        earlier, where = self.plates.get(t, (picture, painted))
+        self.plates[t] = np.where(near[..., None], picture, earlier), painted | where
+        self.found.setdefault(t, []).append(f"what is behind {thing.name}")
+        return True
+
+    def _take_colours(self, t: int, key: Key, *, thing: Followed, area: Mask) -> bool:
+        inside = _core(area, EDGE)
+        if _changed(key)[inside].mean() < COLOURED_SHARE:
+            return False
+        self._coloured.setdefault(thing.name, []).append((key, inside))
+        self.found.setdefault(t, []).append(f"the colours of {'everything but ' * thing.settings.invert}{thing.name}")
+        return True
+
+    def _drafted(self, t: int, key: Key, *, thing: Followed, area: Mask) -> Where:
+        """Returns the pixels that show the blur or the colour of the settings."""
+        if thing.settings.do == "colour" and (table := self.table(thing)):
+            expected = with_table(key.source, table, area)
+        else:
+            expected = blurred_outside(key.source, ~area) if thing.settings.invert else blurred_inside(key.source, area, thing.largest_area)
+        to_expected, to_source = (strength(cv2.absdiff(key.edited, rgb)) for rgb in (expected, key.source))
+        if np.median(to_expected[area > 0]) >= np.median(to_source[area > 0]):
+            return np.zeros(area.shape, bool)
+        return ~(_core(area, REACH * max(area.shape) / 2) & (to_expected > PAINTED))
+
+
+def _grade_outside(key: Key, near_things: Where) -> ColourTable | None:
+    """Returns the table that comes nearest to a key that changes the whole picture."""
+    if near_things.all() or (key.changed[~near_things] > 0).mean() <= GLOBAL_EDIT_SHARE:
+        return None
+    return fit_table([(key, ~near_things)])
+
+
+def _changed(key: Key) -> Where:
+    return cv2.absdiff(key.edited, key.source).max(axis=-1) > NOISE
+
+
+def _core(area: Mask, pixels: float) -> Where:
+    """Returns the area without its edge, or all of it if it is too thin."""
+    core = grown(~area, pixels) == 0
+    return core if core.any() else area > 0
+
+
+def _same_detail(key: Key, where: Where) -> float:
+    """Returns the correlation of the fine detail before and after the edit."""
+    greys = (cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY).astype(np.float32) for rgb in (key.source, key.edited))
+    before, after = ((grey - cv2.GaussianBlur(grey, (0, 0), 3))[where] for grey in greys)
+    return float(before @ after / (np.linalg.norm(before) * np.linalg.norm(after) + 1))
+
+
+def _usual_brightness(thing: Followed) -> float:
+    """Of what is coloured, in the frame of the first mask that is not empty. It is the same for all frames, so that nothing flickers."""
+    t = next((t for t, mask in thing.thing.masks.items() if mask.any()), None)
+    if t is None:
+        return 128.0
+    where = (thing.mask(t) > 0) != thing.settings.invert
+    return float(np.median(thing.shot.frame(t)[where] @ LUMA)) if where.any() else 128.0

@@ -1,0 +1,48 @@
+"""Reads masks as people save them: white on black, or opaque on transparent, with the number of their frame in their name."""
+
+from collections.abc import Iterable
+from pathlib import Path
+
+import numpy as np
+
+from pipeline.editing.key_files import MOST_STRETCHED, likeliest_numbers
+from pipeline.editing.things.outlines import Mask
+from pipeline.errors import InputError
+from pipeline.io import images
+from pipeline.io.images.pixels import as_levels, resized
+from pipeline.io.recording import Recording
+
+NOISE = 24
+"""In levels of 255. Compression changes black and white by less."""
+MOST_GREY = 0.3
+"""A picture in which a larger share is neither black nor white is no mask."""
+
+
+def read_masks(files: Iterable[Path], recording: Recording) -> dict[int, Mask]:
+    """Returns the masks of one thing by their frame. No file is left out, because that could leave a face in the picture."""
+    found, numbers = dict[int, Path](), recording.numbers
+    for file in files:
+        number = next(iter(likeliest_numbers(file.name)), None)
+        if number is None or number not in numbers:
+            example = f"mask_{numbers[0]:04d}{file.suffix}"
+            raise InputError(f"{file} needs the number of its frame in its name, {numbers[0]} to {numbers[-1]}: rename it, as in {example}")
+        if (t := numbers.index(number)) in found:
+            raise InputError(f"{found[t]} and {file} are both masks of frame {number}: remove one, or give each thing its own folder")
+        found[t] = file
+    return {t: read_mask(file, recording.size) for t, file in sorted(found.items())}
+
+
+def read_mask(path: Path, size: tuple[int, int]) -> Mask:
+    """`size`: the width and height of the footage. The file may have another size of the same shape."""
+    rgb, alpha = images.read_layer(path, use_profile=False)
+    mask = alpha if alpha is not None and alpha.min() < 255 else rgb.max(axis=-1)
+    height, width = mask.shape
+    if abs(width * size[1] / (height * size[0]) - 1) > MOST_STRETCHED:
+        raise InputError(f"{path} is {width}x{height}, but the frames are {size[0]}x{size[1]}: save the mask without cropping it")
+    if images.is_lossy(path):
+        mask = as_levels((mask - np.float32(NOISE)) * 255 / (255 - 2 * NOISE))
+    if mask.any():  # labelling tools write 1, or a dark colour, in place of white
+        mask = as_levels(mask * np.float32(255 / mask.max()))
+    if ((mask > NOISE) & (mask < 255 - NOISE)).mean() > MOST_GREY:
+        raise InputError(f"{path} is a picture, and no mask: make the thing white and all else black, or all else transparent")
+    return resized(mask, size)
