@@ -35,7 +35,7 @@ class Weights:
     def conv(self, x: Float[Tensor, "h w c"], stride: int = 1, *, padding: int = 0, groups: int = 1) -> Float[Tensor, "y x d"]:
         return channels_last(F.conv2d(channels_first(x), self["weight"], self["bias"], stride, padding, groups=groups))
 
-    def upconv(self, x: Float[Tensor, "h w c"]) -> Float[Tensor, "2*h 2*w d"]:
+    def upconv(self, x: Float[Tensor, "h w c"]) -> Float[Tensor, "y x d"]:
         return channels_last(F.conv_transpose2d(channels_first(x), self["weight"], self["bias"], stride=2))
 
     def norm(self, x: Float[Tensor, "*tokens c"], eps: float = 1e-6) -> Float[Tensor, "*tokens c"]:
@@ -63,7 +63,7 @@ def channels_last(x: Float[Tensor, "1 c h w"]) -> Float[Tensor, "h w c"]:
     return x[0].permute(1, 2, 0)
 
 
-def pooled(x: Float[Tensor, "h w c"]) -> Float[Tensor, "h//2 w//2 c"]:
+def pooled(x: Float[Tensor, "h w c"]) -> Float[Tensor, "y x c"]:
     return channels_last(F.max_pool2d(channels_first(x), 2))
 
 
@@ -92,13 +92,13 @@ def angles(positions: Float[Tensor, "*tokens"], count: int) -> Float[Tensor, "*t
 
 
 @lru_cache(maxsize=4)
-def sine_positions(side: int, channels: int, device: str) -> Float[Tensor, "side*side channels"]:
+def sine_positions(side: int, channels: int, device: str) -> Float[Tensor, "n channels"]:
     turned = angles((grid(side, side, device).flip(2) + 1) * (2 * math.pi / side), channels // 4)
     return torch.stack([turned.sin(), turned.cos()], dim=-1).view(-1, channels)
 
 
 @lru_cache(maxsize=2)
-def rotations(side: int, device: str) -> Complex[Tensor, "side*side 128"]:
+def rotations(side: int, device: str) -> Complex[Tensor, "n 128"]:
     """The rotary position encoding (RoPE) of the memory attention."""
     turned = angles(grid(side, side, device), 64).view(-1, 128)
     return torch.complex(turned.cos(), turned.sin())
