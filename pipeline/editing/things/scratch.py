@@ -1,0 +1,89 @@
+"""Keeps what is known about each frame on disk, so that memory does not grow with the length of a shot."""
+
+import pickle
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Generic, TypeVar
+
+import cv2
+import numpy as np
+from jaxtyping import Float32
+from numcodecs.blosc import Blosc
+
+from pipeline.editing.things.inpainting import Area
+from pipeline.editing.things.source_map import NOWHERE, sampled
+from pipeline.io.images.pixels import Picture
+from pipeline.warping import Flow
+
+T = TypeVar("T")
+
+CODEC = Blosc(cname="lz4", clevel=1, shuffle=Blosc.NOSHUFFLE)
+ROW = 256
+"""Points are sampled in rows of this length, because OpenCV limits the sides of an image."""
+
+
+@dataclass(frozen=True)
+class Box:
+    """In pixels. The right and bottom edges are not part of it."""
+
+    left: int
+    top: int
+    right: int
+    bottom: int
+
+    @classmethod
+    def around(cls, area: Area, margin: int) -> "Box":
+        x, y, width, height = cv2.boundingRect(area.view(np.uint8))
+        right, bottom = min(x + width + margin, area.shape[1]), min(y + height + margin, area.shape[0])
+        return cls(max(x - margin, 0), max(y - margin, 0), right, bottom)
+
+    @property
+    def slices(self) -> tuple[slice, slice]:
+        return slice(self.top, self.bottom), slice(self.left, self.right)
+
+
+class PerFrame(Generic[T]):
+    """Like a dict from frame numbers to values, in a new private folder."""
+
+    def __init__(self, folder: Path) -> None:
+        folder.mkdir()
+        self._folder = folder
+
+    def __setitem__(self, t: int, value: T) -> None:
+        (self._folder / str(t)).write_bytes(CODEC.encode(pickle.dumps(value)))
+
+    def __getitem__(self, t: int) -> T:
+        return pickle.loads(CODEC.decode((self._folder / str(t)).read_bytes()))
+
+    def __contains__(self, t: int) -> bool:
+        return (self._folder / str(t)).exists()
+
+
+class Crops:
+    """A part of each frame at full size. Only the pixels that are asked for are read."""
+
+    def __init__(self, folder: Path) -> None:
+        folder.mkdir()
+        self._folder = folder
+        self._boxes: dict[int, Box] = {}
+        self._lights: dict[int, np.ndarray] = {}
+
+    def add(self, t: int, crop: Picture, *, box: Box, light: Float32[np.ndarray, "3"]) -> None:
+        crop.tofile(self._folder / str(t))
+        self._boxes[t], self._lights[t] = box, light
+
+    def colours(self, frame: np.ndarray, points: Flow, light: Float32[np.ndarray, "3"]) -> Float32[np.ndarray, "_ _ 3"]:
+        """Samples each point in its own frame, and brings it into this light. Points whose frame is NOWHERE are black."""
+        colours = np.zeros((frame.size, 3), np.float32)
+        wanted = np.flatnonzero(frame != NOWHERE)
+        wanted = wanted[np.argsort(frame.ravel()[wanted], kind="stable")]
+        numbers, starts = np.unique(frame.ravel()[wanted], return_index=True)
+        for t, group in zip(numbers.astype(int), np.split(wanted, starts)[1:], strict=True):
+            colours[group] = self._sample(t, points.reshape(-1, 2)[group]) * (light / self._lights[t])
+        return colours.reshape(*frame.shape, 3)
+
+    def _sample(self, t: int, points: np.ndarray) -> np.ndarray:
+        box = self._boxes[t]
+        crop = np.memmap(self._folder / str(t), np.uint8, "r", shape=(box.bottom - box.top, box.right - box.left, 3))
+        rows = np.resize(points - np.array([box.left, box.top], np.float32), (-(-len(points) // ROW), ROW, 2))
+        return sampled(crop, rows, cv2.INTER_CUBIC).reshape(-1, 3)[: len(points)]

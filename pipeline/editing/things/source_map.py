@@ -1,0 +1,126 @@
+"""For each pixel of a small frame: which other frame last showed its background, and where.
+
+Positions are carried from frame to frame, not colours. So each colour is sampled once, and no blur builds up.
+"""
+
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
+
+import cv2
+import numpy as np
+from jaxtyping import Float32
+
+from pipeline.editing.things.background_motion import stays_inside
+from pipeline.editing.things.inpainting import Area, Colours, distance_to, grown
+from pipeline.io.images.pixels import Picture, strength
+from pipeline.warping import Flow, pixel_grid, warped
+
+NOWHERE = -1
+DIFFERENT = 14.0
+"""In levels. A pixel that is this far from all known colours around it shows something else."""
+SHADOW = 0.8
+"""A shadow leaves less than this share of the brightness."""
+SHADOW_REACH = 0.6
+"""Shadows are looked for within this many times the thing's size, which is the root of its area."""
+
+
+@dataclass(frozen=True)
+class SourceMap:
+    frame: Float32[np.ndarray, "h w"]
+    """The number of the source frame, or NOWHERE."""
+    offset: Flow
+    """Leads to the same point in the source frame."""
+    doubtful: Area
+    """The source may show a shadow or a moving thing: nothing has confirmed it."""
+    rounding: Flow
+    """Frame numbers move by whole pixels. This is the rest, without which they would stay behind in a slow pan."""
+
+    @classmethod
+    def empty(cls, height: int, width: int) -> "SourceMap":
+        zero = np.zeros((height, width, 2), np.float32)
+        return cls(np.full((height, width), NOWHERE, np.float32), zero, np.zeros((height, width), bool), zero)
+
+    @property
+    def found(self) -> Area:
+        return self.frame != NOWHERE
+
+    def carried(self, flow: Flow) -> "SourceMap":
+        """Returns the map of a neighbouring frame, whose flow leads to this one."""
+        whole = np.rint(flow - warped(self.rounding, flow, cv2.INTER_NEAREST))
+        rounding = whole - flow + warped(self.rounding, whole, cv2.INTER_NEAREST)
+        frame, offset = self.at(flow + pixel_grid(*self.frame.shape), nearest=whole + pixel_grid(*self.frame.shape))
+        frame[~stays_inside(whole)] = NOWHERE
+        doubtful = warped(self.doubtful.astype(np.uint8), whole, cv2.INTER_NEAREST) > 0
+        return SourceMap(frame, offset + flow, doubtful, rounding.clip(-1, 1))
+
+    def at(self, points: Flow, nearest: Flow) -> tuple[np.ndarray, Flow]:
+        """Returns the frame at the `nearest` pixels, and the offset at the points. Offsets to different frames are never mixed."""
+        frame = sampled(self.frame, nearest, cv2.INTER_NEAREST)
+        mixed = np.abs(sampled(self.frame, points, cv2.INTER_LINEAR) - frame) > 1e-3
+        offset = sampled(self.offset, points, cv2.INTER_LINEAR)
+        return frame, _replaced(offset, sampled(self.offset, nearest, cv2.INTER_NEAREST), mixed)
+
+    def with_source(self, t: int, area: Area, doubtful: Area) -> "SourceMap":
+        """In the area, the map's own frame t becomes the source."""
+        zero = np.zeros_like(self.offset)
+        frame = np.where(area, np.float32(t), self.frame)
+        doubtful = np.where(area, doubtful, self.doubtful)
+        return SourceMap(frame, _replaced(self.offset, zero, area), doubtful, _replaced(self.rounding, zero, area))
+
+    def only(self, area: Area) -> "SourceMap":
+        """Forgets all else, and the rounding. The result compresses well."""
+        zero = np.zeros_like(self.offset)
+        return SourceMap(np.where(area, self.frame, np.float32(NOWHERE)), _replaced(zero, self.offset, area), self.doubtful & area, zero)
+
+
+@dataclass(frozen=True)
+class View:
+    """A small frame."""
+
+    rgb: Picture
+    hole: Area
+    hidden: Area
+    """The hole and other marked things, except where a plate shows the background."""
+    painted: Area
+    moving: Area
+    light: Float32[np.ndarray, "3"]
+    """How many times brighter it is than the first frame."""
+
+
+def sweep(steps: Iterable[tuple[int, View, Flow]]) -> Iterator[tuple[int, SourceMap]]:
+    """Yields what the frames before each frame know of its background. Each step's flow leads to the step before."""
+    sources: SourceMap | None = None
+    for t, view, flow in steps:
+        colours = view.rgb.astype(np.float32)
+        if sources is None:
+            sources, known, light = SourceMap.empty(*view.hole.shape), colours, view.light
+        else:
+            sources = sources.carried(flow)
+        known = cv2.transform(warped(known, flow), np.diag(view.light / light))
+        yield t, sources
+        usable, doubtful = _judge(view, known, sources)
+        sources = sources.with_source(t, usable, doubtful)
+        known, light = _replaced(known, colours, usable | ~sources.found), view.light
+
+
+def _judge(view: View, known: Colours, sources: SourceMap) -> tuple[Area, Area]:
+    """Returns where a frame shows the background, and where that is doubtful. `known` is the background as it was last seen."""
+    colours = view.rgb.astype(np.float32)
+    darkest, brightest = cv2.erode(known, np.ones((3, 3))), cv2.dilate(known, np.ones((3, 3)))
+    differs = sources.found & (strength(cv2.blur(colours - cv2.min(cv2.max(colours, darkest), brightest), (3, 3))) > DIFFERENT)
+    near = distance_to(view.hole) < SHADOW_REACH * np.sqrt(view.hole.sum())
+    shadow = near & sources.found & ~view.hidden & (cv2.blur(colours[..., 1], (3, 3)) < SHADOW * darkest[..., 1] - 2)
+    shadow = cv2.morphologyEx(shadow.astype(np.uint8), cv2.MORPH_OPEN, np.ones((3, 3))) > 0
+    intruder = grown(shadow, 4) | grown(differs & view.moving, 3)
+    usable = view.painted | ~(view.hidden | (intruder & sources.found))
+    confirmed = sources.found & ~sources.doubtful & ~differs
+    return usable, (near | view.moving) & ~confirmed & ~view.painted
+
+
+def sampled(image: np.ndarray, points: Flow, interpolation: int) -> np.ndarray:
+    return cv2.remap(image, points, None, interpolation, borderMode=cv2.BORDER_REPLICATE)  # type: ignore[call-overload]
+
+
+def _replaced(image: np.ndarray, other: np.ndarray, area: Area) -> np.ndarray:
+    """Like np.where, which is several times slower with channels."""
+    return cv2.copyTo(other, area.view(np.uint8), image.copy())
