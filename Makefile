@@ -8,7 +8,7 @@ export DO_NOT_TRACK = 1
 unexport PYTHONDONTWRITEBYTECODE  # without compiled files, each stage would compile its imports again
 
 .DEFAULT_GOAL := help
-.PHONY: help install demo demo-edit demo-portrait demo-face demo-person tables train-demo pretrained smoke camvid test test-slow test-all check format server test-detectron2 gpu-check release-hashes
+.PHONY: help install demo demo-edit demo-remove demo-portrait demo-face demo-person tables train-demo pretrained smoke camvid test test-slow test-all check format server test-detectron2 gpu-check release-hashes
 
 help:  ## list the targets
 	@grep -E '^[a-z0-9-]+:.*##' Makefile | sed -E 's/:.*## /\t/' | expand -t 18
@@ -29,6 +29,9 @@ demo: install  ## run the whole pipeline on rendered streets: reports/sample-str
 
 demo-edit: install  ## colour a grey video from three coloured frames, in minutes: reports/demo-edit/index.html
 	@vid2vid demo-edit
+
+demo-remove: install  ## remove a walking woman from a video, with one mask: reports/demo-remove/index.html
+	@vid2vid demo-remove
 
 demo-portrait: install  ## make a portrait, as sharp as its real video, in minutes: reports/demo-portrait/index.html
 	@vid2vid demo-portrait

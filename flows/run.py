@@ -43,7 +43,9 @@ def run(dataset: str, stage: str = "report", path: Path | None = None) -> int:
     if status == 0 and page.is_file():
         if stage == "report" and load(paths.PARAMS).entry(dataset).segmentation.backend:
             print(f"\nTo draw on the labels: vid2vid play {dataset}", end="")
-        if (result := page.with_name("result.mp4")).is_file():
+        if (warnings := paths.warnings(page.parent)).is_file():
+            print("\nPlease check:", *warnings.read_text(encoding="utf-8").splitlines(), sep="\n  ")
+        if result := next(filter(Path.is_file, map(page.with_name, ("result.mov", "result.mp4"))), None):
             print(f"\nThe result is {result}", end="")
         print(f"\nOpen this page in a browser: {page.resolve().as_uri()}")
     return status

@@ -60,6 +60,7 @@ def _add_pipeline(commands: Any) -> None:
     for name, dataset, help in (
         ("demo", "sample-street", "run the whole pipeline on rendered streets, in minutes"),
         ("demo-edit", "demo-edit", "colour a grey video from three coloured frames, in minutes"),
+        ("demo-remove", "demo-remove", "remove a walking woman from a video, with one mask"),
         ("demo-portrait", "demo-portrait", "make a portrait, as sharp as its real video, in minutes"),
         ("demo-face", "demo-face", "learn a face from a real video, in minutes"),
         ("demo-person", "demo-person", "learn a walking person from a real video, in minutes"),
@@ -106,6 +107,9 @@ def _add_data_sets(commands: Any) -> None:
     )
     what.add_argument("--like", metavar="ENTRY", help="copy the settings of this entry of params.yaml: see `catalog`")
     new.add_argument("--edited", type=Path, metavar="PATH", help="for an edit: a folder of edited frames, or the whole edited video")
+    for option, what_is_done in (("--remove", "remove"), ("--cut-out", "cut out"), ("--blur", "blur")):
+        about = f"for an edit: {what_is_done} the thing in this mask, or folder of masks; may be repeated"
+        new.add_argument(option, type=Path, action="append", default=[], metavar="MASK", help=about)
     new.add_argument("--quick", action="store_true", help="train only briefly, for a first result")
     new.add_argument(
         "--weights-from",

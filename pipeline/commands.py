@@ -41,8 +41,18 @@ def catalog() -> None:
 
 
 def new(
-    name: str, path: Path | None, task: Any, like: str | None, quick: bool, weights_from: str | None, edited: Path | None = None
+    name: str,
+    path: Path | None,
+    task: Any,
+    like: str | None,
+    quick: bool,
+    weights_from: str | None,
+    edited: Path | None = None,
+    **masks: list[Path],
 ) -> None:
+    """`masks`: the files of --remove, --cut-out and --blur."""
+    if any(masks.values()) and task != "edit":
+        raise InputError("--remove, --cut-out and --blur only work with --task edit")
     if (edited and task != "edit") or (weights_from and task in ("edit", "portrait")):
         raise InputError("--edited only works with --task edit, and --weights-from only with --task street or --like")
     if like and quick:
@@ -53,7 +63,7 @@ def new(
         new_from_footage.use_gpu()
         print(f"{paths.PARAMS} has {name} now.")
     elif path and task == "edit":
-        new_edit.run(name, path, edited, quick=quick)
+        new_edit.run(name, path, edited, quick=quick, masks=masks)
         if not quick:
             new_from_footage.use_gpu()
     elif path and task == "portrait":

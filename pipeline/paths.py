@@ -73,6 +73,16 @@ def keys(dataset: str) -> Path:
     return DATA / f"{dataset}.keys"
 
 
+def things(dataset: str) -> Path:
+    """A folder of masks for each thing."""
+    return DATA / f"{dataset}.things"
+
+
+def warnings(report: Path) -> Path:
+    """What people must check in the result. `vid2vid run` prints it, also if nothing was out of date."""
+    return report / "please-check.txt"
+
+
 def clip_list(dataset: str) -> Path:
     """All clips of a data set, for the user and git. The stages read the manifest instead."""
     return DATA / f"{dataset}.clips.csv"

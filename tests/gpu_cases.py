@@ -10,6 +10,7 @@ from graphlib import TopologicalSorter
 from pathlib import Path
 from typing import Any
 
+import numpy as np
 import torch
 from torchvision import models
 
@@ -59,6 +60,13 @@ def street_video() -> None:
 def street_key() -> None:
     street_video()
     visualize.save(Path("keys/0.png"), 255 - next(video.frames(Path("street.mp4"))))
+
+
+def street_mask() -> None:
+    street_video()
+    mask = np.zeros((64, 128, 3), np.uint8)
+    mask[20:50, 40:90] = 255
+    visualize.save(Path("marked.things/car/0.png"), mask)
 
 
 def maskrcnn() -> torch.nn.Module:
@@ -135,6 +143,16 @@ CASES = {
         },
         ["synthesize --model edit --video street.mp4 --out edit.mp4"],
         prepare=street_key,
+    ),
+    "things": Case(
+        ["synthesize"],
+        {
+            "source": {"kind": "edit", "path": "street.mp4", "keys": "marked.keys", "truth": None, "things": {"car": "blur"}}
+            | {"truth_keys": 1, "frames_per_second": 25, "scene_threshold": None},
+            **{stage: {"backend": None} for stage in ("segmentation", "instances", "optical_flow")},
+            "train": recipes.QUICK_EDIT.train,
+        },
+        prepare=street_mask,
     ),
     "portrait": Case(
         ["train", "synthesize"],

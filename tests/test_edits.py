@@ -65,7 +65,7 @@ def test_one_key_edits_its_shot_and_no_other(project, capsys):
     main(["synthesize", "--model", "model", "--video", "shot.mp4", "--out", "out.mov"])
     assert len(list(model.generate(SECOND[:2]))) == 2
     said = capsys.readouterr().err
-    assert "1 of the 1 keys are used, at frames 3" in said and "the network alone applies the look" in said
+    assert "keys that are used: 1 of 1, in frames 3" in said and "the network alone applies the look" in said
 
     before = {file: file.read_bytes() for file in paths.keys("shot").iterdir()}
     main(["keys", "shot", "--add", "2", "--frame", "10"])

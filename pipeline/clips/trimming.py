@@ -10,9 +10,9 @@ from jaxtyping import Bool, Float, Integer, UInt8
 
 from pipeline import params
 from pipeline.clips.fit import fit
-from pipeline.clips.frame_gaps import format_frames
 from pipeline.clips.sources import Bars, Box, Footage, Item
 from pipeline.errors import InputError
+from pipeline.frame_lists import format_frames
 from pipeline.progress import notice, track
 
 BLACK, LIT = 20, 8

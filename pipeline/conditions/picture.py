@@ -7,6 +7,7 @@ import numpy as np
 from pipeline import params, paths
 from pipeline.conditions import condition
 from pipeline.conditions.transform import Transform
+from pipeline.errors import InputError
 from pipeline.io.images.pixels import Picture
 
 
@@ -28,8 +29,13 @@ class InputVideo(condition.Condition):
         return {}
 
     def training_statistics(self, dataset: str, source: params.Source) -> condition.TrainingStatistics:
-        """The keys that somebody has edited, at the size of the footage. A pair of videos has none."""
+        """The keys that somebody has edited, at the size of the footage, and the things. A pair of videos has none."""
         from pipeline.clips import edit_parts  # slow to import
         from pipeline.editing.keys import as_arrays
 
-        return as_arrays(edit_parts.all_keys(paths.stage(dataset, "clips")))
+        clips = paths.stage(dataset, "clips")
+        marked = edit_parts.marked_footage(clips)
+        stored = {thing.name: thing.settings for thing in marked.things} if marked else {}
+        if isinstance(source, params.Edit) and source.things != stored:  # or a face that has been added would stay as it is
+            raise InputError(f"the things of {dataset} have changed since its last run: run `vid2vid run {dataset}` first")
+        return as_arrays(edit_parts.all_keys(clips)) | (marked.as_arrays() if marked else {})

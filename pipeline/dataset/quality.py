@@ -8,8 +8,8 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any
 
-from pipeline.clips.frame_gaps import format_frames, runs
 from pipeline.dataset.quality_metrics import broken_objects, changed_labels
+from pipeline.frame_lists import format_frames, runs
 from pipeline.io import arrays
 from pipeline.io.arrays import CONFIDENT
 

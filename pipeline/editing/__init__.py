@@ -15,5 +15,5 @@ grade.py   a table of colours.
 paint.py   each painted place is followed as a piece of surface (surface.py) by a mesh (mesh.py), and drawn on it (decal.py).
 things/    what is marked by masks. It is followed by its outline, and removed, coloured, blurred or cut out.
 
-recognition.py finds the frames of keys and masks in another copy of the footage. training_need.py says where the network should be trained most.
+recognition.py finds the frames of keys in another copy of the footage. training_need.py says where the network should be trained most.
 """

@@ -239,7 +239,7 @@ class Decal:
         """Returns opacity * visible * (exp(light) * premultiplied paint - alpha * below) for a box of the frame."""
         paint = self.taken(self.premultiplied, points, scale=scale)
         change = np.exp(self._light(t, points)) * paint[..., :3] - paint[..., 3:] * (frame.rgb[box].astype(np.float32) + BLACK)
-        return change * (self.at("opacity", t) * self.visible(t, frame.filmed[box], points, scale))[..., None]
+        return change * (self.at("opacity", t) * self.visible(t, frame.scene[box], points, scale))[..., None]
 
     def _light(self, t: int, points: Points) -> Colours:
         light, shade = (self.patch.at(self.at(name, t).astype(np.float32), points) for name in ("light", "shadow"))

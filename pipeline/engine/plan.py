@@ -140,13 +140,15 @@ def job_maker(stage: Stage, dataset: str, all_params: Params, store: Store) -> M
     chosen = [backends.module_of(section) for section in sections.values() if isinstance(section, params.Backend) and section.backend]
     if stage.per == "item":
         chosen = [f"pipeline.clips.sources.{entry.source.kind}"]
-    modules = fingerprint.reached_modules(stage.module, *chosen)
+    follows_things = params.has_things(entry.source) and stage.name in ("clips", "synthesize")
+    modules = fingerprint.reached_modules(stage.module, *chosen, *(["pipeline.editing.things.sam_tracker"] if follows_things else []))
     edited, libraries = fingerprint.edited(modules), fingerprint.library_versions(modules)
     installed, of_project = (  # parts of the key
         version_in_key(stage.name, chosen[0].split(".")[-1] if chosen else "", number)
         for number in (stage.version, all_params.version(stage.name, stage.version))
     )
-    threads, uses_torch = machine.threads if stage.per == "dataset" else 1, "torch" in installed.get("libraries", libraries)
+    threads = machine.threads if stage.per == "dataset" or follows_things else 1
+    uses_torch = "torch" in installed.get("libraries", libraries)
     shared = {
         "format": paths.VERSION,
         "stage": stage.name,

@@ -29,7 +29,7 @@ def score(clips: list[Path], synthesize: Path, root: Path) -> dict[str, Any]:
     measured = defaultdict[tuple[str, str], list[float]](list)  # by method and name
     before: dict[str, Picture] = {}
     for t, videos in track(ahead(_frames(parts, synthesize, root)), "scores", len(coverage)):
-        if REAL in videos and min(abs(t - key) for key in keys) > NEAR_KEY:
+        if REAL in videos and all(abs(t - key) > NEAR_KEY for key in keys):
             for method, rgb in videos.items():
                 measured[method, "squared_error"].append(cv2.norm(rgb, videos[REAL], cv2.NORM_L2SQR) / rgb.size / 255**2)
         size = fitting_size(videos[UNEDITED].shape[1::-1], warping.SIDE)

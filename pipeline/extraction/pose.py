@@ -17,10 +17,11 @@ from jaxtyping import Float, Float32, UInt8
 
 from pipeline import params, progress
 from pipeline.clips import scene_cuts
-from pipeline.clips.frame_gaps import refuse_gaps, runs
+from pipeline.clips.frame_gaps import refuse_gaps
 from pipeline.clips.tracking import track
 from pipeline.extraction import backends
 from pipeline.extraction.backends.pose import Person, Poses
+from pipeline.frame_lists import runs
 from pipeline.io import arrays
 from pipeline.io.keypoints import BODY, POINTS
 from pipeline.prefetch import ahead, behind

@@ -45,7 +45,8 @@ class Section(BaseModel):
 class Machine(Section):
     device: Literal["cpu", "cuda"]
     threads: Annotated[int, Field(gt=0, le=1024)]
-    """CPU threads of stages that process the whole data set at once, such as training. Other stages use one thread per worker."""
+    """CPU threads of stages that process the whole data set at once, such as training, and for following things.
+    Other stages use one thread per worker."""
     devices: Count
     """Number of GPUs to train on. Each batch is split between them. For several machines see docs/guide/gpu-and-servers.md."""
     workers: Count

@@ -3,6 +3,7 @@
 from dataclasses import dataclass
 from itertools import islice
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Literal
 
 import cv2
@@ -10,6 +11,7 @@ import cv2
 from pipeline import paths, visualize, weights
 from pipeline.io import video
 from pipeline.io.images.pixels import resized
+from pipeline.io.recording import frame_at
 from pipeline.params.file import load
 from pipeline.project import new_edit, new_from_footage, new_portrait
 
@@ -30,10 +32,14 @@ class Demo:
 
 DEMOS = {
     "demo-edit": Demo("edit", "demo-person", range(55, 155), slice(None), slice(None), (960, 540)),
+    "demo-remove": Demo("edit", "demo-person", range(55, 155), slice(None), slice(None), (960, 540)),
     "demo-portrait": Demo("portrait", "demo-face", range(388), slice(None), slice(None)),
     "demo-face": Demo("face", "demo-face", range(230, 388), slice(0, 360), slice(0, 640)),
     "demo-person": Demo("person", "demo-person", range(55, 174), slice(500, 970), slice(0, 1500)),
 }
+
+
+MARKED_FRAME, CLICKS_ON_WOMAN = 50, [(535.0, 350.0, True), (522.0, 440.0, True)]
 
 
 def add_missing(name: str) -> None:
@@ -48,6 +54,8 @@ def add_missing(name: str) -> None:
         video.write_mp4(path, scaled, video.properties(source).frames_per_second, crf=18)
     if name in load(paths.PARAMS).datasets():
         return
+    if name == "demo-remove":
+        return _add_removal(name, path)
     if demo.task == "edit":
         return _add_colouring(name, path)
     if demo.task == "portrait":
@@ -63,3 +71,14 @@ def _add_colouring(name: str, path: Path) -> None:
     for t in (round(place * (len(coloured) - 1)) for place in new_edit.PLACES):
         visualize.save(paths.keys(name) / f"frame_{t:04d}.png", next(coloured.read(range(t, t + 1))))
     new_edit.run(name, grey, paths.keys(name), quick=True, truth=path)
+
+
+def _add_removal(name: str, path: Path) -> None:
+    """SAM 2 makes the one mask from two clicks."""
+    from pipeline.editing.things.sam import Selector  # imports torch
+
+    mask = Selector(frame_at(video.Video(path), MARKED_FRAME))(CLICKS_ON_WOMAN)
+    with TemporaryDirectory() as folder:
+        file = Path(folder) / f"woman_{MARKED_FRAME:04d}.png"
+        cv2.imwrite(str(file), mask)
+        new_edit.run(name, path, None, quick=True, masks={"remove": [file]})

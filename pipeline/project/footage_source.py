@@ -12,10 +12,10 @@ from PIL import Image
 
 from pipeline import params
 from pipeline.clips import raw_files, trimming
-from pipeline.clips.frame_gaps import format_frames
 from pipeline.clips.sources import Item, items_of, masks, open_item
 from pipeline.clips.sources.videos import rate_to_use, video_files
 from pipeline.errors import InputError
+from pipeline.frame_lists import format_frames
 from pipeline.io.images.files import IMAGES, by_folder
 from pipeline.io.video.files import say_left_out
 from pipeline.params.file import Params

@@ -2,6 +2,7 @@
 
 import json
 import shutil
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -18,7 +19,7 @@ from pipeline.io.recording import USUAL_RATE, FrameFolder, Recording, files_of, 
 from pipeline.io.video.writing import losses
 from pipeline.params.file import load
 from pipeline.progress import notice, track
-from pipeline.project import new_dataset, recipes
+from pipeline.project import new_dataset, new_things, recipes
 
 PLACES = (0.1, 0.5, 0.9)
 """Where the keys of a shot are."""
@@ -27,18 +28,30 @@ SHORT_SHOT = 20
 SCENE_THRESHOLD = 3.0
 
 
-def run(name: str, path: Path, edited: Path | None, *, quick: bool, truth: Path | None = None) -> None:
-    """`edited`: a folder of keys, or all frames after the edit. `truth`: all frames after the edit, only to score the result."""
+def run(
+    name: str, path: Path, edited: Path | None, *, quick: bool, truth: Path | None = None, masks: Mapping[str, Sequence[Path]] | None = None
+) -> None:
+    """`edited`: a folder of keys, or all frames after the edit. `truth`: all frames after the edit, only to score the result.
+
+    `masks`: the masks of things, by what is done with them.
+    """
     new_dataset.require_new(name, load(paths.PARAMS))
     path, edited = _footage_and_edit(path, edited)
     recording = _open(path)
-    for line in losses(recording, is_prores=False):
+    things = new_things.find(masks or {}, recording)
+    if things:
+        outputs.require_new_folder("the folder for the masks", paths.things(name))
+    for line in losses(recording, is_prores=any(thing.do == "cut_out" for thing in things.values())):
         notice(line)
 
     folder: Path | None = paths.keys(name)
-    if edited is None:
+    if edited is None and things:
+        about_keys = f"none; `vid2vid keys {name} --frame NUMBER` writes a frame to paint on"
+    elif edited is None:
         about_keys = _choose_keys(paths.keys(name), recording)
     elif edited.is_file() or _is_edited_throughout(_open(edited), recording):
+        if things:
+            raise InputError(f"--edited {edited} has all frames, but things only mix with keys: leave one of them out")
         require_same_frames(_open(edited), recording)
         folder, truth = None, edited
         about_keys = "the first four fifths of the pair are learned from, and the rest is scored"
@@ -46,11 +59,15 @@ def run(name: str, path: Path, edited: Path | None, *, quick: bool, truth: Path 
         about_keys = _copy_keys(edited, paths.keys(name), recording)
 
     recipe = recipes.QUICK_EDIT if quick else recipes.GOOD_EDIT
-    new_dataset.add(name, _settings(name, _source(path, folder, truth, recipe), recipe, fitting_size(recording.size, recipe.side)))
+    source = _source(path, folder, truth, recipe) | ({"things": {name: thing.do for name, thing in things.items()}} if things else {})
+    about_things = new_things.copy(things, paths.things(name)) if things else ""
+    new_dataset.add(name, _settings(name, source, recipe, fitting_size(recording.size, recipe.side)))
     rate = f"; its rate is source.frames_per_second, now {USUAL_RATE}" if isinstance(recording, FrameFolder) else ""
     print(f"{paths.PARAMS} has {name} now:")
     print(f"  footage   {len(recording)} frames of {recording.width}x{recording.height}{rate}")
     print(f"  keys      {about_keys}")
+    if things:
+        return print(f"  things    {about_things}")
     time = recipes.expected_edit_time(recipe, len(recording), recording.size)
     print(f"  time      {time}" + (" for a look, such as colouring; paint and grades need no training" if folder else ""))
 
@@ -145,6 +162,7 @@ def _write_frame(folder: Path, recording: Recording, t: int, result: Picture | N
     file = folder / f"frame_{recording.numbers[t]:04d}.png"
     if not file.exists():
         if result is not None:
+            folder.mkdir(parents=True, exist_ok=True)
             note_draft(folder, result)
         with outputs.replacing(file) as unfinished:
             visualize.save(unfinished, frame_at(recording, t) if result is None else result)
@@ -173,7 +191,7 @@ def keys(dataset: str, add: int, frames: list[int]) -> None:
     source = load(paths.PARAMS).entry(dataset).source
     if not isinstance(source, params.Edit) or not source.keys:
         raise InputError(f"{dataset} has no keys: `vid2vid new VIDEO --task edit` makes a data set with some")
-    folder, recording = params.other_paths(source)["keys"], _open(Path(source.path).expanduser(), accurate=source.accurate_colours)
+    folder, recording = Path(source.keys).expanduser(), _open(Path(source.path).expanduser(), accurate=source.accurate_colours)
     numbers, names = recording.numbers, images_among(raw_files.names(folder))
     if add < 0 or not all(number in numbers for number in frames):
         raise InputError(f"--add must be 0 or more, and --frame one of {numbers[0]} to {numbers[-1]}")
@@ -184,7 +202,7 @@ def keys(dataset: str, add: int, frames: list[int]) -> None:
         if not metrics.is_file():
             raise InputError(f"--add needs a result to see which frames are covered worst: first `vid2vid run {dataset}`, or use --frame")
         coverage = dict(json.loads(metrics.read_text())["coverage"])
-        key_frames = parts[0].attributes["keys"] if (parts := _parts(dataset)) else taken or [0]
+        key_frames = (parts[0].attributes["keys"] if (parts := _parts(dataset)) else taken) or [0]
         waiting = {*taken, *chosen}  # some of them may not be edited yet
         chosen += [t for t in worst_covered(coverage, key_frames, add + len(waiting)) if t not in waiting][:add]
     used = {numbers[t] for part in _parts(dataset)[:1] for t in part.attributes["keys"]}

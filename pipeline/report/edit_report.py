@@ -1,17 +1,21 @@
 """The report of an edit: the whole result, a slider between before and after, and the frames that need a key most."""
 
 import shutil
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
+import numpy as np
 from PIL import Image
 
+from pipeline import paths
 from pipeline.clips.edit_parts import StoredPart
-from pipeline.clips.frame_gaps import format_frames
 from pipeline.editing.keys import transfer_change
 from pipeline.editing.layers import LOST
 from pipeline.editing.parts import worst_covered
+from pipeline.editing.things import warnings
+from pipeline.editing.things.pixels import as_rgba
+from pipeline.frame_lists import format_frames
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture, fitting_size, resized
 from pipeline.io.recording import Recording
@@ -19,6 +23,7 @@ from pipeline.io.video import Video
 from pipeline.io.video.writing import writing_video
 from pipeline.prefetch import ahead, behind
 from pipeline.progress import track
+from pipeline.report import thing_media
 
 SHOWN_SIDE = 1280
 """The footage before the edit and the single frames are shrunk to this size. The result keeps its own."""
@@ -26,15 +31,21 @@ WORST, WELL_COVERED = 4, 0.99
 """The page shows this many frames that need a key most, unless they are covered this well."""
 
 
-def write_media(clips: list[Path], synthesize: Path, root: Path, scores: dict[str, Any], out: Path, crf: int) -> dict[str, Any]:
-    """Writes result.mp4 and the folder `media`. Returns the values for edit_report.html.j2. `clips` are the folders of the parts."""
-    parts = list(map(StoredPart, clips))
+def write_media(clips: list[Path], synthesize: Path, root: Path, scores: dict[str, Any], out: Path, crf: int, name: str) -> dict[str, Any]:
+    """Writes the result, the masks and the folder `media`. Returns the values for edit_report.html.j2.
+
+    `clips` are the folders of the parts, and `name` is that of the data set.
+    """
+    parts, made = list(map(StoredPart, clips)), [arrays.reading(synthesize / clip.name / "frames.zip") for clip in clips]
     attributes, recording, coverage = parts[0].attributes, parts[0].recording(root), dict(scores["coverage"])
     frames, numbers = range(min(coverage), max(coverage) + 1), recording.numbers
-    worst = [] if attributes["is_pair"] else worst_covered(coverage, attributes["keys"], WORST)
-    worst = [t for t in worst if coverage[t] < WELL_COVERED]
-    made = (rgb for clip in clips for rgb in arrays.reading(synthesize / clip.name / "frames.zip")["rgb"])
-    _write_videos(recording, frames, made, out, rate=attributes["frames_per_second"], crf=crf, stills={frames[0], *worst})
+    of_things = thing_media.summary(parts, made, numbers, name)
+    marked = {*attributes["keys"], *(t for thing in of_things["things"] for t in thing["marked"])}
+    worst = [] if attributes["is_pair"] else worst_covered(coverage, marked, WORST)
+    worst = [t for t in worst if coverage[t] < (WELL_COVERED if attributes["keys"] else LOST)]
+    _write_videos(recording, frames, parts, made, out, crf=crf, stills={frames[0], *worst})
+    if of_things["warnings"]:
+        paths.warnings(out).write_text("".join(f"{line}\n" for line in of_things["warnings"]), encoding="utf-8")
 
     def x_of(t: int) -> float:
         """Returns the place of a frame in a curve, from 0 to 100."""
@@ -44,10 +55,15 @@ def write_media(clips: list[Path], synthesize: Path, root: Path, scores: dict[st
         """`values`: pairs of a frame and its coverage."""
         lost = [numbers[t] for t, value in values if value < LOST]
         points = " ".join(f"{x_of(t):.2f},{100 * (1 - value):.1f}" for t, value in values)
-        return {"name": name, "points": points, "lost": format_frames(lost, most=6) if lost and name.startswith("paint") else ""}
+        own = next((thing["marked"] for thing in of_things["things"] if warnings.title(thing["name"]) == name), None)
+        marks = [{"number": numbers[t], "x": x_of(t)} for t in (attributes["keys"] if own is None else own)]
+        said = format_frames(lost, most=6) if name not in ("", "look") else ""
+        return {"name": name, "points": points, "lost": said, "marks": marks, "marked_by": "keys" if own is None else "masks"}
 
     unedited = [part.frames for part in parts if part.attributes["stays"]]
     return {
+        **of_things,
+        "has_alpha": "alpha" in made[0],
         "size": recording.size,
         "first": frames[0],
         "ends": [numbers[frames[0]], numbers[frames[-1]]],
@@ -64,15 +80,19 @@ def write_media(clips: list[Path], synthesize: Path, root: Path, scores: dict[st
 
 
 def _write_videos(
-    recording: Recording, frames: range, made: Iterable[Picture], out: Path, *, rate: str, crf: int, stills: set[int]
+    recording: Recording, frames: range, parts: list[StoredPart], made: list[arrays.Clip], out: Path, *, crf: int, stills: set[int]
 ) -> None:
-    """Writes the result, a smaller copy of the footage, and pictures of both for the frames in `stills`."""
+    """Writes the result, the masks, a smaller copy of the footage with outlines, and pictures of both for the frames in `stills`."""
+    results: Iterable[Picture] = (rgb for file in made for rgb in file["rgb"])
     if isinstance(recording, Video) and not recording.accurate:  # the stages have read the footage too dark
         too_dark = recording.read(frames)
         recording = recording.with_other_reader()
-        made = map(transfer_change, recording.read(frames), too_dark, made)
+        results = map(transfer_change, recording.read(frames), too_dark, results)
     is_whole_video = isinstance(recording, Video) and len(frames) == len(recording)  # of a pair, only the end is edited
-    timing: dict[str, Any] = {"like": recording} if is_whole_video else {"frames_per_second": rate}
+    timing: dict[str, Any] = {"like": recording} if is_whole_video else {"frames_per_second": parts[0].attributes["frames_per_second"]}
+    if "alpha" in made[0]:
+        alphas = (alpha for file in made for alpha in file["alpha"])
+        results = _cutting_out(map(as_rgba, results, alphas), out / "result.mov", {**timing, "like": recording, "crf": crf})
     media, size = out / "media", fitting_size(recording.size, SHOWN_SIDE)
     media.mkdir(exist_ok=True)
     with (
@@ -80,12 +100,23 @@ def _write_videos(
         writing_video(media / "before.mp4", **timing, crf=crf + 4, generated=False, fast=True) as append_before,
         behind(append_before) as append_before_later,
     ):
-        for t, rgb, filmed in zip(track(frames, "result.mp4", len(frames)), ahead(made), ahead(recording.read(frames)), strict=True):
+        streams = ahead(results), ahead(recording.read(frames)), thing_media.mattes(parts, made)
+        for t, rgb, filmed, mattes in zip(track(frames, "result.mp4", len(frames)), *streams, strict=True):
+            before = thing_media.outlined(resized(filmed, size), mattes)
             append_result(rgb)
-            append_before_later(resized(filmed, size))
+            append_before_later(before)
+            thing_media.save_masks(out / "masks", recording.numbers[t], mattes)
             if t in stills:
-                _save(media / f"{t}.before.jpg", resized(filmed, size))
+                _save(media / f"{t}.before.jpg", before)
                 _save(media / f"{t}.after.jpg", resized(rgb, size))
+
+
+def _cutting_out(frames: Iterable[np.ndarray], path: Path, options: dict[str, Any]) -> Iterator[Picture]:
+    """Writes RGBA frames to a video, and yields them on a chessboard."""
+    with writing_video(path, **options) as append:
+        for rgba in frames:
+            append(rgba)
+            yield thing_media.on_chessboard(rgba)
 
 
 def _copy_grades(synthesize: Path, out: Path) -> list[str]:

@@ -53,7 +53,7 @@ def run(
     made = arrays.reading(synthesize / clip / "frames.zip").attributes
     if task == "edit":
         template, methods[REAL] = "edit_report.html.j2", "truth"
-        values = edit_report.write_media([clips / name for name in test["clip"]], synthesize, root, scores, out, p.crf)
+        values = edit_report.write_media([clips / name for name in test["clip"]], synthesize, root, scores, out, p.crf, dataset_name)
     else:
         longest_first = test.sort_values("num_frames", ascending=False, kind="stable").to_dict("records")
         template, methods[REAL] = "report.html.j2", name_of_real(arrays.reading(clips / clip / "frames.zip"))

@@ -8,10 +8,10 @@ from typing import Any
 import numpy as np
 
 from pipeline import params
-from pipeline.clips.frame_gaps import format_frames
 from pipeline.conditions.maps import Maps
 from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.errors import InputError
+from pipeline.frame_lists import format_frames
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 from pipeline.io.video.encoding import encoding

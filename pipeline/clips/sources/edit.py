@@ -1,4 +1,4 @@
-"""A video, or a folder of its frames, with edited keys or with an edited copy of all frames.
+"""A video, or a folder of its frames, with edited keys and marked things, or with an edited copy of all frames.
 
 Each key of a look is a training clip of one frame: frames.zip has the edit, and picture.zip the frame as it was filmed, both at the size
 of the clips. need.zip says where to train most. Paint and grades need no training, and so have no training clips.
@@ -21,6 +21,9 @@ from pipeline.editing.key_files import DRAFTS, find_keys, read_key
 from pipeline.editing.keys import Key, Saved, equal_share
 from pipeline.editing.layers import Shot
 from pipeline.editing.parts import parts_of
+from pipeline.editing.things.footage import MarkedFootage, keeping_thumbnails
+from pipeline.editing.things.mask_files import read_things
+from pipeline.editing.things.thing import Followed, Thing
 from pipeline.editing.tracks import FrameHashes, pixel_hash
 from pipeline.editing.training_need import NEIGHBOURS, training_need
 from pipeline.errors import InputError
@@ -43,6 +46,11 @@ def items(source: params.Edit, files: list[str]) -> list[Item]:
     parameters |= {"files": own, "keys": keys if source.keys else None, "truth": truth if source.truth else None}
     hashed = {setting: {n: f"/{setting}/{name}" for n, name in enumerate(names)} for setting, names in (("keys", keys), ("truth", truth))}
     hashed |= {"drafts": {0: f"/keys/{DRAFTS}"}} if f"/keys/{DRAFTS}" in files else {}
+    if masks := images_among([file.removeprefix("/things/") for file in files if file.startswith("/things/")]):
+        parameters["masks"] = masks
+        hashed["things"] = {n: f"/things/{name}" for n, name in enumerate(masks)}
+    if source.things:
+        parameters["things"] = [(name, thing.counted()) for name, thing in source.things.items()]
     places = {setting: folders.root(path).absolute() for setting, path in params.other_paths(source).items()}
     return [Item(item_name(Path(source.path).stem), source.kind, tuple(own), parameters, hashed, folders=places)] if own else []
 
@@ -55,25 +63,35 @@ def write_clips(item: Item, root: Path, out: Path, p: params.Clips, made_by: dic
     if settings["truth"] is not None:
         truth = require_same_frames(open_recording(item.folders["truth"], settings["truth"], accurate=accurate), recording)
     key_frames, read_key_at, notices = _keys(item, recording, truth)
+    things, about_things = _things(item, recording)
     numbers = [recording.numbers[t] for t in key_frames]
     if unknown := sorted(settings.get("carry_at", {}).keys() - {*numbers}):
         raise InputError(f"source.carry_at names frame {unknown[0]}, which has no key: the keys are at {', '.join(map(str, numbers))}")
-    hashes = FrameHashes()
-    frames = track(ahead(hashes.hashing(recording)), "finding cuts", len(recording))
+    hashes, thumbnails = FrameHashes(), list[Picture]()
+    frames = track(
+        ahead(hashes.hashing(keeping_thumbnails(recording, thumbnails) if things else recording)), "finding cuts", len(recording)
+    )
     shots = shots_of(recording, frames, settings["scene_threshold"], ignore_flashes=settings.get("ignore_flashes", False))
 
-    shared = {"files": item.files, "side": max(p.width, p.height), "keys": key_frames, "is_pair": is_pair, "notices": notices}
+    shared = {
+        "files": item.files,
+        "side": max(p.width, p.height),
+        "keys": key_frames,
+        "is_pair": is_pair,
+        "notices": notices + about_things,
+    }
     shared |= {"accurate_colours": True} if accurate else {}
     clips = _Clips(item, out, p, made_by, recording=recording, truth=truth, shared=shared)
+    clips.marked = MarkedFootage(things, np.stack(thumbnails), shots) if things else None
     for shot in shots:
         own = [t for t in key_frames if t in shot]
         if is_pair:  # only the end is edited: by the network alone, as it will edit other footage
             clips.write_keys(own, read_key_at, shot)
             if held_out := range(max(shot.start, _first_held_out(len(recording))), shot.stop):
                 clips.write_part(held_out, {})
-        elif own and settings.keys() & {"carry", "carry_at"}:
+        elif things or (own and settings.keys() & {"carry", "carry_at"}):
             keys = {t: replace(read_key_at(t), carry=_carry(settings, recording.numbers[t])) for t in own}
-            clips.write_layers(keys, edit_parts.shot_of(recording, shot, hashes.of(shot)))
+            clips.write_layers(keys, edit_parts.shot_of(recording, shot, hashes.of(shot), made_by.get("device", "cpu")))
         else:
             clips.write_look(own, read_key_at, shot)
     return sorted(clips.rows, key=lambda row: row["split"] == "test")
@@ -96,11 +114,13 @@ class _Clips:
     truth: Recording | None
     shared: dict[str, Any]
     """Attributes of all test clips."""
+    marked: MarkedFootage | None = None
     rows: list[dict[str, Any]] = field(default_factory=list)
 
     def write_layers(self, keys: dict[int, Key], shot: Shot) -> None:
         """Takes the keys of a shot apart. Only the rest is trained on."""
-        edit = Edit.of(keys, shot)
+        edit = Edit.of(keys, shot, things=[Followed(thing, shot) for thing in self.marked.things] if self.marked else ())
+        edit.things.require_colours()
         found = [f"the key at frame {shot.numbers[t]} has {edit.described(t)}" for t in keys]
         for line in found:
             notice(line)
@@ -124,16 +144,16 @@ class _Clips:
             arrays.write(folder / "frames.zip", attributes, rgb=[edited])
             arrays.write(folder / "picture.zip", attributes, picture=[source])
             arrays.write(folder / "need.zip", attributes, need=[need])
-            if self.item.parameters.keys() & {"carry", "carry_at"}:  # so that other paint trains nothing
+            if self.item.parameters.keys() & {"carry", "carry_at", "things"}:  # so that other paint, or a thing, trains nothing
                 self.rows[-1]["key"] = key_of({"arrays": [pixel_hash(array) for array in (source, edited, need)]})
 
     def write_part(self, frames: range, keys: dict[int, Key], **more: Any) -> None:
-        stays = not keys and not self.shared["is_pair"]
+        stays = not keys and not self.shared["is_pair"] and not self.marked
         if stays:
             first, last = self.recording.numbers[frames[0]], self.recording.numbers[frames[-1]]
             notice(f"frames {first} to {last} stay as they are, because their shot has no key: `vid2vid keys` writes one")
         folder, attributes = self._begin("test", frames, self.recording.size)
-        edit_parts.write(folder, frames, keys, {**attributes, **self.shared, "stays": stays, **more})
+        edit_parts.write(folder, frames, keys, {**attributes, **self.shared, "stays": stays, **more}, self.marked)
         if self.truth is not None:
             pictures = track(self.truth.read(frames), "storing the truth", len(frames))
             arrays.write(folder / "frames.zip", attributes, rgb=(resized(rgb, self.recording.size) for rgb in pictures))
@@ -189,12 +209,21 @@ def _keys(item: Item, recording: Recording, truth: Recording | None) -> tuple[li
         assert truth is not None
         spread = np.unique(np.linspace(0, _first_held_out(len(recording)) - 1, item.parameters["truth_keys"]).round().astype(int)).tolist()
         return spread, lambda t: _key_of_pair(recording, truth, t), []
-    files, notices = find_keys(item.folders["keys"], item.parameters["keys"], recording)
+    files, notices = find_keys(item.folders.get("keys", Path()), item.parameters["keys"], recording)
     for line in notices:
         notice(line)
-    if not files:
+    if not files and "things" not in item.parameters:
         raise InputError(f"{item.folders['keys']} has no edited frame yet: edit at least one of them, save it there, and run again")
     return sorted(files), lambda t: read_key(files[t], recording, t).key, notices
+
+
+def _things(item: Item, recording: Recording) -> tuple[list[Thing], list[str]]:
+    """Returns the things, and notices."""
+    files, settings = item.parameters.get("masks", []), dict(item.parameters.get("things", []))
+    things, notices = read_things(item.folders.get("things", Path()), files, settings, recording)
+    for line in notices:
+        notice(line)
+    return things, notices
 
 
 def _key_of_pair(recording: Recording, truth: Recording, t: int) -> Key:

@@ -12,9 +12,10 @@ import numpy as np
 from pipeline.editing.grade import ColourTable
 from pipeline.editing.layers import Drawn, Shot, Track
 from pipeline.editing.things.outlines import Mask
-from pipeline.editing.things.pixels import blurred_inside, blurred_outside, with_own_colours, with_table
+from pipeline.editing.things.pixels import blurred_inside, blurred_outside, with_table
 from pipeline.editing.things.removal import Background, Hole
 from pipeline.editing.things.thing import Followed
+from pipeline.editing.things.warnings import title
 from pipeline.io.images.pixels import Picture
 
 Plates = Mapping[int, tuple[Picture, Mask]]
@@ -26,7 +27,7 @@ class _OfThings:
     things: Sequence[Followed]
 
     def follow(self, shot: Shot) -> Track:
-        """Each thing follows itself, once for all layers."""
+        """The layer of mattes follows the things, for all layers."""
         return {}
 
     def _active(self, t: int, *, invert: bool) -> list[Followed]:
@@ -37,6 +38,12 @@ class _OfThings:
 class Mattes(_OfThings):
     kind: ClassVar[str] = "mattes"
 
+    def follow(self, shot: Shot) -> Track:
+        for thing in self.things:
+            if thing.thing.masks:
+                thing.follow(shot.frames)
+        return {}
+
     def draw(self, track: Track, shot: Shot, frames: range, below: Iterable[Drawn]) -> Iterator[Drawn]:
         below, *copies = tee(below, 1 + len(self.things))
         streams = [thing.mattes(frames, (frame.filmed for frame in copy)) for thing, copy in zip(self.things, copies, strict=True)]
@@ -44,7 +51,7 @@ class Mattes(_OfThings):
             mattes, coverage = {}, {}
             for thing, (matte, sure) in zip(self.things, found, strict=True):
                 mattes[thing.name] = matte
-                coverage[thing.title] = sure if thing.is_active(t) else 1.0
+                coverage[title(thing.name)] = sure if thing.is_active(t) else 1.0
             yield replace(frame.with_layer(frame.rgb, coverage), mattes=mattes)
 
 
@@ -63,8 +70,6 @@ class Remove(_OfThings):
             (lambda t: _union(thing.mask(t) for thing in self.others)) if self.others else None,
             self.plates,
         )
-        for thing in (*self.things, *self.others):  # so that one progress bar comes after the other
-            thing.follow(shot.frames)
         return {"background": Background(hole, shot)}
 
     def draw(self, track: Track, shot: Shot, frames: range, below: Iterable[Drawn]) -> Iterator[Drawn]:
@@ -127,7 +132,7 @@ class CutOut(_OfThings):
             alpha = _matte_of(kept, frame) if kept else np.full(frame.rgb.shape[:2], 255, np.uint8)
             if holes:
                 alpha = cv2.min(alpha, ~_matte_of(holes, frame))
-            yield replace(frame, rgb=with_own_colours(frame.rgb, alpha), alpha=alpha)
+            yield replace(frame, alpha=alpha)
 
 
 def _matte_of(things: Sequence[Followed], frame: Drawn) -> Mask:

@@ -18,7 +18,8 @@ from pipeline.editing.things.effects import Blur, Colour, CutOut, Mattes, Remove
 from pipeline.editing.things.outlines import Mask
 from pipeline.editing.things.pixels import blurred_inside, blurred_outside, tint, with_table
 from pipeline.editing.things.thing import Followed, grown
-from pipeline.io.images.pixels import Picture, as_levels, strength
+from pipeline.errors import InputError
+from pipeline.io.images.pixels import Picture, as_levels
 
 Where = Bool[np.ndarray, "_ _"]
 
@@ -66,6 +67,13 @@ class Things:
         if thing.settings.colour:
             return tint(thing.settings.colour, _usual_brightness(thing))
         return fit_table(self._coloured[thing.name]) if thing.name in self._coloured else None
+
+    def require_colours(self) -> None:
+        for thing in self.followed:
+            if thing.settings.do == "colour" and thing.thing.masks and not thing.settings.colour and thing.name not in self._coloured:
+                first, last = (thing.shot.numbers[thing.shot.frames[end]] for end in (0, -1))
+                problem = f"no key of frames {first} to {last} changes the colours of {thing.name}"
+                raise InputError(f'{problem}: colour it in one, or name a colour in source.things, as in {thing.name}: "#2060ff"')
 
     def taken_from(self, keys: Mapping[int, Key]) -> dict[int, Key]:
         """Returns the keys without what belongs to things. Keys that have nothing else are left out."""
@@ -121,7 +129,7 @@ class Things:
             expected = with_table(key.source, table, area)
         else:
             expected = blurred_outside(key.source, ~area) if thing.settings.invert else blurred_inside(key.source, area, thing.largest_area)
-        to_expected, to_source = (strength(cv2.absdiff(key.edited, rgb)) for rgb in (expected, key.source))
+        to_expected, to_source = (cv2.absdiff(key.edited, rgb).max(axis=-1) for rgb in (expected, key.source))
         if np.median(to_expected[area > 0]) >= np.median(to_source[area > 0]):
             return np.zeros(area.shape, bool)
         return ~(_core(area, REACH * max(area.shape) / 2) & (to_expected > PAINTED))

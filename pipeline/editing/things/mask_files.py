@@ -1,12 +1,15 @@
 """Reads masks as people save them: white on black, or opaque on transparent, with the number of their frame in their name."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
+from typing import Any
 
 import numpy as np
 
+from pipeline import params
 from pipeline.editing.key_files import MOST_STRETCHED, likeliest_numbers
 from pipeline.editing.things.outlines import Mask
+from pipeline.editing.things.thing import ALWAYS, Thing
 from pipeline.errors import InputError
 from pipeline.io import images
 from pipeline.io.images.pixels import as_levels, resized
@@ -16,6 +19,27 @@ NOISE = 24
 """In levels of 255. Compression changes black and white by less."""
 MOST_GREY = 0.3
 """A picture in which a larger share is neither black nor white is no mask."""
+
+
+def read_things(folder: Path, files: Sequence[str], settings: Mapping[str, Any], recording: Recording) -> tuple[list[Thing], list[str]]:
+    """Returns the things of `source.things`, and notices. `files` are the images in the folder, which has a subfolder for each thing."""
+    things = []
+    for name, values in settings.items():
+        if not (own := [folder / file for file in files if file.startswith(f"{name}/")]):
+            raise InputError(f"source.things names {name}, but {folder / name} has no mask: save one there, as in frame_0010.png")
+        done = params.Thing.model_validate(values)
+        things.append(Thing(name, done, read_masks(own, recording), between(done.frames, recording.numbers)))
+    unused = sorted({file.partition("/")[0] for file in files} - settings.keys())
+    advice = {True: "add it to source.things in params.yaml", False: "move it into the folder of its thing"}
+    return things, [f"nothing is done with {folder.name}/{name}: {advice[(folder / name).is_dir()]}" for name in unused]
+
+
+def between(ends: Sequence[int] | None, numbers: Sequence[int]) -> range:
+    """Returns the frames whose numbers lie between the first and the last of `ends`."""
+    if ends is None:
+        return ALWAYS
+    inside = [t for t, number in enumerate(numbers) if ends[0] <= number <= ends[1]]
+    return range(inside[0], inside[-1] + 1) if inside else range(0)
 
 
 def read_masks(files: Iterable[Path], recording: Recording) -> dict[int, Mask]:

@@ -6,6 +6,7 @@ An empty mask says that the thing is not there. It starts no run, and the run of
 
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
+from importlib import import_module
 from typing import Any
 
 import numpy as np
@@ -144,9 +145,8 @@ class Outlines:
 
 
 def start_tracker(rgb: Picture, pixels: Bool[np.ndarray, "h w"], device: str) -> Any:
-    from pipeline.editing.things.sam_tracker import Tracker  # imports PyTorch
-
-    return Tracker(rgb, pixels, device)
+    """The module is imported by its name, like a back-end. So PyTorch and the device only count in the keys of data sets with things."""
+    return import_module("pipeline.editing.things.sam_tracker").Tracker(rgb, pixels, device)
 
 
 def _inside(mask: Mask) -> Bool[np.ndarray, "h w"]:

@@ -16,6 +16,8 @@ BACKGROUND_BLUR = 0.015
 """As a share of the longer side: the Gaussian for everything but a thing."""
 EDGE_REACH = 0.006
 """As a share of the longer side. The colours of a soft edge are estimated from this far around it."""
+BLEED = 4
+"""In pixels. Colours go on this far beyond a cut-out, so that its edge stays clean when it is scaled or compressed."""
 DARKEST = 12.0
 """In levels of 255. It is added to the brightness of a thing, so that the noise of a black one is not magnified."""
 HIGHLIGHTS = 0.7
@@ -54,7 +56,15 @@ def blurred_outside(rgb: Picture, matte: Mask) -> Picture:
     return mixed(rgb, _mean_around(rgb, ~matte, BACKGROUND_BLUR * max(matte.shape)), ~matte)
 
 
-def with_own_colours(rgb: Picture, alpha: Mask) -> Picture:
+def as_rgba(rgb: np.ndarray, alpha: Mask) -> np.ndarray:
+    """Returns a cut-out, whose colours are not multiplied by alpha. What has been cut away is black, so that nobody can bring it back."""
+    rounded = as_levels(rgb)
+    is_near = cv2.dilate(alpha, np.ones((2 * BLEED + 1,) * 2, np.uint8))[..., None] > 0
+    colours = np.where((alpha == 255)[..., None], rgb, _with_own_colours(rounded, alpha) * is_near)
+    return np.dstack([colours, alpha])
+
+
+def _with_own_colours(rgb: Picture, alpha: Mask) -> Picture:
     """Takes the old background out of soft edges, where it would show as a fringe on a new one. With the means around a pixel:
 
     own = inside + alpha * (rgb - alpha * inside - (1 - alpha) * outside)

@@ -6,7 +6,6 @@ whole frame. Once it is found, it is followed backwards through the last frames,
 
 from dataclasses import dataclass, replace
 
-import cv2
 import numpy as np
 from jaxtyping import Bool, Float
 

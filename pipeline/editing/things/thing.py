@@ -1,8 +1,7 @@
 """A thing is a name, masks of one or more frames, and what is done with it."""
 
-import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any
 
@@ -24,24 +23,20 @@ class Thing:
     settings: params.Thing
     masks: Mapping[int, Mask]
     """By their frame."""
-    thumbnails: Mapping[int, Picture] = field(default_factory=dict)
-    """Of these frames, by which a model finds them again: see recognition.py."""
     frames: range = ALWAYS
     """Where something is done with it."""
 
     def within(self, shot: range) -> "Thing":
-        """Returns the thing with only the masks of this shot. If there are none, it is not in the shot."""
-        return replace(
-            self,
-            masks={t: mask for t, mask in self.masks.items() if t in shot},
-            thumbnails={t: rgb for t, rgb in self.thumbnails.items() if t in shot},
-        )
+        """Returns the thing with only the masks of this shot. Without any, it is not in the shot. A still mask also holds across cuts."""
+        masks = {t: mask for t, mask in self.masks.items() if t in shot}
+        if self.settings.still and self.masks and not masks:
+            masks = {shot.start: self.masks[min(self.masks, key=lambda t: min(abs(t - shot[0]), abs(t - shot[-1])))]}
+        return replace(self, masks=masks)
 
-    def moved(self, places: Mapping[int, int], size: tuple[int, ...]) -> "Thing":
-        """Returns the thing in a trimmed or scaled copy of its footage. `places` has the new frame of each mask."""
-        offset = places[min(self.masks)] - min(self.masks)
-        masks = {places[t]: resized(mask, size) for t, mask in self.masks.items()}
-        return Thing(self.name, self.settings, masks, frames=range(self.frames.start + offset, self.frames.stop + offset))
+    def moved(self, offset: int, size: tuple[int, ...]) -> "Thing":
+        """Returns the thing in a copy of its footage that has another start and size."""
+        masks = {t + offset: resized(mask, size) for t, mask in self.masks.items()}
+        return replace(self, masks=masks, frames=range(self.frames.start + offset, self.frames.stop + offset))
 
 
 class Followed:
@@ -51,8 +46,6 @@ class Followed:
         """`outlines`: those of the same masks, if the caller has them already."""
         self.thing, self.shot = thing.within(shot.frames), shot
         self.name, self.settings = thing.name, thing.settings
-        self.title = f"thing {thing.name}"
-        """The name of its coverage."""
         self.outlines = Outlines(self.thing.masks, shot, still=self.settings.still) if outlines is None and self.thing.masks else outlines
 
     def is_active(self, t: int) -> bool:
@@ -61,7 +54,7 @@ class Followed:
     def mask(self, t: int) -> Mask:
         """Returns 255 inside the thing, and 0 outside."""
         if t in self.thing.masks:
-            return cv2.compare(self.thing.masks[t], np.array(127.0), cv2.CMP_GT)
+            return cv2.threshold(self.thing.masks[t], 127, 255, cv2.THRESH_BINARY)[1]
         return self.follow(range(t, t + 1)).mask(t) if self.thing.masks else self._nowhere
 
     def mattes(self, frames: range, pictures: Iterable[Picture]) -> Iterator[tuple[Mask, float]]:
@@ -91,7 +84,8 @@ class Followed:
 
 def grown(mask: Mask, pixels: float) -> Mask:
     """Adds all pixels within this distance."""
-    return cv2.compare(cv2.distanceTransform(cv2.compare(mask, np.array(0.0), cv2.CMP_EQ), cv2.DIST_L2, 3), np.array(float(pixels)), cv2.CMP_LE)
+    distance = cv2.distanceTransform((mask == 0).astype(np.uint8), cv2.DIST_L2, 3)
+    return (distance <= pixels) * np.uint8(255)
 
 
 def described(things: Sequence[Thing]) -> list[dict[str, Any]]:
@@ -102,34 +96,14 @@ def described(things: Sequence[Thing]) -> list[dict[str, Any]]:
     ]
 
 
-def from_described(descriptions: Sequence[dict[str, Any]], masks: Iterable[Mask], thumbnails: Iterable[Picture]) -> list[Thing]:
-    """`masks` and `thumbnails` are those of all things, one thing after the other."""
-    masks, thumbnails = iter(masks), iter(thumbnails)
+def masks_of(things: Sequence[Thing]) -> list[Mask]:
+    return [mask for one in things for mask in one.masks.values()]
+
+
+def from_described(descriptions: Sequence[dict[str, Any]], masks: Iterable[Mask]) -> list[Thing]:
+    """Undoes `described` and `masks_of`."""
+    masks = iter(masks)
     return [
-        Thing(
-            one["name"],
-            params.Thing.model_validate(one["settings"]),
-            {t: next(masks) for t in one["masks"]},
-            {t: next(thumbnails) for t in one["masks"]},
-            range(*one["frames"]),
-        )
+        Thing(one["name"], params.Thing.model_validate(one["settings"]), {t: next(masks) for t in one["masks"]}, range(*one["frames"]))
         for one in descriptions
     ]
-
-
-def pixels_of(things: Sequence[Thing]) -> dict[str, list[np.ndarray]]:
-    return {
-        "masks": [mask for one in things for mask in one.masks.values()],
-        "thumbnails": [one.thumbnails[t] for one in things for t in one.masks],
-    }
-
-
-def things_as_arrays(things: Sequence[Thing]) -> dict[str, np.ndarray]:
-    """Returns things as a model stores them."""
-    if not things:
-        return {}
-    return {"things": np.array(json.dumps(described(things))), **{name: np.stack(found) for name, found in pixels_of(things).items()}}
-
-
-def things_from_arrays(stored: Mapping[str, np.ndarray]) -> list[Thing]:
-    return from_described(json.loads(str(stored["things"])), stored["masks"], stored["thumbnails"]) if "things" in stored else []

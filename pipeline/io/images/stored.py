@@ -52,6 +52,12 @@ class StoredImage:
         values = np.rint(levels * self.per_level).clip(0, np.iinfo(self.values.dtype).max).astype(self.values.dtype)
         return replace(self, values=np.where(change.any(axis=-1, keepdims=True), values, self.values))
 
+    def with_opacity(self, levels: np.ndarray) -> "StoredImage":
+        """Multiplies the alpha channel by levels of 255."""
+        opacity, highest = self.opacity(), np.iinfo(self.values.dtype).max
+        alpha = levels * np.float32(highest / 255) * (1 if opacity is None else opacity)
+        return replace(self, alpha=np.rint(alpha).astype(self.values.dtype))
+
     def save(self, path: Path) -> None:
         """Writes a PNG file."""
         bgr = self.values[..., ::-1]

@@ -143,14 +143,23 @@ def _edited_in_stripes(frame: Any, before: Picture, after: Levels, format: Forma
 def edited_image(image: StoredImage, before: Picture, after: Levels, result: Format) -> Any:
     """Like `edited_frame`, for RGB footage."""
     planes = list(cv2.split(cv2.transform(image.colours(), result.from_rgb())))
-    if result.has_alpha:
-        opacity = image.opacity()
-        planes.append(np.ones_like(planes[0]) if opacity is None else opacity)
+    if (opacity := image.opacity()) is not None:
+        planes.append(opacity)
     return _edited(planes, before, after, result)
+
+
+def with_opacity(frame: Any, levels: np.ndarray, format: Format) -> Any:
+    """Multiplies the alpha channel of a frame by an image of the shown size, in levels of 255."""
+    stored = _numbers(frame.planes[3], format)
+    levels = format.display.as_stored(levels) if format.display else levels
+    stored[:] = np.rint(stored * (with_even_size(levels) / np.float32(255)))
+    return frame
 
 
 def _edited(planes: list[Plane], before: Picture, after: Levels, result: Format) -> Any:
     height, width = before.shape[:2]
+    if result.has_alpha and len(planes) == 3:
+        planes = [*planes, np.ones((height, width), np.float32)]
     frame = av.VideoFrame(width + width % 2, height + height % 2, result.pixels)
     _store_edited([_numbers(plane, result) for plane in frame.planes], planes, before, after, result)
     return frame

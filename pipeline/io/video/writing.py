@@ -59,8 +59,11 @@ def writing_video(
     generated: bool = True,
     shows_original: bool = True,
     fast: bool = False,
-) -> Iterator[Callable[[Levels], None]]:
-    """Yields a function that appends a frame: see `write_video`. `shows_original`: false if the frames are no edit of `like`."""
+) -> Iterator[Callable[[np.ndarray], None]]:
+    """Yields a function that appends a frame: see `write_video`. `shows_original`: false if the frames are no edit of `like`.
+
+    An edit may be RGBA. A .mov file keeps its alpha channel, and an .mp4 file shows it on black.
+    """
     path, original = Path(path).expanduser(), read_video(like) if isinstance(like, str | Path) else like
     outputs.require_file("write_video", path, FORMATS, [original.path] if original is not None else [])
     rate = _rate(path, frames_per_second, original)
@@ -70,12 +73,12 @@ def writing_video(
             seconds, tracks = _times_and_sound(original, None if frames_per_second is None else rate, stack)
         written = 0
         encode: Callable[[Any], None]
-        convert: Callable[[Levels], Any]
+        convert: Callable[[np.ndarray], Any]
 
-        def append(rgb: Levels) -> None:
+        def append(rgb: np.ndarray) -> None:
             nonlocal written, encode, convert
             if not written:  # the format depends on the size of the frames
-                format, convert = _conversion(path, original, rgb.shape[:2], shows_original)
+                format, convert = _conversion(path, original, rgb.shape, shows_original)
                 encode = stack.enter_context(
                     encoding(unfinished, rate, crf, generated=generated, format=format, seconds=seconds, sound=tracks, fast=fast)
                 )
@@ -102,10 +105,12 @@ def _rate(path: Path, given: SupportsFloat | str | None, original: Recording | N
 
 
 def _conversion(
-    path: Path, original: Recording | None, size: tuple[int, ...], shows_original: bool
-) -> tuple[Format, Callable[[Levels], Any]]:
-    """Returns the format of the result, and a function that prepares each frame for the encoder. `size`: height and width."""
-    is_prores = path.suffix.lower() == ".mov"
+    path: Path, original: Recording | None, shape: tuple[int, ...], shows_original: bool
+) -> tuple[Format, Callable[[np.ndarray], Any]]:
+    """Returns the format of the result, and a function that prepares each frame for the encoder. `shape`: that of the frames."""
+    is_prores, size = path.suffix.lower() == ".mov", shape[:2]
+    if shape[2] == 4:
+        return _conversion_with_alpha(path, original, size)
     plain = PRORES if is_prores else H264
     if size[0] % 2 or size[1] % 2:
         notice(f"{path.name} repeats the last row or column of {size[1]}x{size[0]}, because video needs even sizes")
@@ -122,6 +127,17 @@ def _conversion(
         return result, _adding_changes(original, result)
     primaries, transfer = (BT709 if tag == UNSPECIFIED else tag for tag in (source.primaries, source.transfer))
     return replace(plain, primaries=primaries, transfer=transfer), as_levels
+
+
+def _conversion_with_alpha(path: Path, original: Recording | None, size: tuple[int, ...]) -> tuple[Format, Callable[[np.ndarray], Any]]:
+    assert original is not None and size == (original.height, original.width)
+    if path.suffix.lower() != ".mov":
+        notice(f"{path.name} shows what is cut out on black: a .mov file keeps the alpha channel")
+        format, convert = _conversion(path, original, (*size, 3), True)
+        return format, lambda rgba: convert(rgba[..., :3] * (rgba[..., 3:] / np.float32(255)))
+    result = replace(original.format, has_alpha=True).as_prores()
+    add_changes = _adding_changes(original, result)
+    return result, lambda rgba: planes.with_opacity(add_changes(rgba[..., :3]), rgba[..., 3], result)
 
 
 def _adding_changes(original: Recording, result: Format) -> Callable[[Levels], Any]:
@@ -158,7 +174,7 @@ def _lost_in_picture(original: Recording, *, is_prores: bool) -> Iterator[str]:
         yield f"{name} has an alpha channel, but an .mp4 file shows it on black: `vid2vid synthesize` keeps it in .mov or PNG files"
 
 
-def saving_images(folder: Path, frames: Iterable[Levels], original: Recording | None, *, is_edit: bool) -> Iterator[Levels]:
+def saving_images(folder: Path, frames: Iterable[np.ndarray], original: Recording | None, *, is_edit: bool) -> Iterator[np.ndarray]:
     """Yields the frames, and saves each as a PNG file. Those of a folder of frames keep their names.
 
     `is_edit`: save the frames of `original` plus their change, which keeps their depth, alpha channel and colour profile.
@@ -167,7 +183,8 @@ def saving_images(folder: Path, frames: Iterable[Levels], original: Recording | 
     for t, rgb in enumerate(frames):
         before, image = next(originals) if originals else (rgb, StoredImage.of(rgb))
         name = PurePosixPath(original.files[t]).with_suffix(".png") if isinstance(original, FrameFolder) else f"{t:06d}.png"
-        image.with_change(before, rgb).save(folder / name)
+        image = image.with_change(before, rgb[..., :3])
+        (image.with_opacity(rgb[..., 3]) if rgb.shape[2] == 4 else image).save(folder / name)
         yield rgb
 
 

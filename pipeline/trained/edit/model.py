@@ -1,7 +1,7 @@
 """The model of an edit. It uses its keys where it recognizes their frames, and only the network and the grade in other videos."""
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sized
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Sized
 from itertools import islice
 from pathlib import Path
 from typing import Any
@@ -11,7 +11,6 @@ import numpy as np
 from pipeline import params, paths
 from pipeline.clips import scene_cuts
 from pipeline.clips.edit_parts import StoredPart
-from pipeline.clips.frame_gaps import format_frames
 from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.editing.blending import Change
 from pipeline.editing.edit import Edit, table_for_other_footage
@@ -20,9 +19,15 @@ from pipeline.editing.keys import Key, from_arrays
 from pipeline.editing.layers import LOST, Drawn, Layer, Shot, render
 from pipeline.editing.look import Look
 from pipeline.editing.recognition import KeySearch
+from pipeline.editing.things import warnings
+from pipeline.editing.things.footage import MarkedFootage, keeping_thumbnails
+from pipeline.editing.things.pixels import as_rgba
+from pipeline.editing.things.thing import Followed, Thing
 from pipeline.editing.tracks import FrameHashes
 from pipeline.errors import InputError
+from pipeline.frame_lists import format_frames
 from pipeline.io import arrays
+from pipeline.io.images import on_black
 from pipeline.io.images.pixels import Picture
 from pipeline.io.recording import Recording
 from pipeline.io.store import Store
@@ -36,18 +41,25 @@ from pipeline.trained.video_maps import rereadable
 
 class EditModel(Model):
     def write_clip(self, clip: StoredClip, out: Path, p: params.Synthesize, made_by: dict[str, Any]) -> None:
-        """Writes `frames.zip` at the size of the footage, with the coverage of each frame, and a .cube file for each grade."""
+        """Writes `frames.zip` at the size of the footage, with coverages and mattes, and a .cube file for each grade."""
         part = StoredPart(clip.folder)
-        shot, network = part.shot(clip.root), self._network(part.attributes["side"])
-        edit = Edit.of(part.keys(), shot)
+        shot, network = part.shot(clip.root, self.device), self._network(part.attributes["side"])
+        edit = Edit.of(part.keys(), shot, things=[Followed(thing, shot) for thing in part.things()])
         layers: list[Layer] = [Look(network, {})] if part.attributes["is_pair"] else edit.layers(network)
-        coverage, attributes = list[dict[str, float]](), dict(made_by)
+        coverage, invented, attributes = list[dict[str, float]](), list[float](), dict(made_by)
         with arrays.writing(out / "frames.zip", attributes, fast=True) as writer, behind(writer.append) as save:
-            for drawn in _rendered(layers, shot, part.frames):
+            for drawn in _rendered(layers, shot, part.frames, edit.things.followed):
                 save("rgb", drawn.rgb)
+                for n, matte in enumerate(drawn.mattes.values()):
+                    save(f"matte_{n}", matte)
+                if drawn.alpha is not None:
+                    save("alpha", drawn.alpha)
+                invented.append(round(drawn.invented, 3))
                 coverage.append({name: round(value, 3) for name, value in drawn.coverage.items()})
             attributes["coverage"] = [min(of_frame.values(), default=0.0) for of_frame in coverage]
-            if edit.places:
+            if any(invented):
+                attributes["invented"] = invented
+            if edit.places or edit.things.followed:
                 attributes["coverage_of"] = {name: [one[name] for one in coverage] for name in coverage[0] if name != Grade.kind}
         for t, table in edit.tables.items():
             if not any(table is other for earlier, other in edit.tables.items() if earlier < t):
@@ -58,33 +70,58 @@ class EditModel(Model):
         return self.translate(one["picture"] for one in self._checked(maps))
 
     def translate_for_writing(self, recording: Recording, options: Options) -> Iterator[np.ndarray]:
+        """Frames are RGBA if something is cut out."""
         if recording.bits <= 8 or recording.format.has_alpha:
-            return self._translate(recording, options)
-        both = zip(self._drawn(recording), recording.stored(), strict=True)
-        return (at_full_depth(drawn, image.colours()) for drawn, (_, image) in both)
+            results = ((drawn.rgb, drawn.alpha) for drawn in self._drawn(recording))
+        else:
+            both = zip(self._drawn(recording), recording.stored(), strict=True)
+            results = ((at_full_depth(drawn, image.colours()), drawn.alpha) for drawn, (_, image) in both)
+        return (rgb if alpha is None else as_rgba(rgb, alpha) for rgb, alpha in results)
 
     def _translate(self, frames: Iterable[Picture], options: Options) -> Iterator[Picture]:
-        return (drawn.rgb for drawn in self._drawn(frames))
+        """What is cut out is shown on black."""
+        return (drawn.rgb if drawn.alpha is None else on_black(drawn.rgb, drawn.alpha) for drawn in self._drawn(frames))
 
     def _drawn(self, frames: Iterable[Picture]) -> Iterator[Drawn]:
         """Yields each frame edited, at its own size."""
         settings = self.folder.preprocessing(self.kind)
         if not settings:
             raise InputError(f"{self.name} is not complete ({PREPROCESSING_FILE} is missing): export it again with `vid2vid export`")
-        keys = from_arrays(self.folder.training_statistics(self.kind))
+        stored = self.folder.training_statistics(self.kind)
+        keys, marked = from_arrays(stored), MarkedFootage.from_arrays(stored)
         network = self._network(max(settings.width, settings.height))
         with arrays.temporary_folder() as temporary:
-            shots, found = _survey(rereadable(frames, temporary), keys, settings)
+            shots, found, things = self._survey(rereadable(frames, temporary), keys, settings, marked)
             if found:
-                notice(f"{len(found)} of the {len(keys)} keys are used, at frames {', '.join(map(str, found))}")
-            for_other_footage = [] if found else self._layers_for_other_footage(keys, network)
+                notice(f"keys that are used: {len(found)} of {len(keys)}, in frames {format_frames(found)}")
+            for_other_footage = [] if found or things else self._layers_for_other_footage(keys, network)
             for shot in shots:
                 own_keys = {t: key.transferred_to(shot.frame(t)) for t, key in found.items() if t in shot.frames}
-                if found and not own_keys:
+                if found and not own_keys and not things:
                     notice(f"frames {shot.frames[0]} to {shot.frames[-1]} stay as they are, because their shot has no key")
                 original_shots = {key.shot for key in own_keys.values() if key.shot >= 0}
                 cut_off = [key for key in keys.values() if key.shot in original_shots and not any(key is one for one in found.values())]
-                yield from _rendered(for_other_footage or Edit.of(own_keys, shot, cut_off).layers(network), shot, shot.frames)
+                followed = [Followed(thing, shot) for thing in things]
+                layers = for_other_footage or Edit.of(own_keys, shot, cut_off, followed).layers(network)
+                yield from _rendered(layers, shot, shot.frames, followed)
+
+    def _survey(
+        self, frames: Iterable[Picture], keys: Mapping[int, Key], settings: Preprocessing, marked: MarkedFootage | None
+    ) -> tuple[list[Shot], dict[int, Key], Sequence[Thing]]:
+        """Reads a video once. Returns its shots, and the keys and things in its frames. Tracks are only stored in a project."""
+        search, hashes, thumbnails = KeySearch(keys), FrameHashes(), list[Picture]()
+        shown = track(frames, "finding keys and cuts", len(frames) if isinstance(frames, Sized) else None)
+        looked_at = hashes.hashing(search.comparing(checked_frames(shown)))
+        looked_at = keeping_thumbnails(looked_at, thumbnails) if marked else looked_at
+        cuts = scene_cuts.shots(looked_at, settings.scene_threshold or np.inf, ignore_flashes=settings.ignore_flashes)
+        spans: Sequence[range] = scene_cuts.between(cuts, len(hashes))
+        read, things = _reader(frames), marked.things if marked else ()
+        if marked:
+            marked = marked.found_in(np.stack(thumbnails), next(iter(read(range(1)))).shape[1::-1], self.name)
+            spans, things = marked.shots, marked.things
+        store = Store(paths.store()) if paths.store().is_dir() else None
+        numbers = frames.numbers if isinstance(frames, Recording) else ()
+        return [Shot(span, read, "following paint", numbers, store, hashes.of(span), self.device) for span in spans], search.found(), things
 
     def _layers_for_other_footage(self, keys: Mapping[int, Key], network: Callable[[Picture], Change]) -> list[Layer]:
         layers, applied = list[Layer](), []
@@ -110,29 +147,21 @@ class EditModel(Model):
         return change
 
 
-def _rendered(layers: list[Layer], shot: Shot, frames: range) -> Iterator[Drawn]:
-    """Also shows the progress, unless the look does, and names the frames in which paint is lost."""
+def _rendered(layers: list[Layer], shot: Shot, frames: range, things: Sequence[Followed]) -> Iterator[Drawn]:
+    """Also shows the progress, unless the look does, and names the frames in which paint or a thing is lost."""
     title = "" if any(isinstance(layer, Look) for layer in layers) else "drawing"
-    lost = defaultdict[str, list[int]](list)
+    numbers, lost = shot.numbers or range(frames.stop), defaultdict[str, list[int]](list)
     for t, drawn in zip(frames, track(render(layers, shot, frames), title, len(frames)), strict=True):
         for name, value in drawn.coverage.items():
             if value < LOST and name != Look.kind:
-                lost[name].append(shot.numbers[t] if shot.numbers else t)
+                lost[name].append(numbers[t])
         yield drawn
-    for name, numbers in lost.items():
-        notice(f"the {name} is lost or unsure in frames {format_frames(numbers, most=6)}: paint it in one of them, too")
-
-
-def _survey(frames: Iterable[Picture], keys: Mapping[int, Key], settings: Preprocessing) -> tuple[list[Shot], dict[int, Key]]:
-    """Reads a video once. Returns its shots, and the keys that belong to its frames. Tracks are only stored in a project."""
-    search, hashes = KeySearch(keys), FrameHashes()
-    shown = track(frames, "finding keys and cuts", len(frames) if isinstance(frames, Sized) else None)
-    looked_at = hashes.hashing(search.comparing(checked_frames(shown)))
-    cuts = scene_cuts.shots(looked_at, settings.scene_threshold or np.inf, ignore_flashes=settings.ignore_flashes)
-    store = Store(paths.store()) if paths.store().is_dir() else None
-    numbers = frames.numbers if isinstance(frames, Recording) else ()
-    spans = scene_cuts.between(cuts, len(hashes))
-    return [Shot(span, _reader(frames), "following paint", numbers, store, hashes.of(span)) for span in spans], search.found()
+    for thing in things:
+        unmarked = [] if thing.thing.masks else [numbers[t] for t in frames if thing.is_active(t)]
+        for line in warnings.about(thing.name, unsure=lost.pop(warnings.title(thing.name), []), unmarked=unmarked):
+            notice(line)
+    for name, unsure in lost.items():
+        notice(f"the {name} is lost or unsure in frames {format_frames(unsure, most=6)}: paint it in one of them, too")
 
 
 def _reader(frames: Iterable[Picture]) -> Callable[[range], Iterable[Picture]]:

@@ -1,7 +1,8 @@
 import numpy as np
 import pytest
 
-from pipeline.clips.frame_gaps import fill_gaps, format_frames, present, runs, smoothed
+from pipeline.clips.frame_gaps import fill_gaps, present, smoothed
+from pipeline.frame_lists import format_frames, runs
 
 
 def moving(frames: int, *missing: int) -> np.ndarray:

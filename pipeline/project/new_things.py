@@ -1,0 +1,61 @@
+"""`vid2vid new --remove`, `--cut-out` and `--blur`: copies masks into the project, one folder for each thing."""
+
+import re
+import shutil
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from pipeline.clips.sources import item_name
+from pipeline.clips.sources.edit import images_among
+from pipeline.editing.things.mask_files import read_masks
+from pipeline.errors import InputError
+from pipeline.io import folders, outputs
+from pipeline.io.recording import Recording
+
+DONE = {"remove": "removed", "cut_out": "cut out", "blur": "blurred"}
+
+
+@dataclass(frozen=True)
+class NewThing:
+    do: str
+    files: list[Path]
+
+
+def find(given: Mapping[str, Sequence[Path]], recording: Recording) -> dict[str, NewThing]:
+    """`given`: the masks or folders of masks for each action. Files whose names differ only in their numbers belong to one thing."""
+    things = dict[str, NewThing]()
+    for do, path in ((do, path.expanduser()) for do, listed in given.items() for path in listed):
+        option = f"--{do.replace('_', '-')}"
+        if not path.exists():
+            raise InputError(f"{option} {path}: no such folder or file")
+        files = [path / name for name in images_among(folders.files(path))] if path.is_dir() else [path]
+        if not images_among([file.name for file in files]):
+            raise InputError(f"{option} {path} needs a mask as an image, such as a PNG file, or a folder of them")
+        name = _name_of(path)
+        if things.setdefault(name, NewThing(do, [])).do != do:
+            raise InputError(f"{option} {path}: another thing is called {name} already; begin the name of the file with another word")
+        things[name].files.extend(files)
+    for name, thing in things.items():
+        if not any(mask.any() for mask in read_masks(thing.files, recording).values()):
+            raise InputError(f"{thing.files[0]} is empty: make {name} white and all else black, or all else transparent")
+    return things
+
+
+def copy(things: Mapping[str, NewThing], folder: Path) -> str:
+    """Returns a sentence about them."""
+    with outputs.replacing(folder) as unfinished:
+        for name, thing in things.items():
+            (unfinished / name).mkdir(parents=True)
+            for file in thing.files:
+                shutil.copyfile(file, unfinished / name / file.name)
+    listed = ", ".join(f"{name} is {DONE[thing.do]}" for name, thing in things.items())
+    return f"{listed}; the masks are copied to {folder}/: add further ones there"
+
+
+def _name_of(path: Path) -> str:
+    """horse_0010.png -> horse, and face2_0010.png -> face2"""
+    if path.is_dir():
+        return item_name(path.resolve().name) or "thing"
+    longest = max(reversed([*re.finditer(r"[ _.-]*(?:frame[ _.-]?)?(\d+)", path.stem)]), key=lambda found: len(found[1]), default=None)
+    return item_name(path.stem[: longest.start()] + path.stem[longest.end() :] if longest else path.stem).strip("_") or "thing"

@@ -1,0 +1,134 @@
+"""What is done with things, and how they mix with keys. Each frame has its true mask."""
+
+import cv2
+import numpy as np
+import pytest
+from PIL import Image
+from pydantic import ValidationError
+
+from pipeline import params
+from pipeline.editing.edit import Edit
+from pipeline.editing.keys import Key
+from pipeline.editing.layers import Shot, render
+from pipeline.editing.things.mask_files import read_mask
+from pipeline.editing.things.pixels import as_rgba
+from pipeline.editing.things.thing import ALWAYS, Followed, Thing, grown
+from tests.pipeline.editing.things.square import EMPTY, FILMED, LENGTH, MASKS
+
+
+def edited(settings, keys=None, frames=ALWAYS, masks=None, filmed=FILMED):
+    shot = Shot(range(LENGTH), lambda span: (filmed[t] for t in span))
+    thing = Thing("square", params.Thing.model_validate(settings), dict(enumerate(MASKS)) if masks is None else masks, frames)
+    keys = {t: Key(filmed[t], rgb, Key.of(filmed[t], rgb).changed, "auto") for t, rgb in (keys or {}).items()}
+    edit = Edit.of(keys, shot, things=[Followed(thing, shot)])
+    return edit, [drawn.rgb for drawn in render(edit.layers(lambda rgb: np.zeros(rgb.shape, np.float32)), shot)]
+
+
+def blue(t):
+    return np.where(MASKS[t][..., None] > 0, FILMED[t][..., ::-1], FILMED[t])
+
+
+def graded(rgb):
+    return cv2.add(rgb, (-20, 10, 25, 0))
+
+
+def detail(rgb, where):
+    return np.abs(cv2.Laplacian(rgb, cv2.CV_32F))[where].mean()
+
+
+def test_a_key_gives_its_colours_to_the_thing_alone():
+    edit, made = edited("colour", {2: blue(2)})
+    assert edit.described(2) == "the colours of square" and not edit.has_look
+    assert cv2.PSNR(made[6], blue(6)) > 50
+
+
+def test_the_grade_in_such_a_key_is_applied_once():
+    edit, made = edited("colour", {2: graded(blue(2))})
+    assert edit.described(2) == "the colours of square and a grade"
+    assert cv2.PSNR(made[6], graded(blue(6))) > 45
+
+
+def test_a_named_colour_keeps_the_shading():
+    inside = MASKS[6] > 0
+    made = edited("#20c040")[1][6]
+    np.testing.assert_allclose(np.median(made[inside], axis=0), (32, 192, 64), atol=4)
+    assert np.corrcoef(made[inside][:, 1], FILMED[6][inside][:, 1])[0, 1] > 0.9
+    np.testing.assert_array_equal(made[~inside], FILMED[6][~inside])
+
+
+def test_a_blur_hides_all_of_the_thing_in_its_range_of_frames():
+    made, inside = edited("blur", frames=range(2, 5))[1], MASKS[3] > 0
+    assert detail(made[3], inside) < 0.1 * detail(FILMED[3], inside)
+    np.testing.assert_array_equal(made[3][grown(MASKS[3], 5) == 0], FILMED[3][grown(MASKS[3], 5) == 0])
+    np.testing.assert_array_equal(made[5], FILMED[5])
+
+
+def test_everything_but_the_thing_is_all_of_a_shot_without_it():
+    made, inside = edited({"do": "blur", "invert": True})[1], MASKS[3] > 0
+    np.testing.assert_array_equal(made[3][inside], FILMED[3][inside])
+    assert detail(made[3][:30], np.s_[:]) < 0.7 * detail(FILMED[3][:30], np.s_[:])
+    assert detail(edited({"do": "blur", "invert": True}, masks={})[1][3], inside) < 0.3 * detail(FILMED[3], inside)
+
+
+def test_a_still_mask_holds_across_a_cut():
+    made = edited({"do": "colour", "colour": "#00ff00", "still": True}, masks={LENGTH + 5: MASKS[0]})[1]
+    assert all(((rgb != filmed).any(axis=-1) == (MASKS[0] > 0)).all() for rgb, filmed in zip(made, FILMED, strict=True))
+
+
+def test_a_graded_key_that_still_shows_a_removed_thing_does_not_bring_it_back():
+    edit, made = edited("remove", {3: graded(FILMED[3])})
+    assert edit.described(3) == "a grade"
+    assert min(cv2.PSNR(rgb, graded(empty)) for rgb, empty in zip(made, EMPTY, strict=True)) > 34
+
+
+def test_the_key_of_a_look_does_not_bring_it_back():
+    edit, made = edited("remove", {3: cv2.filter2D(FILMED[3], -1, np.float32([[0, -1, 0], [-1, 5, -1], [0, -1, 0]]))})
+    assert edit.has_look and cv2.PSNR(made[3][MASKS[3] > 0], EMPTY[3][MASKS[3] > 0]) > 28
+
+
+def test_a_key_shows_what_no_frame_does():
+    edit, made = edited({"do": "remove", "still": True}, {3: EMPTY[0]}, masks={0: MASKS[0]}, filmed=[FILMED[0]] * LENGTH)
+    assert edit.described(3) == "what is behind square" and cv2.PSNR(made[7], EMPTY[0]) > 40
+
+
+@pytest.mark.parametrize("settings", ["blur", "#20c040", "remove"])
+def test_of_a_corrected_draft_only_the_correction_is_paint(settings):
+    draft = cv2.circle(edited(settings)[1][3], (130, 15), 6, (250, 250, 0), -1)
+    edit, _ = edited(settings, {3: draft})
+    assert [place.name for place in edit.places] == ["paint at (130, 15) in frame 3"] and not edit.has_look
+
+
+def test_a_soft_edge_loses_the_colour_of_the_old_background():
+    alpha = cv2.GaussianBlur(cv2.resize(MASKS[3], None, fx=6, fy=6), (0, 0), 1.5)
+    share = alpha[..., None] / 255
+    rgb = np.uint8(share * (200, 0, 0) + (1 - share) * (0, 200, 0))
+    is_soft = (alpha > 60) & (alpha < 200)
+    assert as_rgba(rgb, alpha)[is_soft][:, 1].mean() < 0.4 * rgb[is_soft][:, 1].mean()
+
+
+@pytest.mark.parametrize(
+    ("name", "image"),
+    [
+        ("grey.png", lambda mask: Image.fromarray(mask)),
+        ("bits.png", lambda mask: Image.fromarray(mask).convert("1")),
+        ("ones.png", lambda mask: Image.fromarray(mask // 255)),
+        ("deep.png", lambda mask: Image.fromarray(mask * np.uint16(257))),
+        ("red.png", lambda mask: Image.fromarray(np.dstack([mask // 2, 0 * mask, 0 * mask])).quantize(2)),
+        ("black on transparent.png", lambda mask: Image.fromarray(np.dstack([0 * FILMED[0], mask]))),
+        ("cut out.png", lambda mask: Image.fromarray(np.dstack([FILMED[0], mask]))),
+        ("opaque.png", lambda mask: Image.fromarray(mask).convert("RGBA")),
+        ("larger.tif", lambda mask: Image.fromarray(mask.repeat(2, 0).repeat(2, 1))),
+        ("lossy.jpg", lambda mask: Image.fromarray(mask)),
+    ],
+)
+def test_masks_are_read_however_they_are_saved(tmp_path, name, image):
+    image(MASKS[1]).save(tmp_path / name, **({"quality": 90} if name.endswith("jpg") else {}))
+    np.testing.assert_array_equal(read_mask(tmp_path / name, (160, 96)), MASKS[1])
+
+
+def test_settings_have_short_forms_and_other_spellings():
+    assert params.Thing.model_validate("#2060ff") == params.Thing.model_validate({"do": "color", "color": "#2060ff"})
+    assert params.Thing.model_validate("cut-out").do == "cut_out"
+    for wrong, problem in ((None, "a colour in quotes"), ({"do": "remove", "invert": True}, "use `do: cut_out`")):
+        with pytest.raises(ValidationError, match=problem):
+            params.Thing.model_validate(wrong)
