@@ -107,22 +107,17 @@ class Network:
             keys = torch.cat([layers.rotated(to_keys(placed_memory), rotation).flatten(0, 1), to_keys(placed_pointer)])
             x = _memory_block(layer, x, keys=keys, values=values, rotation=rotation)
         x = (self._weights / "memory_attention.layer_norm").norm(x, 1e-5).view(side, side, -1)
-        return self._decode(features, x + self._weights["prompt_encoder.no_mask_embed.weight"], [])
+        return self._decode(features, x, [], None)
 
     def answer(self, features: Features, clicks: Sequence[Click], logits: Float[Tensor, "h w"] | None = None) -> Answers:
         """Finds a thing without memories. `clicks` are in fractions of the picture's sides. `logits` is an earlier answer."""
-        encoder = self._weights / "prompt_encoder"
-        x = features.coarse + self._weights["no_memory_embedding"]
-        if logits is None:
-            return self._decode(features, x + encoder["no_mask_embed.weight"], clicks)
-        prompt, embed = logits[..., None], encoder / "mask_embed"
-        for number in (1, 2):
-            prompt = F.gelu((embed / f"layer_norm{number}").norm((embed / f"conv{number}").conv(prompt, 2)))
-        return self._decode(features, x + (embed / "conv3").linear(prompt), clicks)
+        return self._decode(features, features.coarse + self._weights["no_memory_embedding"][0], clicks, logits)
 
     def pointer(self, features: Features, mask: Float[Tensor, "h w"]) -> Float[Tensor, "256"]:
         """Returns the object pointer of a given mask."""
-        answers = self.answer(features, [], (self._weights / "mask_downsample").conv(mask[..., None], 4)[..., 0])
+        answers = self._decode(features, features.coarse, [], (self._weights / "mask_downsample").conv(mask[..., None], 4)[..., 0])
+        if answers.presence <= 0:
+            return self._weights["no_object_pointer"][0]
         return answers.pointers[1 + int(answers.quality[1:].argmax())]
 
     def _pointer_ages(self, count: int) -> Float[Tensor, "count 64"]:
@@ -142,7 +137,16 @@ class Network:
         labels = self._weights["prompt_encoder.point_embed.weight"][[int(is_inside) for _, _, is_inside in clicks]]
         return torch.cat([*outputs, places + labels, padding])
 
-    def _decode(self, features: Features, x: Float[Tensor, "h w 256"], clicks: Sequence[Click]) -> Answers:
+    def _mask_prompt(self, logits: Float[Tensor, "h w"] | None) -> Float[Tensor, "*tokens 256"]:
+        if logits is None:
+            return self._weights["prompt_encoder.no_mask_embed.weight"]
+        embed, x = self._weights / "prompt_encoder.mask_embed", logits[..., None]
+        for number in (1, 2):
+            x = F.gelu((embed / f"layer_norm{number}").norm((embed / f"conv{number}").conv(x, 2)))
+        return (embed / "conv3").linear(x)
+
+    def _decode(self, features: Features, x: Float[Tensor, "h w 256"], clicks: Sequence[Click], logits: Tensor | None) -> Answers:
+        x = x + self._mask_prompt(logits)
         decoder = self._weights / "mask_decoder"
         height, width = x.shape[:2]
         centres = (layers.grid(height, width, self.device) + 0.5) / torch.tensor([width, height], device=self.device)

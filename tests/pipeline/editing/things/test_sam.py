@@ -1,0 +1,61 @@
+"""The real SAM 2, on a made-up ball before a wall."""
+
+import cv2
+import numpy as np
+import pytest
+import torch
+from safetensors.torch import load_file
+
+from pipeline import weights
+from pipeline.editing.layers import LOST, Shot
+from pipeline.editing.things import sam
+from pipeline.editing.things.outlines import Outlines
+from pipeline.editing.things.sam_network import DEVIATION, MEAN
+from tests.pipeline.editing.scene import RED, wall
+
+pytestmark = pytest.mark.slow
+
+
+def ball_at(x: int, side: int = 384) -> tuple[np.ndarray, np.ndarray]:
+    """Returns a frame and the ball's pixels."""
+    pixels = cv2.circle(np.zeros((side, side), np.uint8), (x, side // 2), side // 8, 1, -1) > 0
+    rgb = cv2.resize(wall(0, 0), (side, side))
+    rgb[pixels] = RED
+    return rgb, pixels
+
+
+def overlap(one: np.ndarray, other: np.ndarray) -> float:
+    return float((one & other).sum() / (one | other).sum())
+
+
+@torch.inference_mode()
+def test_the_network_computes_the_same_as_transformers() -> None:
+    from transformers import Sam2VideoConfig, Sam2VideoInferenceSession, Sam2VideoModel
+
+    side = sam.SIDE
+    config = Sam2VideoConfig()
+    config.image_size = config.prompt_encoder_config.image_size = side
+    config.vision_config.backbone_feature_sizes = [[side // stride] * 2 for stride in (4, 8, 16)]
+    config.memory_attention_rope_feat_sizes = [side // 16] * 2
+    model = Sam2VideoModel.from_pretrained(None, config=config, state_dict=load_file(weights.path_of("sam2.1-hiera-tiny"))).eval()
+    frames, masks = zip(*(ball_at(x, side) for x in (100, 120, 140)), strict=True)
+    session = Sam2VideoInferenceSession(video_height=side, video_width=side, dtype=torch.float32)
+    session.add_mask_inputs(session.obj_id_to_idx(1), 0, torch.from_numpy(masks[0])[None, None].float())
+    session.obj_with_new_inputs = [1]
+    expected = [model(session, frame=torch.from_numpy((rgb - MEAN) / DEVIATION).movedim(-1, 0)).pred_masks[0, 0] for rgb in frames]
+
+    memory = sam.Memory(frames[0], masks[0], "cpu")
+    for rgb, logits in zip(frames[1:], expected[1:], strict=True):
+        guess = memory.guess(rgb)
+        memory = memory.after(guess)
+        assert np.abs(guess.logits - logits.numpy()).max() < 0.3  # transformers keeps memories as bfloat16
+
+
+def test_a_clicked_ball_is_followed_out_of_the_picture_and_back() -> None:
+    frames, masks = zip(*map(ball_at, (90, 50, 10, -100, -100, 290, 270)), strict=True)
+    clicked = sam.Selector(frames[0])([(90.0, 192.0, True)])
+    outlines = Outlines({0: clicked}, Shot(range(len(frames)), lambda part: frames[part.start : part.stop]))
+    assert list(outlines.follow()) == list(range(len(frames)))
+    assert min(overlap(outlines.mask(t) > 0, masks[t]) for t in (0, 1, 2, 5, 6)) > 0.9
+    assert not outlines.mask(4).any()
+    assert [t for t in range(len(frames)) if outlines.coverage(t) < LOST] == [5]
