@@ -78,7 +78,7 @@ class Crops:
         wanted = np.flatnonzero(frame != NOWHERE)
         wanted = wanted[np.argsort(frame.ravel()[wanted], kind="stable")]
         numbers, starts = np.unique(frame.ravel()[wanted], return_index=True)
-        for t, group in zip(numbers.astype(int), np.split(wanted, starts)[1:], strict=True):
+        for t, group in zip(numbers.astype(int).tolist(), np.split(wanted, starts)[1:], strict=True):
             colours[group] = self._sample(t, points.reshape(-1, 2)[group]) * (light / self._lights[t])
         return colours.reshape(*frame.shape, 3)
 

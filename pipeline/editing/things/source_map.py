@@ -22,6 +22,10 @@ SHADOW = 0.8
 """A shadow leaves less than this share of the brightness."""
 SHADOW_REACH = 0.6
 """Shadows are looked for within this many times the thing's size, which is the root of its area."""
+BLURRED = 0.85
+"""A frame with less than this share of a source's sharpness does not replace it."""
+AGEING = 0.985
+"""With each frame, a source loses this factor of its sharpness in that comparison, because its position gets less exact."""
 
 
 @dataclass(frozen=True)
@@ -46,12 +50,28 @@ class SourceMap:
 
     def carried(self, flow: Flow) -> "SourceMap":
         """Returns the map of a neighbouring frame, whose flow leads to this one."""
-        whole = np.rint(flow - warped(self.rounding, flow, cv2.INTER_NEAREST))
-        rounding = whole - flow + warped(self.rounding, whole, cv2.INTER_NEAREST)
-        frame, offset = self.at(flow + pixel_grid(*self.frame.shape), nearest=whole + pixel_grid(*self.frame.shape))
-        frame[~stays_inside(whole)] = NOWHERE
-        doubtful = warped(self.doubtful.astype(np.uint8), whole, cv2.INTER_NEAREST) > 0
-        return SourceMap(frame, offset + flow, doubtful, rounding.clip(-1, 1))
+        grid = pixel_grid(*self.frame.shape)
+        points = grid + flow
+        nearest, rounding = self._nearest(points)
+        frame, offset = self.at(points, nearest)
+        frame[~stays_inside(nearest - grid)] = NOWHERE
+        doubtful = sampled(self.doubtful.view(np.uint8), nearest, cv2.INTER_NEAREST) > 0
+        return SourceMap(frame, offset + flow, doubtful, rounding)
+
+    def _nearest(self, points: Flow) -> tuple[Flow, Flow]:
+        """Of the four pixels around each point, returns the one whose unrounded position is nearest, and the way to that position."""
+        corner = np.floor(points)
+        nearest, rounding = np.empty_like(points), np.empty_like(points)
+        least = np.full(points.shape[:2], np.inf, np.float32)
+        for step in ((0, 0), (1, 0), (0, 1), (1, 1)):
+            pixel = cv2.add(corner, step)  # type: ignore[call-overload]
+            way = pixel - points + sampled(self.rounding, pixel, cv2.INTER_NEAREST)
+            distance = cv2.magnitude(*cv2.split(way))
+            nearer = (distance < least).view(np.uint8)
+            cv2.copyTo(pixel, nearer, nearest)
+            cv2.copyTo(way, nearer, rounding)
+            least = np.minimum(least, distance)
+        return nearest, rounding
 
     def at(self, points: Flow, nearest: Flow) -> tuple[np.ndarray, Flow]:
         """Returns the frame at the `nearest` pixels, and the offset at the points. Offsets to different frames are never mixed."""
@@ -94,11 +114,16 @@ def sweep(steps: Iterable[tuple[int, View, Flow]]) -> Iterator[tuple[int, Source
         colours = view.rgb.astype(np.float32)
         if sources is None:
             sources, known, light = SourceMap.empty(*view.hole.shape), colours, view.light
+            sharpness = np.zeros(view.hole.shape, np.float32)
         else:
             sources = sources.carried(flow)
         known = cv2.transform(warped(known, flow), np.diag(view.light / light))
         yield t, sources
         usable, doubtful = _judge(view, known, sources)
+        sharpness = AGEING * warped(sharpness, flow)
+        own_sharpness = _sharpness(view)
+        usable &= view.painted | ~sources.found | sources.doubtful | (own_sharpness >= BLURRED * sharpness)
+        sharpness[usable] = own_sharpness
         sources = sources.with_source(t, usable, doubtful)
         known, light = _replaced(known, colours, usable | ~sources.found), view.light
 
@@ -115,6 +140,12 @@ def _judge(view: View, known: Colours, sources: SourceMap) -> tuple[Area, Area]:
     usable = view.painted | ~(view.hidden | (intruder & sources.found))
     confirmed = sources.found & ~sources.doubtful & ~differs
     return usable, (near | view.moving) & ~confirmed & ~view.painted
+
+
+def _sharpness(view: View) -> float:
+    """The mean curvature of the brightness, in the light of the first frame. It falls when the camera shakes."""
+    curvature = np.abs(cv2.Laplacian(view.rgb[..., 1], cv2.CV_32F))
+    return cv2.mean(curvature, (~view.hidden).view(np.uint8))[0] / float(view.light[1])
 
 
 def sampled(image: np.ndarray, points: Flow, interpolation: int) -> np.ndarray:
