@@ -32,7 +32,7 @@ TEXTURE = 4.0
 """In levels a pixel. Flow counts less where the gradient is lower."""
 MIN_FLOW_SIDE = 32
 """In pixels. OpenCV's flow needs this much."""
-SAME_LIGHT = 0.15
+SAME_LIGHT = 0.04
 """Pixels whose brightness changes by a larger share than the median's show something else, not another light."""
 
 
@@ -127,7 +127,9 @@ def _continued(residual: Flow, weight: np.ndarray) -> Flow:
 
 
 def _gain(rgb: Picture, aligned: Picture, visible: Area) -> Float32[np.ndarray, "3"]:
-    now, before = (one[::3, ::3][visible[::3, ::3]].astype(np.float32) + 1 for one in (rgb, aligned))
+    """Compares means of small squares. Single pixels would bias the gain, because warping has blurred one of the frames."""
+    inside = ~grown(~visible, 4)[::4, ::4]
+    now, before = (cv2.boxFilter(one, cv2.CV_32F, (9, 9))[::4, ::4][inside] + 1 for one in (rgb, aligned))
     if not len(now):
         return np.ones(3, np.float32)
     change = np.log(now[:, 1] / before[:, 1])

@@ -11,18 +11,22 @@ Area = Bool[np.ndarray, "_ _"]
 Colours = Float32[np.ndarray, "_ _ 3"]
 """In levels of 255."""
 
-PATCH = 12
+PATCH = 16
 """In pixels of the shrunk image in which patches are compared: the side of a patch."""
 MAX_PATCHES = 40
 """The image is shrunk until the unknown part has the area of this many patches. That limits the time."""
 MIN_SHRINK = 2
 """Patches are at least this many times as large as PATCH. Smaller ones cut a texture into pieces."""
-MAX_CANDIDATES = 4000
+MAX_CANDIDATES = 12000
+CANDIDATES_A_PIXEL = 10
+"""How many patches are compared: at most, and for each unknown pixel. So a sliver takes little time."""
+MAX_CORRECTION = 10.0
+"""In levels: how far a patch is adjusted to what it joins. More would give false colours."""
 GUESS_WEIGHT = 0.05
 """How much the smooth guess at an unknown pixel counts when patches are compared. A known pixel counts 1."""
 ROUGHNESS_WEIGHT = 3.0
 """How much a difference in roughness counts beside one in colour. Without it, flat patches would always win."""
-DISTANCE_COST = 8.0
+DISTANCE_COST = 20.0
 """In squared levels, for each patch side of distance. A row counts twice, because scenes change more from top to bottom."""
 
 
@@ -77,7 +81,9 @@ def _plan_copies(canvas: Colours, unknown: Area, usable: Area, *, shrink: int) -
     corners = np.argwhere(_patch_sums(~trusted) == 0)
     if len(corners) < PATCH**2:
         return []
-    corners = np.random.default_rng(0).permutation(corners)[:MAX_CANDIDATES]
+    distances = distance_to(missing)[tuple((corners + PATCH // 2).T)]
+    near_first = np.argsort(distances * np.random.default_rng(0).random(len(corners)), kind="stable")
+    corners = corners[near_first[: min(MAX_CANDIDATES, CANDIDATES_A_PIXEL * missing.sum() + PATCH**2)]]
     features = smooth_fill(resized(_features(canvas), size), trusted)
     candidates = sliding_window_view(features, (PATCH, PATCH, 4))[corners[:, 0], corners[:, 1], 0].reshape(len(corners), -1)
     squares = np.square(candidates).reshape(len(corners), -1, 4).sum(axis=-1)
@@ -124,7 +130,8 @@ def _paste(canvas: Colours, unknown: Area, copies: list[tuple[np.ndarray, np.nda
     for source, target in copies:
         place = _square(target, side)
         patch = original[_square(source, side)]
-        patch = patch + cv2.blur(smooth_fill(canvas[place] - patch, ~missing[place]), (side // 4, side // 4))
+        correction = cv2.blur(smooth_fill(canvas[place] - patch, ~missing[place]), (side // 4, side // 4))
+        patch = patch + correction.clip(-MAX_CORRECTION, MAX_CORRECTION)
         opacity = np.maximum(1 - distance_to(missing[place]) / (side / 5), 0) * unknown[place]
         canvas[place] += opacity[..., None] * (patch - canvas[place])
         missing[place] = False

@@ -1,12 +1,13 @@
 """Makes the patch that covers the hole of one frame, at full size, from the sources that were found for it."""
 
 from dataclasses import dataclass
+from functools import cached_property
 
 import cv2
 import numpy as np
 from jaxtyping import Float32
 
-from pipeline.editing.things.inpainting import Area, Colours, distance_to, grown, smooth_fill
+from pipeline.editing.things.inpainting import Area, Colours, distance_to, smooth_fill
 from pipeline.editing.things.scratch import Box, Crops
 from pipeline.editing.things.source_map import DIFFERENT, NOWHERE, SourceMap, sampled
 from pipeline.io.images.pixels import Picture, as_levels, resized, strength
@@ -52,7 +53,16 @@ class Window:
     others: Area
     painted: Area
     """Here, `rgb` has the pixels of a plate."""
-    light: Float32[np.ndarray, "3"]
+
+    def around_mask(self, margin: int) -> "Window":
+        box = Box.around(self.mask, margin)
+        rgb, mask, others, painted = (one[box.slices].copy() for one in (self.rgb, self.mask, self.others, self.painted))
+        return Window(box.moved(self.box.left, self.box.top), self.frame_shape, rgb, mask, others, painted)
+
+    @cached_property
+    def distance(self) -> Float32[np.ndarray, "_ _"]:
+        """In pixels from the mask."""
+        return distance_to(self.mask)
 
     @property
     def margins(self) -> Margins:
@@ -70,13 +80,13 @@ class Candidate:
     doubtful: Area
 
 
-def candidate(t: int, window: Window, *, sources: SourceMap, crops: Crops, wanted: Area) -> Candidate:
+def candidate(t: int, window: Window, *, sources: SourceMap, crops: Crops, wanted: Area, light: Float32[np.ndarray, "3"]) -> Candidate:
     points = pixel_grid(*window.frame_shape)[window.box.slices]
     scale = np.divide(window.frame_shape[::-1], sources.frame.shape[::-1])
     small_points = cv2.transform(points, np.column_stack([np.diag(1 / scale), 0.5 / scale - 0.5]))
     frame, offset = sources.at(small_points, nearest=small_points)
     frame[~wanted] = NOWHERE
-    colours = crops.colours(frame, points + cv2.transform(offset, np.diag(scale)), window.light)
+    colours = crops.colours(frame, points + cv2.transform(offset, np.diag(scale)), light)
     doubtful = sampled(sources.doubtful.astype(np.uint8), small_points, cv2.INTER_NEAREST) > 0
     return Candidate(colours, frame != NOWHERE, np.maximum(np.abs(frame - t), 1), doubtful)
 
@@ -109,14 +119,14 @@ def mixed(below: Colours, above: Colours, opacity: Weight) -> Colours:
 def blended(window: Window, background: Colours) -> Picture:
     """Returns the window with the background in its hole. The ring around the hole corrects what is left of the light."""
     margins = window.margins
-    distance = distance_to(window.mask)
+    distance = window.distance
     colours = window.rgb.astype(np.float32)
-    ring = (((distance > margins.solid) & (distance <= margins.ring)) | (window.painted & (distance <= margins.ring))) & ~window.others
+    ring = (distance > margins.solid) & (distance <= margins.ring) & ~window.others
     difference = colours - background
     weight = ring * np.exp(-np.square(strength(difference) / np.float32(OTHER_LIGHT)))
     background = background + _smooth_correction(difference, weight, margins)
     opacity = np.clip((margins.patch - distance) / (margins.patch - margins.solid), 0, 1)
-    opacity[window.painted | (window.others & ~grown(window.mask, MIN_WIDTH))] = 0
+    opacity[window.painted | (window.others & (distance > MIN_WIDTH))] = 0
     return as_levels(mixed(colours, background, opacity))
 
 

@@ -37,6 +37,13 @@ class Box:
         right, bottom = min(x + width + margin, area.shape[1]), min(y + height + margin, area.shape[0])
         return cls(max(x - margin, 0), max(y - margin, 0), right, bottom)
 
+    def within(self, outer: "Box") -> "Box":
+        """Counts from the corner of the outer box."""
+        return self.moved(-outer.left, -outer.top)
+
+    def moved(self, dx: int, dy: int) -> "Box":
+        return Box(self.left + dx, self.top + dy, self.right + dx, self.bottom + dy)
+
     @property
     def slices(self) -> tuple[slice, slice]:
         return slice(self.top, self.bottom), slice(self.left, self.right)
@@ -79,7 +86,7 @@ class Crops:
         wanted = wanted[np.argsort(frame.ravel()[wanted], kind="stable")]
         numbers, starts = np.unique(frame.ravel()[wanted], return_index=True)
         for t, group in zip(numbers.astype(int).tolist(), np.split(wanted, starts)[1:], strict=True):
-            colours[group] = self._sample(t, points.reshape(-1, 2)[group]) * (light / self._lights[t])
+            colours[group] = self._sample(t, points.reshape(-1, 2).take(group, axis=0)) * (light / self._lights[t])
         return colours.reshape(*frame.shape, 3)
 
     def _sample(self, t: int, points: np.ndarray) -> np.ndarray:

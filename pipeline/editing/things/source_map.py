@@ -122,7 +122,7 @@ def sweep(steps: Iterable[tuple[int, View, Flow]]) -> Iterator[tuple[int, Source
         usable, doubtful = _judge(view, known, sources)
         sharpness = AGEING * warped(sharpness, flow)
         own_sharpness = _sharpness(view)
-        usable &= view.painted | ~sources.found | sources.doubtful | (own_sharpness >= BLURRED * sharpness)
+        usable &= view.painted | ~sources.found | (own_sharpness >= BLURRED * sharpness)
         sharpness[usable] = own_sharpness
         sources = sources.with_source(t, usable, doubtful)
         known, light = _replaced(known, colours, usable | ~sources.found), view.light
@@ -136,7 +136,7 @@ def _judge(view: View, known: Colours, sources: SourceMap) -> tuple[Area, Area]:
     near = distance_to(view.hole) < SHADOW_REACH * np.sqrt(view.hole.sum())
     shadow = near & sources.found & ~view.hidden & (cv2.blur(colours[..., 1], (3, 3)) < SHADOW * darkest[..., 1] - 2)
     shadow = cv2.morphologyEx(shadow.astype(np.uint8), cv2.MORPH_OPEN, np.ones((3, 3))) > 0
-    intruder = grown(shadow, 4) | grown(differs & view.moving, 3)
+    intruder = grown(shadow, 4) | grown(differs & grown(view.moving, 3), 3)
     usable = view.painted | ~(view.hidden | (intruder & sources.found))
     confirmed = sources.found & ~sources.doubtful & ~differs
     return usable, (near | view.moving) & ~confirmed & ~view.painted

@@ -55,7 +55,7 @@ def worst_error(result: list[Filled], right: np.ndarray, masks: np.ndarray) -> f
     return max(cv2.absdiff(frame.rgb, rgb)[mask > 0].mean() for frame, rgb, mask in zip(result, right, masks, strict=True))
 
 
-@pytest.mark.parametrize(("left", "speed"), [(30, 8), (-8, 8), (70, 2)])
+@pytest.mark.parametrize(("left", "speed"), [(30, 8), (150, -8), (70, 2)])
 def test_the_background_of_a_pan_comes_back(left: int, speed: int) -> None:
     masks = square(left, speed)
     result = removed(pan(), masks)
