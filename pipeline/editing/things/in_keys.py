@@ -95,7 +95,7 @@ class Things:
             elif thing.settings.do == "colour" and not thing.settings.colour:
                 taken |= near[thing] & self._take_colours(t, plain, thing=thing, area=area)
             else:
-                taken |= near[thing] & self._drafted(t, plain, thing=thing, area=area)
+                taken |= self._drafted(t, plain, thing=thing, area=area)
         if not taken.any():
             return key
         edited = np.where(taken[..., None], plain.source, key.edited)
@@ -132,7 +132,9 @@ class Things:
         to_expected, to_source = (cv2.absdiff(key.edited, rgb).max(axis=-1) for rgb in (expected, key.source))
         if np.median(to_expected[area > 0]) >= np.median(to_source[area > 0]):
             return np.zeros(area.shape, bool)
-        return ~(_core(area, REACH * max(area.shape) / 2) & (to_expected > PAINTED))
+        reach = REACH * max(area.shape)
+        is_near = grown(area | cv2.absdiff(expected, key.source).max(axis=-1), reach) > 0
+        return is_near & ~(_core(area, reach / 2) & (to_expected > PAINTED))
 
 
 def _grade_outside(key: Key, near_things: Where) -> ColourTable | None:
