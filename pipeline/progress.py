@@ -1,5 +1,6 @@
 """Progress bars on a terminal, or a line every ten seconds elsewhere, such as in log files. Also prints notices."""
 
+import os
 import sys
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
@@ -13,6 +14,8 @@ T = TypeVar("T")
 
 BAR = "{l_bar}{bar}| {n_fmt}/{total_fmt} [{elapsed}<{left}, {rate_fmt}{postfix}]"
 LINE = "{desc}: {n}/{total}, {rate_fmt}, {left} left{postfix}"
+LOG_INTERVAL = "V2V_PROGRESS_SECONDS"
+"""An environment variable: the seconds between two such lines."""
 
 
 class _Stderr:
@@ -45,7 +48,8 @@ class Bar(tqdm):  # type: ignore[misc]  # tqdm has no types
 
     def __init__(self, name: str, total: int | None, done: int = 0, unit: str = "it") -> None:
         """`done` items were finished by an earlier run; they do not count for the speed. The unit B, for bytes, is shown as kB or MB."""
-        in_log = {"mininterval": 10, "bar_format": LINE, "position": 0}  # at other positions, tqdm writes codes that move the cursor
+        seconds = float(os.environ.get(LOG_INTERVAL, 10))
+        in_log = {"mininterval": seconds, "bar_format": LINE, "position": 0}  # at other positions, tqdm writes codes that move the cursor
         style = {"mininterval": 0.1, "bar_format": BAR} if sys.stderr.isatty() else in_log
         if total is None:
             style["bar_format"] = "{desc}: {n}, {rate_fmt}"

@@ -8,7 +8,7 @@ from typing import Any
 import numpy as np
 
 from pipeline import paths
-from pipeline.editing.keys import ARRAYS, Key
+from pipeline.editing.keys import ARRAYS, Key, paint_arrays, with_paint_arrays
 from pipeline.editing.layers import Shot
 from pipeline.editing.things.footage import MarkedFootage
 from pipeline.editing.things.thing import Thing, described, from_described, masks_of
@@ -25,11 +25,11 @@ def write(clip: Path, frames: range, keys: Mapping[int, Key], attributes: dict[s
     `marked`: the things of the whole footage, if it has any.
     """
     attributes = {**attributes, "first_frame": frames.start, "num_frames": len(frames)}
-    if not marked and all(key.carry == "look" for key in keys.values()):
+    if not marked and not paint_arrays(keys) and all(key.carry == "look" for key in keys.values()):
         named = {"first" if t == frames.start else "following": key for t, key in keys.items()}
         stored = {f"{name}_{array}": [getattr(key, array)] for name, key in named.items() for array in ARRAYS}
     else:
-        stored = {f"keys_{array}": [getattr(key, array) for key in keys.values()] for array in ARRAYS}
+        stored = {f"keys_{array}": [getattr(key, array) for key in keys.values()] for array in ARRAYS} | paint_arrays(keys)
         attributes["carry"] = [(t, key.carry) for t, key in keys.items()]
     if marked:
         things = [thing.within(frames) for thing in marked.things]
@@ -60,7 +60,8 @@ class StoredPart:
             return Key(file[f"{name}_source"][n], file[f"{name}_edited"][n], file[f"{name}_changed"][n], carry, shot)
 
         if "carry" in self.attributes:
-            return {t: key("keys", n, carry, self.frames.start) for n, (t, carry) in enumerate(self.attributes["carry"])}
+            keys = {t: key("keys", n, carry, self.frames.start) for n, (t, carry) in enumerate(self.attributes["carry"])}
+            return with_paint_arrays(keys, {name: file[name] for name in file.names()})
         names = {self.frames.start: "first", self.frames.stop: "following"}
         return {t: key(name, 0, "look") for t, name in names.items() if f"{name}_source" in file}
 

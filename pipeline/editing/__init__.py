@@ -12,7 +12,8 @@ The layers:
 look.py    the rest. It divides the shot at its keys (parts.py), and asks a trained network for the change of each frame (look_network.py).
            motion.py follows the keys by optical flow, and blending.py adds what the network has missed in them.
 grade.py   a table of colours.
-paint.py   each painted place is followed as a piece of surface (surface.py) by a mesh (mesh.py), and drawn on it (decal.py).
+paint.py   each painted place is followed (paint_tracks.py) as a piece of surface (surface.py) by a mesh (mesh.py),
+           and drawn on it (decal.py). Places come from keys, or from transparent layers over them (strokes.py).
 things/    what is marked by masks. It is followed by its outline, and removed, coloured, blurred or cut out.
 
 recognition.py finds the frames of keys in another copy of the footage. training_need.py says where the network should be trained most.

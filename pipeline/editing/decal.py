@@ -6,7 +6,7 @@ import cv2
 import numpy as np
 from jaxtyping import Float32, UInt8
 
-from pipeline.editing.layers import Drawn
+from pipeline.editing.layers import ALWAYS, Drawn
 from pipeline.editing.mesh import Box, Patch, Plane, Points, Warp, blurred, bounds, grid, local_mean, sampled
 from pipeline.io.images.pixels import Picture
 from pipeline.warping import Weight
@@ -57,6 +57,10 @@ class Place:
     """The whole key."""
     mask: UInt8[np.ndarray, "h w"]
     """255 at the pixels of this place that the paint has changed."""
+    is_stroke: bool = False
+    """Strokes lie on top of other paint. They neither replace it nor fade into it."""
+    frames: range = ALWAYS
+    """Where it is drawn."""
 
 
 def ramp(values: np.ndarray | float, zero: float, one: float) -> np.ndarray:

@@ -10,12 +10,15 @@ import cv2
 import numpy as np
 
 from pipeline.editing.blending import Change
+from pipeline.editing.decal import Place
 from pipeline.editing.grade import ColourTable, Grade
-from pipeline.editing.keys import GLOBAL_EDIT_SHARE, Key, with_margin
+from pipeline.editing.keys import GLOBAL_EDIT_SHARE, Key, Limit, with_margin
 from pipeline.editing.layers import Drawn, Layer, Shot, Track
 from pipeline.editing.look import Look
-from pipeline.editing.paint import Paint, Place, is_surface
-from pipeline.editing.splitting import Mask, SplitKey, fit_table, outside, split
+from pipeline.editing.paint import Paint
+from pipeline.editing.paint_tracks import is_surface
+from pipeline.editing.splitting import Mask, SplitKey, fit_table, outside, places_in, split
+from pipeline.editing.strokes import with_strokes
 from pipeline.editing.things.in_keys import Things
 from pipeline.editing.things.thing import Followed
 from pipeline.io.images.pixels import Picture, as_levels
@@ -29,6 +32,8 @@ A place whose colours it would miss by more is paint.
 """
 SAME_PAINT = 12.0
 """In levels. A key of the look shows the paint of another key if it differs from it by less, on average."""
+LIMIT_REACH = 2
+"""In pixels. The point of a limit may miss the paint by this much, as in a scaled copy of the footage."""
 
 
 @dataclass
@@ -51,11 +56,15 @@ class Edit:
 
         `cut_off`: keys of this shot whose frames are missing in a trimmed copy. Their grade and their look still apply.
         """
-        of_things = Things(things)
-        keys = of_things.taken_from(keys)
-        splits, looks = _split_all({**{-1 - n: key for n, key in enumerate(cut_off)}, **keys})
+        edited = {t: key for t, key in keys.items() if key.strokes is None or key.changed.any()}
+        return cls._without_strokes(edited, shot, cut_off, Things(things)).with_strokes(keys, shot)
+
+    @classmethod
+    def _without_strokes(cls, keys: Mapping[int, Key], shot: Shot, cut_off: Sequence[Key], things: Things) -> "Edit":
+        keys = things.taken_from(keys)
+        splits, looks = _split_all({**{-1 - n: key for n, key in enumerate(cut_off) if key.changed.any()}, **keys})
         own = {t: one for t, one in splits.items() if t in keys}
-        edit = cls(_tables(own) or _tables(splits), look_keys={t: key for t, key in looks.items() if t in keys}, things=of_things)
+        edit = cls(_tables(own) or _tables(splits), look_keys={t: key for t, key in looks.items() if t in keys}, things=things)
         edit.incomplete = {t for t, one in own.items() if not one.is_explained or (one.places and one.key.carry == "grade")}
         candidates = [place for t, one in own.items() for place in edit._candidates(t, one, shot)]
         tracks = Paint(candidates).follow(shot)
@@ -68,6 +77,19 @@ class Edit:
         edit.look_keys = {t: edit._without_paint(t, key, shot, tracks) for t, key in sorted(edit.look_keys.items())}
         edit.has_look = bool(looks or edit.look_keys)
         return edit
+
+    def with_strokes(self, keys: Mapping[int, Key], shot: Shot) -> "Edit":
+        """Adds the strokes of the keys as places, and applies their limits. It follows nothing."""
+        places = [*self.places]
+        for t, key in keys.items():
+            if key.strokes is not None:
+                below = key.edited if key.changed.any() else key.source
+                if self.tables and t not in self.tables:
+                    below = as_levels(Grade(self.tables).table_at(t)(below))
+                edited = with_strokes(below, key.strokes)
+                for mask in places_in(key.strokes[..., 3] > 0):
+                    places.append(Place(_name(mask, t, shot, places), t, key.source, below, edited, mask, is_stroke=True))
+        return replace(self, places=[_limited(place, keys[place.t].limits) if place.t in keys else place for place in places])
 
     @property
     def is_only_look(self) -> bool:
@@ -105,9 +127,10 @@ class Edit:
             below = as_levels(table(source))
             if not one.table:  # this key has no grade, so its paint gets that of the shot
                 edited = as_levels(table(edited))
-        names = [_name(mask, shot.numbers[t] if shot.numbers else t) for mask in one.places]
-        unique = [name if name not in names[:n] else f"{name}, number {n + 1}" for n, name in enumerate(names)]
-        return [Place(name, t, source, below, edited, mask) for name, mask in zip(unique, one.places, strict=True)]
+        places = list[Place]()
+        for mask in one.places:
+            places.append(Place(_name(mask, t, shot, places), t, source, below, edited, mask))
+        return places
 
     def _without_paint(self, t: int, key: Key, shot: Shot, tracks: Track) -> Key:
         """A corrected draft shows the paint of other keys. The look must not learn it, so the look around it is continued there."""
@@ -141,7 +164,7 @@ class Edit:
 
 def table_for_other_footage(keys: Mapping[int, Key]) -> ColourTable | None:
     """Returns the first grade of these keys. Unlike paint, it needs no frame of theirs."""
-    return next(iter(_tables(_split_all(keys)[0]).values()), None)
+    return next(iter(_tables(_split_all({t: key for t, key in keys.items() if key.changed.any()})[0]).values()), None)
 
 
 def _split_all(keys: Mapping[int, Key]) -> tuple[dict[int, SplitKey], dict[int, Key]]:
@@ -175,6 +198,20 @@ def _tables(splits: Mapping[int, SplitKey]) -> dict[int, ColourTable]:
     return dict.fromkeys(tables, shared) if is_same else tables
 
 
-def _name(mask: Mask, number: int) -> str:
+def _name(mask: Mask, t: int, shot: Shot, others: Sequence[Place]) -> str:
     left, top, width, height = cv2.boundingRect(mask)
-    return f"paint at ({left + width // 2}, {top + height // 2}) in frame {number}"
+    name = f"paint at ({left + width // 2}, {top + height // 2}) in frame {shot.numbers[t] if shot.numbers else t}"
+    return f"{name}, number {len(others) + 1}" if any(place.name == name for place in others) else name
+
+
+def has_paint_at(place: Place, x: int, y: int) -> bool:
+    return bool(place.mask[max(y - LIMIT_REACH, 0) : y + LIMIT_REACH + 1, max(x - LIMIT_REACH, 0) : x + LIMIT_REACH + 1].any())
+
+
+def _limited(place: Place, limits: Sequence[Limit]) -> Place:
+    """A limit belongs to the place that has paint at its point."""
+    height, width = place.mask.shape
+    for limit in limits:
+        if limit.is_stroke == place.is_stroke and has_paint_at(place, int(limit.x * width), int(limit.y * height)):
+            return replace(place, frames=range(place.t + limit.start, place.t + limit.stop))
+    return place

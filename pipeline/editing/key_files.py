@@ -10,6 +10,7 @@ import numpy as np
 
 from pipeline.editing.alignment import LEAST_GAIN, Misalignment, edges, likeness
 from pipeline.editing.keys import Key, Saved, equal_share, with_margin
+from pipeline.editing.strokes import are_strokes
 from pipeline.editing.tracks import pixel_hash
 from pipeline.errors import InputError
 from pipeline.io import images
@@ -45,6 +46,7 @@ def find_keys(folder: Path, names: Sequence[str], recording: Recording) -> tuple
     """Returns the files of edited keys by their frame, and notices about the others and about doubtful ones."""
     numbers, drafts = recording.numbers, read_drafts(folder)
     found, notices, unchanged, doubtful = dict[int, Path](), list[str](), list[str](), list[_Doubtful]()
+    names = [name for name in names if not are_strokes(name)]
     for name in track(names, "reading keys", len(names)):
         if (t := _frame_of(folder / name, recording)) is None:
             notices.append(f"{name} is left out: a number in its name must be a frame, {numbers[0]} to {numbers[-1]}")

@@ -4,11 +4,13 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum
 from itertools import product
+from typing import Any, NamedTuple
 
 import cv2
 import numpy as np
 from jaxtyping import Bool, Float32, UInt8
 
+from pipeline.editing.strokes import Strokes
 from pipeline.io.images.pixels import Picture, as_levels, painted_share, resized, strength, with_change
 
 NOISE = 9.0
@@ -48,6 +50,18 @@ class Saved(Enum):
     COMPRESSED = "compressed with a loss"
 
 
+class Limit(NamedTuple):
+    """Shows a painted place of a key only in some frames."""
+
+    x: float
+    y: float
+    """A point in the place, as shares of the frame's width and height."""
+    start: int
+    stop: int
+    """Counted from the key."""
+    is_stroke: bool
+
+
 @dataclass(frozen=True)
 class Key:
     source: Picture
@@ -59,6 +73,14 @@ class Key:
     """How the edit is carried to other frames: auto, grade, paint or look. See edit.py."""
     shot: int = -1
     """The first frame of its shot, if the keys of that shot are different layers. A model then knows which belong together."""
+    strokes: Strokes | None = None
+    """Paint over `edited`: see strokes.py."""
+    limits: tuple[Limit, ...] = ()
+
+    @classmethod
+    def unedited(cls, source: Picture) -> "Key":
+        """For a frame that has only strokes."""
+        return cls(source, source, np.zeros(source.shape[:2], np.uint8), "paint")
 
     @classmethod
     def of(cls, source: Picture, saved: Picture, how: Saved = Saved.LOSSLESS, other_readings: Sequence[Picture] = ()) -> "Key":
@@ -88,7 +110,8 @@ class Key:
             return replace(self, source=frame, edited=transfer_change(frame, self.source, self.edited))
         size = frame.shape[1::-1]
         change = resized(self.edited.astype(np.float32) - self.source, size)
-        return replace(self, source=frame, edited=as_levels(frame + change), changed=resized(self.changed, size))
+        strokes = None if self.strokes is None else resized(self.strokes, size)
+        return replace(self, source=frame, edited=as_levels(frame + change), changed=resized(self.changed, size), strokes=strokes)
 
 
 ARRAYS = ("source", "edited", "changed")
@@ -100,16 +123,34 @@ def as_arrays(keys: Mapping[int, Key]) -> dict[str, np.ndarray]:
     if not keys:
         return {}
     fields = {name: np.stack([getattr(key, name) for key in keys.values()]) for name in (*ARRAYS, "carry", "shot")}
-    return {"frames": np.array([*keys]), **fields}
+    return {"frames": np.array([*keys]), **fields, **{name: np.stack(rows) for name, rows in paint_arrays(keys).items()}}
+
+
+def paint_arrays(keys: Mapping[int, Key]) -> dict[str, list[np.ndarray]]:
+    """Returns the strokes and the limits, which only some keys have. Each row of `limits` begins with the frame of its key."""
+    found = {
+        "strokes": [key.strokes for key in keys.values() if key.strokes is not None],
+        "stroke_frames": [np.array([t]) for t, key in keys.items() if key.strokes is not None],
+        "limits": [np.array([t, *limit]) for t, key in keys.items() for limit in key.limits],
+    }
+    return {name: rows for name, rows in found.items() if rows}
+
+
+def with_paint_arrays(keys: Mapping[int, Key], stored: Mapping[str, Any]) -> dict[int, Key]:
+    """Undoes `paint_arrays`."""
+    strokes = {int(t): layer for (t,), layer in zip(stored.get("stroke_frames", ()), stored.get("strokes", ()), strict=True)}
+    limits = [(int(t), Limit(float(x), float(y), int(start), int(stop), bool(kind))) for t, x, y, start, stop, kind in stored.get("limits", ())]
+    return {t: replace(key, strokes=strokes.get(t), limits=tuple(one for own, one in limits if own == t)) for t, key in keys.items()}
 
 
 def from_arrays(stored: Mapping[str, np.ndarray]) -> dict[int, Key]:
     """Keys of older models are all carried as a look."""
     frames = [int(t) for t in stored.get("frames", ())]
     carry, shot = stored.get("carry", ["look"] * len(frames)), stored.get("shot", [-1] * len(frames))
-    return {
+    keys = {
         t: Key(stored["source"][n], stored["edited"][n], stored["changed"][n], str(carry[n]), int(shot[n])) for n, t in enumerate(frames)
     }
+    return with_paint_arrays(keys, stored)
 
 
 def transfer_change(frame: Picture, before: Picture, after: Picture) -> Picture:

@@ -16,6 +16,9 @@ ORDER = ("mattes", "remove", "look", "grade", "colour", "paint", "blur", "alpha"
 LOST = 0.5
 """A layer with a lower coverage has lost its place in that frame."""
 
+ALWAYS = range(-(2**31), 2**31)
+"""The frames of what is not limited to some."""
+
 CHUNK = 24
 """Frames that are in memory at once while a shot is read backwards."""
 

@@ -55,7 +55,7 @@ class SplitKey:
 def split(key: Key) -> SplitKey:
     if (key.changed > 0).mean() > GLOBAL_EDIT_SHARE:
         return _on_grade(key)
-    places = _places((key.edited != key.source).any(axis=-1))
+    places = places_in((key.edited != key.source).any(axis=-1))
     if len(places) >= MIN_SCATTERED_PLACES and _area(places) > SCATTERED_AREA:  # it may be a grade that changes only some colours
         as_grade = _on_grade(key)
         if as_grade.is_explained and _area(as_grade.places) < _area(places) / 4:
@@ -88,7 +88,7 @@ def _on_grade(key: Key) -> SplitKey:
         excess = above_noise(residual, graded)
         is_fine = _fine_paint(residual, key.source)
         changed = ((excess > 1) | (with_margin(is_fine) > 0)) & (strength(residual) > TABLE_ERROR)
-        places = _places(changed, is_clear=(excess > CLEAR_ON_GRADE) | is_fine)
+        places = places_in(changed, is_clear=(excess > CLEAR_ON_GRADE) | is_fine)
         is_unpainted = outside(places, key)
         if not places or not _are_local(places):
             break
@@ -114,7 +114,7 @@ def outside(places: list[Mask], key: Key) -> Bool[np.ndarray, "h w"]:
     return with_margin(np.any([np.zeros_like(key.changed), *places], axis=0)) == 0
 
 
-def _places(changed: Bool[np.ndarray, "h w"], is_clear: Bool[np.ndarray, "h w"] | None = None) -> list[Mask]:
+def places_in(changed: Bool[np.ndarray, "h w"], is_clear: Bool[np.ndarray, "h w"] | None = None) -> list[Mask]:
     """Groups the changed pixels. A place needs a pixel that `is_clear`. If there are too many places, the last has all the others."""
     gap = max(3, round(GAP * max(changed.shape)))
     _, labels = cv2.connectedComponents(cv2.dilate(changed.astype(np.uint8), np.ones((gap, gap), np.uint8)))

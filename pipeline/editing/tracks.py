@@ -37,6 +37,10 @@ def pixel_hash(image: np.ndarray) -> str:
     return hashlib.sha256(str(image.shape).encode() + image.tobytes()).hexdigest()
 
 
+def track_key(shot: Shot, description: dict[str, Any]) -> str:
+    return key_of({"footage": shot.content, **description})
+
+
 def stored_tracks(
     shot: Shot, things: Sequence[T], describe: Callable[[T], dict[str, Any]], follow: Callable[[Sequence[T], Shot], list[Track]]
 ) -> list[Track]:
@@ -46,7 +50,7 @@ def stored_tracks(
     """
     if shot.store is None:
         return follow(things, shot)
-    keys = [key_of({"footage": shot.content, **describe(thing)}) for thing in things]
+    keys = [track_key(shot, describe(thing)) for thing in things]
     missing = {key: thing for key, thing in zip(keys, things, strict=True) if not shot.store.has(key)}
     for key, track in zip(missing, follow([*missing.values()], shot), strict=True):
         with shot.store.writing(key) as folder:

@@ -189,6 +189,19 @@ class Thing(Section):
         return self
 
 
+class Place(Section):
+    """Shows a painted place only in some frames."""
+
+    key: CountOrZero
+    """The frame in which it is painted."""
+    at: Annotated[list[CountOrZero], Field(min_length=2, max_length=2)]
+    """x and y of a painted pixel there."""
+    frames: FrameRange | None
+    """The first and the last frame that show it; null = none does."""
+    strokes: bool = False
+    """Whether it is in the strokes of that frame, such as frame_0010.paint.png, and not in its key."""
+
+
 class Edit(Section):
     """Footage of which some or all frames have been edited. The model learns the edit, and applies it to the other frames."""
 
@@ -216,6 +229,7 @@ class Edit(Section):
     """Replaces `carry` for the keys of these frames, as in {50: paint}."""
     things: dict[Annotated[str, Field(pattern=r"^[^./][^/]*$")], Thing] = {}  # noqa: RUF012
     """What is done with each thing, by its name. Its masks are in the folder of that name in data/NAME.things, beside `keys`."""
+    places: list[Place] = []  # noqa: RUF012
 
     @model_validator(mode="after")
     def _has_edited_frames(self) -> "Edit":

@@ -54,6 +54,38 @@ def put(text: str, section: str, name: str, value: Any) -> str:
     return changed
 
 
+def put_nested(text: str, parents: list[str], name: str, value: Any) -> str:
+    """Sets a value in the mapping that `parents` lead to. It is written in one line."""
+    expected = wanted = yaml_file.values(text, paths.PARAMS)
+    try:
+        node = _compose(text)
+        for parent in parents:
+            wanted[parent] = dict(wanted[parent])  # an alias must not change, too
+            node, wanted = _pairs(node)[parent][1], wanted[parent]
+        wanted[name], line = value, _in_one_line(name, value)
+        if name in _pairs(node):
+            key, old = _pairs(node)[name]
+            changed = text[: key.start_mark.index] + line + text[_end_of(old) :]
+        elif node.flow_style:
+            changed = f"{text[: _end_of(node.value[-1][1])]}, {line}{text[_end_of(node.value[-1][1]) :]}"
+        else:
+            end = re.compile(r"\r?\n|$").search(text, _end_of(node))
+            assert end
+            changed = f"{text[: end.start()]}{end[0] or chr(10)}{' ' * node.value[0][0].start_mark.column}{line}{text[end.start() :]}"
+        if yaml_file.values(changed, paths.PARAMS) == expected:
+            return changed
+    except (InputError, KeyError):
+        pass
+    raise InputError(f"{paths.PARAMS}: cannot set {'.'.join([*parents, name])} alone, because of the form of that entry: edit the file")
+
+
+def _end_of(node: Any) -> int:
+    """The mark at the end of a block lies beyond the comments that follow it."""
+    if isinstance(node.value, list) and not node.flow_style:
+        return _end_of(node.value[-1][1] if isinstance(node, MappingNode) else node.value[-1])
+    return int(node.end_mark.index)
+
+
 def copy_of(text: str, sections: list[str], name: str) -> CommentedMap:
     """Returns the settings called `name` with their comments, from the first section that has them. Aliases become their values."""
     found = _pairs(_compose(text))

@@ -12,6 +12,7 @@ from pipeline.clips.edit_parts import StoredPart
 from pipeline.clips.sources.edit import images_among, require_same_frames, shots_of
 from pipeline.editing.key_files import find_keys, likeliest_numbers, note_draft, read_key
 from pipeline.editing.parts import worst_covered
+from pipeline.editing.strokes import are_strokes
 from pipeline.errors import InputError
 from pipeline.io import arrays, manifest, outputs
 from pipeline.io.images.pixels import Picture, fitting_size
@@ -37,7 +38,7 @@ def run(
     """
     new_dataset.require_new(name, load(paths.PARAMS))
     path, edited = _footage_and_edit(path, edited)
-    recording = _open(path)
+    recording = open_footage(path)
     things = new_things.find(masks or {}, recording)
     if things:
         outputs.require_new_folder("the folder for the masks", paths.things(name))
@@ -49,10 +50,10 @@ def run(
         about_keys = f"none; `vid2vid keys {name} --frame NUMBER` writes a frame to paint on"
     elif edited is None:
         about_keys = _choose_keys(paths.keys(name), recording)
-    elif edited.is_file() or _is_edited_throughout(_open(edited), recording):
+    elif edited.is_file() or _is_edited_throughout(open_footage(edited), recording):
         if things:
             raise InputError(f"--edited {edited} has all frames, but things only mix with keys: leave one of them out")
-        require_same_frames(_open(edited), recording)
+        require_same_frames(open_footage(edited), recording)
         folder, truth = None, edited
         about_keys = "the first four fifths of the pair are learned from, and the rest is scored"
     else:
@@ -70,6 +71,13 @@ def run(
         return print(f"  things    {about_things}")
     time = recipes.expected_edit_time(recipe, len(recording), recording.size)
     print(f"  time      {time}" + (" for a look, such as colouring; paint and grades need no training" if folder else ""))
+
+
+def add_empty(name: str, path: Path) -> None:
+    """Adds a data set without keys or things, and reads only the first frame. `vid2vid edit` fills it."""
+    recording, recipe = open_footage(path), recipes.QUICK_EDIT
+    new_dataset.add(name, _settings(name, _source(path, paths.keys(name), None, recipe), recipe, fitting_size(recording.size, recipe.side)))
+    paths.keys(name).mkdir(parents=True, exist_ok=True)
 
 
 def _footage_and_edit(path: Path, edited: Path | None) -> tuple[Path, Path | None]:
@@ -110,7 +118,7 @@ def _settings(name: str, source: dict[str, Any], recipe: recipes.EditRecipe, siz
     }
 
 
-def _open(path: Path, *, accurate: bool = True) -> Recording:
+def open_footage(path: Path, *, accurate: bool = True) -> Recording:
     if not path.exists():
         raise InputError(f"{path}: no such folder or file")
     if not (files := files_of(raw_files.names(path))) or (path.is_file() and images_among(files)):
@@ -191,8 +199,8 @@ def keys(dataset: str, add: int, frames: list[int]) -> None:
     source = load(paths.PARAMS).entry(dataset).source
     if not isinstance(source, params.Edit) or not source.keys:
         raise InputError(f"{dataset} has no keys: `vid2vid new VIDEO --task edit` makes a data set with some")
-    folder, recording = Path(source.keys).expanduser(), _open(Path(source.path).expanduser(), accurate=source.accurate_colours)
-    numbers, names = recording.numbers, images_among(raw_files.names(folder))
+    folder, recording = Path(source.keys).expanduser(), open_footage(Path(source.path).expanduser(), accurate=source.accurate_colours)
+    numbers, names = recording.numbers, [name for name in images_among(raw_files.names(folder)) if not are_strokes(name)]
     if add < 0 or not all(number in numbers for number in frames):
         raise InputError(f"--add must be 0 or more, and --frame one of {numbers[0]} to {numbers[-1]}")
     taken = [numbers.index(number) for name in names for number in likeliest_numbers(name)[:1] if number in numbers]

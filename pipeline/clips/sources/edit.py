@@ -18,11 +18,12 @@ from pipeline.clips import edit_parts, scene_cuts
 from pipeline.clips.sources import Item, item_name, rate
 from pipeline.editing.edit import Edit
 from pipeline.editing.key_files import DRAFTS, find_keys, read_key
-from pipeline.editing.keys import Key, Saved, equal_share
+from pipeline.editing.keys import Key, Limit, Saved, equal_share
 from pipeline.editing.layers import Shot
 from pipeline.editing.parts import parts_of
+from pipeline.editing.strokes import are_strokes, find_strokes, read_strokes
 from pipeline.editing.things.footage import MarkedFootage, keeping_thumbnails
-from pipeline.editing.things.mask_files import read_things
+from pipeline.editing.things.mask_files import between, read_things
 from pipeline.editing.things.thing import Followed, Thing
 from pipeline.editing.tracks import FrameHashes, pixel_hash
 from pipeline.editing.training_need import NEIGHBOURS, training_need
@@ -42,7 +43,7 @@ def items(source: params.Edit, files: list[str]) -> list[Item]:
     keys = images_among([file.removeprefix("/keys/") for file in files if file.startswith("/keys/")])
     truth = files_of([file.removeprefix("/truth/") for file in files if file.startswith("/truth/")])
     parameters = source.model_dump(include={"truth_keys", "frames_per_second", "scene_threshold"})
-    parameters |= source.model_dump(include={"accurate_colours", "ignore_flashes", "carry", "carry_at"}, exclude_defaults=True)
+    parameters |= source.model_dump(include={"accurate_colours", "ignore_flashes", "carry", "carry_at", "places"}, exclude_defaults=True)
     parameters |= {"files": own, "keys": keys if source.keys else None, "truth": truth if source.truth else None}
     hashed = {setting: {n: f"/{setting}/{name}" for n, name in enumerate(names)} for setting, names in (("keys", keys), ("truth", truth))}
     hashed |= {"drafts": {0: f"/keys/{DRAFTS}"}} if f"/keys/{DRAFTS}" in files else {}
@@ -89,16 +90,28 @@ def write_clips(item: Item, root: Path, out: Path, p: params.Clips, made_by: dic
             clips.write_keys(own, read_key_at, shot)
             if held_out := range(max(shot.start, _first_held_out(len(recording))), shot.stop):
                 clips.write_part(held_out, {})
-        elif things or (own and settings.keys() & {"carry", "carry_at"}):
-            keys = {t: replace(read_key_at(t), carry=_carry(settings, recording.numbers[t])) for t in own}
+        elif things or (own and _has_layers(settings)):
+            keys = {t: with_settings(read_key_at(t), t, settings, recording) for t in own}
             clips.write_layers(keys, edit_parts.shot_of(recording, shot, hashes.of(shot), made_by.get("device", "cpu")))
         else:
             clips.write_look(own, read_key_at, shot)
     return sorted(clips.rows, key=lambda row: row["split"] == "test")
 
 
-def _carry(settings: dict[str, Any], number: int) -> str:
-    return settings.get("carry_at", {}).get(number, settings.get("carry", "look"))
+def _has_layers(settings: dict[str, Any]) -> bool:
+    """Returns False for a data set that takes all its keys for a look."""
+    return bool(settings.keys() & {"carry", "carry_at", "things", "places"}) or any(map(are_strokes, settings["keys"] or ()))
+
+
+def with_settings(key: Key, t: int, settings: dict[str, Any], recording: Recording) -> Key:
+    """Applies `carry`, `carry_at` and `places` to the key at frame t."""
+    number, limits = recording.numbers[t], []
+    for place in settings.get("places", ()):
+        if place["key"] == number:
+            x, y = np.add(place["at"], 0.5) / recording.size
+            frames = between(place["frames"], recording.numbers) if place["frames"] else range(0)
+            limits.append(Limit(float(x), float(y), frames.start - t, frames.stop - t, place.get("strokes", False)))
+    return replace(key, carry=settings.get("carry_at", {}).get(number, settings.get("carry", "look")), limits=tuple(limits))
 
 
 @dataclass
@@ -144,7 +157,7 @@ class _Clips:
             arrays.write(folder / "frames.zip", attributes, rgb=[edited])
             arrays.write(folder / "picture.zip", attributes, picture=[source])
             arrays.write(folder / "need.zip", attributes, need=[need])
-            if self.item.parameters.keys() & {"carry", "carry_at", "things"}:  # so that other paint, or a thing, trains nothing
+            if _has_layers(self.item.parameters):  # so that other paint, or a thing, trains nothing
                 self.rows[-1]["key"] = key_of({"arrays": [pixel_hash(array) for array in (source, edited, need)]})
 
     def write_part(self, frames: range, keys: dict[int, Key], **more: Any) -> None:
@@ -209,12 +222,19 @@ def _keys(item: Item, recording: Recording, truth: Recording | None) -> tuple[li
         assert truth is not None
         spread = np.unique(np.linspace(0, _first_held_out(len(recording)) - 1, item.parameters["truth_keys"]).round().astype(int)).tolist()
         return spread, lambda t: _key_of_pair(recording, truth, t), []
-    files, notices = find_keys(item.folders.get("keys", Path()), item.parameters["keys"], recording)
+    folder = item.folders.get("keys", Path())
+    files, notices = find_keys(folder, item.parameters["keys"], recording)
+    strokes = find_strokes(folder, item.parameters["keys"], recording)
     for line in notices:
         notice(line)
-    if not files and "things" not in item.parameters:
-        raise InputError(f"{item.folders['keys']} has no edited frame yet: edit at least one of them, save it there, and run again")
-    return sorted(files), lambda t: read_key(files[t], recording, t).key, notices
+    if not files and not strokes and "things" not in item.parameters:
+        raise InputError(f"{folder} has no edited frame yet: edit at least one of them, save it there, and run again")
+
+    def key_at(t: int) -> Key:
+        key = read_key(files[t], recording, t).key if t in files else Key.unedited(frame_at(recording, t))
+        return replace(key, strokes=read_strokes(strokes[t], recording.size)) if t in strokes else key
+
+    return sorted({*files, *strokes}), key_at, notices
 
 
 def _things(item: Item, recording: Recording) -> tuple[list[Thing], list[str]]:

@@ -8,8 +8,9 @@ import numpy as np
 
 from pipeline import params
 from pipeline.editing.key_files import MOST_STRETCHED, likeliest_numbers
+from pipeline.editing.layers import ALWAYS
 from pipeline.editing.things.outlines import Mask
-from pipeline.editing.things.thing import ALWAYS, Thing
+from pipeline.editing.things.thing import Thing
 from pipeline.errors import InputError
 from pipeline.io import images
 from pipeline.io.images.pixels import as_levels, resized

@@ -9,12 +9,10 @@ import cv2
 import numpy as np
 
 from pipeline import params
-from pipeline.editing.layers import Shot
+from pipeline.editing.layers import ALWAYS, Shot
 from pipeline.editing.things.outlines import Mask, Outlines
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.progress import track
-
-ALWAYS = range(-(2**31), 2**31)
 
 
 @dataclass(frozen=True)

@@ -43,7 +43,7 @@ class EditModel(Model):
     def write_clip(self, clip: StoredClip, out: Path, p: params.Synthesize, made_by: dict[str, Any]) -> None:
         """Writes `frames.zip` at the size of the footage, with coverages and mattes, and a .cube file for each grade."""
         part = StoredPart(clip.folder)
-        shot, network = part.shot(clip.root, self.device), self._network(part.attributes["side"])
+        shot, network = part.shot(clip.root, self.device), self.network(part.attributes["side"])
         edit = Edit.of(part.keys(), shot, things=[Followed(thing, shot) for thing in part.things()])
         layers: list[Layer] = [Look(network, {})] if part.attributes["is_pair"] else edit.layers(network)
         coverage, invented, attributes = list[dict[str, float]](), list[float](), dict(made_by)
@@ -89,7 +89,7 @@ class EditModel(Model):
             raise InputError(f"{self.name} is not complete ({PREPROCESSING_FILE} is missing): export it again with `vid2vid export`")
         stored = self.folder.training_statistics(self.kind)
         keys, marked = from_arrays(stored), MarkedFootage.from_arrays(stored)
-        network = self._network(max(settings.width, settings.height))
+        network = self.network(max(settings.width, settings.height))
         with arrays.temporary_folder() as temporary:
             shots, found, things = self._survey(rereadable(frames, temporary), keys, settings, marked)
             if found:
@@ -136,7 +136,7 @@ class EditModel(Model):
         notice(f"the video has none of the frames of the keys, so {' and '.join(applied)}")
         return layers
 
-    def _network(self, side: int) -> Callable[[Picture], Change]:
+    def network(self, side: int) -> Callable[[Picture], Change]:
         """Returns the network of the look. It is loaded at its first call. `side`: the longer side of the frames of the training."""
 
         def change(rgb: Picture) -> Change:

@@ -6,7 +6,7 @@ import cv2
 import numpy as np
 import pytest
 
-from pipeline.editing import paint
+from pipeline.editing import paint_tracks
 from pipeline.editing.edit import Edit
 from pipeline.editing.keys import Key
 from pipeline.editing.layers import Shot, render
@@ -105,8 +105,8 @@ def test_a_trimmed_copy_keeps_the_grade_of_a_key_that_is_cut_off():
 
 
 def test_a_place_is_followed_once_whatever_its_colour(tmp_path, monkeypatch):
-    followed, follow = [], paint.follow_places
-    monkeypatch.setattr(paint, "follow_places", lambda places, shot: followed.append(len(places)) or follow(places, shot))
+    followed, follow = [], paint_tracks.follow_places
+    monkeypatch.setattr(paint_tracks, "follow_places", lambda places, shot: followed.append(len(places)) or follow(places, shot))
     shot, blue = replace(SHOT, store=Store(tmp_path), content="wall"), cv2.rectangle(WALL.copy(), (80, 30), (100, 50), (9, 9, 250), -1)
     for picture in (painted(WALL), blue, with_dot(blue)):
         list(render(edit_of({1: picture}, shot=shot).layers(no_network), shot))

@@ -10,7 +10,8 @@ import pytest
 from pipeline.editing import layers
 from pipeline.editing.decal import hidden_area
 from pipeline.editing.layers import Drawn, Shot, render
-from pipeline.editing.paint import Paint, Place, follow_places, is_surface
+from pipeline.editing.paint import Paint, Place
+from pipeline.editing.paint_tracks import follow_places, is_surface
 
 HEIGHT, WIDTH = 96, 160
 RED, BLUE = (230, 20, 20), (20, 20, 230)

@@ -9,10 +9,10 @@ from pydantic import ValidationError
 from pipeline import params
 from pipeline.editing.edit import Edit
 from pipeline.editing.keys import Key
-from pipeline.editing.layers import Shot, render
+from pipeline.editing.layers import ALWAYS, Shot, render
 from pipeline.editing.things.mask_files import read_mask
 from pipeline.editing.things.pixels import as_rgba
-from pipeline.editing.things.thing import ALWAYS, Followed, Thing, grown
+from pipeline.editing.things.thing import Followed, Thing, grown
 from tests.pipeline.editing.things.square import EMPTY, FILMED, LENGTH, MASKS
 
 

@@ -1,0 +1,47 @@
+"""Strokes: a transparent layer over a frame, such as frame_0010.paint.png. They are always paint, and lie over the key of that frame."""
+
+from collections.abc import Sequence
+from pathlib import Path, PurePosixPath
+
+import numpy as np
+from jaxtyping import UInt8
+
+from pipeline.errors import InputError
+from pipeline.io import images
+from pipeline.io.images.pixels import Picture, as_levels, resized
+from pipeline.io.recording import Recording, numbers_in
+
+Strokes = UInt8[np.ndarray, "_ _ 4"]
+"""RGBA, not multiplied by alpha."""
+
+ENDING = ".paint.png"
+
+
+def are_strokes(name: str) -> bool:
+    return name.lower().endswith(ENDING)
+
+
+def find_strokes(folder: Path, names: Sequence[str], recording: Recording) -> dict[int, Path]:
+    """Returns the files of strokes among those of a folder of keys, by their frame."""
+    found, numbers = dict[int, Path](), recording.numbers
+    for name in filter(are_strokes, names):
+        number = next(reversed(numbers_in(PurePosixPath(name).stem)), -1)
+        if number not in numbers or numbers.index(number) in found:
+            raise InputError(f"{folder / name} needs the number of a frame of its own, {numbers[0]} to {numbers[-1]}: rename it")
+        found[numbers.index(number)] = folder / name
+    return found
+
+
+def read_strokes(path: Path, size: tuple[int, int]) -> Strokes:
+    rgb, alpha = images.read_layer(path)
+    if alpha is None:
+        raise InputError(f"{path} has no transparency: save only the paint in it, or take .paint out of its name to make it a key")
+    return resized(np.dstack([rgb, alpha]), size)
+
+
+def with_strokes(rgb: Picture, strokes: Strokes) -> Picture:
+    result, painted = rgb.copy(), strokes[..., 3] > 0
+    colours, opacity = strokes[painted][:, :3], strokes[painted][:, 3:] / np.float32(255)
+    if painted.any():
+        result[painted] = as_levels(colours * opacity + rgb[painted] * (1 - opacity))
+    return result
