@@ -21,6 +21,7 @@ from pipeline.progress import track
 
 DRAFTS = "drafts.txt"
 """A draft shows the result so far, for people to correct. This file has a hash of each, so that it is no key until its pixels change."""
+NOT_EDITED = "left out, because they are not edited"
 SAME_SHAPE, MOST_STRETCHED = 0.01, 0.06
 """By how much the aspect ratio of a key may differ from that of the frames: without a notice, and at most."""
 SEARCHED = 3
@@ -62,7 +63,7 @@ def find_keys(folder: Path, names: Sequence[str], recording: Recording) -> tuple
         if not _is_peak(file.path, recording, t, CLEAR_PEAK):
             doubtful.append(_Doubtful.of(file))
     notices += _about_numbers(doubtful, recording)
-    return found, [*([f"left out, because they are not edited: {', '.join(unchanged)}"] if unchanged else []), *notices]
+    return found, [*([f"{NOT_EDITED}: {', '.join(unchanged)}"] if unchanged else []), *notices]
 
 
 def read_drafts(folder: Path) -> list[str]:

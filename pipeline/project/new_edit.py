@@ -69,7 +69,7 @@ def run(
     print(f"  keys      {about_keys}")
     if things:
         return print(f"  things    {about_things}")
-    time = recipes.expected_edit_time(recipe, len(recording), recording.size)
+    time = recipes.expected_edit_time(recipe.train, len(recording), recording.size)
     print(f"  time      {time}" + (" for a look, such as colouring; paint and grades need no training" if folder else ""))
 
 

@@ -112,10 +112,10 @@ def expected_minutes(entry: params.Entry, num_frames: int, threads: int, speed: 
     return minutes * CORE_SPEED / speed
 
 
-def expected_edit_time(recipe: EditRecipe, num_frames: int, size: tuple[int, int]) -> str:
+def expected_edit_time(train: dict[str, Any], num_frames: int, size: tuple[int, int]) -> str:
     """Two cores take 0.06 seconds for a plain step, and 0.2 with the perceptual loss. Starting the stages takes 40 seconds."""
-    steps = recipe.train["steps"] + sum(phase["steps"] for phase in recipe.train["earlier_phases"])
-    seconds = 40 + steps * (0.2 if recipe.train["weights"]["perceptual"] else 0.06) + num_frames * (0.3 + 0.25 * size[0] * size[1] / 1e6)
+    steps = train["steps"] + sum(phase["steps"] for phase in train["earlier_phases"])
+    seconds = 40 + steps * (0.2 if train["weights"]["perceptual"] else 0.06) + num_frames * (0.3 + 0.25 * size[0] * size[1] / 1e6)
     return f"about {max(2, round(seconds / 60 * CORE_SPEED / core_speed()))} minutes on 2 CPU cores"
 
 

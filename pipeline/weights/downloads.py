@@ -31,6 +31,16 @@ def from_hub(url: str, sha256: str) -> Path:
     return Path(cached).resolve()
 
 
+def arrived_from_hub(url: str) -> int:
+    """Returns the bytes that a running `from_hub` has written so far."""
+    from huggingface_hub.constants import HF_HUB_CACHE
+
+    owner, model, _ = url.removeprefix(SITE).split("/", 2)
+    with suppress(FileNotFoundError):  # it has just finished
+        return sum(file.stat().st_size for file in Path(HF_HUB_CACHE).glob(f"models--{owner}--{model}/blobs/*.incomplete"))
+    return 0
+
+
 def from_address(url: str, file: Path, sha256: str) -> None:
     """Saves the file if its hash begins with `sha256`."""
     # Importing torch takes seconds. It is imported by name, because stages that only read weights do not compute with torch.

@@ -40,11 +40,9 @@ class Thing:
 class Followed:
     """A thing in one shot. It is followed when a frame without a mask is first asked for."""
 
-    def __init__(self, thing: Thing, shot: Shot, outlines: Outlines | None = None) -> None:
-        """`outlines`: those of the same masks, if the caller has them already."""
+    def __init__(self, thing: Thing, shot: Shot) -> None:
         self.thing, self.shot = thing.within(shot.frames), shot
         self.name, self.settings = thing.name, thing.settings
-        self.outlines = Outlines(self.thing.masks, shot, still=self.settings.still) if outlines is None and self.thing.masks else outlines
 
     def is_active(self, t: int) -> bool:
         return t in self.thing.frames
@@ -53,12 +51,12 @@ class Followed:
         """Returns 255 inside the thing, and 0 outside."""
         if t in self.thing.masks:
             return cv2.threshold(self.thing.masks[t], 127, 255, cv2.THRESH_BINARY)[1]
-        return self.follow(range(t, t + 1)).mask(t) if self.thing.masks else self._nowhere
+        return self.follow(range(t, t + 1)).mask(t) if self.thing.masks else self.nowhere
 
     def mattes(self, frames: range, pictures: Iterable[Picture]) -> Iterator[tuple[Mask, float]]:
         """Returns the soft mask of each frame, and how sure it is."""
         if not self.thing.masks:
-            return ((self._nowhere, 1.0) for _ in pictures)
+            return ((self.nowhere, 1.0) for _ in pictures)
         outlines = self.follow(frames)
         return zip(outlines.mattes(frames, pictures), map(outlines.coverage, frames), strict=True)
 
@@ -69,15 +67,19 @@ class Followed:
 
     def follow(self, frames: range) -> Outlines:
         """Follows the thing through its shot, unless these frames are known. It must have a mask there."""
-        assert self.outlines is not None
-        if not all(t in self.outlines for t in frames):
-            for _ in track(self.outlines.follow(), self.shot.progress and f"following {self.name}", len(self.shot.frames)):
+        if not all(t in self._outlines for t in frames):
+            for _ in track(self._outlines.follow(), self.shot.progress and f"following {self.name}", len(self.shot.frames)):
                 pass
-        return self.outlines
+        return self._outlines
 
     @cached_property
-    def _nowhere(self) -> Mask:
-        return np.zeros(self.shot.frame(self.shot.frames.start).shape[:2], np.uint8)
+    def _outlines(self) -> Outlines:
+        return Outlines(self.thing.masks, self.shot, still=self.settings.still)
+
+    @cached_property
+    def nowhere(self) -> Mask:
+        some = next(iter(self.thing.masks.values())) if self.thing.masks else self.shot.frame(self.shot.frames.start)
+        return np.zeros(some.shape[:2], np.uint8)
 
 
 def grown(mask: Mask, pixels: float) -> Mask:

@@ -1,0 +1,197 @@
+"""What people can do on the page. Each public method changes the files in one step, which can be undone.
+
+`t` is a frame, counted from 0. Ranges are in the numbers that people see, as in params.yaml.
+"""
+
+import shutil
+from itertools import count
+from pathlib import Path
+from tempfile import mkdtemp
+from typing import Annotated, Any
+
+import cv2
+import numpy as np
+from pydantic import Base64Bytes, Field
+
+from pipeline import params
+from pipeline.clips.sources.edit import images_among
+from pipeline.editing.decal import Decal, Place
+from pipeline.editing.edit import has_paint_at
+from pipeline.editing.key_files import likeliest_numbers, note_draft, read_key
+from pipeline.editing.strokes import ENDING, Strokes
+from pipeline.editing.things.outlines import Mask
+from pipeline.errors import InputError
+from pipeline.io import images
+from pipeline.web.edit import drawing
+from pipeline.web.edit.drawing import Point
+from pipeline.web.edit.files import Step, setting
+from pipeline.web.edit.preview import Preview
+from pipeline.web.edit.selection import Selection
+
+Path2D = Annotated[list[Point], Field(min_length=1)]
+Width = Annotated[float, Field(gt=0, le=2000)]
+Colour = Annotated[str, Field(pattern=r"^#[0-9a-fA-F]{6}$")]
+
+
+class Changes:
+    def __init__(self, preview: Preview, selection: Selection) -> None:
+        self._preview, self._selection, self._files = preview, selection, preview.files
+        self._size, self._numbers = preview.footage.recording.size, preview.footage.recording.numbers
+
+    def stroke(self, t: int, points: Path2D, width: Width, colour: Colour) -> None:
+        self._paint(t, drawing.in_colour(drawing.line(points, width, self._size), colour))
+
+    def picture(self, t: int, png: Base64Bytes, corners: tuple[Point, Point, Point, Point]) -> None:
+        rgb, alpha = images.read_layer(self._temporary("picture.png", png))
+        self._paint(t, drawing.placed(np.dstack([rgb, np.full(rgb.shape[:2], 255, np.uint8) if alpha is None else alpha]), corners, self._size))
+
+    def erase(self, t: int, points: Path2D, width: Width) -> None:
+        """Also erases strokes of other frames, where this frame shows them."""
+        layers, erasers = self._preview.layers_at(t), {t: drawing.line(points, width, self._size)}
+        for place in layers.edit.places:
+            known, track = layers.paint[place.name].result or (range(0), {})
+            if place.is_stroke and place.t != t and t in known and t in place.frames:
+                warp = Decal(place, track, known.start).warp(t)
+                in_key = warp.to_key(np.array([points], np.float32))[0].clip(-1e4, 1e4).tolist()
+                eraser = drawing.line([(x, y) for x, y in in_key], min(width / warp.scales[0], 2000.0), self._size) * (place.mask > 0)
+                erasers[place.t] = cv2.max(erasers.get(place.t, eraser), eraser)
+        with self._files.changing() as step:
+            for own, eraser in erasers.items():
+                if (self._strokes(own)[..., 3] & eraser).any():
+                    self._put_strokes(step, own, drawing.erased(self._strokes(own), eraser))
+            if not step.files:
+                raise InputError("the eraser only removes what has been painted on this page: delete other layers in the list")
+
+    def click(self, t: int, point: Point, thing: str | None) -> dict[str, Any]:
+        """Without a thing, the click makes a new one."""
+        mask = self._selection.clicked(t, self._mask(thing, t), point)
+        if thing is None and not mask.any():
+            raise InputError("nothing was found there: click nearer to the middle of the thing")
+        return self._put_mask(thing, t, mask)
+
+    def mend(self, t: int, points: Path2D, width: Width, thing: str | None, add: bool) -> dict[str, Any]:
+        mask, line = self._mask(thing, t), drawing.line(points, width, self._size)
+        return self._put_mask(thing, t, cv2.max(mask, line) if add else cv2.min(mask, ~line))
+
+    def not_here(self, t: int, thing: str) -> dict[str, Any]:
+        return self._put_mask(thing, t, self._mask(None, t))
+
+    def set_thing(self, thing: str, settings: params.Thing) -> None:
+        self._require_thing(thing)
+        with self._files.changing() as step:
+            step.settings["things"] = self._setting("things") | {thing: settings.counted()}
+
+    def delete_thing(self, thing: str) -> None:
+        self._require_thing(thing)
+        with self._files.changing() as step:
+            step.settings["things"] = {name: values for name, values in self._setting("things").items() if name != thing}
+            step.files = {file: None for file in self._files.versions() if file.is_relative_to(self._files.things_folder / thing)}
+
+    def limit_place(self, place: str, frames: params.FrameRange | None) -> None:
+        """None shows it in all frames."""
+        found = self._place(place)
+        with self._files.changing() as step:
+            step.settings["places"] = self._other_limits(found) + ([self._limit(found, frames)] if frames else [])
+
+    def delete_place(self, place: str) -> None:
+        """A place in a key of another program is only hidden, so that the file stays as it is."""
+        found = self._place(place)
+        with self._files.changing() as step:
+            if found.is_stroke:
+                self._put_strokes(step, found.t, drawing.erased(self._strokes(found.t), found.mask))
+            limits = self._other_limits(found) + ([] if found.is_stroke else [self._limit(found, None)])
+            if limits != self._setting("places"):
+                step.settings["places"] = limits
+
+    def write_key(self, t: int) -> dict[str, str]:
+        """Writes the result so far for another program, unless the frame has a file already."""
+        files = self._files
+        if not files.of_frame(files.keys_folder, t):
+            (drawn,) = self._preview.layers_at(t).draw(range(t, t + 1), as_draft=True)
+            files.keys_folder.mkdir(parents=True, exist_ok=True)
+            note_draft(files.keys_folder, drawn.rgb)
+            with files.changing() as step:
+                step.files[files.new_file(files.keys_folder, t)] = drawing.png(drawn.rgb)
+        return {"path": str(files.of_frame(files.keys_folder, t)[0].absolute())}
+
+    def add_key(self, t: int, name: str, content: Base64Bytes) -> dict[str, int]:
+        """It is the key of the frame in a name such as frame_0010.png, or else of frame t."""
+        files, ending = self._files, Path(name).suffix.lower()
+        if not images_among([name]):
+            raise InputError(f"{name} cannot be a key: save it as PNG, TIFF or JPEG")
+        named = likeliest_numbers(name)[:1] if "frame" in name.lower() else []
+        t = self._numbers.index(named[0]) if named and named[0] in self._numbers else t
+        if not read_key(self._temporary(Path(name).name, content), files.recording, t).key.changed.any():
+            raise InputError(f"{name} is the same as frame {self._numbers[t]}: edit it first")
+        with files.changing() as step:
+            step.files = dict.fromkeys(files.of_frame(files.keys_folder, t)) | {files.new_file(files.keys_folder, t, ending): content}
+        return {"t": t}
+
+    def delete_key(self, t: int) -> None:
+        with self._files.changing() as step:
+            step.files = dict.fromkeys(self._files.of_frame(self._files.keys_folder, t))
+            if self._numbers[t] in (carry := self._setting("carry_at")):
+                step.settings["carry_at"] = {number: how for number, how in carry.items() if number != self._numbers[t]}
+
+    def undo(self) -> None:
+        self._files.undo()
+
+    def redo(self) -> None:
+        self._files.redo()
+
+    def _setting(self, name: str) -> Any:
+        return setting(self._files.source(), name)
+
+    def _strokes(self, t: int) -> Strokes:
+        file = self._files.stroke_files().get(t)
+        return self._files.strokes(file) if file else np.zeros((*self._size[::-1], 4), np.uint8)
+
+    def _paint(self, t: int, new: Strokes) -> None:
+        with self._files.changing() as step:
+            if new[..., 3].any():
+                self._put_strokes(step, t, drawing.over(new, self._strokes(t)))
+
+    def _put_strokes(self, step: Step, t: int, strokes: Strokes) -> None:
+        file = self._files.stroke_files().get(t) or self._files.new_file(self._files.keys_folder, t, ENDING)
+        step.files[file] = drawing.png(strokes) if strokes[..., 3].any() else None
+
+    def _require_thing(self, thing: str) -> None:
+        if thing not in self._files.source().things:
+            raise InputError(f"there is no thing {thing} any more")
+
+    def _mask(self, thing: str | None, t: int) -> Mask:
+        """Returns what the page shows of the thing."""
+        if thing is None:
+            return np.zeros(self._size[::-1], np.uint8)
+        self._require_thing(thing)
+        followed = next(one for one in self._preview.layers_at(t).things if one.name == thing)
+        return followed.thing.masks[t] if t in followed.thing.masks else followed.mask(t)
+
+    def _put_mask(self, thing: str | None, t: int, mask: Mask) -> dict[str, Any]:
+        files = self._files
+        with files.changing() as step:
+            if thing is None:
+                thing = next(name for n in count(1) if not (files.things_folder / (name := f"thing-{n}")).exists())
+                step.settings["things"] = self._setting("things") | {thing: {"do": "mask"}}
+            folder = files.things_folder / thing
+            step.files = dict.fromkeys(files.of_frame(folder, t)) | {files.new_file(folder, t): drawing.png(mask)}
+        return {"thing": thing, "outline": drawing.outline(mask)}
+
+    def _place(self, name: str) -> Place:
+        for place in (place for layers in self._preview.shots for place in layers.edit.places):
+            if place.name == name:
+                return place
+        raise InputError(f"there is no {name} any more")
+
+    def _limit(self, place: Place, frames: list[int] | None) -> dict[str, Any]:
+        limit = {"key": self._numbers[place.t], "at": [*drawing.deepest_point(place.mask)], "frames": frames}
+        return limit | ({"strokes": True} if place.is_stroke else {})
+
+    def _other_limits(self, place: Place) -> list[dict[str, Any]]:
+        own = self._numbers[place.t], place.is_stroke
+        return [one for one in self._setting("places") if (one["key"], one.get("strokes", False)) != own or not has_paint_at(place, *one["at"])]
+
+    def _temporary(self, name: str, content: bytes) -> Path:
+        file = Path(mkdtemp(dir=self._preview.context.folder)) / name
+        file.write_bytes(content)
+        return file

@@ -1,0 +1,122 @@
+"""Slow steps, each in a thread. A job is named by all that it depends on, so it only runs again when one of these changes."""
+
+import time
+import traceback
+from collections.abc import Callable, Hashable, Iterable, Iterator
+from contextlib import contextmanager
+from enum import IntEnum
+from threading import Thread
+from typing import Any, TypeVar
+
+from pipeline.errors import InputError
+
+T = TypeVar("T")
+
+
+class Priority(IntEnum):
+    """A job waits while one with a lower number runs."""
+
+    PAINT = 0
+    READING = 1
+    THING = 2
+    BACKGROUND = 3
+    LOOK = 4
+
+
+class Cancelled(Exception):
+    pass
+
+
+class Job:
+    def __init__(self, jobs: "Jobs", key: Hashable, title: str, priority: Priority) -> None:
+        self.key, self.title, self.priority = key, title, priority
+        self.result: Any = None
+        """The work may set it early, to what it has so far."""
+        self.progress: float | None = None
+        self.problem = ""
+        self.notices: list[str] = []
+        self.is_running, self.is_cancelled = True, False
+        self._jobs = jobs
+
+    @property
+    def is_done(self) -> bool:
+        return not self.is_running and not self.problem
+
+    def checkpoint(self) -> None:
+        """Waits for more urgent work. Raises Cancelled if the result is no longer wanted."""
+        while not self.is_cancelled and self._jobs.must_wait(self):
+            time.sleep(0.02)
+        if self.is_cancelled:
+            raise Cancelled
+
+    def checking(self, items: Iterable[T], total: int | None = None) -> Iterator[T]:
+        """Has a checkpoint before each item. With a total, also counts the progress."""
+        for done, item in enumerate(items, start=1):
+            self.checkpoint()
+            yield item
+            self.progress = done / total if total else self.progress
+
+
+class Jobs:
+    def __init__(self) -> None:
+        self.finished = 0
+        """Counts the jobs that have ended."""
+        self._jobs: dict[Hashable, Job] = {}
+        self._wanted: set[Hashable] = set()
+        self._threads: list[Thread] = []
+        self._interruptions: list[object] = []
+        self._quiet_until = 0.0
+
+    def __iter__(self) -> Iterator[Job]:
+        return iter([*self._jobs.values()])
+
+    def want(self, key: Hashable, title: str, priority: Priority, work: Callable[[Job], Any]) -> Job:
+        """Returns the job of this key, and starts it if it is new."""
+        self._wanted.add(key)
+        if key not in self._jobs:
+            job = self._jobs[key] = Job(self, key, title, priority)
+            self._threads = [*filter(Thread.is_alive, self._threads), Thread(target=self._run, args=(job, work), daemon=True)]
+            self._threads[-1].start()
+        return self._jobs[key]
+
+    def cancel_others(self) -> None:
+        """Cancels and forgets all jobs that have not been wanted since the last call."""
+        for key in self._jobs.keys() - self._wanted:
+            self._jobs.pop(key).is_cancelled = True
+        self._wanted = set()
+
+    def stop(self) -> None:
+        """Python must not end while a thread computes in a library."""
+        self._wanted = set()
+        self.cancel_others()
+        for thread in self._threads:
+            thread.join(timeout=5)
+
+    @contextmanager
+    def interrupted(self, seconds_after: float = 0.0) -> Iterator[None]:
+        """Leaves the processor to the block, and a little longer, since a further click often follows. Paint is still followed."""
+        self._interruptions.append(token := object())
+        try:
+            yield
+        finally:
+            self._quiet_until = max(self._quiet_until, time.monotonic() + seconds_after)
+            self._interruptions.remove(token)
+
+    def must_wait(self, job: Job) -> bool:
+        if job.priority > Priority.PAINT and (self._interruptions or time.monotonic() < self._quiet_until):
+            return True
+        return any(other.is_running and other.priority < job.priority for other in self)
+
+    def _run(self, job: Job, work: Callable[[Job], Any]) -> None:
+        try:
+            job.result = work(job)
+        except Cancelled:
+            job.problem = "cancelled"
+        except InputError as error:
+            job.problem = str(error)
+        except Exception as error:  # the page goes on with the other layers
+            traceback.print_exc()
+            job.problem = f"{job.title} has failed ({type(error).__name__}): the terminal says more"
+        finally:
+            job.is_running = False
+            self.finished += 1

@@ -1,0 +1,186 @@
+"""Shows what the files say. One thread notices their changes, asks for the jobs that follow from them, and draws frames."""
+
+import json
+import time
+import traceback
+from collections.abc import Hashable
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from threading import Event, Lock, Thread
+
+import cv2
+import numpy as np
+
+from pipeline.editing.key_files import NOT_EDITED, find_keys, read_key
+from pipeline.editing.keys import Key
+from pipeline.editing.layers import Drawn
+from pipeline.errors import InputError
+from pipeline.io.images.pixels import Picture, fitting_size, resized
+from pipeline.report.thing_media import on_chessboard
+from pipeline.web.edit.drawing import outline
+from pipeline.web.edit.files import Files, Saved, Versions
+from pipeline.web.edit.footage import Footage
+from pipeline.web.edit.jobs import Job, Priority
+from pipeline.web.edit.layers import Context, ShotLayers
+
+SIDE, QUALITY = 1280, 88
+"""Of the JPEG files that the browser gets."""
+WATCH_SECONDS = 0.25
+"""Between two looks at the files. A file of another program is read when it has not changed for this long."""
+RUN = 6
+"""So many successive frames are drawn at once."""
+
+
+class Preview:
+    def __init__(self, files: Files, footage: Footage, context: Context) -> None:
+        self.files, self.footage, self.context, self.jobs = files, footage, context, context.jobs
+        self.playhead = 0
+        """Frames near it are drawn first."""
+        self.saved: Saved = files.read()
+        self.shots: list[ShotLayers] = []
+        self.cuts_are_known = False
+        self.problems: list[str] = []
+        self.notices: list[str] = []
+        self.revision = 0
+        """Rises each time that the files are read."""
+        self.stamps = [0] * len(footage.recording)
+        """A number for the picture of each frame; 0 = as it was filmed."""
+        self.outdated: list[int] = []
+        self.unfinished: list[int] = []
+        """The frames that must be drawn again, and those whose pictures do not have all layers yet."""
+        self._drawn: list[Hashable] = [None] * len(footage.recording)
+        self._outlines: dict[int, str] = {}
+        self.versions: Versions = {}
+        self._problem, self._jobs_seen, self._last_stamp = "", -1, 0
+        self._lock, self._stopped = Lock(), Event()
+        self._thread = Thread(target=self._work, daemon=True)
+
+    def start(self) -> None:
+        self.refresh()
+        self._thread.start()
+
+    def stop(self) -> None:
+        self._stopped.set()
+        self._thread.join()
+        self.jobs.stop()
+
+    def refresh(self) -> None:
+        """Reads the files. If one is wrong, the page shows the problem, and the layers that it had before."""
+        with self.files.lock, self._lock:
+            self.versions = self.files.versions()
+            try:
+                self.saved, self._problem = self.files.read(), ""
+            except (InputError, OSError) as error:
+                self._problem = str(error)
+            self._compose()
+            self.revision += 1
+
+    def after_run(self) -> None:
+        self.context = replace(self.context, trainings=self.context.trainings + 1)
+        self.refresh()
+
+    def layers_at(self, t: int) -> ShotLayers:
+        return next(layers for layers in self.shots if t in layers.shot.frames)
+
+    def picture(self, t: int) -> tuple[bytes, str]:
+        """Returns a frame of the result as JPEG, and the outlines of its things as JSON."""
+        return (self._file(t).read_bytes(), self._outlines[t]) if self.stamps[t] else (self.original(t), "{}")
+
+    def original(self, t: int) -> bytes:
+        return _jpeg(self.footage.frame(t))
+
+    def _compose(self) -> None:
+        self._jobs_seen, source = self.jobs.finished, self.saved.source
+        settings = source.scene_threshold, source.ignore_flashes
+        cuts = self.jobs.want(("cuts", settings), "Finding cuts", Priority.READING, partial(self.footage.shots, source))
+        keys = dict[int, Job]()
+        for file, version in self.saved.keys.items():
+            job = self.jobs.want((file, version), f"Reading {file.name}", Priority.PAINT, partial(self._read_key, file))
+            for t in job.result or ():
+                if t in keys:
+                    self._problem = f"two files in {file.parent} are edits of frame {self.footage.recording.numbers[t]}: remove one"
+                keys[t] = job
+        earlier = {layers.shot.frames: layers for layers in self.shots}
+        shots = cuts.result if cuts.is_done else [self.footage.whole()]
+        self.shots = [ShotLayers(shot, self.saved, dict(sorted(keys.items())), self.context, earlier.get(shot.frames)) for shot in shots]
+        self.jobs.cancel_others()
+        self.cuts_are_known = cuts.is_done
+        self.problems = [problem for problem in (self._problem, *(job.problem for job in self.jobs)) if problem]
+        self.notices = [*self.saved.notices, *(line for job in self.jobs for line in job.notices)]
+        self._compare()
+
+    def _read_key(self, file: Path, job: Job) -> dict[int, Key]:
+        """Returns nothing for a frame that has not been edited yet."""
+        found, notices = find_keys(file.parent, [file.name], self.footage.recording)
+        job.notices = [line for line in notices if not line.startswith(NOT_EDITED)]
+        return {t: read_key(file, self.footage.recording, t).key for t in found}
+
+    def _compare(self) -> None:
+        """Finds the frames that are outdated or unfinished."""
+        outdated, unfinished = [], []
+        for layers in self.shots:
+            for t in layers.shot.frames:
+                version = layers.version(t)
+                if version is None:
+                    self.stamps[t], self._drawn[t] = 0, None
+                if version != self._drawn[t]:
+                    outdated.append(t)
+                if version != self._drawn[t] or not layers.is_final(t):
+                    unfinished.append(t)
+        self.outdated, self.unfinished = outdated, unfinished
+
+    def _work(self) -> None:
+        seen, watched = self.versions, 0.0
+        while not self._stopped.is_set():
+            try:
+                if time.monotonic() > watched + WATCH_SECONDS:
+                    before, seen, watched = seen, self.files.versions(), time.monotonic()
+                    if before == seen != self.versions:
+                        self.refresh()
+                if not self._draw_next():
+                    self._stopped.wait(0.03)
+            except Exception as error:  # the page must go on, so that the change can be undone
+                traceback.print_exc()
+                self.problems = [f"a frame cannot be drawn: {error}"]
+                self._stopped.wait(1)
+
+    def _draw_next(self) -> bool:
+        """Draws the outdated frame that is nearest to the playhead, and some beyond it. Returns False if there is none."""
+        with self._lock:
+            if self._jobs_seen != self.jobs.finished:
+                self._compose()
+            self._compare()
+            outdated, shots = {*self.outdated}, self.shots
+        if not outdated:
+            return False
+        playhead = self.playhead
+        nearest = min(outdated, key=lambda t: abs(t - playhead))
+        layers = next(layers for layers in shots if nearest in layers.shot.frames)
+        step, last = -1 if nearest < playhead else 1, nearest
+        while abs(last - nearest) < min(RUN - 1, abs(nearest - playhead)) and last + step in outdated and last + step in layers.shot.frames:
+            last += step
+        frames = range(min(nearest, last), max(nearest, last) + 1)
+        versions = [layers.version(t) for t in frames]  # before the drawing, during which jobs go on
+        for t, version, drawn in zip(frames, versions, layers.draw(frames), strict=True):
+            self._keep(t, drawn)
+            self._drawn[t] = version
+        return True
+
+    def _keep(self, t: int, drawn: Drawn) -> None:
+        size = fitting_size(drawn.rgb.shape[1::-1], SIDE)
+        rgb = drawn.rgb if drawn.alpha is None else on_chessboard(resized(np.dstack([drawn.rgb, drawn.alpha]), size))
+        unfinished = self.context.folder / "next.jpg"
+        unfinished.write_bytes(_jpeg(rgb))
+        unfinished.replace(self._file(t))
+        self._outlines[t] = json.dumps({name: outline(matte) for name, matte in drawn.mattes.items()}, separators=(",", ":"))
+        self._last_stamp += 1
+        self.stamps[t] = self._last_stamp
+
+    def _file(self, t: int) -> Path:
+        return self.context.folder / f"{t}.jpg"
+
+
+def _jpeg(rgb: Picture) -> bytes:
+    bgr = cv2.cvtColor(resized(rgb, fitting_size(rgb.shape[1::-1], SIDE)), cv2.COLOR_RGB2BGR)
+    return cv2.imencode(".jpg", bgr, [cv2.IMWRITE_JPEG_QUALITY, QUALITY])[1].tobytes()

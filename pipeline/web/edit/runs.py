@@ -1,0 +1,69 @@
+"""Runs the pipeline in another process, as `vid2vid run` does, and follows its progress."""
+
+import os
+import re
+import subprocess
+import sys
+import time
+from collections.abc import Callable
+from threading import Thread
+
+from pipeline import progress
+from pipeline.web.edit.jobs import Priority
+from pipeline.web.edit.preview import Preview
+
+STAGES = {"clips": "Reading the edit", "train": "Training", "synthesize": "Drawing", "evaluate": "Checking", "report": "Writing the video"}
+BAR = re.compile(r"(?P<name>[^:]+): (?P<done>\d+)/(?P<total>\d+),.* (?P<left>[\d:?]+) left")
+
+
+class Run:
+    def __init__(self, preview: Preview, last_stage: str, after: Callable[[], None]) -> None:
+        """`last_stage`: train or report. `after` is called when the process has ended."""
+        self.last_stage, self.state = last_stage, "running"
+        """running, done, failed or cancelled"""
+        self.stage, self.detail, self.progress = "", "Waiting until all is followed", 0.0
+        self.lines: list[str] = []
+        """What it has printed, without progress bars."""
+        self.versions = preview.versions
+        """The files that it runs with."""
+        self._preview, self._after = preview, after
+        self._process: subprocess.Popen[str] | None = None
+        self._is_cancelled = False
+        self._thread = Thread(target=self._run, daemon=True)
+        self._thread.start()
+
+    def cancel(self) -> None:
+        self._is_cancelled = True
+        if self._process:
+            self._process.terminate()
+        self._thread.join()
+
+    def _run(self) -> None:
+        jobs = self._preview.jobs
+        while not self._is_cancelled and any(job.is_running and job.priority <= Priority.THING for job in jobs):
+            time.sleep(0.1)  # their tracks are stored when they end
+        command = [sys.executable, "-m", "pipeline", "run", self._preview.files.dataset, "--stage", self.last_stage]
+        environment = os.environ | {progress.LOG_INTERVAL: "0.5", "PYTHONUNBUFFERED": "1"}
+        status = 1
+        if not self._is_cancelled:
+            self.detail = "Starting"
+            with jobs.interrupted(), subprocess.Popen(
+                command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env=environment, text=True, errors="replace"
+            ) as self._process:
+                for line in self._process.stdout or ():
+                    self._read(line.strip())
+                status = self._process.wait()
+        self._after()
+        self.state = "cancelled" if self._is_cancelled else "failed" if status else "done"
+
+    def _read(self, line: str) -> None:
+        bar = BAR.match(line)
+        if not bar:
+            self.lines += [line] if line else []
+        elif "@" in bar["name"]:  # the bar of a stage
+            stage = bar["name"].partition("@")[0]
+            if stage in STAGES and stage != self.stage:
+                self.stage, self.detail, self.progress = stage, "", 0.0
+        else:
+            self.detail = bar["name"] + ("" if bar["left"] == "?" else f", {bar['left']} left")
+            self.progress = int(bar["done"]) / max(int(bar["total"]), 1)

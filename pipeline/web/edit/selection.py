@@ -1,0 +1,84 @@
+"""Selects things by clicks. SAM 2 is fetched and loaded in the background, and looks at a frame before it is clicked."""
+
+from threading import Lock, Thread
+from typing import TYPE_CHECKING
+
+from pipeline import launch, params, weights
+from pipeline.editing.things.outlines import Mask
+from pipeline.errors import InputError
+from pipeline.web.edit.drawing import Point
+from pipeline.web.edit.footage import Footage
+from pipeline.weights import downloads
+
+if TYPE_CHECKING:
+    from pipeline.editing.things.sam import Selector
+
+WEIGHTS = "sam2.1-hiera-tiny"
+
+
+class Selection:
+    def __init__(self, footage: Footage, machine: params.Machine) -> None:
+        self._footage, self._machine = footage, machine
+        self._loading = Thread(target=self._load, daemon=True)
+        self._lock = Lock()
+        self._selector: tuple[int, Selector] | None = None
+        self._wanted = -1
+        self.problem = ""
+
+    def start(self) -> None:
+        with self._lock:
+            if self._loading.ident is None:
+                self._loading.start()
+
+    def stop(self) -> None:
+        if self._loading.is_alive() and weights.table()[WEIGHTS].file.is_file():
+            self._loading.join()
+
+    def activity(self) -> tuple[str, float | None] | None:
+        """Returns what is being done, and its progress."""
+        if not self._loading.is_alive():
+            return None
+        entry = weights.table()[WEIGHTS]
+        if entry.file.is_file():
+            return "Loading SAM 2", None
+        return f"Fetching SAM 2, {entry.size}", downloads.arrived_from_hub(entry.url) / int(entry.bytes)
+
+    def prepare(self, t: int) -> None:
+        """Does nothing if another frame has been asked for in the meantime."""
+        self._wanted = t
+        self._wait()
+        with self._lock:
+            if self._wanted == t:
+                self._at(t)
+
+    def clicked(self, t: int, mask: Mask, point: Point) -> Mask:
+        """A click outside the mask adds to it, and one inside takes away."""
+        self._wanted = t
+        self._wait()
+        with self._lock:
+            return self._at(t).corrected(mask, *point)
+
+    def _wait(self) -> None:
+        self.start()
+        self._loading.join()
+        if self.problem:
+            raise InputError(self.problem)
+
+    def _at(self, t: int) -> "Selector":
+        from pipeline.editing.things.sam import Selector
+
+        if not self._selector or self._selector[0] != t:
+            self._selector = t, Selector(self._footage.frame(t), self._machine.device)
+        return self._selector[1]
+
+    def _load(self) -> None:
+        try:
+            weights.path_of(WEIGHTS)
+            if self._machine.device == "cuda":
+                launch.require_gpus(1)
+            launch.make_reproducible(self._machine.device, self._machine.threads)
+            from pipeline.editing.things import sam  # imports torch, which takes seconds
+
+            sam.load(self._machine.device)
+        except InputError as error:
+            self.problem = f"things cannot be selected: {error}"

@@ -1,0 +1,124 @@
+"""The local web server of `vid2vid edit`."""
+
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
+from threading import Lock
+from typing import Any
+
+from pydantic import ValidationError, validate_call
+from starlette.applications import Starlette
+from starlette.concurrency import run_in_threadpool
+from starlette.exceptions import HTTPException
+from starlette.requests import Request
+from starlette.responses import JSONResponse, PlainTextResponse, Response
+from starlette.routing import Mount, Route
+from starlette.staticfiles import StaticFiles
+
+from pipeline import paths
+from pipeline.errors import InputError, storage_problem
+from pipeline.web.edit import state
+from pipeline.web.edit.changes import Changes
+from pipeline.web.edit.preview import Preview
+from pipeline.web.edit.runs import Run
+from pipeline.web.edit.selection import Selection
+from pipeline.web.local_page import GUARD
+
+QUIET_SECONDS = {"click": 1.5, "mend": 1.5}
+"""After these changes, following waits for the next one."""
+NOT_CACHED = {"Cache-Control": "no-store"}
+
+
+class Page:
+    def __init__(self, preview: Preview, selection: Selection, about: dict[str, Any]) -> None:
+        self._preview, self._selection, self._about = preview, selection, about
+        self._changes, self._changing = Changes(preview, selection), Lock()
+        self._run: Run | None = None
+
+    def application(self) -> Starlette:
+        results = StaticFiles(directory=paths.stage(self._preview.files.dataset, "report"), check_dir=False, follow_symlink=True)
+        routes = [
+            Route("/about.json", lambda _: JSONResponse(self._about, headers=NOT_CACHED)),
+            Route("/state.json", self._state),
+            Route("/frames/{t:int}.jpg", self._frame),
+            Route("/footage/{t:int}.jpg", self._original),
+            Route("/load", self._load, methods=["POST"]),
+            Route("/prepare/{t:int}", self._prepare, methods=["POST"]),
+            Route("/changes/{name}", self._change, methods=["POST"]),
+            Route("/runs/{action}", self._start_or_cancel, methods=["POST"]),
+            Mount("/results", results),
+            Mount("/", StaticFiles(packages=[("pipeline.web.edit", "static"), ("pipeline.web", "static")], html=True)),
+        ]
+        handlers: dict[Any, Callable[..., Response]] = dict.fromkeys([InputError, ValidationError, OSError], _refusal)
+        return Starlette(routes=routes, middleware=[GUARD], exception_handlers=handlers, lifespan=self._lifespan)
+
+    @asynccontextmanager
+    async def _lifespan(self, _application: Starlette) -> AsyncIterator[None]:
+        self._preview.start()
+        yield
+        if self._run:
+            self._run.cancel()
+        self._preview.stop()
+        self._selection.stop()
+
+    def _state(self, request: Request) -> Response:
+        if (playhead := request.query_params.get("playhead", "")).isdigit():
+            self._preview.playhead = int(playhead)
+        return JSONResponse(state.describe(self._preview, self._selection, self._run), headers=NOT_CACHED)
+
+    def _frame(self, request: Request) -> Response:
+        jpeg, outlines = self._preview.picture(self._checked(request.path_params["t"]))
+        return Response(jpeg, media_type="image/jpeg", headers={"X-Outlines": outlines, **NOT_CACHED})
+
+    def _original(self, request: Request) -> Response:
+        return Response(self._preview.original(self._checked(request.path_params["t"])), media_type="image/jpeg", headers=NOT_CACHED)
+
+    def _load(self, _request: Request) -> Response:
+        """The browser asks for it when it has the page, which SAM 2 would delay."""
+        self._selection.start()
+        return JSONResponse({})
+
+    def _prepare(self, request: Request) -> Response:
+        with self._preview.jobs.interrupted():
+            self._selection.prepare(self._checked(request.path_params["t"]))
+        return JSONResponse({})
+
+    async def _change(self, request: Request) -> Response:
+        """Calls a method of `Changes`. The answer has the revision of the state that shows the change."""
+        name, arguments = request.path_params["name"], await request.json()
+        if name.startswith("_") or not hasattr(Changes, name):
+            raise HTTPException(404)
+        self._checked(arguments.get("t", 0))
+
+        def change() -> dict[str, Any]:
+            with self._preview.jobs.interrupted(QUIET_SECONDS.get(name, 0.5)), self._changing:
+                self._require_no_run()
+                answer = validate_call(getattr(self._changes, name))(**arguments)
+                self._preview.refresh()
+                return {**(answer or {}), "revision": self._preview.revision}
+
+        return JSONResponse(await run_in_threadpool(change))
+
+    def _start_or_cancel(self, request: Request) -> Response:
+        action = request.path_params["action"]
+        with self._changing:
+            if action == "cancel" and self._run:
+                self._run.cancel()
+            elif action in ("train", "report"):
+                self._require_no_run()
+                self._run = Run(self._preview, action, self._preview.after_run)
+        return JSONResponse({})
+
+    def _require_no_run(self) -> None:
+        if self._run and self._run.state == "running":
+            raise InputError("the pipeline is reading the files: wait for it, or cancel it")
+
+    def _checked(self, t: object) -> int:
+        if not isinstance(t, int) or not 0 <= t < len(self._preview.stamps):
+            raise HTTPException(404, "the footage has no such frame")
+        return t
+
+
+def _refusal(_request: Request, error: Exception) -> Response:
+    if isinstance(error, ValidationError):
+        return PlainTextResponse(error.errors()[0]["msg"].removeprefix("Value error, "), 400)
+    return PlainTextResponse((storage_problem(error) if isinstance(error, OSError) else None) or str(error), 400)

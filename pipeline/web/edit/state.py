@@ -1,0 +1,97 @@
+"""What the browser shows around the picture, as JSON values. Frames count from 0, and a range is its first and its last frame."""
+
+from collections.abc import Iterable, Iterator
+from typing import Any
+
+import cv2
+
+from pipeline import paths
+from pipeline.editing.layers import ALWAYS, LOST
+from pipeline.frame_lists import runs
+from pipeline.web.edit.layers import ShotLayers
+from pipeline.web.edit.preview import Preview
+from pipeline.web.edit.runs import STAGES, Run
+from pipeline.web.edit.selection import Selection
+
+RESULTS = {"result.mov": "ProRes 4444, with alpha", "result.mp4": "H.264", "grade.cube": "the grade, for other programs"}
+SHOWN_LINES = 4
+"""Of a run that has failed."""
+
+
+def describe(preview: Preview, selection: Selection, run: Run | None) -> dict[str, Any]:
+    revision, shots = preview.revision, preview.shots  # the revision first: the rest is at least as new
+    activities = [(job.title, job.progress) for job in preview.jobs if job.is_running] + [*filter(None, [selection.activity()])]
+    return {
+        "revision": revision,
+        "unfinished": _ranges(preview.unfinished),
+        "outdated": _ranges(preview.outdated),
+        "stamps": [*preview.stamps],
+        "cuts": [layers.shot.frames.start for layers in shots[1:]],
+        "layers": [*_things(preview, shots), *(entry for layers in shots for entry in (*_places(layers), *_keys(layers)))],
+        "activities": [{"title": title, "progress": progress} for title, progress in dict(activities).items()],
+        "problems": [*preview.problems, *filter(None, [selection.problem])],
+        "notices": preview.notices,
+        "needsTraining": any(layers.needs_training for layers in shots),
+        "canUndo": bool(preview.files.undoable),
+        "canRedo": bool(preview.files.redoable),
+        "run": run and _run(run, preview),
+    }
+
+
+def _things(preview: Preview, shots: list[ShotLayers]) -> Iterator[dict[str, Any]]:
+    for followed in zip(*(layers.things for layers in shots), strict=True):
+        thing = followed[0].thing
+        yield {
+            "kind": "thing",
+            "name": thing.name,
+            "settings": thing.settings.model_dump(),
+            "marks": [t for one in followed for t in one.thing.masks],
+            "shown": _ranges(t for one in followed if one.thing.masks for t in one.shot.frames if one.is_active(t)),
+            "unsure": _ranges(t for one in followed for t in one.shot.frames if one.coverage(t) < LOST),
+            "isLimited": thing.frames != ALWAYS,
+        }
+
+
+def _places(layers: ShotLayers) -> Iterator[dict[str, Any]]:
+    for place in (place for place in layers.edit.places if place.frames):
+        known, track = layers.paint[place.name].result or (range(0), {"coverage": []})
+        left, top, width, height = box = cv2.boundingRect(place.mask)
+        painted = place.edited[top : top + height, left : left + width][place.mask[top : top + height, left : left + width] > 0]
+        yield {
+            "kind": "paint",
+            "name": place.name,
+            "box": box,
+            "colour": "#{:02x}{:02x}{:02x}".format(*map(round, painted.mean(axis=0).tolist())),
+            "marks": [place.t],
+            "shown": _ranges(t for t in layers.shot.frames if t in place.frames),
+            "unsure": _ranges(t for t, value in zip(known, track["coverage"], strict=True) if value < LOST and t in place.frames),
+            "isLimited": place.frames != ALWAYS,
+        }
+
+
+def _keys(layers: ShotLayers) -> Iterator[dict[str, Any]]:
+    for t in layers.keys:
+        found = layers.of_keys.described(t) if layers.is_split else "being read"
+        yield {"kind": "key", "name": f"key {t}", "found": found, "marks": [t], "shown": _ranges(layers.shot.frames), "unsure": []}
+
+
+def _run(run: Run, preview: Preview) -> dict[str, Any]:
+    report, stages = paths.stage(preview.files.dataset, "report"), [*STAGES][: [*STAGES].index(run.last_stage) + 1]
+    is_saved = run.state == "done" and run.last_stage == "report"
+    warnings = paths.warnings(report)
+    return {
+        "state": run.state,
+        "isSaving": run.last_stage == "report",
+        "title": STAGES.get(run.stage, "Preparing"),
+        "detail": run.detail,
+        "progress": (stages.index(run.stage) + run.progress) / len(stages) if run.stage in stages else 0.0,
+        "lines": run.lines[-SHOWN_LINES:] if run.state == "failed" else [],
+        "files": [{"name": name, "about": about} for name, about in RESULTS.items() if is_saved and (report / name).is_file()],
+        "folder": str(report.absolute()),
+        "warnings": warnings.read_text(encoding="utf-8").splitlines() if is_saved and warnings.is_file() else [],
+        "isOutdated": run.versions != preview.versions,
+    }
+
+
+def _ranges(frames: Iterable[int]) -> list[tuple[int, int]]:
+    return [(run[0], run[-1]) for run in runs(frames)]

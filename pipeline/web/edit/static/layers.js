@@ -1,0 +1,74 @@
+// The list of things, painted places and keys. There, each can be deleted, or limited to a range of frames.
+
+import { $, about, change, element, fill, last, model, onChange, seek, update } from './model.js';
+
+const DONE = { remove: 'Removed', cut_out: 'Cut out', blur: 'Blurred', colour: 'Coloured', mask: 'Selected' };
+const number = t => about.numbers[t];
+const ends = ({ shown }) => (shown.length ? [shown[0][0], shown.at(-1)[1]] : [0, last]);
+
+export const colourOf = layer => layer.colour ?? (layer.kind === 'key' ? '#b48cff' : (layer.settings.do === 'colour' && layer.settings.colour) || '#5b9bff');
+
+export const setThing = (layer, values) => change('set_thing', { thing: layer.name, settings: { ...layer.settings, ...values } });
+
+export function remove(layer) {
+  if (layer.kind === 'thing') change('delete_thing', { thing: layer.name });
+  if (layer.kind === 'paint') change('delete_place', { place: layer.name });
+  if (layer.kind === 'key') change('delete_key', { t: layer.marks[0] });
+}
+
+// Sets the first (0) or the last (1) frame of a layer, by its number. The other end gives way.
+export function limit(layer, end, to) {
+  const frames = ends(layer).map(number);
+  frames[end] = Math.max(number(0), Math.min(number(last), to));
+  frames[1 - end] = (end ? Math.min : Math.max)(...frames);
+  const wanted = frames[0] === number(0) && frames[1] === number(last) ? null : frames;
+  if (layer.kind === 'thing') setThing(layer, { frames: wanted });
+  if (layer.kind === 'paint') change('limit_place', { place: layer.name, frames: wanted });
+}
+
+function titles(layer) {
+  const frame = number(layer.marks[0]), range = layer.isLimited ? `, frames ${ends(layer).map(number).join(' to ')}` : '';
+  if (layer.kind === 'key') return [`Key of frame ${frame}`, layer.found];
+  if (layer.kind === 'paint') return ['Paint', `From frame ${frame}${range}`];
+  return [layer.name, `${layer.settings.invert ? 'All but it: ' : ''}${DONE[layer.settings.do]}${range}`];
+}
+
+function rangeFields(layer) {
+  const fields = ends(layer).flatMap((t, end) => [
+    ['From', 'To'][end],
+    element('input', { type: 'number', value: number(t), ariaLabel: ['First frame', 'Last frame'][end], onchange: event => limit(layer, end, Math.round(event.target.value)) }),
+    element('button', { textContent: ['Begin here', 'End here'][end], title: 'IO'[end], onclick: () => limit(layer, end, number(model.t)) }),
+  ]);
+  return element('div', { className: 'range' }, ...fields.map(field => (field.nodeType ? field : element('span', {}, field))));
+}
+
+function unsureButton({ unsure }) {
+  const listed = unsure.slice(0, 4).map(([first, end]) => (first === end ? number(first) : `${number(first)}–${number(end)}`));
+  const next = () => (unsure.find(([first]) => first > model.t) ?? unsure[0])[0];
+  const textContent = `Unsure in frames ${listed.join(', ')}${unsure.length > 4 ? ' …' : ''}`;
+  return element('button', { className: 'unsure', textContent, title: 'Go there', onclick: () => seek(next()) });
+}
+
+function row(layer) {
+  const [title, detail] = titles(layer), isSelected = layer.name === model.selected;
+  const select = ({ target }) => {
+    if (target.closest('button, input')) return;
+    update({ selected: layer.name, ...(layer.kind === 'thing' && { tool: 'select' }) });
+    if (layer.kind !== 'thing') seek(layer.marks[0]);
+  };
+  return element(
+    'li',
+    { ariaCurrent: String(isSelected), tabIndex: 0, onclick: select, onkeydown: event => event.key === 'Enter' && select(event) },
+    element('i', { style: `background: ${colourOf(layer)}` }),
+    element('span', {}, element('b', {}, title), element('small', {}, detail)),
+    element('button', { className: 'icon', textContent: '✕', title: 'Delete', ariaLabel: `Delete ${title}`, onclick: () => remove(layer) }),
+    layer.unsure.length && unsureButton(layer),
+    isSelected && layer.kind !== 'key' && rangeFields(layer),
+  );
+}
+
+onChange(() => {
+  const { layers } = model.state;
+  fill($('layers'), [layers, model.selected], () => layers.map(row));
+  $('no-layers').hidden = layers.length > 0;
+});

@@ -1,0 +1,129 @@
+// What the pointer does on the picture: it selects things, mends their outlines, paints and erases.
+
+import { setThing } from './layers.js';
+import { $, about, change, fetchState, model, onChange, post, selectedThing, svg, update } from './model.js';
+import { followPen } from './pen.js';
+import { colourAt, scale, showUntilDrawn, thingsAt } from './viewer.js';
+
+const REST = 250; // milliseconds that the playhead rests before SAM 2 looks at its frame
+const canvas = $('picture');
+let mode = 'click'; // how an outline is corrected: click, add or take
+let isPicking = false, holdsAlt = false;
+let stroke = null; // the one that is being drawn
+let clicks = Promise.resolve(); // each needs the answer to the one before
+let prepared = null, restTimer;
+
+const brushWidth = () => Math.max(1, (Math.max(about.width, about.height) / 640) * 100 ** ($('size').value / 100));
+const usesBrush = () => ['brush', 'eraser'].includes(model.tool) || (model.tool === 'select' && mode !== 'click');
+const inFootage = point => point.map(value => Math.round(10 * (((value + 0.5) * about.width) / canvas.width - 0.5)) / 10);
+
+// Sends a change of an outline, and shows the new one at once.
+async function changeOutline(name, values, node) {
+  const answer = await post(`changes/${name}`, { ...values, thing: selectedThing()?.name ?? null });
+  node?.remove();
+  if (!answer) return;
+  const preview = showUntilDrawn({ t: values.t, thing: answer.thing, outline: answer.outline });
+  update({ selected: answer.thing });
+  await fetchState();
+  preview.isSaved = true;
+  update();
+}
+
+function click(point) {
+  const [other] = thingsAt(point), t = model.t;
+  if (other && !thingsAt(point).includes(model.selected)) return update({ selected: other });
+  const dot = $('dots').appendChild(svg('circle', { cx: point[0], cy: point[1], r: 6 / scale() }));
+  clicks = clicks.then(() => changeOutline('click', { t, point }, dot));
+}
+
+function began(at) {
+  const point = inFootage(at);
+  update({ direction: 0 });
+  if (model.tool === 'brush' && (isPicking || holdsAlt)) {
+    $('colour').value = colourAt(point);
+    isPicking = false;
+    update();
+  } else if (usesBrush()) {
+    const colour = { brush: $('colour').value, eraser: '#ffffff88', select: mode === 'add' ? '#5b9bff99' : '#ff5b5b99' }[model.tool];
+    const node = $('strokes').appendChild(svg('polyline', { stroke: colour, 'stroke-width': brushWidth() }));
+    stroke = { node, t: model.t, tool: model.tool, points: [point] };
+  } else if (model.tool === 'select') click(point);
+  return stroke !== null;
+}
+
+function moved(_, at) {
+  stroke.points.push(inFootage(at));
+  stroke.node.setAttribute('points', stroke.points.join(' '));
+}
+
+async function ended() {
+  const { node, tool, t, points } = stroke, values = { t, points, width: brushWidth() };
+  stroke = null;
+  if (tool === 'select') return (clicks = clicks.then(() => changeOutline('mend', { ...values, add: mode === 'add' }, node)));
+  const preview = showUntilDrawn({ t, node });
+  await (tool === 'brush' ? change('stroke', { ...values, colour: $('colour').value }) : change('erase', values));
+  preview.isSaved = true;
+  update();
+}
+
+function hint() {
+  const thing = selectedThing();
+  if (model.tool === 'brush') return isPicking ? 'Click the colour in the picture.' : 'Paint on one frame. The paint sticks to what is under it in all other frames.';
+  if (model.tool === 'eraser') return 'Rub out paint and logos, in any frame that shows them.';
+  if (mode !== 'click') return `Brush over what ${mode === 'add' ? 'belongs' : 'does not belong'} to the thing. Its shadow only goes with it if you add that, too.`;
+  if (!thing) return 'Click a person, an animal or an object to remove it, cut it out, blur it or colour it.';
+  const next = thing.settings.do === 'mask' ? 'Then choose what to do with it.' : 'That also corrects it in other frames. For another thing, press New thing first.';
+  return `Click outside the outline to add to it, and inside to take away. ${next}`;
+}
+
+function showOptions() {
+  const settings = selectedThing()?.settings;
+  for (const button of $('actions').children) Object.assign(button, { disabled: !settings, ariaPressed: settings?.do === button.dataset.do });
+  for (const button of $('modes').children) Object.assign(button, { ariaPressed: mode === button.dataset.mode, disabled: !settings && button.dataset.mode === 'take' });
+  Object.assign($('invert'), { disabled: !settings || ['remove', 'mask'].includes(settings.do), checked: settings?.invert ?? false });
+  Object.assign($('still'), { disabled: !settings, checked: settings?.still ?? false });
+  $('not-here').disabled = $('new-thing').disabled = !settings;
+  $('thing-colour').hidden = settings?.do !== 'colour';
+  if (settings?.colour && document.activeElement !== $('thing-colour')) $('thing-colour').value = settings.colour;
+  $('pick').ariaPressed = isPicking;
+  $('size-option').hidden = !usesBrush();
+  if (['select', 'brush', 'eraser'].includes(model.tool)) $('hint').textContent = hint();
+}
+
+// It takes seconds, so it is only done while the pointer is over the picture.
+function prepareSoon() {
+  const isWanted = () => model.tool === 'select' && mode === 'click' && !model.direction && canvas.matches(':hover') && prepared !== model.t;
+  if (!isWanted() || restTimer?.t === model.t) return;
+  clearTimeout(restTimer?.id);
+  const prepare = () => {
+    restTimer = null;
+    if (isWanted()) post(`prepare/${(prepared = model.t)}`);
+  };
+  restTimer = { t: model.t, id: setTimeout(prepare, REST) };
+}
+
+export function deselect() {
+  mode = 'click';
+  update({ selected: null });
+}
+
+const brush = () => (usesBrush() && !isPicking ? (brushWidth() * canvas.width) / about.width : 0);
+canvas.addEventListener('pointerdown', event => (holdsAlt = event.altKey));
+canvas.addEventListener('pointermove', prepareSoon);
+followPen({ canvas, ring: $('ring'), brush, began, moved, ended });
+
+for (const button of $('actions').children) {
+  button.onclick = () => {
+    const thing = selectedThing(), action = thing.settings.do === button.dataset.do ? 'mask' : button.dataset.do;
+    const colour = action === 'colour' ? $('thing-colour').value : null;
+    setThing(thing, { do: action, colour, invert: thing.settings.invert && !['remove', 'mask'].includes(action) });
+  };
+}
+for (const button of $('modes').children) button.onclick = () => ((mode = button.dataset.mode), update());
+$('thing-colour').onchange = event => setThing(selectedThing(), { colour: event.target.value });
+for (const name of ['invert', 'still']) $(name).onchange = event => setThing(selectedThing(), { [name]: event.target.checked });
+$('not-here').onclick = () => changeOutline('not_here', { t: model.t });
+$('new-thing').onclick = deselect;
+$('pick').onclick = () => ((isPicking = !isPicking), update());
+onChange(showOptions);
+onChange(prepareSoon);
