@@ -81,16 +81,18 @@ class Crops:
 
     def colours(self, frame: np.ndarray, points: Flow, light: Float32[np.ndarray, "3"]) -> Float32[np.ndarray, "_ _ 3"]:
         """Samples each point in its own frame, and brings it into this light. Points whose frame is NOWHERE are black."""
-        colours = np.zeros((frame.size, 3), np.float32)
+        colours = np.zeros((frame.size, 3), np.uint8)
         wanted = np.flatnonzero(frame != NOWHERE)
-        wanted = wanted[np.argsort(frame.ravel()[wanted], kind="stable")]
-        numbers, starts = np.unique(frame.ravel()[wanted], return_index=True)
-        for t, group in zip(numbers.astype(int).tolist(), np.split(wanted, starts)[1:], strict=True):
-            colours[group] = self._sample(t, points.reshape(-1, 2).take(group, axis=0)) * (light / self._lights[t])
-        return colours.reshape(*frame.shape, 3)
+        wanted = wanted[np.argsort(frame.take(wanted), kind="stable")]
+        for group in np.split(wanted, np.flatnonzero(np.diff(frame.take(wanted), prepend=NOWHERE)))[1:]:
+            t = int(frame.take(group[0]))
+            found = self._sample(t, points.reshape(-1, 2).take(group, axis=0))
+            colours[group] = cv2.transform(found, np.diag(light / self._lights[t])).reshape(-1, 3)[: len(group)]
+        return colours.reshape(*frame.shape, 3).astype(np.float32)
 
     def _sample(self, t: int, points: np.ndarray) -> np.ndarray:
+        """Returns an image of the colours, row by row. Its last row is padded."""
         box = self._boxes[t]
         crop = np.memmap(self._folder / str(t), np.uint8, "r", shape=(box.bottom - box.top, box.right - box.left, 3))
-        rows = np.resize(points - np.array([box.left, box.top], np.float32), (-(-len(points) // ROW), ROW, 2))
-        return sampled(crop, rows, cv2.INTER_CUBIC).reshape(-1, 3)[: len(points)]
+        rows = np.resize(points, (-(-len(points) // ROW), ROW, 2))
+        return sampled(crop, cv2.subtract(rows, (box.left, box.top)), cv2.INTER_CUBIC)  # type: ignore[call-overload]

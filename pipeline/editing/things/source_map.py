@@ -20,7 +20,7 @@ DIFFERENT = 14.0
 """In levels. A pixel that is this far from all known colours around it shows something else."""
 SHADOW = 0.8
 """A shadow leaves less than this share of the brightness."""
-SHADOW_REACH = 0.6
+SHADOW_REACH = 0.4
 """Shadows are looked for within this many times the thing's size, which is the root of its area."""
 BLURRED = 0.85
 """A frame with less than this share of a source's sharpness does not replace it."""
@@ -50,6 +50,8 @@ class SourceMap:
 
     def carried(self, flow: Flow) -> "SourceMap":
         """Returns the map of a neighbouring frame, whose flow leads to this one."""
+        if not flow.any():
+            return self
         grid = pixel_grid(*self.frame.shape)
         points = grid + flow
         nearest, rounding = self._nearest(points)
@@ -60,17 +62,19 @@ class SourceMap:
 
     def _nearest(self, points: Flow) -> tuple[Flow, Flow]:
         """Of the four pixels around each point, returns the one whose unrounded position is nearest, and the way to that position."""
-        corner = np.floor(points)
-        nearest, rounding = np.empty_like(points), np.empty_like(points)
-        least = np.full(points.shape[:2], np.inf, np.float32)
-        for step in ((0, 0), (1, 0), (0, 1), (1, 1)):
-            pixel = cv2.add(corner, step)  # type: ignore[call-overload]
-            way = pixel - points + sampled(self.rounding, pixel, cv2.INTER_NEAREST)
-            distance = cv2.magnitude(*cv2.split(way))
-            nearer = (distance < least).view(np.uint8)
-            cv2.copyTo(pixel, nearer, nearest)
-            cv2.copyTo(way, nearer, rounding)
-            least = np.minimum(least, distance)
+        nearest = np.rint(points)
+        rounding = nearest - points
+        rounded = (self.rounding[..., 0] != 0) | (self.rounding[..., 1] != 0)
+        where = np.flatnonzero(sampled(grown(rounded, 2).view(np.uint8), nearest, cv2.INTER_NEAREST))  # elsewhere, rint is right
+        x, y = points.reshape(-1, 2).take(where, axis=0).T
+        columns = np.floor(x) + np.array([[0], [1], [0], [1]], np.float32)
+        rows = np.floor(y) + np.array([[0], [0], [1], [1]], np.float32)
+        pixels = np.ravel_multi_index((rows.astype(int), columns.astype(int)), self.frame.shape, mode="clip")
+        rest = self.rounding.reshape(-1, 2).take(pixels, axis=0)
+        dx, dy = columns + rest[..., 0] - x, rows + rest[..., 1] - y
+        best = np.argmin(dx**2 + dy**2, axis=0), np.arange(len(where))
+        nearest.reshape(-1, 2)[where] = np.column_stack([columns[best], rows[best]])
+        rounding.reshape(-1, 2)[where] = np.column_stack([dx[best], dy[best]])
         return nearest, rounding
 
     def at(self, points: Flow, nearest: Flow) -> tuple[np.ndarray, Flow]:
@@ -133,13 +137,20 @@ def _judge(view: View, known: Colours, sources: SourceMap) -> tuple[Area, Area]:
     colours = view.rgb.astype(np.float32)
     darkest, brightest = cv2.erode(known, np.ones((3, 3))), cv2.dilate(known, np.ones((3, 3)))
     differs = sources.found & (strength(cv2.blur(colours - cv2.min(cv2.max(colours, darkest), brightest), (3, 3))) > DIFFERENT)
-    near = distance_to(view.hole) < SHADOW_REACH * np.sqrt(view.hole.sum())
+    near = _shadow_zone(view.hole)
     shadow = near & sources.found & ~view.hidden & (cv2.blur(colours[..., 1], (3, 3)) < SHADOW * darkest[..., 1] - 2)
     shadow = cv2.morphologyEx(shadow.astype(np.uint8), cv2.MORPH_OPEN, np.ones((3, 3))) > 0
     intruder = grown(shadow, 4) | grown(differs & grown(view.moving, 3), 3)
     usable = view.painted | ~(view.hidden | (intruder & sources.found))
     confirmed = sources.found & ~sources.doubtful & ~differs
     return usable, (near | view.moving) & ~confirmed & ~view.painted
+
+
+def _shadow_zone(hole: Area) -> Area:
+    """Shadows lie on the ground, so they are near the lower half of a thing."""
+    _, labels, _, centres = cv2.connectedComponentsWithStats(hole.view(np.uint8))
+    lower_halves = hole & (np.arange(len(hole))[:, None] >= centres[:, 1].take(labels))
+    return distance_to(lower_halves) < SHADOW_REACH * np.sqrt(hole.sum())
 
 
 def _sharpness(view: View) -> float:
