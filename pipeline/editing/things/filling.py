@@ -4,6 +4,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
+import cv2
 import numpy as np
 
 from pipeline.editing.things.inpainting import Area, Colours, grown, textured_fill
@@ -87,7 +88,7 @@ class Filling:
             colours = mixed(invention.colours, colours, np.where(invention.found, opacity, np.float32(1)))
             covered = found | invention.found
         as_filmed = ~covered | window.painted
-        colours[as_filmed] = window.rgb[as_filmed]
+        colours = cv2.copyTo(window.rgb.astype(np.float32), as_filmed.view(np.uint8), colours)
         return colours, found | window.painted, covered | window.painted
 
 

@@ -93,18 +93,24 @@ def candidate(t: int, window: Window, *, sources: SourceMap, crops: Crops, wante
 
 def merged(earlier: Candidate, later: Candidate, *, wanted: Area, fade: int) -> Colours:
     """Fades from the earlier to the later source over time, and over `fade` pixels where one of them ends."""
-    both = earlier.found & later.found
-    difference = cv2.blur((earlier.colours - later.colours) * both[..., None], (fade, fade))
-    disagree = strength(difference) > DIFFERENT
-    earlier_darker = difference[..., 1] < 0
-    earlier_loses = disagree & earlier.doubtful & (earlier_darker | ~later.doubtful)
-    later_loses = disagree & later.doubtful & (~earlier_darker | ~earlier.doubtful)
-    earlier_weight = np.where(earlier_loses, np.float32(DOUBT), np.float32(1)) / earlier.age**AGE_POWER
-    later_weight = np.where(later_loses, np.float32(DOUBT), np.float32(1)) / later.age**AGE_POWER
-    share = cv2.blur(later_weight / (earlier_weight + later_weight), (fade, fade)).clip(1e-3, 1 - 1e-3)
+    odds = (earlier.age / later.age) ** AGE_POWER * np.exp(np.float32(np.log(DOUBT)) * _doubt_of_later(earlier, later, fade))
+    share = cv2.blur(odds / (1 + odds), (fade, fade)).clip(1e-3, 1 - 1e-3)
     earlier_weight = (1 - share) * fading(earlier.found, wanted, fade)
     later_weight = share * fading(later.found, wanted, fade)
     return mixed(earlier.colours, later.colours, later_weight / np.maximum(earlier_weight + later_weight, 1e-12))
+
+
+def _doubt_of_later(earlier: Candidate, later: Candidate, blur: int) -> Float32[np.ndarray, "h w"]:
+    """From 1 where the later source is wrong, to -1 where the earlier one is. It changes gradually, so that the fill does not jump.
+
+    Where they disagree, the doubtful one is wrong. If both are doubtful, the darker one is taken for a shadow.
+    """
+    both = (earlier.found & later.found).view(np.uint8)
+    difference = cv2.blur(cv2.subtract(earlier.colours, later.colours, np.zeros_like(later.colours), both), (blur, blur))
+    disagreement = np.clip(strength(difference) / DIFFERENT - 0.5, 0, 1)
+    later_is_darker = np.clip(difference[..., 1] / DIFFERENT, -1, 1)
+    only_later = later.doubtful.astype(np.float32) - earlier.doubtful
+    return disagreement * np.where(earlier.doubtful & later.doubtful, later_is_darker, only_later)
 
 
 def fading(found: Area, wanted: Area, pixels: int) -> Weight:
