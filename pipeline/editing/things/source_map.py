@@ -113,23 +113,28 @@ class View:
 
 def sweep(steps: Iterable[tuple[int, View, Flow]]) -> Iterator[tuple[int, SourceMap]]:
     """Yields what the frames before each frame know of its background. Each step's flow leads to the step before."""
-    sources: SourceMap | None = None
+    before: View | None = None
+    known: np.ndarray  # the colours of the sources; they get blurred, so they only serve to judge new frames
+    sharpness: np.ndarray
     for t, view, flow in steps:
         colours = view.rgb.astype(np.float32)
-        if sources is None:
-            sources, known, light = SourceMap.empty(*view.hole.shape), colours, view.light
+        if before is None:
+            sources = SourceMap.empty(*view.hole.shape)
+            known = colours
             sharpness = np.zeros(view.hole.shape, np.float32)
         else:
             sources = sources.carried(flow)
-        known = cv2.transform(warped(known, flow), np.diag(view.light / light))
+            known = cv2.transform(warped(known, flow), np.diag(view.light / before.light))
+            sharpness = AGEING * warped(sharpness, flow)
         yield t, sources
+
         usable, doubtful = _judge(view, known, sources)
-        sharpness = AGEING * warped(sharpness, flow)
         own_sharpness = _sharpness(view)
         usable &= view.painted | ~sources.found | (own_sharpness >= BLURRED * sharpness)
         sharpness[usable] = own_sharpness
+        known = _replaced(known, colours, usable | ~sources.found)
         sources = sources.with_source(t, usable, doubtful)
-        known, light = _replaced(known, colours, usable | ~sources.found), view.light
+        before = view
 
 
 def _judge(view: View, known: Colours, sources: SourceMap) -> tuple[Area, Area]:
@@ -149,7 +154,7 @@ def _judge(view: View, known: Colours, sources: SourceMap) -> tuple[Area, Area]:
 def _shadow_zone(hole: Area) -> Area:
     """Shadows lie on the ground, so they are near the lower half of a thing."""
     _, labels, _, centres = cv2.connectedComponentsWithStats(hole.view(np.uint8))
-    lower_halves = hole & (np.arange(len(hole))[:, None] >= centres[:, 1].take(labels))
+    lower_halves = hole & (np.arange(len(hole))[:, None] >= np.take(centres[:, 1], np.asarray(labels, int)))
     return distance_to(lower_halves) < SHADOW_REACH * np.sqrt(hole.sum())
 
 
