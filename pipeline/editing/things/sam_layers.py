@@ -1,7 +1,8 @@
 """The layers that SAM 2 is made of, as functions of its weights. Feature maps have their channels last."""
 
 import math
-from functools import lru_cache
+import platform
+from functools import cache, lru_cache
 
 import torch
 from jaxtyping import Complex, Float
@@ -10,6 +11,12 @@ from torch.nn import functional as F
 
 PERIOD = 10_000
 """The base of the wavelengths in all position encodings."""
+
+HAS_INT8 = torch.backends.mkldnn.is_available() and platform.machine() in ("x86_64", "AMD64")
+"""Whether oneDNN can multiply 8-bit integers on this CPU."""
+
+FEWEST_INT8_CHANNELS = 192
+"""With fewer input channels, rounding takes more time than the integers save."""
 
 
 class Weights:
@@ -32,6 +39,18 @@ class Weights:
         """Also applies a 1x1 convolution."""
         return F.linear(x, self["weight"].flatten(1), self["bias"])
 
+    def fast_linear(self, x: Float[Tensor, "*tokens c"], *, gelu: bool = False) -> Float[Tensor, "*tokens d"]:
+        """On a CPU this uses 8-bit integers, which take half the time. It is for the large layers, where rounding does no harm."""
+        if not (HAS_INT8 and x.is_cpu and x.shape[-1] >= FEWEST_INT8_CHANNELS):
+            return F.gelu(self.linear(x)) if gelu else self.linear(x)
+        low, high = map(float, torch.aminmax(x))
+        step = (max(high, 1e-6) - min(low, 0)) / 254
+        zero = round(-min(low, 0) / step)
+        rounded = x.mul(1 / step).add_(zero + 0.5).to(torch.int32).to(torch.uint8)
+        activation = ("gelu", [], "none") if gelu else ("none", [], "")
+        weight = _rounded_weight(self["weight"])
+        return torch.ops.onednn.qlinear_pointwise(rounded, step, zero, *weight, self["bias"], 1.0, 0, torch.float32, *activation)
+
     def conv(self, x: Float[Tensor, "h w c"], stride: int = 1, *, padding: int = 0, groups: int = 1) -> Float[Tensor, "y x d"]:
         return channels_last(F.conv2d(channels_first(x), self["weight"], self["bias"], stride, padding, groups=groups))
 
@@ -53,6 +72,14 @@ class Weights:
         heads = [(self / name).linear(x).unflatten(1, (8, -1)).transpose(0, 1)[None] for name, x in inputs.items()]
         attended = F.scaled_dot_product_attention(heads[0], heads[1], heads[2])
         return (self / "o_proj").linear(attended[0].transpose(0, 1).flatten(1))
+
+
+@cache
+def _rounded_weight(weight: Float[Tensor, "d c"]) -> tuple[Tensor, Tensor, Tensor]:
+    """Returns the packed integers, and the step and zero of each row. They have 7 bits, because 8 overflow in AVX2's sums."""
+    steps = weight.abs().amax(dim=1).clamp(min=1e-9) / 63
+    packed = torch.ops.onednn.qlinear_prepack((weight / steps[:, None]).round().to(torch.int8), None)
+    return packed, steps, torch.zeros(len(steps), dtype=torch.int64)
 
 
 def channels_first(x: Float[Tensor, "h w c"]) -> Float[Tensor, "1 c h w"]:

@@ -7,6 +7,7 @@ on a CPU, and start without the import of transformers, which takes longer than 
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass
+from functools import lru_cache
 
 import numpy as np
 import torch
@@ -64,8 +65,7 @@ class Network:
         backbone = self._weights / "vision_encoder.backbone"
         x = torch.from_numpy((rgb - MEAN) / DEVIATION).to(self.device)
         x = (backbone / "patch_embed.projection").conv(x, 4, padding=3)
-        positions = F.interpolate(backbone["pos_embed"], x.shape[:2], mode="bicubic")
-        x = x + layers.channels_last(positions + backbone["pos_embed_window"].tile(x.shape[0] // 8, x.shape[1] // 8))
+        x = x + _learned_positions(backbone["pos_embed"], backbone["pos_embed_window"], (x.shape[0], x.shape[1]))
         levels, block = [], 0
         for number, stage in enumerate(STAGES):
             for window in stage:
@@ -87,7 +87,7 @@ class Network:
         for number in range(2):
             layer = encoder / "memory_fuser.layers" / number
             mixed = (layer / "layer_norm").norm((layer / "depthwise_conv").conv(x, padding=3, groups=256))
-            x = x + layer["scale"] * (layer / "pointwise_conv2").linear(F.gelu((layer / "pointwise_conv1").linear(mixed)))
+            x = x + layer["scale"] * (layer / "pointwise_conv2").fast_linear((layer / "pointwise_conv1").fast_linear(mixed, gelu=True))
         return (encoder / "projection").linear(x).flatten(0, 1)
 
     def recall(self, features: Features, memories: Sequence[Tensor], pointers: Sequence[Tensor]) -> Answers:
@@ -162,22 +162,28 @@ class Network:
         )
 
 
+@lru_cache(maxsize=2)
+def _learned_positions(overall: Tensor, in_window: Tensor, size: tuple[int, int]) -> Float[Tensor, "h w c"]:
+    return layers.channels_last(F.interpolate(overall, size, mode="bicubic") + in_window.tile(size[0] // 8, size[1] // 8)).contiguous()
+
+
 def _encoder_block(block: Weights, x: Float[Tensor, "h w c"], window: int) -> Float[Tensor, "y x d"]:
     """A block of Hiera. The first of each stage but the first halves the size, and doubles the channels."""
     halves = "proj.weight" in block
     normed = (block / "layer_norm1").norm(x)
     if halves:
-        x = layers.pooled((block / "proj").linear(normed))
+        x = layers.pooled((block / "proj").fast_linear(normed))
     attended = _window_attention(block / "attn.qkv", normed, window, halves=halves)
-    x = x + (block / "attn.proj").linear(attended[: x.shape[0], : x.shape[1]])
-    return x + (block / "mlp.proj_out").linear(F.gelu((block / "mlp.proj_in").linear((block / "layer_norm2").norm(x))))
+    x = x + (block / "attn.proj").fast_linear(attended[: x.shape[0], : x.shape[1]])
+    hidden = (block / "mlp.proj_in").fast_linear((block / "layer_norm2").norm(x), gelu=True)
+    return x + (block / "mlp.proj_out").fast_linear(hidden)
 
 
 def _window_attention(projection: Weights, x: Float[Tensor, "h w c"], window: int, *, halves: bool) -> Float[Tensor, "y x d"]:
     """The result is padded to whole windows."""
     height, width = x.shape[:2]
     size = (window or height, window or width)
-    projected = projection.linear(x)
+    projected = projection.fast_linear(x)
     if height % size[0] or width % size[1]:  # the projection of the padding's zeros is the bias
         padded = projection["bias"].repeat(height + -height % size[0], width + -width % size[1], 1)
         padded[:height, :width] = projected
@@ -199,7 +205,7 @@ def _memory_block(layer: Weights, x: Float[Tensor, "n 256"], *, keys: Tensor, va
     normed = (layer / "layer_norm1").norm(x, 1e-5)
     x = x + attend(layer / "self_attn", normed, layers.rotated((layer / "self_attn.k_proj").linear(normed), rotation), normed)
     x = x + attend(layer / "cross_attn_image", (layer / "layer_norm2").norm(x, 1e-5), keys, values)
-    return x + (layer / "linear2").linear((layer / "linear1").linear((layer / "layer_norm3").norm(x, 1e-5)).relu_())
+    return x + (layer / "linear2").fast_linear((layer / "linear1").fast_linear((layer / "layer_norm3").norm(x, 1e-5)).relu_())
 
 
 def _two_way(transformer: Weights, prompt: Float[Tensor, "n 256"], x: Float[Tensor, "m 256"], positions: Tensor) -> tuple[Tensor, Tensor]:

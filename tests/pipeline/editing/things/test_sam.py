@@ -8,7 +8,7 @@ from safetensors.torch import load_file
 
 from pipeline import weights
 from pipeline.editing.layers import LOST, Shot
-from pipeline.editing.things import sam
+from pipeline.editing.things import sam, sam_layers
 from pipeline.editing.things.outlines import Outlines
 from pipeline.editing.things.sam_network import DEVIATION, MEAN
 from tests.pipeline.editing.scene import RED, wall
@@ -29,9 +29,10 @@ def overlap(one: np.ndarray, other: np.ndarray) -> float:
 
 
 @torch.inference_mode()
-def test_the_network_computes_the_same_as_transformers() -> None:
+def test_the_network_computes_the_same_as_transformers(monkeypatch: pytest.MonkeyPatch) -> None:
     from transformers import Sam2VideoConfig, Sam2VideoInferenceSession, Sam2VideoModel
 
+    monkeypatch.setattr(sam_layers, "HAS_INT8", False)
     side = sam.SIDE
     config = Sam2VideoConfig()
     config.image_size = config.prompt_encoder_config.image_size = side
