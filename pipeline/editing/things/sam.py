@@ -32,8 +32,14 @@ RECENT = 2
 SELECTION_PIXELS = 1024 * 576
 """The size at which SAM sees a frame for clicks. With less, it misses a distant face."""
 
-NEARLY_AS_GOOD = 0.25
-"""One click selects the largest answer whose expected IoU is at most this far below the best. SAM is surer of a shirt than of a person."""
+PLAUSIBLE = 0.15
+"""One click selects the largest answer whose expected IoU is at least this share of the best.
+
+For a click on a shirt, SAM expects 0.9 for the shirt and 0.3 for the person. For a ball in a hand, it expects less than 0.1 for the person.
+"""
+
+ONE_PIECE = 0.8
+"""An answer is in one piece if its largest part has this share of its area. All the skin of a person is not."""
 
 _loading = threading.Lock()
 
@@ -81,9 +87,11 @@ class Selector:
         answers = self._network.answer(self._features, clicks, before)
         if before is not None:
             return answers.logits[0]
-        logits, quality = answers.logits[1:], answers.quality[1:]
-        areas = (logits > 0).sum(dim=(1, 2)) * (quality >= quality.max() - NEARLY_AS_GOOD)
-        return logits[int(areas.argmax())]
+        quality = answers.quality[1:].cpu().numpy()
+        pixels = (answers.logits[1:] > 0).cpu().numpy()
+        is_whole = (quality >= PLAUSIBLE * quality.max()) & np.array([*map(_is_one_piece, pixels)])
+        is_whole[quality.argmax()] = True
+        return answers.logits[1 + int((pixels.sum(axis=(1, 2)) * is_whole).argmax())]
 
 
 @dataclass(frozen=True)
@@ -129,6 +137,11 @@ class Memory:
         memory._recent = (self._network.remember(guess.features, mask), *self._recent)[:RECENT]
         memory._pointers = (guess.pointer, *self._pointers)[: POINTERS - 1]
         return memory
+
+
+def _is_one_piece(pixels: Bool[np.ndarray, "h w"]) -> bool:
+    areas = cv2.connectedComponentsWithStats(pixels.astype(np.uint8))[2][1:, cv2.CC_STAT_AREA]
+    return bool(areas.max(initial=0) >= ONE_PIECE * areas.sum())
 
 
 def _resized(image: np.ndarray, width: int, height: int) -> np.ndarray:
