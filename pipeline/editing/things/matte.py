@@ -40,6 +40,9 @@ VARIATION = 4.0
 SHARP = 0.7
 """In pixels: the standard deviation of the blur of an edge that is in focus."""
 
+PULL = 0.6
+"""How far alpha is pulled to 0 and 1 at the two rims of the band. Without it, a textured background leaves a haze."""
+
 GAIN = 1.2
 """Stretches alpha around 0.5, so that noise does not make the thing transparent or its surroundings opaque."""
 
@@ -59,7 +62,7 @@ def matte(rgb: Picture, sighting: Sighting) -> Mask:
 def _alpha(rgb: Picture, pixels: Bool[np.ndarray, "h w"], band: float) -> Float[np.ndarray, "h w"]:
     """`band` is in pixels."""
     hard = pixels.astype(np.float32)
-    outline = cv2.GaussianBlur(hard, (0, 0), SHARP)
+    outline = cv2.GaussianBlur(hard, (0, 0), max(SHARP, band / 4))
     depth = cv2.GaussianBlur(hard, (0, 0), band)
     rows, columns = np.nonzero((depth > 0.02) & (depth < 0.98))
     if not len(rows):
@@ -71,8 +74,9 @@ def _alpha(rgb: Picture, pixels: Bool[np.ndarray, "h w"], band: float) -> Float[
     mixed = np.einsum("nc,nc->n", rgb[rows, columns] - outside, difference) / (contrast + 1e-3)
     mixed = np.clip(0.5 + GAIN * (mixed - 0.5), 0, 1)
     trust = contrast / (contrast + VARIATION * (inside_variance + outside_variance) + NOISE)
-    nearness = np.clip(4 * (0.48 - np.abs(depth[rows, columns] - 0.5)) / 0.48, 0, 1)
-    outline[rows, columns] += trust * nearness * (mixed - outline[rows, columns])
+    side = 2 * depth[rows, columns] - 1
+    alpha = outline[rows, columns] + trust * (mixed - outline[rows, columns])
+    outline[rows, columns] = np.clip(alpha + PULL * side**3, 0, 1)
     return outline
 
 

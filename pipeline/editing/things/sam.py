@@ -1,6 +1,6 @@
 """What SAM 2 does for things: it selects one by clicks, and recognises it in a window of another frame.
 
-Import this file only where SAM must run: it imports PyTorch, which stored tracks do not need.
+Import the files sam*.py only where SAM must run: they import PyTorch, which stored tracks do not need.
 """
 
 import threading

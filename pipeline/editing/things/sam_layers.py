@@ -12,7 +12,7 @@ from torch.nn import functional as F
 PERIOD = 10_000
 """The base of the wavelengths in all position encodings."""
 
-HAS_INT8 = torch.backends.mkldnn.is_available() and platform.machine() in ("x86_64", "AMD64")
+HAS_INT8 = torch.backends.mkldnn.is_available() and platform.machine() in ("x86_64", "AMD64")  # type: ignore[no-untyped-call]
 """Whether oneDNN can multiply 8-bit integers on this CPU."""
 
 FEWEST_INT8_CHANNELS = 192
@@ -47,7 +47,7 @@ class Weights:
         step = (max(high, 1e-6) - min(low, 0)) / 254
         zero = round(-min(low, 0) / step)
         rounded = x.mul(1 / step).add_(zero + 0.5).to(torch.int32).to(torch.uint8)
-        activation = ("gelu", [], "none") if gelu else ("none", [], "")
+        activation = ("gelu", (), "none") if gelu else ("none", (), "")
         weight = _rounded_weight(self["weight"])
         return torch.ops.onednn.qlinear_pointwise(rounded, step, zero, *weight, self["bias"], 1.0, 0, torch.float32, *activation)
 
@@ -69,7 +69,7 @@ class Weights:
     def attention(self, query: Float[Tensor, "n c"], key: Float[Tensor, "m c"], value: Float[Tensor, "m c"]) -> Float[Tensor, "n c"]:
         """The mask decoder's attention, which has 8 heads."""
         inputs = {"q_proj": query, "k_proj": key, "v_proj": value}
-        heads = [(self / name).linear(x).unflatten(1, (8, -1)).transpose(0, 1)[None] for name, x in inputs.items()]
+        heads = [(self / name).linear(x).view(len(x), 8, -1).transpose(0, 1)[None] for name, x in inputs.items()]
         attended = F.scaled_dot_product_attention(heads[0], heads[1], heads[2])
         return (self / "o_proj").linear(attended[0].transpose(0, 1).flatten(1))
 
@@ -132,4 +132,4 @@ def rotations(side: int, device: str) -> Complex[Tensor, "n 128"]:
 
 
 def rotated(x: Float[Tensor, "*memories n 256"], rotation: Complex[Tensor, "n 128"]) -> Float[Tensor, "*memories n 256"]:
-    return torch.view_as_real(torch.view_as_complex(x.contiguous().unflatten(-1, (-1, 2))) * rotation).flatten(-2)
+    return torch.view_as_real(torch.view_as_complex(x.reshape(*x.shape[:-1], -1, 2)) * rotation).flatten(-2)

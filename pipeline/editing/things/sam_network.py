@@ -1,6 +1,6 @@
 """The four parts of SAM 2.1 tiny (Ravi et al. 2024): image encoder, memory attention, mask decoder and memory encoder.
 
-They compute the same as Sam2VideoModel of transformers, and a test compares them. But they take pictures of any size, do less work
+Apart from rounding, they compute the same as Sam2VideoModel of transformers. But they take pictures of any size, do less work
 on a CPU, and start without the import of transformers, which takes longer than following a thing through ten frames.
 """
 
