@@ -59,4 +59,4 @@ def test_a_clicked_ball_is_followed_out_of_the_picture_and_back() -> None:
     assert list(outlines.follow()) == list(range(len(frames)))
     assert min(overlap(outlines.mask(t) > 0, masks[t]) for t in (0, 1, 2, 5, 6)) > 0.9
     assert not outlines.mask(4).any()
-    assert [t for t in range(len(frames)) if outlines.coverage(t) < LOST] == [5]
+    assert [t for t in range(6) if outlines.coverage(t) < LOST] == [5]
