@@ -15,8 +15,8 @@ from benchmarks.measure import print_table
 from pipeline import paths
 
 
-def seconds(checkout: Path, video: Path, keys: Path) -> float:
-    new = ["new", str(video.resolve()), "--task", "edit", "--name", "shot", "--quick", "--edited", str(keys.resolve())]
+def seconds(checkout: Path, video: Path, option: str, path: Path) -> float:
+    new = ["new", str(video.resolve()), "--task", "edit", "--name", "shot", "--quick", option, str(path.resolve())]
     variables = {**os.environ, "PYTHONPATH": str(checkout.resolve())}
     with TemporaryDirectory() as project:
         start = perf_counter()
@@ -30,8 +30,11 @@ def main() -> None:
     parser.add_argument("video", type=Path)
     parser.add_argument("keys", type=Path)
     parser.add_argument("other", type=Path, help="the other checkout")
+    parser.add_argument("--remove", type=Path, metavar="MASK", help="this checkout removes a thing, and does not use the keys")
     arguments = parser.parse_args()
-    own, other = (seconds(checkout, arguments.video, arguments.keys) for checkout in (paths.CHECKOUT, arguments.other))
+    with_keys = "--edited", arguments.keys
+    own = seconds(paths.CHECKOUT, arguments.video, *(("--remove", arguments.remove) if arguments.remove else with_keys))
+    other = seconds(arguments.other, arguments.video, *with_keys)
     print_table(["checkout", "seconds", "ratio"], [["this one", f"{own:.0f}", f"{own / other:.2f}"], ["the other", f"{other:.0f}", "1"]])
 
 

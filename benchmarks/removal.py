@@ -15,7 +15,8 @@ import numpy as np
 
 from benchmarks.measure import print_table
 from pipeline.editing.layers import Shot
-from pipeline.editing.things.removal import Background, Filled, Hole
+from pipeline.editing.things.following.outlines import Outlines
+from pipeline.editing.things.removal.background import Background, Filled, Hole
 from pipeline.io.images.pixels import as_levels
 from pipeline.io.video import Video
 from pipeline.warping import warped
@@ -78,7 +79,13 @@ def disturbed_masks(case: Case) -> np.ndarray:
     return np.stack([warped(mask, flow, cv2.INTER_NEAREST) for mask, flow in zip(case.masks, flows, strict=True)])
 
 
-MASKS: dict[str, Callable[[Case], np.ndarray]] = {"true": true_masks, "disturbed": disturbed_masks}
+def followed_masks(case: Case) -> np.ndarray:
+    """From the mask of the first frame, as the pipeline gets them."""
+    outlines = Outlines({0: case.masks[0]}, case.shot)
+    return np.stack([outlines.mask(t) for t in sorted(outlines.follow())])
+
+
+MASKS: dict[str, Callable[[Case], np.ndarray]] = {"followed": followed_masks, "true": true_masks, "disturbed": disturbed_masks}
 
 
 def removed(case: Case, masks: np.ndarray) -> list[Filled]:

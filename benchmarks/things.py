@@ -20,9 +20,9 @@ from safetensors.torch import load_file
 from benchmarks.measure import print_table
 from pipeline import weights
 from pipeline.editing.layers import LOST, Shot
-from pipeline.editing.things import sam
-from pipeline.editing.things.outlines import Outlines
-from pipeline.editing.things.sam_network import DEVIATION, MEAN
+from pipeline.editing.things.following import sam
+from pipeline.editing.things.following.outlines import Outlines
+from pipeline.editing.things.following.sam_network import DEVIATION, MEAN
 from pipeline.io.video import Video
 
 TOLERANCE = 0.008

@@ -13,7 +13,7 @@ from PIL import Image
 import vid2vid
 from pipeline import paths, visualize
 from pipeline.__main__ import main
-from pipeline.editing.things import outlines
+from pipeline.editing.things.following import outlines
 from pipeline.errors import InputError
 from pipeline.io import video
 from tests.conftest import change_params

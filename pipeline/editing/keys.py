@@ -139,7 +139,9 @@ def paint_arrays(keys: Mapping[int, Key]) -> dict[str, list[np.ndarray]]:
 def with_paint_arrays(keys: Mapping[int, Key], stored: Mapping[str, Any]) -> dict[int, Key]:
     """Undoes `paint_arrays`."""
     strokes = {int(t): layer for (t,), layer in zip(stored.get("stroke_frames", ()), stored.get("strokes", ()), strict=True)}
-    limits = [(int(t), Limit(float(x), float(y), int(start), int(stop), bool(kind))) for t, x, y, start, stop, kind in stored.get("limits", ())]
+    limits = [
+        (int(t), Limit(float(x), float(y), int(start), int(stop), bool(kind))) for t, x, y, start, stop, kind in stored.get("limits", ())
+    ]
     return {t: replace(key, strokes=strokes.get(t), limits=tuple(one for own, one in limits if own == t)) for t, key in keys.items()}
 
 

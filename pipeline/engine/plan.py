@@ -141,7 +141,9 @@ def job_maker(stage: Stage, dataset: str, all_params: Params, store: Store) -> M
     if stage.per == "item":
         chosen = [f"pipeline.clips.sources.{entry.source.kind}"]
     follows_things = params.has_things(entry.source) and stage.name in ("clips", "synthesize")
-    modules = fingerprint.reached_modules(stage.module, *chosen, *(["pipeline.editing.things.sam_tracker"] if follows_things else []))
+    modules = fingerprint.reached_modules(
+        stage.module, *chosen, *(["pipeline.editing.things.following.sam_tracker"] if follows_things else [])
+    )
     edited, libraries = fingerprint.edited(modules), fingerprint.library_versions(modules)
     installed, of_project = (  # parts of the key
         version_in_key(stage.name, chosen[0].split(".")[-1] if chosen else "", number)

@@ -39,7 +39,7 @@ DEMOS = {
 }
 
 
-MARKED_FRAME, CLICKS_ON_WOMAN = 50, [(535.0, 350.0, True), (522.0, 440.0, True)]
+MARKED_FRAME, CLICK_ON_WOMAN = 50, (535.0, 350.0, True)
 
 
 def add_missing(name: str) -> None:
@@ -74,10 +74,10 @@ def _add_colouring(name: str, path: Path) -> None:
 
 
 def _add_removal(name: str, path: Path) -> None:
-    """SAM 2 makes the one mask from two clicks."""
-    from pipeline.editing.things.sam import Selector  # imports torch
+    """SAM 2 makes the one mask from a click."""
+    from pipeline.editing.things.following.sam_selector import Selector  # imports torch
 
-    mask = Selector(frame_at(video.Video(path), MARKED_FRAME))(CLICKS_ON_WOMAN)
+    mask = Selector(frame_at(video.Video(path), MARKED_FRAME))([CLICK_ON_WOMAN])
     with TemporaryDirectory() as folder:
         file = Path(folder) / f"woman_{MARKED_FRAME:04d}.png"
         cv2.imwrite(str(file), mask)

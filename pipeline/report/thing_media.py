@@ -9,9 +9,8 @@ import cv2
 import numpy as np
 
 from pipeline.clips.edit_parts import StoredPart
-from pipeline.editing.layers import LOST
 from pipeline.editing.things import warnings
-from pipeline.editing.things.outlines import Mask
+from pipeline.editing.things.following.outlines import Mask
 from pipeline.editing.things.pixels import mixed
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture, resized
@@ -53,23 +52,14 @@ def on_chessboard(rgba: np.ndarray) -> Picture:
 
 def summary(parts: Sequence[StoredPart], made: Sequence[arrays.Clip], numbers: Sequence[int], dataset: str) -> dict[str, Any]:
     """Returns the values for the page."""
-    of_parts = [part.attributes.get("things", []) for part in parts]
-    invented = {
-        t: share
-        for part, file in zip(parts, made, strict=True)
-        for t, share in zip(part.frames, file.attributes.get("invented", ()), strict=False)
-    }
-    things, lines = [], list[str]()
-    for n, thing in enumerate(of_parts[0]):
-        name, shown = thing["name"], range(*thing["frames"])
-        coverage = [value for file in made for value in file.attributes["coverage_of"][warnings.title(name)]]
-        unmarked = [t for part, own in zip(parts, of_parts, strict=True) if not own[n]["masks"] for t in part.frames if t in shown]
-        unsure = [t for t, value in enumerate(coverage) if value < LOST]
-        lines += warnings.about(name, unsure=[numbers[t] for t in unsure], unmarked=[numbers[t] for t in unmarked])
+    things = []
+    for n, of_parts in enumerate(zip(*(part.attributes.get("things", []) for part in parts), strict=True)):
         colour = "#{:02x}{:02x}{:02x}".format(*OUTLINE_COLOURS[n % len(OUTLINE_COLOURS)])
-        things.append({"name": name, **thing["settings"], "colour": colour, "marked": [t for own in of_parts for t in own[n]["masks"]]})
+        marked = [t for one in of_parts for t in one["masks"]]
+        things.append({"name": of_parts[0]["name"], **of_parts[0]["settings"], "colour": colour, "marked": marked})
+    lines = [line for file in made for line in file.attributes.get("warnings", [])]
     if any(thing["do"] == "blur" for thing in things):
         lines.append(warnings.ORIGINALS.format(dataset=dataset))
-    most = max(invented, key=invented.__getitem__, default=None)
-    filled = most is not None and {"mean": float(np.mean([*invented.values()])), "most": invented[most], "number": numbers[most]}
-    return {"things": things, "warnings": lines, "invented": filled}
+    shares = np.array([share for file in made for share in file.attributes.get("invented", [])])
+    invented = {"mean": shares.mean(), "most": shares.max(), "number": numbers[int(shares.argmax())]} if shares.any() else None
+    return {"things": things, "warnings": lines, "invented": invented}

@@ -11,9 +11,9 @@ import numpy as np
 
 from pipeline.editing.grade import ColourTable
 from pipeline.editing.layers import Drawn, Shot, Track
-from pipeline.editing.things.outlines import Mask
+from pipeline.editing.things.following.outlines import Mask
 from pipeline.editing.things.pixels import blurred_inside, blurred_outside, with_table
-from pipeline.editing.things.removal import Background, Hole
+from pipeline.editing.things.removal.background import Background, Hole
 from pipeline.editing.things.thing import Followed
 from pipeline.editing.things.warnings import title
 from pipeline.io.images.pixels import Picture

@@ -15,7 +15,7 @@ from pipeline.editing.keys import GLOBAL_EDIT_SHARE, NOISE, Key, with_margin
 from pipeline.editing.layers import Layer
 from pipeline.editing.splitting import fit_table
 from pipeline.editing.things.effects import Blur, Colour, CutOut, Mattes, Remove
-from pipeline.editing.things.outlines import Mask
+from pipeline.editing.things.following.outlines import Mask
 from pipeline.editing.things.pixels import blurred_inside, blurred_outside, tint, with_table
 from pipeline.editing.things.thing import Followed, grown
 from pipeline.errors import InputError

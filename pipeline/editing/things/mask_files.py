@@ -9,7 +9,7 @@ import numpy as np
 from pipeline import params
 from pipeline.editing.key_files import MOST_STRETCHED, likeliest_numbers
 from pipeline.editing.layers import ALWAYS
-from pipeline.editing.things.outlines import Mask
+from pipeline.editing.things.following.outlines import Mask
 from pipeline.editing.things.thing import Thing
 from pipeline.errors import InputError
 from pipeline.io import images

@@ -5,7 +5,7 @@ import numpy as np
 from jaxtyping import Float32
 
 from pipeline.editing.grade import LUMA, NODES, ColourTable
-from pipeline.editing.things.outlines import Mask
+from pipeline.editing.things.following.outlines import Mask
 from pipeline.io.images.pixels import Picture, as_levels, resized
 
 BLUR, BLUR_MARGIN = 1 / 6, 1 / 16
@@ -78,6 +78,12 @@ def _with_own_colours(rgb: Picture, alpha: Mask) -> Picture:
         share = alpha[box][where][:, None] / np.float32(255)
         result[box][where] = as_levels(inside + share * (rgb[box][where] - share * inside - (1 - share) * outside))
     return result
+
+
+def deepest_point(mask: Mask) -> tuple[int, int]:
+    """Returns x and y of the pixel that is furthest inside."""
+    _, _, _, (x, y) = cv2.minMaxLoc(cv2.distanceTransform(np.pad(mask, 1), cv2.DIST_L2, 3))
+    return x - 1, y - 1
 
 
 def mixed(below: Picture, above: np.ndarray, matte: Mask) -> Picture:

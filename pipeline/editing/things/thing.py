@@ -10,7 +10,7 @@ import numpy as np
 
 from pipeline import params
 from pipeline.editing.layers import ALWAYS, Shot
-from pipeline.editing.things.outlines import Mask, Outlines
+from pipeline.editing.things.following.outlines import Mask, Outlines
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.progress import track
 

@@ -1,22 +1,40 @@
 """What people must check before they rely on a thing being hidden. The terminal and the report say the same."""
 
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
+from pipeline.editing.layers import LOST, Drawn
+from pipeline.editing.things.thing import Followed
 from pipeline.frame_lists import format_frames
 
 ORIGINALS = (
     "only the result is blurred: the report, the keys, data/{dataset}/ and an exported model hold original frames, so do not share them"
 )
+UNMARKED = "{name} is not followed in frames {frames}, because their shot has no mask: add one if it is there"
+UNSURE = "{name} is lost or unsure in frames {frames}: look at them, and add a mask of one that is wrong"
+ABSENT = "{name} is not seen in frames {frames}, so nothing is blurred there: look whether it has really left the picture"
+
+
+class Warnings:
+    def __init__(self, things: Sequence[Followed]) -> None:
+        self._things = things
+        self._frames = defaultdict[tuple[str, str], list[int]](list)
+        """By the name of the thing and the sentence."""
+
+    def look_at(self, drawn: Drawn, t: int, number: int) -> None:
+        for thing in (thing for thing in self._things if thing.is_active(t)):
+            if not thing.thing.masks:
+                self._frames[thing.name, UNMARKED].append(number)
+            elif drawn.coverage[title(thing.name)] < LOST:
+                self._frames[thing.name, UNSURE].append(number)
+            elif thing.settings.do == "blur" and not thing.settings.invert and not drawn.mattes[thing.name].any():
+                self._frames[thing.name, ABSENT].append(number)
+
+    def __iter__(self) -> Iterator[str]:
+        """Names all frames, however many there are."""
+        return (sentence.format(name=name, frames=format_frames(numbers)) for (name, sentence), numbers in self._frames.items())
 
 
 def title(name: str) -> str:
     """Returns the name of a thing's coverage."""
     return f"thing {name}"
-
-
-def about(name: str, *, unsure: Sequence[int], unmarked: Sequence[int]) -> Iterator[str]:
-    """Takes the numbers of frames, and names all of them."""
-    if unmarked:
-        yield f"{name} is not followed in frames {format_frames(unmarked)}, because their shot has no mask: add one if it is there"
-    if unsure:
-        yield f"{name} is lost or unsure in frames {format_frames(unsure)}: look at them, and add a mask of one that is wrong"

@@ -18,11 +18,12 @@ from pipeline.editing.grade import Grade, at_full_depth
 from pipeline.editing.keys import Key, from_arrays
 from pipeline.editing.layers import LOST, Drawn, Layer, Shot, render
 from pipeline.editing.look import Look
+from pipeline.editing.paint import Paint
 from pipeline.editing.recognition import KeySearch
-from pipeline.editing.things import warnings
 from pipeline.editing.things.footage import MarkedFootage, keeping_thumbnails
 from pipeline.editing.things.pixels import as_rgba
 from pipeline.editing.things.thing import Followed, Thing
+from pipeline.editing.things.warnings import Warnings
 from pipeline.editing.tracks import FrameHashes
 from pipeline.errors import InputError
 from pipeline.frame_lists import format_frames
@@ -47,8 +48,9 @@ class EditModel(Model):
         edit = Edit.of(part.keys(), shot, things=[Followed(thing, shot) for thing in part.things()])
         layers: list[Layer] = [Look(network, {})] if part.attributes["is_pair"] else edit.layers(network)
         coverage, invented, attributes = list[dict[str, float]](), list[float](), dict(made_by)
+        warnings = Warnings(edit.things.followed)
         with arrays.writing(out / "frames.zip", attributes, fast=True) as writer, behind(writer.append) as save:
-            for drawn in _rendered(layers, shot, part.frames, edit.things.followed):
+            for drawn in _rendered(layers, shot, part.frames, warnings):
                 save("rgb", drawn.rgb)
                 for n, matte in enumerate(drawn.mattes.values()):
                     save(f"matte_{n}", matte)
@@ -57,8 +59,8 @@ class EditModel(Model):
                 invented.append(round(drawn.invented, 3))
                 coverage.append({name: round(value, 3) for name, value in drawn.coverage.items()})
             attributes["coverage"] = [min(of_frame.values(), default=0.0) for of_frame in coverage]
-            if any(invented):
-                attributes["invented"] = invented
+            if edit.things.followed:
+                attributes |= {"invented": invented, "warnings": [*warnings]}
             if edit.places or edit.things.followed:
                 attributes["coverage_of"] = {name: [one[name] for one in coverage] for name in coverage[0] if name != Grade.kind}
         for t, table in edit.tables.items():
@@ -103,7 +105,7 @@ class EditModel(Model):
                 cut_off = [key for key in keys.values() if key.shot in original_shots and not any(key is one for one in found.values())]
                 followed = [Followed(thing, shot) for thing in things]
                 layers = for_other_footage or Edit.of(own_keys, shot, cut_off, followed).layers(network)
-                yield from _rendered(layers, shot, shot.frames, followed)
+                yield from _rendered(layers, shot, shot.frames, Warnings(followed))
 
     def _survey(
         self, frames: Iterable[Picture], keys: Mapping[int, Key], settings: Preprocessing, marked: MarkedFootage | None
@@ -147,21 +149,20 @@ class EditModel(Model):
         return change
 
 
-def _rendered(layers: list[Layer], shot: Shot, frames: range, things: Sequence[Followed]) -> Iterator[Drawn]:
+def _rendered(layers: list[Layer], shot: Shot, frames: range, warnings: Warnings) -> Iterator[Drawn]:
     """Also shows the progress, unless the look does, and names the frames in which paint or a thing is lost."""
     title = "" if any(isinstance(layer, Look) for layer in layers) else "drawing"
     numbers, lost = shot.numbers or range(frames.stop), defaultdict[str, list[int]](list)
     for t, drawn in zip(frames, track(render(layers, shot, frames), title, len(frames)), strict=True):
+        warnings.look_at(drawn, t, numbers[t])
         for name, value in drawn.coverage.items():
-            if value < LOST and name != Look.kind:
+            if value < LOST and name.startswith(Paint.kind):
                 lost[name].append(numbers[t])
         yield drawn
-    for thing in things:
-        unmarked = [] if thing.thing.masks else [numbers[t] for t in frames if thing.is_active(t)]
-        for line in warnings.about(thing.name, unsure=lost.pop(warnings.title(thing.name), []), unmarked=unmarked):
-            notice(line)
     for name, unsure in lost.items():
         notice(f"the {name} is lost or unsure in frames {format_frames(unsure, most=6)}: paint it in one of them, too")
+    for line in warnings:
+        notice(line)
 
 
 def _reader(frames: Iterable[Picture]) -> Callable[[range], Iterable[Picture]]:

@@ -3,7 +3,6 @@
 `t` is a frame, counted from 0. Ranges are in the numbers that people see, as in params.yaml.
 """
 
-import shutil
 from itertools import count
 from pathlib import Path
 from tempfile import mkdtemp
@@ -19,7 +18,8 @@ from pipeline.editing.decal import Decal, Place
 from pipeline.editing.edit import has_paint_at
 from pipeline.editing.key_files import likeliest_numbers, note_draft, read_key
 from pipeline.editing.strokes import ENDING, Strokes
-from pipeline.editing.things.outlines import Mask
+from pipeline.editing.things.following.outlines import Mask
+from pipeline.editing.things.pixels import deepest_point
 from pipeline.errors import InputError
 from pipeline.io import images
 from pipeline.web.edit import drawing
@@ -43,7 +43,9 @@ class Changes:
 
     def picture(self, t: int, png: Base64Bytes, corners: tuple[Point, Point, Point, Point]) -> None:
         rgb, alpha = images.read_layer(self._temporary("picture.png", png))
-        self._paint(t, drawing.placed(np.dstack([rgb, np.full(rgb.shape[:2], 255, np.uint8) if alpha is None else alpha]), corners, self._size))
+        self._paint(
+            t, drawing.placed(np.dstack([rgb, np.full(rgb.shape[:2], 255, np.uint8) if alpha is None else alpha]), corners, self._size)
+        )
 
     def erase(self, t: int, points: Path2D, width: Width) -> None:
         """Also erases strokes of other frames, where this frame shows them."""
@@ -184,12 +186,14 @@ class Changes:
         raise InputError(f"there is no {name} any more")
 
     def _limit(self, place: Place, frames: list[int] | None) -> dict[str, Any]:
-        limit = {"key": self._numbers[place.t], "at": [*drawing.deepest_point(place.mask)], "frames": frames}
+        limit = {"key": self._numbers[place.t], "at": [*deepest_point(place.mask)], "frames": frames}
         return limit | ({"strokes": True} if place.is_stroke else {})
 
     def _other_limits(self, place: Place) -> list[dict[str, Any]]:
         own = self._numbers[place.t], place.is_stroke
-        return [one for one in self._setting("places") if (one["key"], one.get("strokes", False)) != own or not has_paint_at(place, *one["at"])]
+        return [
+            one for one in self._setting("places") if (one["key"], one.get("strokes", False)) != own or not has_paint_at(place, *one["at"])
+        ]
 
     def _temporary(self, name: str, content: bytes) -> Path:
         file = Path(mkdtemp(dir=self._preview.context.folder)) / name

@@ -7,7 +7,7 @@ import numpy as np
 from jaxtyping import Float32
 
 from pipeline.editing.strokes import Strokes
-from pipeline.editing.things.outlines import Mask
+from pipeline.editing.things.following.outlines import Mask
 from pipeline.errors import InputError
 from pipeline.io.images.pixels import as_levels, resized
 
@@ -65,13 +65,7 @@ def outline(matte: Mask) -> list[list[int]]:
     """Returns each contour as x, y, x, y, ..."""
     contours, _ = cv2.findContours(cv2.threshold(matte, 127, 1, cv2.THRESH_BINARY)[1], cv2.RETR_LIST, cv2.CHAIN_APPROX_SIMPLE)
     longest = sorted(contours, key=len, reverse=True)[:MOST_CONTOURS]
-    return [cv2.approxPolyDP(one, max(0.8, len(one) / MOST_POINTS), True).ravel().tolist() for one in longest]
-
-
-def deepest_point(mask: Mask) -> tuple[int, int]:
-    """Returns x and y of the pixel that is furthest inside."""
-    _, _, _, (x, y) = cv2.minMaxLoc(cv2.distanceTransform(np.pad(mask, 1), cv2.DIST_L2, 3))
-    return x - 1, y - 1
+    return [cv2.approxPolyDP(one, max(0.8, len(one) / MOST_POINTS), True).astype(int).ravel().tolist() for one in longest]
 
 
 def _premultiplied(rgba: Strokes) -> Float32[np.ndarray, "h w 4"]:

@@ -2,7 +2,6 @@
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
-from functools import partial
 from pathlib import Path
 from tempfile import mkdtemp
 from typing import Any, ClassVar
@@ -21,8 +20,7 @@ from pipeline.editing.look import Look
 from pipeline.editing.paint import Paint
 from pipeline.editing.paint_tracks import follow_outwards
 from pipeline.editing.things.effects import Remove
-from pipeline.editing.things.in_keys import Things
-from pipeline.editing.things.outlines import Outlines
+from pipeline.editing.things.following.outlines import Outlines
 from pipeline.editing.things.thing import Thing
 from pipeline.editing.tracks import pixel_hash
 from pipeline.io.images.pixels import Picture
@@ -106,12 +104,12 @@ class ShotLayers:
         if self.edit.tables:
             layers.append((Grade(self.edit.tables), {}))
         if places:
-            layers.append((Paint(places), {place.name: padded(*followed[place.name], self.shot.frames) for place in places}))
+            layers.append((Paint(places), {place.name: padded(followed[place.name], self.shot.frames) for place in places}))
         return _drawn(layers, self.shot, frames)
 
     def _track_of_things(self) -> Track:
         if self._background and self._background.is_done:
-            return self._background.result  # type: ignore[no-any-return]
+            return self._background.result
         return {"background": RoughBackground(self._remove.things)} if self._remove else {}
 
     def _for(self, job: Job) -> Shot:
@@ -155,7 +153,9 @@ class ShotLayers:
         def find(job: Job) -> Track:
             return replace(remove, things=[thing.checking(job) for thing in self.things if thing in remove.things]).follow(self._for(job))
 
-        masks = tuple(tuple(thing.job.key for thing in self.things if thing.job and thing in some) for some in (remove.things, remove.others))
+        masks = tuple(
+            tuple(thing.job.key for thing in self.things if thing.job and thing in some) for some in (remove.things, remove.others)
+        )
         key = "background", masks, tuple((t, *map(pixel_hash, plate)) for t, plate in remove.plates.items())
         return self._after_things(key, "Finding what is behind it", Priority.BACKGROUND, find) if self.is_split else None
 
@@ -218,5 +218,7 @@ def _drawn(layers: list[tuple[Layer, Track]], shot: Shot, frames: range) -> Iter
 
 def _state_at(paint: Job, t: int) -> Hashable:
     """Returns how a place lies in a frame, or None if it has not been followed there."""
-    frames, track = paint.result or (range(0), {})
+    if not paint.result:
+        return None
+    frames, track = paint.result
     return (track["mesh"][t - frames.start].tobytes(), float(track["opacity"][t - frames.start])) if t in frames else None

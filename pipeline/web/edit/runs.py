@@ -47,9 +47,12 @@ class Run:
         status = 1
         if not self._is_cancelled:
             self.detail = "Starting"
-            with jobs.interrupted(), subprocess.Popen(
-                command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env=environment, text=True, errors="replace"
-            ) as self._process:
+            with (
+                jobs.interrupted(),
+                subprocess.Popen(
+                    command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env=environment, text=True, errors="replace"
+                ) as self._process,
+            ):
                 for line in self._process.stdout or ():
                     self._read(line.strip())
                 status = self._process.wait()

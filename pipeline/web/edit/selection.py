@@ -4,14 +4,14 @@ from threading import Lock, Thread
 from typing import TYPE_CHECKING
 
 from pipeline import launch, params, weights
-from pipeline.editing.things.outlines import Mask
+from pipeline.editing.things.following.outlines import Mask
 from pipeline.errors import InputError
 from pipeline.web.edit.drawing import Point
 from pipeline.web.edit.footage import Footage
 from pipeline.weights import downloads
 
 if TYPE_CHECKING:
-    from pipeline.editing.things.sam import Selector
+    from pipeline.editing.things.following.sam_selector import Selector
 
 WEIGHTS = "sam2.1-hiera-tiny"
 
@@ -65,7 +65,7 @@ class Selection:
             raise InputError(self.problem)
 
     def _at(self, t: int) -> "Selector":
-        from pipeline.editing.things.sam import Selector
+        from pipeline.editing.things.following.sam_selector import Selector
 
         if not self._selector or self._selector[0] != t:
             self._selector = t, Selector(self._footage.frame(t), self._machine.device)
@@ -77,7 +77,7 @@ class Selection:
             if self._machine.device == "cuda":
                 launch.require_gpus(1)
             launch.make_reproducible(self._machine.device, self._machine.threads)
-            from pipeline.editing.things import sam  # imports torch, which takes seconds
+            from pipeline.editing.things.following import sam  # imports torch, which takes seconds
 
             sam.load(self._machine.device)
         except InputError as error:

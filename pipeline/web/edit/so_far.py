@@ -10,9 +10,9 @@ import numpy as np
 
 from pipeline.editing.decal import Arrays
 from pipeline.editing.layers import Shot
-from pipeline.editing.things.outlines import Mask, Outlines
+from pipeline.editing.things.following.outlines import Mask, Outlines
 from pipeline.editing.things.pixels import mixed
-from pipeline.editing.things.removal import Filled
+from pipeline.editing.things.removal.background import Filled
 from pipeline.editing.things.thing import Followed, Thing
 from pipeline.io.images.pixels import Picture, fitting_size, resized
 from pipeline.web.edit.jobs import Job
@@ -83,8 +83,9 @@ class RoughBackground:
             yield Filled(mixed(rgb, resized(filled, size), resized(hole, size)) if hole.any() else rgb, 0.0)
 
 
-def padded(known: range, track: Arrays, frames: range) -> Arrays:
+def padded(so_far: tuple[range, Arrays], frames: range) -> Arrays:
     """Extends the track of a painted place to all frames of its shot. The paint is not seen in the new ones."""
+    known, track = so_far
     if known == frames:
         return track
     wanted = np.arange(frames.start, frames.stop) - known.start

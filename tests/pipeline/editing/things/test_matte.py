@@ -2,8 +2,8 @@ import cv2
 import numpy as np
 import pytest
 
-from pipeline.editing.things.matte import matte, without_specks
-from pipeline.editing.things.sighting import Box, Sighting
+from pipeline.editing.things.following.matte import matte, without_specks
+from pipeline.editing.things.following.sighting import Box, Sighting
 
 HEIGHT, WIDTH, CELL = 120, 960, 8
 THING, WALL = np.array([220, 40, 40]), np.array([30, 90, 200])

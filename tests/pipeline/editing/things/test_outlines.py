@@ -9,9 +9,9 @@ import numpy as np
 import pytest
 
 from pipeline.editing.layers import CHUNK, LOST, Shot
-from pipeline.editing.things import outlines
-from pipeline.editing.things.outlines import Outlines
-from pipeline.editing.things.sighting import Box, Sighting
+from pipeline.editing.things.following import outlines
+from pipeline.editing.things.following.outlines import Outlines
+from pipeline.editing.things.following.sighting import Box, Sighting
 from pipeline.io.store import Store
 
 HEIGHT, WIDTH = 8, 80

@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 from pipeline.editing.layers import Shot
-from pipeline.editing.things.removal import Background, Filled, Hole
+from pipeline.editing.things.removal.background import Background, Filled, Hole
 from tests.pipeline.editing.scene import HEIGHT, RED, WIDTH, passing, wall
 
 FRAMES = 10

@@ -8,10 +8,10 @@ import pytest
 import torch
 
 from pipeline.editing.layers import LOST
-from pipeline.editing.things import sam
-from pipeline.editing.things.sam_network import Features
-from pipeline.editing.things.sam_tracker import LOOK_BACK, Tracker
-from pipeline.editing.things.sighting import Sighting
+from pipeline.editing.things.following import sam
+from pipeline.editing.things.following.sam_network import Features
+from pipeline.editing.things.following.sam_tracker import LOOK_BACK, Tracker
+from pipeline.editing.things.following.sighting import Sighting
 
 HEIGHT, WIDTH, SIDE = 180, 320, 10
 Place = tuple[int, int] | None

@@ -8,9 +8,9 @@ from itertools import cycle
 import numpy as np
 from jaxtyping import Bool, Float
 
-from pipeline.editing.things import sam
-from pipeline.editing.things.sighting import Box, Sighting
-from pipeline.editing.things.template import Template
+from pipeline.editing.things.following import sam
+from pipeline.editing.things.following.sighting import Box, Sighting
+from pipeline.editing.things.following.template import Template
 from pipeline.io.images.pixels import Picture
 
 GROWTH, ROOM, FRAME_ROOM = 1.25, 0.2, 0.08

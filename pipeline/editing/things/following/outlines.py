@@ -13,8 +13,8 @@ import numpy as np
 from jaxtyping import Bool
 
 from pipeline.editing.layers import CHUNK, LOST, Shot
-from pipeline.editing.things.matte import Mask, matte
-from pipeline.editing.things.sighting import Sighting, packed, unpacked
+from pipeline.editing.things.following.matte import Mask, matte
+from pipeline.editing.things.following.sighting import Sighting, packed, unpacked
 from pipeline.editing.tracks import FILE, pixel_hash
 from pipeline.fingerprint import key_of
 from pipeline.io.images.pixels import Picture
@@ -146,7 +146,7 @@ class Outlines:
 
 def start_tracker(rgb: Picture, pixels: Bool[np.ndarray, "h w"], device: str) -> Any:
     """The module is imported by its name, like a back-end. So PyTorch and the device only count in the keys of data sets with things."""
-    return import_module("pipeline.editing.things.sam_tracker").Tracker(rgb, pixels, device)
+    return import_module("pipeline.editing.things.following.sam_tracker").Tracker(rgb, pixels, device)
 
 
 def _inside(mask: Mask) -> Bool[np.ndarray, "h w"]:

@@ -11,10 +11,10 @@ import numpy as np
 from jaxtyping import Bool, Float
 
 from pipeline.editing.layers import LOST
-from pipeline.editing.things import sam
-from pipeline.editing.things.sam_search import Candidate, Search, look, window_around, window_size
-from pipeline.editing.things.sighting import Box, Sighting
-from pipeline.editing.things.template import Template
+from pipeline.editing.things.following import sam
+from pipeline.editing.things.following.sam_search import Candidate, Search, look, window_around, window_size
+from pipeline.editing.things.following.sighting import Box, Sighting
+from pipeline.editing.things.following.template import Template
 from pipeline.io.images.pixels import Picture
 
 SHRINKING = 0.93

@@ -10,8 +10,8 @@ import cv2
 import numpy as np
 from jaxtyping import Float32
 
-from pipeline.editing.things.background_motion import stays_inside
-from pipeline.editing.things.inpainting import Area, Colours, distance_to, grown
+from pipeline.editing.things.removal.background_motion import stays_inside
+from pipeline.editing.things.removal.inpainting import Area, Colours, distance_to, grown
 from pipeline.io.images.pixels import Picture, strength
 from pipeline.warping import Flow, pixel_grid, warped
 

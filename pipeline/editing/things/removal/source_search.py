@@ -6,11 +6,11 @@ from pathlib import Path
 
 import numpy as np
 
-from pipeline.editing.things.background_motion import background_motion, inverse
-from pipeline.editing.things.inpainting import Area, grown
-from pipeline.editing.things.patches import Window
-from pipeline.editing.things.scratch import Box, PerFrame
-from pipeline.editing.things.source_map import SourceMap, View, sweep
+from pipeline.editing.things.removal.background_motion import background_motion, inverse
+from pipeline.editing.things.removal.inpainting import Area, grown
+from pipeline.editing.things.removal.patches import Window
+from pipeline.editing.things.removal.scratch import Box, PerFrame
+from pipeline.editing.things.removal.source_map import SourceMap, View, sweep
 from pipeline.io.images.pixels import fitting_size, resized
 from pipeline.warping import SIDE, Flow
 

@@ -18,11 +18,11 @@ import numpy as np
 from jaxtyping import UInt8
 
 from pipeline.editing.layers import Shot
-from pipeline.editing.things.filling import Filling, Patch
-from pipeline.editing.things.inpainting import grown
-from pipeline.editing.things.patches import Margins, Window
-from pipeline.editing.things.scratch import Box, PerFrame
-from pipeline.editing.things.source_search import Search
+from pipeline.editing.things.removal.filling import Filling, Patch
+from pipeline.editing.things.removal.inpainting import grown
+from pipeline.editing.things.removal.patches import Margins, Window
+from pipeline.editing.things.removal.scratch import Box, PerFrame
+from pipeline.editing.things.removal.source_search import Search
 from pipeline.io.images.pixels import Picture
 from pipeline.progress import track
 

@@ -10,8 +10,8 @@ import numpy as np
 from jaxtyping import Float32
 from numcodecs.blosc import Blosc
 
-from pipeline.editing.things.inpainting import Area
-from pipeline.editing.things.source_map import NOWHERE, sampled
+from pipeline.editing.things.removal.inpainting import Area
+from pipeline.editing.things.removal.source_map import NOWHERE, sampled
 from pipeline.io.images.pixels import Picture
 from pipeline.warping import Flow
 

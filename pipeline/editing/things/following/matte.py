@@ -13,7 +13,7 @@ import cv2
 import numpy as np
 from jaxtyping import Bool, Float, UInt8
 
-from pipeline.editing.things.sighting import Sighting
+from pipeline.editing.things.following.sighting import Box, Sighting
 from pipeline.io.images.pixels import Picture
 
 Mask = UInt8[np.ndarray, "h w"]

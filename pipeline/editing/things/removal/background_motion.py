@@ -9,7 +9,7 @@ import cv2
 import numpy as np
 from jaxtyping import Float32
 
-from pipeline.editing.things.inpainting import Area, grown, smooth_fill
+from pipeline.editing.things.removal.inpainting import Area, grown, smooth_fill
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.warping import Flow, Grey, pixel_grid, similarity, warped
 

@@ -15,8 +15,8 @@ from jaxtyping import Float
 from torch import Tensor
 from torch.nn import functional as F
 
-from pipeline.editing.things import sam_layers as layers
-from pipeline.editing.things.sam_layers import Weights
+from pipeline.editing.things.following import sam_layers as layers
+from pipeline.editing.things.following.sam_layers import Weights
 from pipeline.io.images.pixels import Picture
 
 MEAN, DEVIATION = np.array([123.675, 116.28, 103.53], np.float32), np.array([58.395, 57.12, 57.375], np.float32)

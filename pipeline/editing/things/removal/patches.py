@@ -7,9 +7,9 @@ import cv2
 import numpy as np
 from jaxtyping import Float32
 
-from pipeline.editing.things.inpainting import Area, Colours, distance_to, smooth_fill
-from pipeline.editing.things.scratch import Box, Crops
-from pipeline.editing.things.source_map import DIFFERENT, NOWHERE, SourceMap, sampled
+from pipeline.editing.things.removal.inpainting import Area, Colours, distance_to, smooth_fill
+from pipeline.editing.things.removal.scratch import Box, Crops
+from pipeline.editing.things.removal.source_map import DIFFERENT, NOWHERE, SourceMap, sampled
 from pipeline.io.images.pixels import Picture, as_levels, resized, strength
 from pipeline.warping import Weight, pixel_grid
 

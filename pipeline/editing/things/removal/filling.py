@@ -7,11 +7,11 @@ from pathlib import Path
 import cv2
 import numpy as np
 
-from pipeline.editing.things.inpainting import Area, Colours, grown, textured_fill
-from pipeline.editing.things.patches import Window, blended, candidate, fading, merged, mixed
-from pipeline.editing.things.scratch import Box, Crops, PerFrame
-from pipeline.editing.things.source_map import SourceMap
-from pipeline.editing.things.source_search import AROUND_HOLE, Search
+from pipeline.editing.things.removal.inpainting import Area, Colours, grown, textured_fill
+from pipeline.editing.things.removal.patches import Window, blended, candidate, fading, merged, mixed
+from pipeline.editing.things.removal.scratch import Box, Crops, PerFrame
+from pipeline.editing.things.removal.source_map import SourceMap
+from pipeline.editing.things.removal.source_search import AROUND_HOLE, Search
 from pipeline.io.images.pixels import Picture, as_levels
 
 CONTEXT = 5

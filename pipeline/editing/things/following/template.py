@@ -6,7 +6,7 @@ import cv2
 import numpy as np
 from jaxtyping import Bool, Float
 
-from pipeline.editing.things.sighting import Box
+from pipeline.editing.things.following.sighting import Box
 from pipeline.io.images.pixels import Picture
 
 SIDE = 16

@@ -1,0 +1,118 @@
+"""Selects a thing in one frame by clicks, with SAM 2."""
+
+from collections.abc import Sequence
+
+import cv2
+import numpy as np
+import torch
+from jaxtyping import Bool, Float
+from torch import Tensor
+
+from pipeline.editing.things.following.matte import Mask, matte, without_specks
+from pipeline.editing.things.following.sam import load, resized_by_side
+from pipeline.editing.things.following.sam_network import Click
+from pipeline.editing.things.following.sighting import Box, Sighting
+from pipeline.editing.things.pixels import deepest_point
+from pipeline.io.images.pixels import Picture
+
+SELECTION_PIXELS = 1024 * 576
+"""The size at which SAM sees a frame for clicks. With less, it misses a distant face."""
+
+PLAUSIBLE = 0.15
+"""One click selects the largest answer whose expected IoU is at least this share of the best.
+
+For a click on a shirt, SAM expects 0.9 for the shirt and 0.3 for the person. For a ball in a hand, it expects less than 0.1 for the person.
+"""
+
+ONE_PIECE = 0.8
+"""An answer is in one piece if its largest part has this share of its area. All the skin of a person is not."""
+
+MASK_LOGIT = 3.0
+"""How sure SAM is told to be of a mask that a click corrects. With more, it ignores the click."""
+
+LARGEST_PART = 0.7
+"""A click inside a mask takes away at most this share of it, unless SAM sees no smaller part."""
+
+
+class Selector:
+    """Selects a thing in one frame. Making it takes seconds, and each click a fraction of one."""
+
+    @torch.inference_mode()
+    def __init__(self, rgb: Picture, device: str = "cpu") -> None:
+        self._rgb = rgb
+        self._network = load(device)
+        scale = (SELECTION_PIXELS / (rgb.shape[0] * rgb.shape[1])) ** 0.5
+        height, width = (32 * max(round(side * scale / 32), 1) for side in rgb.shape[:2])
+        self._features = self._network.encode(resized_by_side(rgb, width, height))
+        self._answers: dict[tuple[Click, ...], Tensor] = {}
+
+    @torch.inference_mode()
+    def __call__(self, points: Sequence[tuple[float, float, bool]]) -> Mask:
+        """`points`: x and y in pixels, and whether the point is inside the thing, in the order of the clicks."""
+        height, width = self._rgb.shape[:2]
+        if not any(is_inside for _, _, is_inside in points):
+            return np.zeros((height, width), np.uint8)
+        clicks = tuple(self._click(x, y, is_inside=is_inside) for x, y, is_inside in points)
+        steps = [clicks[: count + 1] for count in range(len(clicks))]
+        answers: dict[tuple[Click, ...], Tensor] = {}
+        for step in steps:
+            answers[step] = self._answers[step] if step in self._answers else self._answer(step, answers.get(step[:-1]))
+        self._answers = answers
+        logits = without_specks(answers[clicks].cpu().numpy(), [(x, y) for x, y, _ in clicks])
+        return matte(self._rgb, Sighting.of(Box(0, 0, width, height), logits, 1.0))
+
+    @torch.inference_mode()
+    def corrected(self, mask: Mask, x: float, y: float) -> Mask:
+        """A click outside the mask adds to it, and one inside takes away. Only the piece at the click changes, so mending is kept."""
+        height, width = mask.shape
+        pixel = min(max(round(y), 0), height - 1), min(max(round(x), 0), width - 1)
+        if not mask.any():
+            return self([(x, y, True)])
+        if mask[pixel] > 127:
+            return mask * ~self._part_at(mask > 127, pixel)
+        rows, columns = self._features.coarse.shape[:2]
+        prompt = torch.from_numpy((resized_by_side(mask, 4 * columns, 4 * rows) / np.float32(127.5) - 1) * MASK_LOGIT).to(
+            self._network.device
+        )
+        answer = self._matte(self._answer((self._click(*deepest_point(mask)), self._click(x, y)), prompt))
+        if answer[pixel] < 128:  # SAM keeps the mask, so take what it finds for this click alone
+            answer = self([(x, y, True)])
+        return np.maximum(mask, answer * _piece_at((answer > 127) & (mask < 128), pixel))
+
+    def _part_at(self, inside: Bool[np.ndarray, "h w"], pixel: tuple[int, int]) -> Bool[np.ndarray, "h w"]:
+        """Returns the best of SAM's answers that is only a part of the mask. If there is none, all that is connected to the click."""
+        answers = self._network.answer(self._features, [self._click(pixel[1], pixel[0])])
+        small = resized_by_side(inside.astype(np.uint8), *answers.logits.shape[:0:-1]) > 0
+        for n in 1 + answers.quality[1:].cpu().numpy().argsort()[::-1]:
+            if (answers.logits[n].cpu().numpy()[small] > 0).sum() < LARGEST_PART * small.sum():
+                return _piece_at(self._matte(answers.logits[n]) > 127, pixel)
+        return _piece_at(inside, pixel)
+
+    def _click(self, x: float, y: float, *, is_inside: bool = True) -> Click:
+        return (x + 0.5) / self._rgb.shape[1], (y + 0.5) / self._rgb.shape[0], is_inside
+
+    def _matte(self, logits: Float[Tensor, "h w"]) -> Mask:
+        return matte(self._rgb, Sighting.of(Box(0, 0, *self._rgb.shape[1::-1]), logits.cpu().numpy(), 1.0))
+
+    def _answer(self, clicks: tuple[Click, ...], before: Tensor | None) -> Float[Tensor, "h w"]:
+        """Each click corrects the answer to the clicks before it."""
+        answers = self._network.answer(self._features, clicks, before)
+        if before is not None:
+            return answers.logits[0]
+        quality = answers.quality[1:].cpu().numpy()
+        pixels = (answers.logits[1:] > 0).cpu().numpy()
+        is_whole = (quality >= PLAUSIBLE * quality.max()) & np.array([*map(_is_one_piece, pixels)])
+        is_whole[quality.argmax()] = True
+        return answers.logits[1 + int((pixels.sum(axis=(1, 2)) * is_whole).argmax())]
+
+
+def _piece_at(pixels: Bool[np.ndarray, "h w"], pixel: tuple[int, int]) -> Bool[np.ndarray, "h w"]:
+    """Returns the connected pixels around one, with their soft edge. Thin lines, as between two nearly equal outlines, connect nothing."""
+    kernel = np.ones((3, 3), np.uint8)
+    _, labels = cv2.connectedComponents(cv2.morphologyEx(pixels.astype(np.uint8), cv2.MORPH_OPEN, kernel))
+    return cv2.dilate(((labels == labels[pixel]) & (labels > 0)).astype(np.uint8), kernel, iterations=3) > 0
+
+
+def _is_one_piece(pixels: Bool[np.ndarray, "h w"]) -> bool:
+    areas = cv2.connectedComponentsWithStats(pixels.astype(np.uint8))[2][1:, cv2.CC_STAT_AREA]
+    return bool(areas.max(initial=0) >= ONE_PIECE * areas.sum())
