@@ -55,7 +55,8 @@ def _unnamed_weights(dataset: str, all_params: Params) -> Iterator[str]:
     """Yields the weights that a data set uses without a setting that names them."""
     entry = all_params.entry(dataset)
     labelled_by = all_params.entry(entry.segmentation.weights_from)
-    yield "resnet50.a1_in1k"  # for the scores
+    if entry.task != "edit":
+        yield "resnet50.a1_in1k"  # for the scores
     if params.has_things(entry.source):
         yield "sam2.1-hiera-tiny"
     if entry.edges.backend == "hed":
