@@ -58,6 +58,8 @@ def _rows(section: type[params.Section], defaults: dict[str, Any], prefix: str =
         if inner and schemas[name].get("type") == "array":  # an earlier phase: the other settings have their rows already
             repeated = tuple(f"| `{name}[].{other}`" for other in section.model_fields)
             yield from (row for row in _rows(inner, {"scales": ..., "only_finest": False}, f"{name}[].") if not row.startswith(repeated))
+        elif inner and schemas[name].get("type") == "object":
+            yield from _rows(inner, {}, f"{name}.NAME.")
         elif inner:
             yield from _rows(inner, value if is_nested else {}, f"{prefix}{name}.")
 

@@ -12,6 +12,15 @@ from pipeline import launch
 from pipeline.errors import InputError, storage_problem
 
 TASKS = ("edit", "portrait", "face", "person", "street", "edges")
+GROUPS = {
+    "Edit a video": ("edit", "keys"),
+    "Train a model on your footage": ("new", "run", "label", "catalog", "check", "describe"),
+    "Use a model": ("synthesize", "play", "predict", "export", "import"),
+    "Compare videos": ("score", "grid", "study"),
+    "Try an example": ("demo", "demo-remove", "demo-edit", "demo-portrait", "demo-face", "demo-person"),
+    "Manage a project": ("server", "update", "store", "weights", "scan", "stage"),
+}
+"""How `--help` lists the commands."""
 
 
 def main(arguments: list[str] | None = None) -> None:
@@ -42,16 +51,23 @@ def main(arguments: list[str] | None = None) -> None:
 
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
-        prog="vid2vid", description="Train a model that turns label maps, edges, face sketches or poses into realistic video."
+        prog="vid2vid",
+        usage="%(prog)s COMMAND ...",
+        description="Edit a video from one frame, or train a model that makes video from labels, sketches or poses.",
+        formatter_class=argparse.RawDescriptionHelpFormatter,
     )
     parser.add_argument("--version", action="version", version=f"%(prog)s {version('vid2vid-pipeline')}")
-    commands = parser.add_subparsers(required=True, metavar="COMMAND")
+    commands = parser.add_subparsers(required=True, metavar="COMMAND", prog="vid2vid", help=argparse.SUPPRESS)
     _add_pipeline(commands)
     _add_data_sets(commands)
     _add_videos(commands)
     _add_models(commands)
     _add_study(commands)
     _add_files(commands)
+    groups = (
+        "\n".join([f"{title}:", *(f"  {name:15}{commands.choices[name].description}" for name in names)]) for title, names in GROUPS.items()
+    )
+    parser.epilog = "\n\n".join([*groups, "`vid2vid COMMAND --help` shows its options."])
     return parser
 
 
@@ -90,7 +106,7 @@ def _add_data_sets(commands: Any) -> None:
     label = _add(commands, "label", "flows.label:run", "open a web page to name and correct the labels that were found in your footage")
     label.add_argument("dataset")
     _add_page_options(label)
-    edit = _add(commands, "edit", "flows.edit:run", "open a web page to paint on a video, and to remove, cut out, blur or colour things")
+    edit = _add(commands, "edit", "flows.edit:run", "open a web page to paint, and to remove, cut out, blur or colour things")
     edit.add_argument("footage", metavar="VIDEO", help="a video, a folder of its frames, or the name of an edit to go on with")
     _add_page_options(edit)
     keys = _add(commands, "keys", "pipeline.project.new_edit:keys", "list the keys of an edit, or write more frames to edit")
@@ -98,7 +114,7 @@ def _add_data_sets(commands: Any) -> None:
     keys.add_argument("--add", type=int, default=0, metavar="N", help="write the N frames that the keys cover worst")
     keys.add_argument("--frame", dest="frames", type=int, action="append", default=[], metavar="NUMBER", help="write this frame")
 
-    new = _add(commands, "new", "pipeline.commands:new", "add a data set to params.yaml")
+    new = _add(commands, "new", "pipeline.commands:new", "add a video or a folder as a data set to params.yaml")
     new.add_argument("path", type=Path, nargs="?", help="a video, or a folder with the raw files")
     new.add_argument("--name", required=True, help="name of the new data set")
     what = new.add_mutually_exclusive_group(required=True)
@@ -190,7 +206,7 @@ def _add_models(commands: Any) -> None:
 
 
 def _add_study(commands: Any) -> None:
-    study = commands.add_parser("study", help="ask people which of two methods looks more real")
+    study = commands.add_parser("study", description="ask people which of two methods looks more real")
     actions = study.add_subparsers(required=True, metavar="ACTION")
     make = _add(actions, "make", "pipeline.report.study:make", "write a web page that shows videos of both methods side by side")
     make.add_argument("folders", type=Path, nargs=2, metavar="FOLDER", help="mp4 files of one method, for example data/NAME/synthesize")
@@ -207,7 +223,7 @@ def _add_files(commands: Any) -> None:
     store.add_argument("action", nargs="?", choices=["size", "prune"], default="size")
     store.add_argument("--unfinished", action="store_true", help="prune: also remove what interrupted stages and trainings have finished")
 
-    actions = commands.add_parser("weights", help="manage pretrained weights").add_subparsers(required=True, metavar="ACTION")
+    actions = commands.add_parser("weights", description="manage pretrained weights").add_subparsers(required=True, metavar="ACTION")
     _add(actions, "list", "pipeline.weights:show", "list all names and whether the files have been downloaded")
     what = _add(actions, "fetch", "pipeline.commands:fetch", "download weights").add_mutually_exclusive_group(required=True)
     what.add_argument("names", nargs="*", default=[], metavar="NAME")
@@ -235,7 +251,7 @@ def _add(commands: Any, name: str, function: str, help: str) -> argparse.Argumen
         status: int | None = getattr(imported, called)(**arguments)
         return status
 
-    command: argparse.ArgumentParser = commands.add_parser(name, help=help)
+    command: argparse.ArgumentParser = commands.add_parser(name, help=help, description=help)
     command.set_defaults(run=run)
     return command
 

@@ -49,6 +49,18 @@ def test_commands_and_their_arguments_are_known(document):
             assert arguments[0] in targets
 
 
+def test_the_help_lists_each_command_in_one_group():
+    commands = next(action.choices for action in _parser()._actions if action.choices)
+    assert sorted(re.findall(r"^  (\w[\w-]*) ", _parser().format_help(), re.MULTILINE)) == sorted(commands)
+
+
+@pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: path.name)
+def test_links_lead_to_headings(document):
+    for file, anchor in re.findall(r"\]\(([^):#]*)#([^)]*)\)", document.read_text()):
+        headings = re.findall(r"^#+ (.*)", (document.parent / file if file else document).read_text(), re.MULTILINE)
+        assert anchor in [re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-") for heading in headings], file
+
+
 def test_the_graph_in_the_readme_has_the_stages_of_dvc_yaml():
     (graph,) = examples("README.md", "text")
     assert set(re.findall(r"\w+", graph)) == set(STAGES) - {"methods", "tables"}  # these are in tables/dvc.yaml

@@ -228,7 +228,7 @@ class Edit(Section):
     carry_at: dict[int, Carry] = {}  # noqa: RUF012  # pydantic copies it
     """Replaces `carry` for the keys of these frames, as in {50: paint}."""
     things: dict[Annotated[str, Field(pattern=r"^[^./][^/]*$")], Thing] = {}  # noqa: RUF012
-    """What is done with each thing, by its name. Its masks are in the folder of that name in data/NAME.things, beside `keys`."""
+    """The masks of each are in the folder of its name in data/NAME.things, beside `keys`."""
     places: list[Place] = []  # noqa: RUF012
 
     @model_validator(mode="after")

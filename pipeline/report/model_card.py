@@ -51,6 +51,7 @@ def write(dataset: str, task: Task, kind: MapKind, folder: Path, licence: str | 
         "metrics": [metric for metric in METRICS if scores["vid2vid"].get(metric.key) is not None],
         "scores": scores,
         "has_photographs": task == "portrait",
+        "has_background": task == "cut_out",
         "shows_person": kind.shows_person,
     }
     template = Environment(trim_blocks=True, lstrip_blocks=True, keep_trailing_newline=True, undefined=StrictUndefined)
