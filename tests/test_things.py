@@ -104,7 +104,7 @@ def test_one_mask_is_followed_once_whatever_is_done_with_it(project, monkeypatch
         ("--blur shot.mp4", "needs a mask as an image"),
         ("--blur car.png", "car.png needs the number of its frame in its name, 0 to 7"),
         ("--blur car_99.png", "car_99.png needs the number of its frame"),
-        ("--remove frame_1.png", "frame_1.png is a picture, and no mask"),
+        ("--remove frame_1.png", "frame_1.png looks like a photo"),
         ("--remove empty_1.png", "empty_1.png is empty"),
         ("--remove cropped_1.png", "cropped_1.png is 96x96, but the frames are 160x96"),
         ("--remove car_1.png --blur car_2.png", "another thing is called car already"),

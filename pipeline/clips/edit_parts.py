@@ -11,7 +11,7 @@ from pipeline import paths
 from pipeline.editing.keys import ARRAYS, Key, paint_arrays, with_paint_arrays
 from pipeline.editing.layers import Shot
 from pipeline.editing.things.footage import MarkedFootage
-from pipeline.editing.things.thing import Thing, described, from_described, masks_of
+from pipeline.editing.things.thing import Thing, from_json, masks_of, to_json
 from pipeline.io import arrays, manifest
 from pipeline.io.recording import Recording, open_recording
 from pipeline.io.store import Store
@@ -34,7 +34,7 @@ def write(clip: Path, frames: range, keys: Mapping[int, Key], attributes: dict[s
     if marked:
         things = [thing.within(frames) for thing in marked.things]
         stored |= {"masks": masks_of(things), "thumbnails": [*marked.thumbnails[frames.start : frames.stop]]}
-        attributes["things"] = described(things)
+        attributes["things"] = to_json(things)
     arrays.write(clip / FILE, attributes, **stored)
 
 
@@ -69,7 +69,7 @@ class StoredPart:
         """Returns all things of the footage, with their masks in this shot."""
         things = self.attributes.get("things", [])
         has_masks = any(thing["masks"] for thing in things)
-        return from_described(things, arrays.reading(self.folder / FILE)["masks"] if has_masks else ())
+        return from_json(things, arrays.reading(self.folder / FILE)["masks"] if has_masks else ())
 
     def recording(self, root: Path) -> Recording:
         """Opens the footage with the reader that made the part. `root` is the folder of the raw files."""

@@ -32,6 +32,9 @@ A place whose colours it would miss by more is paint.
 """
 SAME_PAINT = 12.0
 """In levels. A key of the look shows the paint of another key if it differs from it by less, on average."""
+OVERLAP = 0.2
+"""Paint of which a larger share lies on a thing moves with it."""
+ON_REMOVED = "paint on a removed thing moves with it: paint in a frame in which the thing is elsewhere"
 LIMIT_REACH = 2
 """In pixels. The point of a limit may miss the paint by this much, as in a scaled copy of the footage."""
 
@@ -113,10 +116,16 @@ class Edit:
         if t in self.look_keys:
             found.append("a look, which needs a training")
         sentence = " and ".join(found) or "nothing to carry"
+        if any(place.t == t and self.is_on_removed(place) for place in self.places):
+            return f"{sentence}; {ON_REMOVED}"
         if t in self.incomplete:
             return f"{sentence}; your setting drops its other changes"
         is_painted_without_look = count and t not in self.look_keys and any(map(_is_global, self.look_keys.values()))
         return f"{sentence}, which keeps its own colours and does not get the look" if is_painted_without_look else sentence
+
+    def is_on_removed(self, place: Place) -> bool:
+        removed = (thing for thing in self.things.followed if thing.settings.do == "remove")
+        return any(cv2.countNonZero(thing.mask(place.t) & place.mask) > OVERLAP * cv2.countNonZero(place.mask) for thing in removed)
 
     def _candidates(self, t: int, one: SplitKey, shot: Shot) -> list[Place]:
         if one.key.carry == "grade":

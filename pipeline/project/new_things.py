@@ -23,18 +23,19 @@ class NewThing:
 
 
 def find(given: Mapping[str, Sequence[Path]], recording: Recording) -> dict[str, NewThing]:
-    """`given`: the masks or folders of masks for each action. Files whose names differ only in their numbers belong to one thing."""
+    """`given`: the masks or folders of masks for each action. Files of one folder that differ only in number are one thing."""
     things = dict[str, NewThing]()
     for do, path in ((do, path.expanduser()) for do, listed in given.items() for path in listed):
         option = f"--{do.replace('_', '-')}"
         if not path.exists():
             raise InputError(f"{option} {path}: no such folder or file")
-        files = [path / name for name in images_among(folders.files(path))] if path.is_dir() else [path]
+        files = [path / name for name in images_among(folders.files(path)) if "/" not in name] if path.is_dir() else [path]
         if not images_among([file.name for file in files]):
             raise InputError(f"{option} {path} needs a mask as an image, such as a PNG file, or a folder of them")
         name = _name_of(path)
-        if things.setdefault(name, NewThing(do, [])).do != do:
-            raise InputError(f"{option} {path}: another thing is called {name} already; begin the name of the file with another word")
+        thing = things.setdefault(name, NewThing(do, []))
+        if thing.do != do or any(file.parent != files[0].parent for file in thing.files):
+            raise InputError(f"{option} {path}: another thing is called {name} already; begin its name with another word")
         things[name].files.extend(files)
     for name, thing in things.items():
         if not any(mask.any() for mask in read_masks(thing.files, recording).values()):

@@ -8,7 +8,7 @@ import numpy as np
 from jaxtyping import UInt8
 
 from pipeline.editing.keys import READER_ERROR
-from pipeline.editing.things.thing import Thing, described, from_described, masks_of
+from pipeline.editing.things.thing import Thing, from_json, masks_of, to_json
 from pipeline.errors import InputError
 from pipeline.io.images.pixels import Picture, resized
 
@@ -56,19 +56,19 @@ class MarkedFootage:
 
     def as_arrays(self) -> dict[str, np.ndarray]:
         """Returns it as a model stores it."""
-        things, shots = np.array(json.dumps(described(self.things))), np.array([(shot.start, shot.stop) for shot in self.shots])
+        things, shots = np.array(json.dumps(to_json(self.things))), np.array([(shot.start, shot.stop) for shot in self.shots])
         return {"things": things, "masks": np.stack(masks_of(self.things)), "thumbnails": self.thumbnails, "shots": shots}
 
     @classmethod
     def from_arrays(cls, stored: Mapping[str, np.ndarray]) -> "MarkedFootage | None":
         if "things" not in stored:
             return None
-        things = from_described(json.loads(str(stored["things"])), stored["masks"])
+        things = from_json(json.loads(str(stored["things"])), stored["masks"])
         return cls(things, stored["thumbnails"], [range(*ends) for ends in stored["shots"].tolist()])
 
 
 def _differences(known: Thumbnails, given: Thumbnails) -> np.ndarray:
-    """Returns the mean difference of each pair of frames, or infinity if they are not the same. The known ones may be a little dark."""
+    """Returns the mean difference of each pair of frames, or infinity if they are not the same, beyond an offset in brightness."""
     difference = given.mean(axis=-1, dtype=np.float32) - known.mean(axis=-1, dtype=np.float32)
     error = np.abs(difference - difference.mean(axis=(1, 2), keepdims=True).clip(-READER_ERROR, READER_ERROR))
     is_same = (error.mean(axis=(1, 2)) < MEAN_DIFFERENCE) & (error.max(axis=(1, 2), initial=0) < LARGEST_DIFFERENCE)

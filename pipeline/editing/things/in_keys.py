@@ -77,31 +77,34 @@ class Things:
 
     def taken_from(self, keys: Mapping[int, Key]) -> dict[int, Key]:
         """Returns the keys without what belongs to things. Keys that have nothing else are left out."""
-        rest = {t: self._take(t, key) for t, key in keys.items()}
+        rest = {t: self._without_things(t, key) for t, key in keys.items()}
         return {t: key for t, key in rest.items() if key is keys[t] or key.changed.any()}
 
-    def _take(self, t: int, key: Key) -> Key:
+    def _without_things(self, t: int, key: Key) -> Key:
         things = [thing for thing in self.followed if thing.is_active(t) and thing.settings.do in ("remove", "colour", "blur")]
         areas = {thing: area for thing in things if (area := ~thing.mask(t) if thing.settings.invert else thing.mask(t)).any()}
         if not areas:
             return key
         near = {thing: grown(area, REACH * max(area.shape)) > 0 for thing, area in areas.items()}
         grade = _grade_outside(key, np.any([*near.values()], axis=0))
-        plain = replace(key, source=as_levels(grade(key.source))) if grade else key
-        taken = np.zeros(key.changed.shape, bool)
+        graded_key = replace(key, source=as_levels(grade(key.source))) if grade else key
+        explained = np.zeros(key.changed.shape, bool)
         for thing, area in areas.items():
             if thing.settings.do == "remove":
-                taken |= near[thing] & self._take_plate(t, plain, thing=thing, near=near[thing], grade=grade)
+                if self._record_plate(t, graded_key, thing=thing, near=near[thing], grade=grade):
+                    explained |= near[thing]
             elif thing.settings.do == "colour" and not thing.settings.colour:
-                taken |= near[thing] & self._take_colours(t, plain, thing=thing, area=area)
+                if self._record_colours(t, graded_key, thing=thing, area=area):
+                    explained |= near[thing]
             else:
-                taken |= self._drafted(t, plain, thing=thing, area=area)
-        if not taken.any():
+                explained |= self._drafted(t, graded_key, thing=thing, area=area)
+        if not explained.any():
             return key
-        edited = np.where(taken[..., None], plain.source, key.edited)
+        edited = np.where(explained[..., None], graded_key.source, key.edited)
         return replace(key, edited=edited, changed=key.changed if grade else with_margin((edited != key.source).any(axis=-1)))
 
-    def _take_plate(self, t: int, key: Key, *, thing: Followed, near: Where, grade: ColourTable | None) -> bool:
+    def _record_plate(self, t: int, key: Key, *, thing: Followed, near: Where, grade: ColourTable | None) -> bool:
+        """Returns whether somebody has painted the thing out."""
         gap = REACH * max(near.shape) / 2
         painted = ~grown(~grown(255 * (_changed(key) & near).astype(np.uint8), gap), gap - 1)  # closes the gaps in it
         on_thing = (painted > 0) & (thing.mask(t) > 0)
@@ -115,7 +118,8 @@ class Things:
         self.found.setdefault(t, []).append(f"what is behind {thing.name}")
         return True
 
-    def _take_colours(self, t: int, key: Key, *, thing: Followed, area: Mask) -> bool:
+    def _record_colours(self, t: int, key: Key, *, thing: Followed, area: Mask) -> bool:
+        """Returns whether somebody has coloured the thing."""
         inside = _core(area, EDGE)
         if _changed(key)[inside].mean() < COLOURED_SHARE:
             return False

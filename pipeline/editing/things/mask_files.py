@@ -18,6 +18,8 @@ from pipeline.io.recording import Recording
 
 NOISE = 24
 """In levels of 255. Compression changes black and white by less."""
+MOST_LABELS = 32
+"""Labelling tools write a few small numbers or dark colours in place of white."""
 MOST_GREY = 0.3
 """A picture in which a larger share is neither black nor white is no mask."""
 
@@ -29,10 +31,16 @@ def read_things(folder: Path, files: Sequence[str], settings: Mapping[str, Any],
         if not (own := [folder / file for file in files if file.startswith(f"{name}/")]):
             raise InputError(f"source.things names {name}, but {folder / name} has no mask: save one there, as in frame_0010.png")
         done = params.Thing.model_validate(values)
-        things.append(Thing(name, done, read_masks(own, recording), between(done.frames, recording.numbers)))
-    unused = sorted({file.partition("/")[0] for file in files} - settings.keys())
-    advice = {True: "add it to source.things in params.yaml", False: "move it into the folder of its thing"}
-    return things, [f"nothing is done with {folder.name}/{name}: {advice[(folder / name).is_dir()]}" for name in unused]
+        if not (frames := between(done.frames, recording.numbers)):
+            raise InputError(
+                f"source.things.{name}.frames has none of the frames, which are {recording.numbers[0]} to {recording.numbers[-1]}"
+            )
+        things.append(Thing(name, done, read_masks(own, recording), frames))
+    notices = []
+    for name in sorted({file.partition("/")[0] for file in files} - settings.keys()):
+        advice = "add it to source.things in params.yaml" if (folder / name).is_dir() else "move it into the folder of its thing"
+        notices.append(f"nothing is done with {folder.name}/{name}: {advice}")
+    return things, notices
 
 
 def between(ends: Sequence[int] | None, numbers: Sequence[int]) -> range:
@@ -60,14 +68,16 @@ def read_masks(files: Iterable[Path], recording: Recording) -> dict[int, Mask]:
 def read_mask(path: Path, size: tuple[int, int]) -> Mask:
     """`size`: the width and height of the footage. The file may have another size of the same shape."""
     rgb, alpha = images.read_layer(path, use_profile=False)
-    mask = alpha if alpha is not None and alpha.min() < 255 else rgb.max(axis=-1)
+    mask = alpha if alpha is not None and alpha.min() < 128 else rgb.max(axis=-1)
     height, width = mask.shape
     if abs(width * size[1] / (height * size[0]) - 1) > MOST_STRETCHED:
         raise InputError(f"{path} is {width}x{height}, but the frames are {size[0]}x{size[1]}: save the mask without cropping it")
     if images.is_lossy(path):
         mask = as_levels((mask - np.float32(NOISE)) * 255 / (255 - 2 * NOISE))
-    if mask.any():  # labelling tools write 1, or a dark colour, in place of white
+    if mask.max() < 255 and len(np.unique(mask)) <= MOST_LABELS:
+        mask = (mask > 0) * np.uint8(255)
+    elif mask.any():
         mask = as_levels(mask * np.float32(255 / mask.max()))
     if ((mask > NOISE) & (mask < 255 - NOISE)).mean() > MOST_GREY:
-        raise InputError(f"{path} is a picture, and no mask: make the thing white and all else black, or all else transparent")
+        raise InputError(f"{path} looks like a photo, not a mask: make the thing white and all else black, or all else transparent")
     return resized(mask, size)

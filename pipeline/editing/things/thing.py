@@ -88,7 +88,7 @@ def grown(mask: Mask, pixels: float) -> Mask:
     return (distance <= pixels) * np.uint8(255)
 
 
-def described(things: Sequence[Thing]) -> list[dict[str, Any]]:
+def to_json(things: Sequence[Thing]) -> list[dict[str, Any]]:
     """Returns all but the pixels, as JSON values."""
     return [
         {"name": one.name, "settings": one.settings.counted(), "masks": [*one.masks], "frames": [one.frames.start, one.frames.stop]}
@@ -100,8 +100,8 @@ def masks_of(things: Sequence[Thing]) -> list[Mask]:
     return [mask for one in things for mask in one.masks.values()]
 
 
-def from_described(descriptions: Sequence[dict[str, Any]], masks: Iterable[Mask]) -> list[Thing]:
-    """Undoes `described` and `masks_of`."""
+def from_json(descriptions: Sequence[dict[str, Any]], masks: Iterable[Mask]) -> list[Thing]:
+    """Undoes `to_json` and `masks_of`."""
     masks = iter(masks)
     return [
         Thing(one["name"], params.Thing.model_validate(one["settings"]), {t: next(masks) for t in one["masks"]}, range(*one["frames"]))

@@ -3,6 +3,7 @@
 `t` is a frame, counted from 0. Ranges are in the numbers that people see, as in params.yaml.
 """
 
+from dataclasses import replace
 from itertools import count
 from pathlib import Path
 from tempfile import mkdtemp
@@ -17,6 +18,7 @@ from pipeline.clips.sources.edit import images_among
 from pipeline.editing.decal import Decal, Place
 from pipeline.editing.edit import has_paint_at
 from pipeline.editing.key_files import likeliest_numbers, note_draft, read_key
+from pipeline.editing.splitting import places_in
 from pipeline.editing.strokes import ENDING, Strokes
 from pipeline.editing.things.following.outlines import Mask
 from pipeline.editing.things.pixels import deepest_point
@@ -27,6 +29,7 @@ from pipeline.web.edit.drawing import Point
 from pipeline.web.edit.files import Step, setting
 from pipeline.web.edit.preview import Preview
 from pipeline.web.edit.selection import Selection
+from pipeline.web.edit.so_far import FollowedSoFar
 
 Path2D = Annotated[list[Point], Field(min_length=1)]
 Width = Annotated[float, Field(gt=0, le=2000)]
@@ -61,6 +64,7 @@ class Changes:
             for own, eraser in erasers.items():
                 if (self._strokes(own)[..., 3] & eraser).any():
                     self._put_strokes(step, own, drawing.erased(self._strokes(own), eraser))
+            self._move_limits(step, erasers)
             if not step.files:
                 raise InputError("the eraser only removes what has been painted on this page: delete other layers in the list")
 
@@ -72,6 +76,8 @@ class Changes:
         return self._put_mask(thing, t, mask)
 
     def mend(self, t: int, points: Path2D, width: Width, thing: str | None, add: bool) -> dict[str, Any]:
+        if thing is not None and not self._followed(thing, t).is_known(t):
+            raise InputError(f"{thing} has not been followed to this frame yet: wait for it, or click it here first")
         mask, line = self._mask(thing, t), drawing.line(points, width, self._size)
         return self._put_mask(thing, t, cv2.max(mask, line) if add else cv2.min(mask, ~line))
 
@@ -81,12 +87,12 @@ class Changes:
     def set_thing(self, thing: str, settings: params.Thing) -> None:
         self._require_thing(thing)
         with self._files.changing() as step:
-            step.settings["things"] = self._setting("things") | {thing: settings.counted()}
+            step.things[thing] = settings.counted()
 
     def delete_thing(self, thing: str) -> None:
         self._require_thing(thing)
         with self._files.changing() as step:
-            step.settings["things"] = {name: values for name, values in self._setting("things").items() if name != thing}
+            step.things[thing] = None
             step.files = {file: None for file in self._files.versions() if file.is_relative_to(self._files.things_folder / thing)}
 
     def limit_place(self, place: str, frames: params.FrameRange | None) -> None:
@@ -106,15 +112,19 @@ class Changes:
                 step.settings["places"] = limits
 
     def write_key(self, t: int) -> dict[str, str]:
-        """Writes the result so far for another program, unless the frame has a file already."""
-        files = self._files
-        if not files.of_frame(files.keys_folder, t):
-            (drawn,) = self._preview.layers_at(t).draw(range(t, t + 1), as_draft=True)
-            files.keys_folder.mkdir(parents=True, exist_ok=True)
-            note_draft(files.keys_folder, drawn.rgb)
-            with files.changing() as step:
-                step.files[files.new_file(files.keys_folder, t)] = drawing.png(drawn.rgb)
-        return {"path": str(files.of_frame(files.keys_folder, t)[0].absolute())}
+        """Writes the result so far for another program, unless the frame has a key already."""
+        files, layers = self._files, self._preview.layers_at(t)
+        if t in self._preview.key_files:
+            return {"path": str(self._preview.key_files[t].absolute())}
+        if not layers.is_final(t):
+            raise InputError("this frame is not finished yet: try again when its rough preview has gone")
+        (drawn,) = layers.draw(range(t, t + 1), as_draft=True)
+        file = files.new_file(files.keys_folder, t)
+        files.keys_folder.mkdir(parents=True, exist_ok=True)
+        note_draft(files.keys_folder, drawn.rgb)
+        with files.changing() as step:
+            step.files = dict.fromkeys(files.of_frame(files.keys_folder, t)) | {file: drawing.png(drawn.rgb)}
+        return {"path": str(file.absolute())}
 
     def add_key(self, t: int, name: str, content: Base64Bytes) -> dict[str, int]:
         """It is the key of the frame in a name such as frame_0010.png, or else of frame t."""
@@ -126,12 +136,13 @@ class Changes:
         if not read_key(self._temporary(Path(name).name, content), files.recording, t).key.changed.any():
             raise InputError(f"{name} is the same as frame {self._numbers[t]}: edit it first")
         with files.changing() as step:
-            step.files = dict.fromkeys(files.of_frame(files.keys_folder, t)) | {files.new_file(files.keys_folder, t, ending): content}
+            self._delete_key(step, t)
+            step.files[files.new_file(files.keys_folder, t, ending)] = content
         return {"t": t}
 
     def delete_key(self, t: int) -> None:
         with self._files.changing() as step:
-            step.files = dict.fromkeys(self._files.of_frame(self._files.keys_folder, t))
+            self._delete_key(step, t)
             if self._numbers[t] in (carry := self._setting("carry_at")):
                 step.settings["carry_at"] = {number: how for number, how in carry.items() if number != self._numbers[t]}
 
@@ -143,6 +154,23 @@ class Changes:
 
     def _setting(self, name: str) -> Any:
         return setting(self._files.source(), name)
+
+    def _delete_key(self, step: Step, t: int) -> None:
+        """Also deletes the limits of its places."""
+        found = [self._preview.key_files[t]] if t in self._preview.key_files else []
+        step.files = dict.fromkeys([*found, *self._files.of_frame(self._files.keys_folder, t)])
+        limits = [one for one in self._setting("places") if one["key"] != self._numbers[t] or one.get("strokes")]
+        if limits != self._setting("places"):
+            step.settings["places"] = limits
+
+    def _move_limits(self, step: Step, erasers: dict[int, Mask]) -> None:
+        """A limit names a painted pixel. If that is erased, each remaining piece of the place gets the limit."""
+        for place in (place for layers in self._preview.shots for place in layers.edit.places):
+            limits = step.settings.get("places", self._setting("places"))
+            own = [one for one in limits if one in self._setting("places") and one not in self._other_limits(place)]
+            if place.is_stroke and place.t in erasers and own:
+                pieces = [replace(place, mask=mask) for mask in places_in((place.mask & ~erasers[place.t]) > 127)]
+                step.settings["places"] = [one for one in limits if one not in own] + [self._limit(one, own[0]["frames"]) for one in pieces]
 
     def _strokes(self, t: int) -> Strokes:
         file = self._files.stroke_files().get(t)
@@ -161,12 +189,15 @@ class Changes:
         if thing not in self._files.source().things:
             raise InputError(f"there is no thing {thing} any more")
 
+    def _followed(self, thing: str, t: int) -> FollowedSoFar:
+        self._require_thing(thing)
+        return next(one for one in self._preview.layers_at(t).things if one.name == thing)
+
     def _mask(self, thing: str | None, t: int) -> Mask:
         """Returns what the page shows of the thing."""
         if thing is None:
             return np.zeros(self._size[::-1], np.uint8)
-        self._require_thing(thing)
-        followed = next(one for one in self._preview.layers_at(t).things if one.name == thing)
+        followed = self._followed(thing, t)
         return followed.thing.masks[t] if t in followed.thing.masks else followed.mask(t)
 
     def _put_mask(self, thing: str | None, t: int, mask: Mask) -> dict[str, Any]:
@@ -174,7 +205,7 @@ class Changes:
         with files.changing() as step:
             if thing is None:
                 thing = next(name for n in count(1) if not (files.things_folder / (name := f"thing-{n}")).exists())
-                step.settings["things"] = self._setting("things") | {thing: {"do": "mask"}}
+                step.things[thing] = {"do": "mask"}
             folder = files.things_folder / thing
             step.files = dict.fromkeys(files.of_frame(folder, t)) | {files.new_file(folder, t): drawing.png(mask)}
         return {"thing": thing, "outline": drawing.outline(mask)}

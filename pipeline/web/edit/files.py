@@ -40,10 +40,11 @@ class Saved:
 
 @dataclass
 class Step:
-    """The content of files, or None for a missing one, and values of settings."""
+    """The content of files, or None for a missing one, and values of settings. `things` has only those that change; None deletes one."""
 
     files: dict[Path, bytes | None] = field(default_factory=dict)
     settings: dict[str, Any] = field(default_factory=dict)
+    things: dict[str, Any] = field(default_factory=dict)
 
 
 class Files:
@@ -104,7 +105,7 @@ class Files:
         """Yields a step to fill. It is applied at the end of the block."""
         with self.lock:
             yield (step := Step())
-            if step.files or step.settings:
+            if step != Step():
                 self.undoable = [*self.undoable[1 - MOST_STEPS :], self._apply(step)]
                 self.redoable = []
 
@@ -123,7 +124,11 @@ class Files:
     def _apply(self, step: Step) -> Step:
         """Returns the step that undoes it. In this order, a kill never leaves the setting of a thing without its mask."""
         files = {file: file.read_bytes() if file.is_file() else None for file in step.files}
-        before = Step(files, {name: setting(self.source(), name) for name in step.settings})
+        things = setting(self.source(), "things")
+        before = Step(
+            files, {name: setting(self.source(), name) for name in step.settings}, {name: things.get(name) for name in step.things}
+        )
+        things = {name: values for name, values in (things | step.things).items() if values}
         for file, content in files.items():
             if content is not None and hashlib.sha256(content).digest() not in self._own:
                 self._keep_copy(file, content)
@@ -132,8 +137,8 @@ class Files:
                 self._own.add(hashlib.sha256(content).digest())
                 with outputs.replacing(file) as unfinished:
                     unfinished.write_bytes(content)
-        if step.settings:
-            self._set_source(step.settings)
+        if step.settings or step.things:
+            self._set_source(step.settings | ({"things": things} if step.things else {}))
         for file in (file for file, content in step.files.items() if content is None):
             file.unlink(missing_ok=True)
             if file.parent != self.keys_folder and not any(file.parent.iterdir()):

@@ -17,10 +17,11 @@ class Priority(IntEnum):
     """A job waits while one with a lower number runs."""
 
     PAINT = 0
-    READING = 1
-    THING = 2
-    BACKGROUND = 3
-    LOOK = 4
+    BEFORE_CUTS = 1
+    READING = 2
+    THING = 3
+    BACKGROUND = 4
+    LOOK = 5
 
 
 class Cancelled(Exception):
@@ -64,7 +65,7 @@ class Jobs:
         self._jobs: dict[Hashable, Job] = {}
         self._wanted: set[Hashable] = set()
         self._threads: list[Thread] = []
-        self._interruptions: list[object] = []
+        self._pauses: list[object] = []
         self._quiet_until = 0.0
 
     def __iter__(self) -> Iterator[Job]:
@@ -85,6 +86,10 @@ class Jobs:
             self._jobs.pop(key).is_cancelled = True
         self._wanted = set()
 
+    def forget_failed(self) -> None:
+        """They run again when they are wanted next."""
+        self._jobs = {key: job for key, job in self._jobs.items() if not job.problem}
+
     def stop(self) -> None:
         """Python must not end while a thread computes in a library."""
         self._wanted = set()
@@ -93,17 +98,17 @@ class Jobs:
             thread.join(timeout=5)
 
     @contextmanager
-    def interrupted(self, seconds_after: float = 0.0) -> Iterator[None]:
-        """Leaves the processor to the block, and a little longer, since a further click often follows. Paint is still followed."""
-        self._interruptions.append(token := object())
+    def paused(self, seconds_after: float = 0.0) -> Iterator[None]:
+        """Pauses all jobs except paint during the block, and for some seconds, since a further click often follows."""
+        self._pauses.append(token := object())
         try:
             yield
         finally:
             self._quiet_until = max(self._quiet_until, time.monotonic() + seconds_after)
-            self._interruptions.remove(token)
+            self._pauses.remove(token)
 
     def must_wait(self, job: Job) -> bool:
-        if job.priority > Priority.PAINT and (self._interruptions or time.monotonic() < self._quiet_until):
+        if job.priority > Priority.PAINT and (self._pauses or time.monotonic() < self._quiet_until):
             return True
         return any(other.is_running and other.priority < job.priority for other in self)
 

@@ -1,10 +1,10 @@
 """The layers of one shot, as far as they have been followed. It asks for the jobs that they need, and never waits for one."""
 
-from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from tempfile import mkdtemp
-from typing import Any, ClassVar
+from typing import Any
 
 import cv2
 import numpy as np
@@ -21,13 +21,13 @@ from pipeline.editing.paint import Paint
 from pipeline.editing.paint_tracks import follow_outwards
 from pipeline.editing.things.effects import Remove
 from pipeline.editing.things.following.outlines import Outlines
-from pipeline.editing.things.thing import Thing
+from pipeline.editing.things.thing import Followed, Thing
 from pipeline.editing.tracks import pixel_hash
 from pipeline.io.images.pixels import Picture
 from pipeline.io.recording import Recording
 from pipeline.web.edit.files import Saved
 from pipeline.web.edit.jobs import Job, Jobs, Priority
-from pipeline.web.edit.so_far import FollowedSoFar, RoughBackground, padded
+from pipeline.web.edit.so_far import FollowedSoFar, LookSoFar, RoughBackground, padded
 
 BEFORE_CUTS = 12
 """Until the cuts are known, layers are followed this many frames in each direction."""
@@ -51,48 +51,54 @@ class Context:
 
 class ShotLayers:
     def __init__(self, shot: Shot, saved: Saved, keys: Mapping[int, Job], context: Context, earlier: "ShotLayers | None") -> None:
-        """`keys`: the jobs that have read them. `earlier` is shown of the keys until they have been taken apart again."""
+        """`keys`: the jobs that have read them. The split of the keys and the background of `earlier` stay until new ones are ready."""
         self.shot, self._context, self._want = shot, context, context.jobs.want
         self._id = shot.content, shot.frames
         self.things = [self._thing(thing.within(shot.frames)) for thing in saved.things]
+
         own = {t: job for t, job in keys.items() if t in shot.frames}
         settings = saved.source.model_dump(include={"carry", "carry_at", "places"})
         self.keys = {t: with_settings(job.result[t], t, settings, context.recording) for t, job in own.items()}
-        self._splitting = self._split(tuple((job.key, self.keys[t].carry) for t, job in own.items()))
-        self.is_split = not own or bool(self._splitting and self._splitting.is_done)
-        self._split_job: Job | None = self._splitting if self.is_split else earlier._split_job if earlier else None
-        self.of_keys: Edit = self._split_job.result if self._split_job else Edit()
+        self._split: Job | None = _if_done(self._split_keys(tuple((job.key, self.keys[t].carry) for t, job in own.items())))
+        self.is_split = not own or self._split is not None
+        if not self.is_split and earlier:
+            self._split = earlier._split
+        self.of_keys: Edit = self._split.result if self._split else Edit()
+        self._version_of_keys = _key_of(self._split), tuple(job.key for job in own.values()), self.is_split
 
-        with_strokes = dict(self.keys)
-        for t in saved.strokes.keys() & shot.frames:
-            key = self.keys.get(t) or with_settings(Key.unedited(shot.frame(t)), t, settings, context.recording)
-            with_strokes[t] = replace(key, strokes=saved.strokes[t])
-        self.edit = replace(self.of_keys, things=replace(self.of_keys.things, followed=self.things))
-        self.edit = self.edit.with_strokes(dict(sorted(with_strokes.items())), shot)
+        self.edit = self._with_strokes(saved, settings)
         self.paint = {place.name: self._paint(place) for place in self.edit.places}
+        self._painted = {place.name: (pixel_hash(place.edited[place.mask > 0]), place.frames) for place in self.edit.places}
+
         self._of_things = self.edit.things.layers()
         self._remove = next((layer for layer in self._of_things if isinstance(layer, Remove)), None)
-        self._background = self._find_background(self._remove) if self._remove else None
+        self._holes = self._masks_of(self._remove.things if self._remove else ())
+        self._background: Job | None = _if_done(self._find_background(self._remove)) if self._remove else None
+        if self._background is None and earlier and earlier._holes == self._holes:
+            self._background = earlier._background
         self._look = self._draw_look()
-        self._painted = {place.name: (pixel_hash(place.edited[place.mask > 0]), place.frames) for place in self.edit.places}
-        self._version_of_keys = self._split_job and self._split_job.key, tuple(job.key for job in own.values()), self.is_split
 
     @property
-    def needs_training(self) -> bool:
-        return bool(self._look and self._look.is_done and self._look.result is None)
+    def is_trained(self) -> bool | None:
+        """Returns whether the look, if there is one, has its network; None if that is not known yet."""
+        if not self.is_split:
+            return None
+        if not self.edit.has_look or (self._look and self._look.result):
+            return True
+        return False if _if_done(self._look) else None
 
     def version(self, t: int) -> Hashable:
         """Returns what changes when the picture of this frame does, or None if it is as it was filmed."""
         things = tuple((thing.version, thing.is_known(t)) for thing in self.things)
         paint = tuple((job.key, self._painted[name], _state_at(job, t)) for name, job in self.paint.items())
-        background = self._background and self._background.is_done and self._background.key
-        look = self._look_file(t)
-        return (things, paint, self._version_of_keys, background, look) if things or paint or self.keys else None
+        if not (things or paint or self.keys):
+            return None
+        return things, paint, self._version_of_keys, _key_of(self._background), self._look_file(t)
 
     def is_final(self, t: int) -> bool:
         is_followed = all(thing.is_known(t) for thing in self.things) and all(_state_at(job, t) for job in self.paint.values())
-        has_background = not self._remove or bool(self._background and self._background.is_done)
-        has_look = not self.edit.has_look or self.needs_training or self._look_file(t) is not None
+        has_background = self._remove is None or self._background is not None
+        has_look = not self.edit.has_look or self.is_trained is False or self._look_file(t) is not None
         return is_followed and self.is_split and has_background and has_look
 
     def draw(self, frames: range, *, as_draft: bool = False) -> Iterator[Drawn]:
@@ -100,36 +106,48 @@ class ShotLayers:
         followed = {name: job.result for name, job in self.paint.items() if job.result}
         places = [place for place in self.edit.places if place.name in followed and not (as_draft and place.is_stroke)]
         layers: list[tuple[Layer, Track]] = [(layer, self._track_of_things()) for layer in self._of_things]
-        layers.append((_Pictures(self._look_at), {}))
+        layers.append((LookSoFar(self._look_at), {}))
         if self.edit.tables:
             layers.append((Grade(self.edit.tables), {}))
         if places:
             layers.append((Paint(places), {place.name: padded(followed[place.name], self.shot.frames) for place in places}))
         return _drawn(layers, self.shot, frames)
 
+    def _with_strokes(self, saved: Saved, settings: dict[str, Any]) -> Edit:
+        keys = dict(self.keys)
+        for t in saved.strokes.keys() & self.shot.frames:
+            key = keys.get(t) or with_settings(Key.unedited(self.shot.frame(t)), t, settings, self._context.recording)
+            keys[t] = replace(key, strokes=saved.strokes[t])
+        edit = replace(self.of_keys, things=replace(self.of_keys.things, followed=self.things))
+        return edit.with_strokes(dict(sorted(keys.items())), self.shot)
+
     def _track_of_things(self) -> Track:
-        if self._background and self._background.is_done:
+        if self._background:
             return self._background.result
         return {"background": RoughBackground(self._remove.things)} if self._remove else {}
 
-    def _for(self, job: Job) -> Shot:
-        """Returns a shot that has a checkpoint of the job before each frame."""
+    def _masks_of(self, some: Sequence[Followed]) -> Hashable:
+        return tuple(_key_of(thing.job) for thing in self.things if thing in some)
+
+    def _cancellable_shot(self, job: Job) -> Shot:
+        """Each frame that is read from it lets the job pause or end."""
         return replace(self.shot, read=lambda frames: job.checking(self.shot.read(frames)))
 
     def _thing(self, thing: Thing) -> FollowedSoFar:
         def follow(job: Job) -> Outlines:
-            outlines = job.result = Outlines(thing.masks, self._for(job), still=thing.settings.still)
+            outlines = job.result = Outlines(thing.masks, self._cancellable_shot(job), still=thing.settings.still)
             for done, _ in enumerate(job.checking(outlines.follow(), len(self.shot.frames))):
                 if not self.shot.content and not thing.settings.still and done > 2 * BEFORE_CUTS * len(thing.masks):
                     break
             return outlines
 
         key = "thing", self._id, thing.settings.still, tuple((t, pixel_hash(mask)) for t, mask in thing.masks.items())
-        return FollowedSoFar(thing, self.shot, self._want(key, f"Following {thing.name}", Priority.THING, follow) if thing.masks else None)
+        priority = Priority.THING if self.shot.content else Priority.BEFORE_CUTS
+        return FollowedSoFar(thing, self.shot, self._want(key, f"Following {thing.name}", priority, follow) if thing.masks else None)
 
     def _paint(self, place: Place) -> Job:
         def follow(job: Job) -> tuple[range, Arrays]:
-            for frames, track in follow_outwards(place, self._for(job)):
+            for frames, track in follow_outwards(place, self._cancellable_shot(job)):
                 job.result, job.progress = (frames, track), len(frames) / len(self.shot.frames)
                 if not self.shot.content and len(frames) > BEFORE_CUTS:
                     break
@@ -142,21 +160,20 @@ class ShotLayers:
         is_ready = self.shot.content and all(thing.is_done for thing in self.things)
         return self._want((self._id, key), title, priority, work) if is_ready else None
 
-    def _split(self, keys: tuple[Hashable, ...]) -> Job | None:
+    def _split_keys(self, keys: tuple[Hashable, ...]) -> Job | None:
         def split(job: Job) -> Edit:
-            return Edit.of({t: replace(key, limits=()) for t, key in self.keys.items()}, self._for(job), things=self.things)
+            return Edit.of({t: replace(key, limits=()) for t, key in self.keys.items()}, self._cancellable_shot(job), things=self.things)
 
         key = "keys", keys, tuple(thing.version for thing in self.things)
         return self._after_things(key, "Looking at the keys", Priority.READING, split) if keys else None
 
     def _find_background(self, remove: Remove) -> Job | None:
         def find(job: Job) -> Track:
-            return replace(remove, things=[thing.checking(job) for thing in self.things if thing in remove.things]).follow(self._for(job))
+            removed = [thing.cancellable_by(job) for thing in self.things if thing in remove.things]
+            return replace(remove, things=removed).follow(self._cancellable_shot(job))
 
-        masks = tuple(
-            tuple(thing.job.key for thing in self.things if thing.job and thing in some) for some in (remove.things, remove.others)
-        )
-        key = "background", masks, tuple((t, *map(pixel_hash, plate)) for t, plate in remove.plates.items())
+        plates = tuple((t, *map(pixel_hash, plate)) for t, plate in remove.plates.items())
+        key = "background", self._holes, self._masks_of(remove.others), plates
         return self._after_things(key, "Finding what is behind it", Priority.BACKGROUND, find) if self.is_split else None
 
     def _draw_look(self) -> Job | None:
@@ -168,16 +185,16 @@ class ShotLayers:
             folder = Path(mkdtemp(dir=self._context.folder))
             job.result, frames = folder, self.shot.frames
             layers: list[tuple[Layer, Track]] = [(self._remove, self._track_of_things())] if self._remove else []
-            drawn = _drawn([*layers, (Look(network, self.edit.look_keys), {})], self._for(job), frames)
+            drawn = _drawn([*layers, (Look(network, self.edit.look_keys), {})], self._cancellable_shot(job), frames)
             for t, frame in zip(frames, job.checking(drawn, len(frames)), strict=True):
                 cv2.imwrite(str(folder / "next.jpg"), frame.rgb[..., ::-1])
                 (folder / "next.jpg").rename(folder / f"{t}.jpg")
             return folder
 
-        if not self.is_split or not self.edit.has_look or (self._remove and not (self._background and self._background.is_done)):
+        if not self.edit.has_look or (self._remove and not self._background):
             return None
         keys = tuple((t, pixel_hash(key.edited)) for t, key in self.edit.look_keys.items())
-        key = "look", keys, self._background and self._background.key, self._context.trainings
+        key = "look", keys, _key_of(self._background), self._context.trainings
         return self._want((self._id, key), "Drawing the look", Priority.LOOK, draw)
 
     def _look_file(self, t: int) -> Path | None:
@@ -192,28 +209,20 @@ class ShotLayers:
         return key.edited if key else None
 
 
-@dataclass(frozen=True)
-class _Pictures:
-    """Stands in for the look."""
-
-    picture_at: Callable[[int], Picture | None]
-
-    kind: ClassVar[str] = Look.kind
-
-    def follow(self, shot: Shot) -> Track:
-        return {}
-
-    def draw(self, track: Track, shot: Shot, frames: range, below: Iterable[Drawn]) -> Iterator[Drawn]:
-        for rgb, frame in zip(map(self.picture_at, frames), below, strict=True):
-            yield frame if rgb is None else frame.with_layer(rgb, {})
-
-
 def _drawn(layers: list[tuple[Layer, Track]], shot: Shot, frames: range) -> Iterator[Drawn]:
     """Like `render`, with the tracks that there are."""
     drawn: Iterator[Drawn] = map(Drawn.of, shot.read(frames))
     for layer, track in sorted(layers, key=lambda one: ORDER.index(one[0].kind)):
         drawn = layer.draw(track, shot, frames, drawn)
     return drawn
+
+
+def _if_done(job: Job | None) -> Job | None:
+    return job if job and job.is_done else None
+
+
+def _key_of(job: Job | None) -> Hashable:
+    return job.key if job else None
 
 
 def _state_at(paint: Job, t: int) -> Hashable:

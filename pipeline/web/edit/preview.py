@@ -6,6 +6,7 @@ import traceback
 from collections.abc import Hashable
 from dataclasses import replace
 from functools import partial
+from itertools import takewhile
 from pathlib import Path
 from threading import Event, Lock, Thread
 
@@ -28,7 +29,7 @@ SIDE, QUALITY = 1280, 88
 """Of the JPEG files that the browser gets."""
 WATCH_SECONDS = 0.25
 """Between two looks at the files. A file of another program is read when it has not changed for this long."""
-RUN = 6
+MAX_BATCH = 6
 """So many successive frames are drawn at once."""
 
 
@@ -39,7 +40,8 @@ class Preview:
         """Frames near it are drawn first."""
         self.saved: Saved = files.read()
         self.shots: list[ShotLayers] = []
-        self.cuts_are_known = False
+        self.key_files: dict[int, Path] = {}
+        """The edited keys, by their frame."""
         self.problems: list[str] = []
         self.notices: list[str] = []
         self.revision = 0
@@ -73,6 +75,7 @@ class Preview:
                 self.saved, self._problem = self.files.read(), ""
             except (InputError, OSError) as error:
                 self._problem = str(error)
+            self.jobs.forget_failed()
             self._compose()
             self.revision += 1
 
@@ -94,18 +97,18 @@ class Preview:
         self._jobs_seen, source = self.jobs.finished, self.saved.source
         settings = source.scene_threshold, source.ignore_flashes
         cuts = self.jobs.want(("cuts", settings), "Finding cuts", Priority.READING, partial(self.footage.shots, source))
-        keys = dict[int, Job]()
+        keys, files = dict[int, Job](), dict[int, Path]()
         for file, version in self.saved.keys.items():
             job = self.jobs.want((file, version), f"Reading {file.name}", Priority.PAINT, partial(self._read_key, file))
             for t in job.result or ():
                 if t in keys:
                     self._problem = f"two files in {file.parent} are edits of frame {self.footage.recording.numbers[t]}: remove one"
-                keys[t] = job
+                keys[t], files[t] = job, file
         earlier = {layers.shot.frames: layers for layers in self.shots}
         shots = cuts.result if cuts.is_done else [self.footage.whole()]
         self.shots = [ShotLayers(shot, self.saved, dict(sorted(keys.items())), self.context, earlier.get(shot.frames)) for shot in shots]
         self.jobs.cancel_others()
-        self.cuts_are_known = cuts.is_done
+        self.key_files = files
         self.problems = [problem for problem in (self._problem, *(job.problem for job in self.jobs)) if problem]
         self.notices = [*self.saved.notices, *(line for job in self.jobs for line in job.notices)]
         self._compare()
@@ -136,7 +139,8 @@ class Preview:
             try:
                 if time.monotonic() > watched + WATCH_SECONDS:
                     before, seen, watched = seen, self.files.versions(), time.monotonic()
-                    if before == seen != self.versions:
+                    has_settled, has_changed = seen == before, seen != self.versions
+                    if has_settled and has_changed:
                         self.refresh()
                 if not self._draw_next():
                     self._stopped.wait(0.03)
@@ -154,13 +158,9 @@ class Preview:
             outdated, shots = {*self.outdated}, self.shots
         if not outdated:
             return False
-        playhead = self.playhead
-        nearest = min(outdated, key=lambda t: abs(t - playhead))
+        nearest = min(outdated, key=lambda t: abs(t - self.playhead))
         layers = next(layers for layers in shots if nearest in layers.shot.frames)
-        step, last = -1 if nearest < playhead else 1, nearest
-        while abs(last - nearest) < min(RUN - 1, abs(nearest - playhead)) and last + step in outdated and last + step in layers.shot.frames:
-            last += step
-        frames = range(min(nearest, last), max(nearest, last) + 1)
+        frames = _batch(nearest, self.playhead, outdated.intersection(layers.shot.frames))
         versions = [layers.version(t) for t in frames]  # before the drawing, during which jobs go on
         for t, version, drawn in zip(frames, versions, layers.draw(frames), strict=True):
             self._keep(t, drawn)
@@ -179,6 +179,14 @@ class Preview:
 
     def _file(self, t: int) -> Path:
         return self.context.folder / f"{t}.jpg"
+
+
+def _batch(first: int, playhead: int, outdated: set[int]) -> range:
+    """Returns successive outdated frames that lead away from the playhead. Batches grow with their distance from it."""
+    step = -1 if first < playhead else 1
+    length = min(MAX_BATCH, abs(first - playhead) + 1)
+    frames = list(takewhile(outdated.__contains__, range(first, first + step * length, step)))
+    return range(min(frames), max(frames) + 1)
 
 
 def _jpeg(rgb: Picture) -> bytes:

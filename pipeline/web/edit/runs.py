@@ -48,7 +48,7 @@ class Run:
         if not self._is_cancelled:
             self.detail = "Starting"
             with (
-                jobs.interrupted(),
+                jobs.paused(),
                 subprocess.Popen(
                     command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env=environment, text=True, errors="replace"
                 ) as self._process,
@@ -56,8 +56,10 @@ class Run:
                 for line in self._process.stdout or ():
                     self._read(line.strip())
                 status = self._process.wait()
-        self._after()
-        self.state = "cancelled" if self._is_cancelled else "failed" if status else "done"
+        try:
+            self._after()
+        finally:
+            self.state = "cancelled" if self._is_cancelled else "failed" if status else "done"
 
     def _read(self, line: str) -> None:
         bar = BAR.match(line)

@@ -20,15 +20,28 @@ class Selection:
     def __init__(self, footage: Footage, machine: params.Machine) -> None:
         self._footage, self._machine = footage, machine
         self._loading = Thread(target=self._load, daemon=True)
-        self._lock = Lock()
+        self._starting, self._lock = Lock(), Lock()
         self._selector: tuple[int, Selector] | None = None
         self._wanted = -1
         self.problem = ""
 
     def start(self) -> None:
-        with self._lock:
+        """Tries again if it has failed."""
+        with self._starting:
+            if self.problem and not self._loading.is_alive():
+                self._loading, self.problem = Thread(target=self._load, daemon=True), ""
             if self._loading.ident is None:
                 self._loading.start()
+
+    def wait(self) -> None:
+        self.start()
+        self._loading.join()
+        if self.problem:
+            raise InputError(self.problem)
+
+    @property
+    def is_ready(self) -> bool:
+        return self._loading.ident is not None and not self._loading.is_alive() and not self.problem
 
     def stop(self) -> None:
         if self._loading.is_alive() and weights.table()[WEIGHTS].file.is_file():
@@ -46,7 +59,6 @@ class Selection:
     def prepare(self, t: int) -> None:
         """Does nothing if another frame has been asked for in the meantime."""
         self._wanted = t
-        self._wait()
         with self._lock:
             if self._wanted == t:
                 self._at(t)
@@ -54,15 +66,8 @@ class Selection:
     def clicked(self, t: int, mask: Mask, point: Point) -> Mask:
         """A click outside the mask adds to it, and one inside takes away."""
         self._wanted = t
-        self._wait()
         with self._lock:
             return self._at(t).corrected(mask, *point)
-
-    def _wait(self) -> None:
-        self.start()
-        self._loading.join()
-        if self.problem:
-            raise InputError(self.problem)
 
     def _at(self, t: int) -> "Selector":
         from pipeline.editing.things.following.sam_selector import Selector

@@ -78,8 +78,9 @@ class Page:
         return JSONResponse({})
 
     def _prepare(self, request: Request) -> Response:
-        with self._preview.jobs.interrupted():
-            self._selection.prepare(self._checked(request.path_params["t"]))
+        if self._selection.is_ready:
+            with self._preview.jobs.paused():
+                self._selection.prepare(self._checked(request.path_params["t"]))
         return JSONResponse({})
 
     async def _change(self, request: Request) -> Response:
@@ -90,7 +91,9 @@ class Page:
         self._checked(arguments.get("t", 0))
 
         def change() -> dict[str, Any]:
-            with self._preview.jobs.interrupted(QUIET_SECONDS.get(name, 0.5)), self._changing:
+            if name == "click":
+                self._selection.wait()  # other changes can go on meanwhile
+            with self._preview.jobs.paused(QUIET_SECONDS.get(name, 0.5)), self._changing:
                 self._require_no_run()
                 answer = validate_call(getattr(self._changes, name))(**arguments)
                 self._preview.refresh()

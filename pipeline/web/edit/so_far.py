@@ -1,15 +1,17 @@
 """Stand-ins for what has not been computed yet, so that each frame can be drawn at any time."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from copy import copy
 from dataclasses import dataclass
 from functools import reduce
+from typing import ClassVar
 
 import cv2
 import numpy as np
 
 from pipeline.editing.decal import Arrays
-from pipeline.editing.layers import Shot
+from pipeline.editing.layers import Drawn, Shot, Track
+from pipeline.editing.look import Look
 from pipeline.editing.things.following.outlines import Mask, Outlines
 from pipeline.editing.things.pixels import mixed
 from pipeline.editing.things.removal.background import Filled
@@ -28,7 +30,7 @@ class FollowedSoFar(Followed):
         """There is no job if it has no mask in this shot."""
         super().__init__(thing, shot)
         self.job = job
-        self.version = thing.name, thing.settings.model_dump_json(), job and job.key
+        self.version = thing.name, thing.settings.model_dump_json(), job.key if job else None
         self._caller: Job | None = None
 
     @property
@@ -38,8 +40,8 @@ class FollowedSoFar(Followed):
     def is_known(self, t: int) -> bool:
         return self.job is None or t in self.thing.masks or self._outlines_at(t) is not None
 
-    def checking(self, job: Job) -> "FollowedSoFar":
-        """Returns a copy whose masks are checkpoints of another job."""
+    def cancellable_by(self, job: Job) -> "FollowedSoFar":
+        """Returns a copy. Each call of its `mask` lets another job pause or end."""
         other = copy(self)
         other._caller = job
         return other
@@ -81,6 +83,22 @@ class RoughBackground:
             hole = cv2.dilate((hole > 0) * np.uint8(255), np.ones((3, 3), np.uint8))
             filled = cv2.inpaint(resized(rgb, small), hole, 2, cv2.INPAINT_TELEA)
             yield Filled(mixed(rgb, resized(filled, size), resized(hole, size)) if hole.any() else rgb, 0.0)
+
+
+@dataclass(frozen=True)
+class LookSoFar:
+    """Shows the frames of the look that have been drawn."""
+
+    picture_at: Callable[[int], Picture | None]
+
+    kind: ClassVar[str] = Look.kind
+
+    def follow(self, shot: Shot) -> Track:
+        return {}
+
+    def draw(self, track: Track, shot: Shot, frames: range, below: Iterable[Drawn]) -> Iterator[Drawn]:
+        for rgb, frame in zip(map(self.picture_at, frames), below, strict=True):
+            yield frame if rgb is None else frame.with_layer(rgb, {})
 
 
 def padded(so_far: tuple[range, Arrays], frames: range) -> Arrays:

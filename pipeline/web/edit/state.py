@@ -6,6 +6,7 @@ from typing import Any
 import cv2
 
 from pipeline import paths
+from pipeline.editing.edit import ON_REMOVED
 from pipeline.editing.layers import ALWAYS, LOST
 from pipeline.frame_lists import runs
 from pipeline.web.edit.layers import ShotLayers
@@ -31,7 +32,9 @@ def describe(preview: Preview, selection: Selection, run: Run | None) -> dict[st
         "activities": [{"title": title, "progress": progress} for title, progress in dict(activities).items()],
         "problems": [*preview.problems, *filter(None, [selection.problem])],
         "notices": preview.notices,
-        "needsTraining": any(layers.needs_training for layers in shots),
+        "needsTraining": any(layers.is_trained is False for layers in shots),
+        "mayNeedTraining": any(layers.is_trained is None for layers in shots),
+        "canSelect": selection.is_ready,
         "canUndo": bool(preview.files.undoable),
         "canRedo": bool(preview.files.redoable),
         "run": run and _run(run, preview),
@@ -48,7 +51,7 @@ def _things(preview: Preview, shots: list[ShotLayers]) -> Iterator[dict[str, Any
             "marks": [t for one in followed for t in one.thing.masks],
             "shown": _ranges(t for one in followed if one.thing.masks for t in one.shot.frames if one.is_active(t)),
             "unsure": _ranges(t for one in followed for t in one.shot.frames if one.coverage(t) < LOST),
-            "isLimited": thing.frames != ALWAYS,
+            "range": _limits(thing.frames, len(preview.stamps)),
         }
 
 
@@ -65,7 +68,8 @@ def _places(layers: ShotLayers) -> Iterator[dict[str, Any]]:
             "marks": [place.t],
             "shown": _ranges(t for t in layers.shot.frames if t in place.frames),
             "unsure": _ranges(t for t, value in zip(known, track["coverage"], strict=True) if value < LOST and t in place.frames),
-            "isLimited": place.frames != ALWAYS,
+            "range": _limits(place.frames, layers.shot.frames.stop),
+            "note": ON_REMOVED if layers.edit.is_on_removed(place) else "",
         }
 
 
@@ -91,6 +95,10 @@ def _run(run: Run, preview: Preview) -> dict[str, Any]:
         "warnings": warnings.read_text(encoding="utf-8").splitlines() if is_saved and warnings.is_file() else [],
         "isOutdated": run.versions != preview.versions,
     }
+
+
+def _limits(frames: range, length: int) -> tuple[int, int] | None:
+    return None if frames == ALWAYS else (max(frames.start, 0), min(frames.stop, length) - 1)
 
 
 def _ranges(frames: Iterable[int]) -> list[tuple[int, int]]:

@@ -4,7 +4,7 @@ import { $, about, change, element, fill, last, model, onChange, seek, update } 
 
 const DONE = { remove: 'Removed', cut_out: 'Cut out', blur: 'Blurred', colour: 'Coloured', mask: 'Selected' };
 const number = t => about.numbers[t];
-const ends = ({ shown }) => (shown.length ? [shown[0][0], shown.at(-1)[1]] : [0, last]);
+const ends = ({ range }) => range ?? [0, last];
 
 export const colourOf = layer => layer.colour ?? (layer.kind === 'key' ? '#b48cff' : (layer.settings.do === 'colour' && layer.settings.colour) || '#5b9bff');
 
@@ -27,7 +27,7 @@ export function limit(layer, end, to) {
 }
 
 function titles(layer) {
-  const frame = number(layer.marks[0]), range = layer.isLimited ? `, frames ${ends(layer).map(number).join(' to ')}` : '';
+  const frame = number(layer.marks[0]), range = layer.range ? `, frames ${ends(layer).map(number).join(' to ')}` : '';
   if (layer.kind === 'key') return [`Key of frame ${frame}`, layer.found];
   if (layer.kind === 'paint') return ['Paint', `From frame ${frame}${range}`];
   return [layer.name, `${layer.settings.invert ? 'All but it: ' : ''}${DONE[layer.settings.do]}${range}`];
@@ -62,6 +62,7 @@ function row(layer) {
     element('i', { style: `background: ${colourOf(layer)}` }),
     element('span', {}, element('b', {}, title), element('small', {}, detail)),
     element('button', { className: 'icon', textContent: '✕', title: 'Delete', ariaLabel: `Delete ${title}`, onclick: () => remove(layer) }),
+    layer.note && element('span', { className: 'unsure' }, layer.note),
     layer.unsure.length && unsureButton(layer),
     isSelected && layer.kind !== 'key' && rangeFields(layer),
   );

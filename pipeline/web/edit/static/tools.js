@@ -11,29 +11,34 @@ let mode = 'click'; // how an outline is corrected: click, add or take
 let isPicking = false, holdsAlt = false;
 let stroke = null; // the one that is being drawn
 let clicks = Promise.resolve(); // each needs the answer to the one before
+let target = { thing: null }; // shared by clicks that wait, so that they get the name of a new thing
 let prepared = null, restTimer;
 
 const brushWidth = () => Math.max(1, (Math.max(about.width, about.height) / 640) * 100 ** ($('size').value / 100));
 const usesBrush = () => ['brush', 'eraser'].includes(model.tool) || (model.tool === 'select' && mode !== 'click');
 const inFootage = point => point.map(value => Math.round(10 * (((value + 0.5) * about.width) / canvas.width - 0.5)) / 10);
 
-// Sends a change of an outline, and shows the new one at once.
-async function changeOutline(name, values, node) {
-  const answer = await post(`changes/${name}`, { ...values, thing: selectedThing()?.name ?? null });
-  node?.remove();
-  if (!answer) return;
-  const preview = showUntilDrawn({ t: values.t, thing: answer.thing, outline: answer.outline });
-  update({ selected: answer.thing });
-  await fetchState();
-  preview.isSaved = true;
-  update();
+// Sends a change of an outline, and shows the new one at once. It belongs to the thing that was selected when it was made.
+function changeOutline(name, values, node) {
+  if (target.thing !== (selectedThing()?.name ?? null)) target = { thing: selectedThing()?.name ?? null };
+  const own = target;
+  clicks = clicks.then(async () => {
+    const answer = await post(`changes/${name}`, { ...values, thing: own.thing });
+    node?.remove();
+    if (!answer) return;
+    const preview = showUntilDrawn({ t: values.t, thing: answer.thing, outline: answer.outline });
+    await fetchState();
+    const isStillSelected = own === target && own.thing === (selectedThing()?.name ?? null);
+    own.thing = answer.thing;
+    preview.isSaved = true;
+    update(isStillSelected ? { selected: answer.thing } : {});
+  });
 }
 
 function click(point) {
-  const [other] = thingsAt(point), t = model.t;
+  const [other] = thingsAt(point);
   if (other && !thingsAt(point).includes(model.selected)) return update({ selected: other });
-  const dot = $('dots').appendChild(svg('circle', { cx: point[0], cy: point[1], r: 6 / scale() }));
-  clicks = clicks.then(() => changeOutline('click', { t, point }, dot));
+  changeOutline('click', { t: model.t, point }, $('dots').appendChild(svg('circle', { cx: point[0], cy: point[1], r: 6 / scale() })));
 }
 
 function began(at) {
@@ -59,7 +64,7 @@ function moved(_, at) {
 async function ended() {
   const { node, tool, t, points } = stroke, values = { t, points, width: brushWidth() };
   stroke = null;
-  if (tool === 'select') return (clicks = clicks.then(() => changeOutline('mend', { ...values, add: mode === 'add' }, node)));
+  if (tool === 'select') return changeOutline('mend', { ...values, add: mode === 'add' }, node);
   const preview = showUntilDrawn({ t, node });
   await (tool === 'brush' ? change('stroke', { ...values, colour: $('colour').value }) : change('erase', values));
   preview.isSaved = true;
@@ -78,6 +83,7 @@ function hint() {
 
 function showOptions() {
   const settings = selectedThing()?.settings;
+  if (!settings && mode === 'take') mode = 'click';
   for (const button of $('actions').children) Object.assign(button, { disabled: !settings, ariaPressed: settings?.do === button.dataset.do });
   for (const button of $('modes').children) Object.assign(button, { ariaPressed: mode === button.dataset.mode, disabled: !settings && button.dataset.mode === 'take' });
   Object.assign($('invert'), { disabled: !settings || ['remove', 'mask'].includes(settings.do), checked: settings?.invert ?? false });
@@ -92,7 +98,7 @@ function showOptions() {
 
 // It takes seconds, so it is only done while the pointer is over the picture.
 function prepareSoon() {
-  const isWanted = () => model.tool === 'select' && mode === 'click' && !model.direction && canvas.matches(':hover') && prepared !== model.t;
+  const isWanted = () => model.state.canSelect && model.tool === 'select' && mode === 'click' && !model.direction && canvas.matches(':hover') && prepared !== model.t;
   if (!isWanted() || restTimer?.t === model.t) return;
   clearTimeout(restTimer?.id);
   const prepare = () => {
@@ -104,6 +110,7 @@ function prepareSoon() {
 
 export function deselect() {
   mode = 'click';
+  target = { thing: null };
   update({ selected: null });
 }
 

@@ -112,6 +112,7 @@ def test_a_soft_edge_loses_the_colour_of_the_old_background():
         ("grey.png", lambda mask: Image.fromarray(mask)),
         ("bits.png", lambda mask: Image.fromarray(mask).convert("1")),
         ("ones.png", lambda mask: Image.fromarray(mask // 255)),
+        ("labels.png", lambda mask: Image.fromarray(mask // 255 * np.uint8(1 + np.arange(160) % 3))),
         ("deep.png", lambda mask: Image.fromarray(mask * np.uint16(257))),
         ("red.png", lambda mask: Image.fromarray(np.dstack([mask // 2, 0 * mask, 0 * mask])).quantize(2)),
         ("black on transparent.png", lambda mask: Image.fromarray(np.dstack([0 * FILMED[0], mask]))),
