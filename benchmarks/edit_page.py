@@ -8,7 +8,8 @@ import argparse
 import shutil
 import subprocess
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
@@ -56,6 +57,22 @@ class Editor:
         return seconds(self.release)
 
 
+@contextmanager
+def opened(video: Video, width: int = 1280, height: int = 800) -> Iterator[tuple[Editor, float, psutil.Process]]:
+    """Yields the page, the seconds from the command to its first frame, and the server."""
+    with sync_playwright() as playwright, TemporaryDirectory() as project:
+        browser = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=["--no-sandbox", "--disable-gpu"])
+        page = browser.new_page(viewport={"width": width, "height": height})
+        command, start = [sys.executable, "-m", "pipeline", "edit", str(video.path.resolve()), "--no-browser"], perf_counter()
+        with subprocess.Popen(command, cwd=project, stdout=subprocess.PIPE, text=True) as server:
+            try:
+                page.goto(next(line.split()[0] for line in server.stdout or () if line.startswith("http")))
+                page.wait_for_selector('#picture[data-frame="0"]')
+                yield Editor(page, video), perf_counter() - start, psutil.Process(server.pid)
+            finally:
+                server.terminate()
+
+
 def measure(editor: Editor, x: float, y: float, *, whole: bool) -> dict[str, float]:
     page, video, t = editor.page, editor.video, len(editor.video) // 2
     page.fill("#frame", str(t))
@@ -93,18 +110,9 @@ def main() -> None:
     parser.add_argument("--long", action="store_true", help="do not wait until all frames are finished")
     arguments = parser.parse_args()
     video = Video(arguments.video.resolve())
-    with sync_playwright() as playwright, TemporaryDirectory() as project:
-        page = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=["--no-sandbox", "--disable-gpu"]).new_page()
-        command, start = [sys.executable, "-m", "pipeline", "edit", str(video.path), "--no-browser"], perf_counter()
-        with subprocess.Popen(command, cwd=project, stdout=subprocess.PIPE, text=True) as server:
-            try:
-                page.goto(next(line.split()[0] for line in server.stdout or () if line.startswith("http")))
-                page.wait_for_selector('#picture[data-frame="0"]')
-                found = {"the first frame shows": perf_counter() - start}
-                found |= measure(Editor(page, video), arguments.x, arguments.y, whole=not arguments.long)
-                memory = psutil.Process(server.pid).memory_info().rss
-            finally:
-                server.terminate()
+    with opened(video) as (editor, seconds_to_open, server):
+        found = {"the first frame shows": seconds_to_open} | measure(editor, arguments.x, arguments.y, whole=not arguments.long)
+        memory = server.memory_info().rss
     rows = [[name, f"{value:.2f} s"] for name, value in found.items()]
     print_table(["until", "time"], [*rows, ["memory of the server", f"{memory / 1e9:.1f} GB"], ["one core", f"{core_speed():.0f} GFLOPS"]])
 

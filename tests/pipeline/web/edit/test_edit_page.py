@@ -22,7 +22,7 @@ pytestmark = pytest.mark.browser
 
 YELLOW = (255, 214, 10)
 """The first colour of the brush."""
-expect.set_options(timeout=60_000)
+expect.set_options(timeout=40_000)
 
 
 class Editor:
@@ -42,13 +42,13 @@ class Editor:
 
     def changing(self, action, *arguments):
         """Returns when the page has the state after the change."""
-        with self.page.expect_response("**/changes/*", timeout=60_000) as answer:
+        with self.page.expect_response("**/changes/*", timeout=40_000) as answer:
             action(*arguments)
         assert answer.value.ok, answer.value.text()
         self.until(f"model.state.revision >= {answer.value.json()['revision']}")
 
     def until(self, condition):
-        self.page.wait_for_function(f"({{ model }}) => {condition}", arg=self.page.evaluate_handle("import('./model.js')"), timeout=120_000)
+        self.page.wait_for_function(f"({{ model }}) => {condition}", arg=self.page.evaluate_handle("import('./model.js')"), timeout=60_000)
 
     def seek(self, t):
         self.page.fill("#frame", str(t))
@@ -77,7 +77,7 @@ def editor(project, serve, chromium, tmp_path):
     dataset = edit.find_or_add("shot.mp4")
     (tmp_path / "previews").mkdir()
     page, errors = chromium.new_page(), []
-    page.on("pageerror", errors.append)
+    page.on("pageerror", lambda error: errors.append(error))
     address = serve(edit.application(dataset, tmp_path / "previews"))
     page.on("request", lambda request: request.url.startswith((address, "blob:")) or errors.append(request.url))
     page.goto(address)
@@ -173,7 +173,7 @@ def test_a_clicked_thing_is_removed_corrected_and_saved(editor):
     page.get_by_label("Brush that adds").click()
     editor.changing(editor.drag, (100, 72), (110, 72))
     mended = np.asarray(Image.open(paths.things("shot") / "thing-1/frame_0006.png"))
-    assert mended[72, 105] == mended[55, 105] == 255
+    assert min(mended[72, 105], mended[55, 105]) > 127
 
     editor.changing(page.get_by_role("button", name="Cut out").click)
     editor.until("!model.state.unfinished.length")

@@ -1,0 +1,88 @@
+"""`python -m docs.page_picture` records edit-page.webp from the page of `vid2vid edit`, with the video of `make demo-remove`."""
+
+from io import BytesIO
+from pathlib import Path
+
+import numpy as np
+from PIL import Image, ImageDraw, ImageFont
+
+from benchmarks.edit_page import Editor, opened
+from pipeline import paths
+from pipeline.io.video import Video
+from pipeline.project.demos import CLICK_ON_WOMAN, MARKED_FRAME
+
+POINTER = np.array([(0, 0), (0, 24), (6, 19), (10, 28), (14, 26), (10, 18), (18, 18)])
+WALL = (92, 300), (362, 302), (360, 412), (90, 408)
+"""The corners of the logo in the marked frame."""
+STEP = 70
+"""In milliseconds."""
+
+
+class Film:
+    def __init__(self, editor: Editor) -> None:
+        self.editor, self.page = editor, editor.page
+        self.frames, self.durations, self.pointer = list[Image.Image](), list[int](), np.array([700.0, 300.0])
+
+    def take(self, milliseconds: int = STEP) -> None:
+        frame = Image.open(BytesIO(self.page.screenshot())).convert("RGB")
+        ImageDraw.Draw(frame).polygon((POINTER + self.pointer).ravel().tolist(), fill="white", outline="black")
+        self.frames.append(frame)
+        self.durations.append(milliseconds)
+
+    def go(self, target: str | tuple[float, ...], steps: int = 5) -> None:
+        """Moves to an element, or to a point of the footage."""
+        box = self.page.locator(target if isinstance(target, str) else "#picture").bounding_box()
+        assert box
+        shares = (0.5, 0.5) if isinstance(target, str) else np.divide(target[:2], self.editor.video.size)
+        for self.pointer in np.linspace(self.pointer, np.multiply(shares, (box["width"], box["height"])) + (box["x"], box["y"]), steps + 1)[
+            1:
+        ]:
+            self.page.mouse.move(*self.pointer)
+            self.take()
+
+    def click(self, target: str | tuple[float, ...]) -> None:
+        self.go(target)
+        self.page.mouse.down()
+        self.editor.until(f"model.state.revision >= {self.editor.release()} && !isIn(model.state.outdated, model.t)")
+        self.page.wait_for_timeout(500)
+        self.take(800)
+
+
+def logo() -> bytes:
+    image, file = Image.new("RGBA", (600, 260)), BytesIO()
+    draw = ImageDraw.Draw(image)
+    draw.rounded_rectangle((6, 6, 594, 254), 50, fill="#d8402f", outline="#f6ecd8", width=12)
+    draw.text((300, 130), "OPEN", "#f6ecd8", ImageFont.load_default(170), anchor="mm", stroke_width=4)
+    image.save(file, "png")
+    return file.getvalue()
+
+
+def record(film: Film) -> None:
+    page, editor = film.page, film.editor
+    page.fill("#frame", str(MARKED_FRAME))
+    page.keyboard.press("Enter")
+    editor.until("!model.state.activities.length")
+    film.take(700)
+    film.click(CLICK_ON_WOMAN)
+    film.click("[data-do=remove]")
+    editor.until("!model.state.unfinished.length")
+    film.go("[data-tool=picture]")
+    page.set_input_files("#picture-file", {"name": "logo.png", "mimeType": "image/png", "buffer": logo()})
+    for n, corner in enumerate(WALL):
+        film.go(f"#corners circle >> nth={n}", 2)
+        page.mouse.down()
+        film.go(corner, 3)
+        page.mouse.up()
+    film.click("#place")
+    editor.until("!model.state.unfinished.length")
+    for t in range(0, len(editor.video), 2):
+        page.evaluate(f"import('./model.js').then(({{ seek }}) => seek({t}))")
+        page.wait_for_selector(f'#picture[data-frame="{t}"]')
+        film.take()
+
+
+if __name__ == "__main__":
+    with opened(Video(paths.DATA / "demo-remove.mp4"), 1120, 700) as (editor, _, _):
+        record(film := Film(editor))
+    first, *others = film.frames
+    first.save(Path(__file__).with_name("edit-page.webp"), save_all=True, append_images=others, duration=film.durations, loop=0, quality=60)
