@@ -34,9 +34,9 @@ class Film:
         box = self.page.locator(target if isinstance(target, str) else "#picture").bounding_box()
         assert box
         shares = (0.5, 0.5) if isinstance(target, str) else np.divide(target[:2], self.editor.video.size)
-        for self.pointer in np.linspace(self.pointer, np.multiply(shares, (box["width"], box["height"])) + (box["x"], box["y"]), steps + 1)[
-            1:
-        ]:
+        end = np.add((box["x"], box["y"]), np.multiply(shares, (box["width"], box["height"])))
+        for point in np.linspace(self.pointer, end, steps + 1)[1:]:
+            self.pointer = point
             self.page.mouse.move(*self.pointer)
             self.take()
 
