@@ -204,7 +204,7 @@ datasets:
       seed: 1
       width: 256
       height: 128
-      train_clips: 16
+      train_clips: 10
       train_frames: 16
       test_clips: 1
       test_frames: 24
@@ -223,9 +223,12 @@ datasets:
     train:
       initial_weights: pretrained/street/generator.safetensors
       earlier_phases:
-        - {steps: 120, learning_rate: 0.002, window_frames: 1, sequence_frames: 1, batch_size: 2, discriminators: false}
-        - {steps: 80, learning_rate: 0.001, window_frames: 1, sequence_frames: 1, batch_size: 2}
+        - {steps: 50, learning_rate: 0.002, window_frames: 1, sequence_frames: 1, batch_size: 2, discriminators: false}
+        - {steps: 30, learning_rate: 0.001, window_frames: 1, sequence_frames: 1, batch_size: 2}
       steps: 40
+      window_frames: 2
+      sequence_frames: 8
+      video_discriminator: {strides: [1]}
       discriminators_see: features
     train_image_generator: {}
     synthesize: {}

@@ -84,6 +84,12 @@ class Changes:
     def not_here(self, t: int, thing: str) -> dict[str, Any]:
         return self._put_mask(thing, t, self._mask(None, t))
 
+    def delete_mask(self, t: int, thing: str) -> None:
+        """The frame then follows another mask. The last one stays."""
+        if sum(len(one.thing.masks) for layers in self._preview.shots for one in layers.things if one.name == thing) > 1:
+            with self._files.changing() as step:
+                step.files = dict.fromkeys(self._files.of_frame(self._files.things_folder / thing, t))
+
     def set_thing(self, thing: str, settings: params.Thing) -> None:
         self._require_thing(thing)
         with self._files.changing() as step:

@@ -11,6 +11,8 @@ from typing import Any, TypeVar
 from pipeline.errors import InputError
 
 T = TypeVar("T")
+PAUSE = 0.02
+"""In seconds: how often a waiting job looks whether it may go on."""
 
 
 class Priority(IntEnum):
@@ -37,7 +39,12 @@ class Job:
         self.problem = ""
         self.notices: list[str] = []
         self.is_running, self.is_cancelled = True, False
-        self._jobs = jobs
+        self._jobs, self._start = jobs, time.monotonic()
+
+    @property
+    def seconds(self) -> float:
+        """How long it has worked, without its pauses."""
+        return time.monotonic() - self._start
 
     @property
     def is_done(self) -> bool:
@@ -46,7 +53,8 @@ class Job:
     def checkpoint(self) -> None:
         """Waits for more urgent work. Raises Cancelled if the result is no longer wanted."""
         while not self.is_cancelled and self._jobs.must_wait(self):
-            time.sleep(0.02)
+            time.sleep(PAUSE)
+            self._start += PAUSE
         if self.is_cancelled:
             raise Cancelled
 

@@ -12,8 +12,9 @@ from pipeline import progress
 from pipeline.web.edit.jobs import Priority
 from pipeline.web.edit.preview import Preview
 
-STAGES = {"clips": "Reading the edit", "train": "Training", "synthesize": "Drawing", "evaluate": "Checking", "report": "Writing the video"}
-BAR = re.compile(r"(?P<name>[^:]+): (?P<done>\d+)/(?P<total>\d+),.* (?P<left>[\d:?]+) left")
+STAGES = ("clips", "train", "synthesize", "evaluate", "report")
+"""Those of an edit that take time."""
+BAR = re.compile(r"(?P<name>[^:]+): (?P<done>\d+)/(?P<total>\d+),.* left")
 
 
 class Run:
@@ -68,7 +69,7 @@ class Run:
         elif "@" in bar["name"]:  # the bar of a stage
             stage = bar["name"].partition("@")[0]
             if stage in STAGES and stage != self.stage:
-                self.stage, self.detail, self.progress = stage, "", 0.0
+                self.stage, self.progress = stage, 0.0
         else:
-            self.detail = bar["name"] + ("" if bar["left"] == "?" else f", {bar['left']} left")
-            self.progress = int(bar["done"]) / max(int(bar["total"]), 1)
+            self.detail = f"{bar['name']}: {bar['done']} of {bar['total']}"
+            self.progress = max(self.progress, int(bar["done"]) / max(int(bar["total"]), 1))

@@ -1,5 +1,6 @@
 """What the browser shows around the picture, as JSON values. Frames count from 0, and a range is its first and its last frame."""
 
+import math
 from collections.abc import Iterable, Iterator
 from typing import Any
 
@@ -9,6 +10,7 @@ from pipeline import paths
 from pipeline.editing.edit import ON_REMOVED
 from pipeline.editing.layers import ALWAYS, LOST
 from pipeline.frame_lists import runs
+from pipeline.web.edit.jobs import Job
 from pipeline.web.edit.layers import ShotLayers
 from pipeline.web.edit.preview import Preview
 from pipeline.web.edit.runs import STAGES, Run
@@ -21,7 +23,9 @@ SHOWN_LINES = 4
 
 def describe(preview: Preview, selection: Selection, run: Run | None) -> dict[str, Any]:
     revision, shots = preview.revision, preview.shots  # the revision first: the rest is at least as new
-    activities = [(job.title, job.progress) for job in preview.jobs if job.is_running] + [*filter(None, [selection.activity()])]
+    activities = {job.title: {"progress": job.progress, "left": _time_left(job)} for job in preview.jobs if job.is_running}
+    if loading := selection.activity():
+        activities[loading[0]] = {"progress": loading[1], "left": ""}
     return {
         "revision": revision,
         "unfinished": _ranges(preview.unfinished),
@@ -29,7 +33,7 @@ def describe(preview: Preview, selection: Selection, run: Run | None) -> dict[st
         "stamps": [*preview.stamps],
         "cuts": [layers.shot.frames.start for layers in shots[1:]],
         "layers": [*_things(preview, shots), *(entry for layers in shots for entry in (*_places(layers), *_keys(layers)))],
-        "activities": [{"title": title, "progress": progress} for title, progress in dict(activities).items()],
+        "activities": [{"title": title, **activity} for title, activity in activities.items()],
         "problems": [*preview.problems, *filter(None, [selection.problem])],
         "notices": preview.notices,
         "needsTraining": any(layers.is_trained is False for layers in shots),
@@ -50,6 +54,7 @@ def _things(preview: Preview, shots: list[ShotLayers]) -> Iterator[dict[str, Any
             "settings": thing.settings.model_dump(),
             "marks": [t for one in followed for t in one.thing.masks],
             "shown": _ranges(t for one in followed if one.thing.masks for t in one.shot.frames if one.is_active(t)),
+            "followed": _ranges(t for one in followed if one.thing.masks for t in one.shot.frames if one.is_active(t) and one.is_known(t)),
             "unsure": _ranges(t for one in followed for t in one.shot.frames if one.coverage(t) < LOST),
             "range": _limits(thing.frames, len(preview.stamps)),
         }
@@ -67,6 +72,7 @@ def _places(layers: ShotLayers) -> Iterator[dict[str, Any]]:
             "colour": "#{:02x}{:02x}{:02x}".format(*map(round, painted.mean(axis=0).tolist())),
             "marks": [place.t],
             "shown": _ranges(t for t in layers.shot.frames if t in place.frames),
+            "followed": _ranges(t for t in known if t in place.frames),
             "unsure": _ranges(t for t, value in zip(known, track["coverage"], strict=True) if value < LOST and t in place.frames),
             "range": _limits(place.frames, layers.shot.frames.stop),
             "note": ON_REMOVED if layers.edit.is_on_removed(place) else "",
@@ -76,17 +82,17 @@ def _places(layers: ShotLayers) -> Iterator[dict[str, Any]]:
 def _keys(layers: ShotLayers) -> Iterator[dict[str, Any]]:
     for t in layers.keys:
         found = layers.of_keys.described(t) if layers.is_split else "being read"
-        yield {"kind": "key", "name": f"key {t}", "found": found, "marks": [t], "shown": _ranges(layers.shot.frames), "unsure": []}
+        shot = _ranges(layers.shot.frames)
+        yield {"kind": "key", "name": f"key {t}", "found": found, "marks": [t], "shown": shot, "followed": shot, "unsure": []}
 
 
 def _run(run: Run, preview: Preview) -> dict[str, Any]:
-    report, stages = paths.stage(preview.files.dataset, "report"), [*STAGES][: [*STAGES].index(run.last_stage) + 1]
+    report, stages = paths.stage(preview.files.dataset, "report"), STAGES[: STAGES.index(run.last_stage) + 1]
     is_saved = run.state == "done" and run.last_stage == "report"
     warnings = paths.warnings(report)
     return {
         "state": run.state,
         "isSaving": run.last_stage == "report",
-        "title": STAGES.get(run.stage, "Preparing"),
         "detail": run.detail,
         "progress": (stages.index(run.stage) + run.progress) / len(stages) if run.stage in stages else 0.0,
         "lines": run.lines[-SHOWN_LINES:] if run.state == "failed" else [],
@@ -95,6 +101,14 @@ def _run(run: Run, preview: Preview) -> dict[str, Any]:
         "warnings": warnings.read_text(encoding="utf-8").splitlines() if is_saved and warnings.is_file() else [],
         "isOutdated": run.versions != preview.versions,
     }
+
+
+def _time_left(job: Job) -> str:
+    """It is rounded, and only given when there is enough to go by."""
+    if not job.progress or not 0.1 < job.progress < 1:
+        return ""
+    seconds = job.seconds * (1 - job.progress) / job.progress
+    return f"{math.ceil(seconds / 60)} min" if seconds > 90 else f"{5 * math.ceil(seconds / 5)} s"
 
 
 def _limits(frames: range, length: int) -> tuple[int, int] | None:

@@ -30,6 +30,9 @@ ONE_PIECE = 0.8
 MASK_LOGIT = 3.0
 """How sure SAM is told to be of a mask that a click corrects. With more, it ignores the click."""
 
+CRUMB = 0.05
+"""A piece that a click leaves over is dropped if it has less than this share of the largest piece."""
+
 LARGEST_PART = 0.7
 """A click inside a mask takes away at most this share of it, unless SAM sees no smaller part."""
 
@@ -67,9 +70,11 @@ class Selector:
         height, width = mask.shape
         pixel = min(max(round(y), 0), height - 1), min(max(round(x), 0), width - 1)
         if not mask.any():
-            return self([(x, y, True)])
+            answer = self([(x, y, True)])
+            return _without_crumbs(answer, ~_piece_at(answer > 127, pixel))
         if mask[pixel] > 127:
-            return mask * ~self._part_at(mask > 127, pixel)
+            part = self._part_at(mask > 127, pixel)
+            return _without_crumbs(mask * ~part, _piece_at(mask > 127, pixel))
         rows, columns = self._features.coarse.shape[:2]
         prompt = torch.from_numpy((resized_by_side(mask, 4 * columns, 4 * rows) / np.float32(127.5) - 1) * MASK_LOGIT).to(
             self._network.device
@@ -104,6 +109,14 @@ class Selector:
         is_whole = (quality >= PLAUSIBLE * quality.max()) & np.array([*map(_is_one_piece, pixels)])
         is_whole[quality.argmax()] = True
         return answers.logits[1 + int((pixels.sum(axis=(1, 2)) * is_whole).argmax())]
+
+
+def _without_crumbs(mask: Mask, where: Bool[np.ndarray, "h w"]) -> Mask:
+    """Drops the small pieces of a mask that reach into `where`."""
+    count, labels, statistics, _ = cv2.connectedComponentsWithStats((mask > 127).astype(np.uint8))
+    areas = statistics[1:, cv2.CC_STAT_AREA]
+    is_kept = np.r_[False, (areas >= CRUMB * areas.max(initial=0)) | ~np.isin(np.arange(1, count), labels[where])]
+    return mask * cv2.dilate(is_kept[labels].astype(np.uint8), np.ones((3, 3), np.uint8), iterations=4)
 
 
 def _piece_at(pixels: Bool[np.ndarray, "h w"], pixel: tuple[int, int]) -> Bool[np.ndarray, "h w"]:

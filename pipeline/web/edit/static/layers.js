@@ -1,12 +1,16 @@
 // The list of things, painted places and keys. There, each can be deleted, or limited to a range of frames.
 
-import { $, about, change, element, fill, last, model, onChange, seek, update } from './model.js';
+import { $, about, change, element, fill, last, model, onChange, seek, selectedThing, update } from './model.js';
 
 const DONE = { remove: 'Removed', cut_out: 'Cut out', blur: 'Blurred', colour: 'Coloured', mask: 'Selected' };
+const THING_COLOURS = ['#5b9bff', '#2ec4b6', '#ff7bc1', '#c5d86d'];
 const number = t => about.numbers[t];
 const ends = ({ range }) => range ?? [0, last];
 
-export const colourOf = layer => layer.colour ?? (layer.kind === 'key' ? '#b48cff' : (layer.settings.do === 'colour' && layer.settings.colour) || '#5b9bff');
+export function colourOf(layer) {
+  if (layer.kind !== 'thing') return layer.colour ?? '#b48cff';
+  return (layer.settings.do === 'colour' && layer.settings.colour) || THING_COLOURS[model.state.layers.indexOf(layer) % THING_COLOURS.length];
+}
 
 export const setThing = (layer, values) => change('set_thing', { thing: layer.name, settings: { ...layer.settings, ...values } });
 
@@ -29,8 +33,8 @@ export function limit(layer, end, to) {
 function titles(layer) {
   const frame = number(layer.marks[0]), range = layer.range ? `, frames ${ends(layer).map(number).join(' to ')}` : '';
   if (layer.kind === 'key') return [`Key of frame ${frame}`, layer.found];
-  if (layer.kind === 'paint') return ['Paint', `From frame ${frame}${range}`];
-  return [layer.name, `${layer.settings.invert ? 'All but it: ' : ''}${DONE[layer.settings.do]}${range}`];
+  if (layer.kind === 'paint') return ['Paint or logo', `From frame ${frame}${range}`];
+  return [layer.name, `${layer.settings.invert ? 'Everything else: ' : ''}${DONE[layer.settings.do]}${range}`];
 }
 
 function rangeFields(layer) {
@@ -40,6 +44,21 @@ function rangeFields(layer) {
     element('button', { textContent: ['Begin here', 'End here'][end], title: 'IO'[end], onclick: () => limit(layer, end, number(model.t)) }),
   ]);
   return element('div', { className: 'range' }, ...fields.map(field => (field.nodeType ? field : element('span', {}, field))));
+}
+
+function thingOptions(layer) {
+  const { name: thing, settings, marks } = layer;
+  const checkbox = (name, text) =>
+    element('label', {}, element('input', { type: 'checkbox', checked: settings[name], onchange: event => setThing(layer, { [name]: event.target.checked }) }), text);
+  const button = (name, textContent) => element('button', { textContent, onclick: () => change(name, { thing, t: model.t }) });
+  return element(
+    'div',
+    { className: 'more' },
+    !['remove', 'mask'].includes(settings.do) && checkbox('invert', 'Everything else instead'),
+    checkbox('still', 'Do not follow (time stamp)'),
+    button('not_here', 'It is not in this frame'),
+    marks.length > 1 && marks.includes(model.t) && button('delete_mask', 'Unmark this frame'),
+  );
 }
 
 function unsureButton({ unsure }) {
@@ -52,24 +71,25 @@ function unsureButton({ unsure }) {
 function row(layer) {
   const [title, detail] = titles(layer), isSelected = layer.name === model.selected;
   const select = ({ target }) => {
-    if (target.closest('button, input')) return;
+    if (target.closest('button, input, label')) return;
     update({ selected: layer.name, ...(layer.kind === 'thing' && { tool: 'select' }) });
     if (layer.kind !== 'thing') seek(layer.marks[0]);
   };
   return element(
     'li',
-    { ariaCurrent: String(isSelected), tabIndex: 0, onclick: select, onkeydown: event => event.key === 'Enter' && select(event) },
+    { ariaCurrent: String(isSelected), tabIndex: 0, onclick: select, onkeydown: event => void (event.key === 'Enter' && select(event)) },
     element('i', { style: `background: ${colourOf(layer)}` }),
     element('span', {}, element('b', {}, title), element('small', {}, detail)),
     element('button', { className: 'icon', textContent: '✕', title: 'Delete', ariaLabel: `Delete ${title}`, onclick: () => remove(layer) }),
     layer.note && element('span', { className: 'unsure' }, layer.note),
     layer.unsure.length && unsureButton(layer),
     isSelected && layer.kind !== 'key' && rangeFields(layer),
+    isSelected && layer.kind === 'thing' && thingOptions(layer),
   );
 }
 
 onChange(() => {
   const { layers } = model.state;
-  fill($('layers'), [layers, model.selected], () => layers.map(row));
+  fill($('layers'), [layers.map(({ followed, ...listed }) => listed), model.selected, selectedThing()?.marks.includes(model.t)], () => layers.map(row));
   $('no-layers').hidden = layers.length > 0;
 });

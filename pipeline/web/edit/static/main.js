@@ -29,7 +29,7 @@ function show() {
   $('redo').disabled = !state.canRedo;
   for (const button of $('tools').children) button.ariaPressed = button.dataset.tool === tool;
   for (const options of document.querySelectorAll('[data-for]')) options.hidden = options.dataset.for !== tool;
-  const activity = ({ title, progress }) => element('label', {}, title, element('progress', progress === null ? {} : { value: progress }));
+  const activity = ({ title, progress, left }) => element('label', {}, title, element('progress', progress === null ? {} : { value: progress }), left);
   fill($('activities'), state.activities, () => state.activities.map(activity));
   const offline = `the server does not answer. Your edits are saved: go on with “vid2vid edit ${about.name}”`;
   const problems = [model.isOffline && offline, model.message, ...state.problems].filter(Boolean);
@@ -77,7 +77,7 @@ onkeydown = event => {
   event.preventDefault();
   action(event);
 };
-onkeyup = event => event.key.toLowerCase() === 'c' && update({ showsOriginal: false });
+onkeyup = event => void (event.key.toLowerCase() === 'c' && update({ showsOriginal: false }));
 onblur = () => update({ showsOriginal: false });
 
 document.title = `${about.name} · vid2vid edit`;

@@ -6,6 +6,7 @@ import { scale } from './viewer.js';
 const LARGEST = 2048; // the longer side of a logo, in pixels
 const SAME_SHAPE = 0.06; // a dropped picture whose shape differs more from the frame's is a logo
 let logo = null; // { canvas, corners }; the corners go clockwise from the top left
+let isPlacing = false;
 let written = null; // { t, path } of the frame for another program
 
 async function decoded(file) {
@@ -22,6 +23,7 @@ async function openLogo(file) {
   const size = Math.min(about.width, about.height) / 3 / longer;
   const corners = [[-1, -1], [1, -1], [1, 1], [-1, 1]].map(([x, y]) => [(about.width + x * size * image.width) / 2, (about.height + y * size * image.height) / 2]);
   logo = { canvas, corners };
+  isPlacing = true;
   Object.assign($('placed'), { src: image.src, width: 100, height: 100 });
   $('corners').replaceChildren(svg('polygon', {}), ...corners.map(() => svg('circle', {})));
   [...$('corners').children].forEach((handle, n) => makeDraggable(handle, n ? [corners[n - 1]] : corners));
@@ -51,7 +53,8 @@ function matrixTo([[x0, y0], [x1, y1], [x2, y2], [x3, y3]]) {
 }
 
 function showLogo() {
-  const isShown = logo && model.tool === 'picture';
+  const isShown = isPlacing && model.tool === 'picture';
+  $('reopen-picture').hidden = !logo || isPlacing;
   $('placed').hidden = $('place').hidden = $('cancel-picture').hidden = !isShown;
   $('corners').style.display = isShown ? '' : 'none';
   if (!isShown) return;
@@ -62,7 +65,7 @@ function showLogo() {
 }
 
 export async function placeLogo() {
-  if (!logo || model.tool !== 'picture' || $('place').disabled) return;
+  if (!isPlacing || model.tool !== 'picture' || $('place').disabled) return;
   $('place').disabled = true;
   const png = await asBase64(await new Promise(resolve => logo.canvas.toBlob(resolve)));
   if (await change('picture', { t: model.t, png, corners: logo.corners })) cancelLogo();
@@ -70,7 +73,7 @@ export async function placeLogo() {
 }
 
 export function cancelLogo() {
-  logo = null;
+  isPlacing = false;
   update();
 }
 
@@ -92,7 +95,9 @@ function show() {
   $('key-path').hidden = $('copy-path').hidden = !path;
   if ($('key-path').value !== path) Object.assign($('key-path'), { value: path, scrollLeft: 1e4 });
   const hints = {
-    picture: logo ? 'Drag it, and drag its corners onto the surface. Then press Place it.' : 'Choose a logo or another picture, or drop one here. It will stick to the surface that you put it on.',
+    picture: isPlacing
+      ? 'Drag it, and drag its corners onto the surface. Then press Place it.'
+      : `Choose a logo or another picture, or drop one here. It sticks to its surface.${logo ? ' To move the last one, undo it, and place it again.' : ''}`,
     key: path ? 'Edit this file in any program, and save it there. The other frames follow at once.' : 'Retouch, grade or restyle this frame in any program. You can also drop an edited frame here.',
   };
   if (model.tool in hints) $('hint').textContent = hints[model.tool];
@@ -102,6 +107,7 @@ for (const [kind, open] of [['picture', openLogo], ['key', addKey]]) {
   $(`choose-${kind}`).onclick = () => $(`${kind}-file`).click();
   $(`${kind}-file`).onchange = async ({ target }) => (target.files[0] && (await open(target.files[0])), (target.value = ''));
 }
+$('reopen-picture').onclick = () => ((isPlacing = true), update());
 $('place').onclick = placeLogo;
 $('cancel-picture').onclick = cancelLogo;
 $('write-key').onclick = async () => {

@@ -4,7 +4,7 @@ import { colourOf } from './layers.js';
 import { $, about, last, model, onChange, seek } from './model.js';
 
 const RULER = 20, LANE = 14; // in pixels
-const COLOURS = { back: '#0d0e10', text: '#9ba2ac', unsure: '#ff9f1c', unfinished: '#c2413b', finished: '#3fae6a', playhead: '#5b9bff' };
+const COLOURS = { back: '#0d0e10', text: '#9ba2ac', unsure: '#ff9f1c', unfinished: '#34373d', finished: '#3fae6a', playhead: '#5b9bff' };
 const canvas = $('timeline'), context = canvas.getContext('2d');
 
 function draw() {
@@ -23,8 +23,10 @@ function draw() {
   const lane = Math.min(LANE, (height - RULER - 4) / Math.max(layers.length, 1));
   layers.forEach((layer, n) => {
     const top = RULER + 4 + n * lane, thickness = Math.max(lane - 3, 1);
-    context.globalAlpha = layer.name === model.selected ? 0.85 : 0.45;
+    context.globalAlpha = 0.15;
     bars(layer.shown, top, thickness, colourOf(layer));
+    context.globalAlpha = layer.name === model.selected ? 0.85 : 0.5;
+    bars(layer.followed, top, thickness, colourOf(layer));
     context.globalAlpha = 1;
     bars(layer.unsure, top, thickness, COLOURS.unsure);
     layer.marks.forEach(t => drawMark(x(t + 0.5), top + thickness / 2));

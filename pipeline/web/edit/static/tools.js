@@ -39,6 +39,7 @@ function click(point) {
   const [other] = thingsAt(point);
   if (other && !thingsAt(point).includes(model.selected)) return update({ selected: other });
   changeOutline('click', { t: model.t, point }, $('dots').appendChild(svg('circle', { cx: point[0], cy: point[1], r: 6 / scale() })));
+  update();
 }
 
 function began(at) {
@@ -76,9 +77,12 @@ function hint() {
   if (model.tool === 'brush') return isPicking ? 'Click the colour in the picture.' : 'Paint on one frame. The paint sticks to what is under it in all other frames.';
   if (model.tool === 'eraser') return 'Rub out paint and logos, in any frame that shows them.';
   if (mode !== 'click') return `Brush over what ${mode === 'add' ? 'belongs' : 'does not belong'} to the thing. Its shadow only goes with it if you add that, too.`;
+  if ($('dots').children.length) return 'Looking at the frame. The first click on a frame takes a few seconds.';
   if (!thing) return 'Click a person, an animal or an object to remove it, cut it out, blur it or colour it.';
-  const next = thing.settings.do === 'mask' ? 'Then choose what to do with it.' : 'That also corrects it in other frames. For another thing, press New thing first.';
-  return `Click outside the outline to add to it, and inside to take away. ${next}`;
+  const correct = 'Click outside the outline to add to it, and inside to take away.';
+  if (thing.marks.length > 1) return `${correct} Each frame follows the nearest marked one (◆), so a part that is missing everywhere must be added in each of them.`;
+  if (thing.settings.do === 'mask') return `${correct} Then choose what to do with it.`;
+  return `${correct} ${thing.settings.do === 'remove' ? 'Add its shadow with Brush +, or it stays. ' : ''}For another thing, press New thing first.`;
 }
 
 function showOptions() {
@@ -86,9 +90,7 @@ function showOptions() {
   if (!settings && mode === 'take') mode = 'click';
   for (const button of $('actions').children) Object.assign(button, { disabled: !settings, ariaPressed: settings?.do === button.dataset.do });
   for (const button of $('modes').children) Object.assign(button, { ariaPressed: mode === button.dataset.mode, disabled: !settings && button.dataset.mode === 'take' });
-  Object.assign($('invert'), { disabled: !settings || ['remove', 'mask'].includes(settings.do), checked: settings?.invert ?? false });
-  Object.assign($('still'), { disabled: !settings, checked: settings?.still ?? false });
-  $('not-here').disabled = $('new-thing').disabled = !settings;
+  $('new-thing').disabled = !settings;
   $('thing-colour').hidden = settings?.do !== 'colour';
   if (settings?.colour && document.activeElement !== $('thing-colour')) $('thing-colour').value = settings.colour;
   $('pick').ariaPressed = isPicking;
@@ -128,8 +130,6 @@ for (const button of $('actions').children) {
 }
 for (const button of $('modes').children) button.onclick = () => ((mode = button.dataset.mode), update());
 $('thing-colour').onchange = event => setThing(selectedThing(), { colour: event.target.value });
-for (const name of ['invert', 'still']) $(name).onchange = event => setThing(selectedThing(), { [name]: event.target.checked });
-$('not-here').onclick = () => changeOutline('not_here', { t: model.t });
 $('new-thing').onclick = deselect;
 $('pick').onclick = () => ((isPicking = !isPicking), update());
 onChange(showOptions);

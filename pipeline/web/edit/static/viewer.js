@@ -55,7 +55,8 @@ function draw() {
   const isUnfinished = isIn(model.state.unfinished, model.t);
   canvas.dataset.frame = frame && isCurrent(model.t, model.showsOriginal) && !isUnfinished ? model.t : '';
   $('stage').classList.toggle('original', model.showsOriginal);
-  $('badge').textContent = model.showsOriginal ? 'Original' : isUnfinished ? 'Rough preview: this frame is not finished yet' : '';
+  const isWaiting = model.state.layers.some(({ shown, followed }) => isIn(shown, model.t) && !isIn(followed, model.t));
+  $('badge').textContent = model.showsOriginal ? 'Original' : isWaiting ? 'Not followed to here yet' : isUnfinished ? 'Rough preview' : '';
   $('badge').hidden = !$('badge').textContent;
 }
 

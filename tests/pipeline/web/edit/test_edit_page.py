@@ -131,6 +131,11 @@ def test_paint_follows_and_is_limited_erased_and_undone(editor):
     editor.seek(5)
     editor.changing(page.keyboard.press, "o")
     assert source().places[0].frames == [0, 5] and not is_yellow(editor.seen(7)[18, 92])
+    page.get_by_label("First frame").press("Control+a")
+    page.keyboard.type("1")
+    editor.changing(page.keyboard.press, "Enter")
+    assert source().places[0].frames == [1, 5]
+    editor.changing(page.keyboard.press, "Control+z")
     editor.changing(page.keyboard.press, "Control+z")
     assert source().places == []
 
