@@ -1,7 +1,9 @@
 """`python -m docs.page_picture` records edit-page.webp from the page of `vid2vid edit`, with the video of `make demo-remove`."""
 
+import shutil
 from io import BytesIO
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 import numpy as np
 from PIL import Image, ImageDraw, ImageFont
@@ -47,6 +49,18 @@ class Film:
         self.page.wait_for_timeout(500)
         self.take(800)
 
+    def drag(self, start: str, end: tuple[float, ...], steps: int) -> None:
+        self.go(start, steps)
+        self.page.mouse.down()
+        self.go(end, steps)
+        self.page.mouse.up()
+
+    def play(self, frames: range) -> None:
+        for t in frames:
+            self.page.evaluate(f"import('./model.js').then(({{ seek }}) => seek({t}))")
+            self.page.wait_for_selector(f'#picture[data-frame="{t}"]')
+            self.take()
+
 
 def logo() -> bytes:
     image, file = Image.new("RGBA", (600, 260)), BytesIO()
@@ -59,30 +73,26 @@ def logo() -> bytes:
 
 def record(film: Film) -> None:
     page, editor = film.page, film.editor
-    page.fill("#frame", str(MARKED_FRAME))
-    page.keyboard.press("Enter")
-    editor.until("!model.state.activities.length")
+    editor.until("model.state.canSelect && !model.state.activities.length")
+    film.play(range(MARKED_FRAME - 26, MARKED_FRAME + 1, 2))
     film.take(700)
     film.click(CLICK_ON_WOMAN)
     film.click("[data-do=remove]")
     editor.until("!model.state.unfinished.length")
     film.go("[data-tool=picture]")
     page.set_input_files("#picture-file", {"name": "logo.png", "mimeType": "image/png", "buffer": logo()})
+    film.drag("#corners polygon", tuple(np.mean(WALL, axis=0)), 4)
     for n, corner in enumerate(WALL):
-        film.go(f"#corners circle >> nth={n}", 2)
-        page.mouse.down()
-        film.go(corner, 3)
-        page.mouse.up()
+        film.drag(f"#corners circle >> nth={n}", corner, 2)
     film.click("#place")
     editor.until("!model.state.unfinished.length")
-    for t in range(0, len(editor.video), 2):
-        page.evaluate(f"import('./model.js').then(({{ seek }}) => seek({t}))")
-        page.wait_for_selector(f'#picture[data-frame="{t}"]')
-        film.take()
+    film.play(range(0, len(editor.video), 2))
 
 
 if __name__ == "__main__":
-    with opened(Video(paths.DATA / "demo-remove.mp4"), 1120, 700) as (editor, _, _):
-        record(film := Film(editor))
+    with TemporaryDirectory() as folder:
+        video = Video(shutil.copyfile(paths.DATA / "demo-remove.mp4", Path(folder, "park.mp4")))
+        with opened(video, 1120, 700) as (editor, _, _):
+            record(film := Film(editor))
     first, *others = film.frames
-    first.save(Path(__file__).with_name("edit-page.webp"), save_all=True, append_images=others, duration=film.durations, loop=0, quality=60)
+    first.save(Path(__file__).with_name("edit-page.webp"), save_all=True, append_images=others, duration=film.durations, loop=0, quality=55)

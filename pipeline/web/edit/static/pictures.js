@@ -30,15 +30,17 @@ async function openLogo(file) {
   update({ tool: 'picture', direction: 0 });
 }
 
+const turn = ([x0, y0], [x1, y1], [x2, y2]) => (x1 - x0) * (y2 - y1) - (y1 - y0) * (x2 - x1);
+const isConvex = corners => corners.every((corner, n) => turn(corner, corners[(n + 1) % 4], corners[(n + 2) % 4]) > 0);
+
 function makeDraggable(handle, points) {
   let before;
   handle.onpointerdown = event => (handle.setPointerCapture(event.pointerId), (before = event));
   handle.onpointermove = event => {
     if (!handle.hasPointerCapture(event.pointerId)) return;
-    for (const point of points) {
-      point[0] += (event.clientX - before.clientX) / scale();
-      point[1] += (event.clientY - before.clientY) / scale();
-    }
+    const moved = point => [point[0] + (event.clientX - before.clientX) / scale(), point[1] + (event.clientY - before.clientY) / scale()];
+    if (!isConvex(logo.corners.map(point => (points.includes(point) ? moved(point) : point)))) return;
+    points.forEach(point => Object.assign(point, moved(point)));
     before = event;
     showLogo();
   };
