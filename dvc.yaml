@@ -140,11 +140,9 @@ stages:
         - data/${key}/optical_flow/manifest.csv
         - data/${key}/pose/manifest.csv
         - data/${key}/segmentation/manifest.csv
-        - pipeline/clips
         - pipeline/dataset
         - pipeline/extraction
         - pipeline/io
-        - pipeline/params
       outs: ["data/${key}/quality"]
 
   quality_page:

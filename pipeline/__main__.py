@@ -85,7 +85,7 @@ def _add_pipeline(commands: Any) -> None:
     run = _add(commands, "run", "flows.run:run", "run all stages of a data set that are out of date, and build its report")
     run.add_argument("dataset")
     run.add_argument("--stage", default="report", help="the last stage to run, such as train or tables; default: report")
-    run.add_argument("--path", type=Path, help="folder of the raw files; needed once, to add a data set of the catalog to params.yaml")
+    run.add_argument("--path", type=Path, help="folder of the raw files; needed once, to add a data set of the catalog, such as cityscapes")
     server = _add(commands, "server", "flows.server:serve", "run a Prefect server, its UI and the deployments of this project")
     server.add_argument("--port", type=int, default=4200, help="port of Prefect, default: 4200; the reports use the next port")
     server.add_argument("--host", default="127.0.0.1", help="default: 127.0.0.1; use 0.0.0.0 to allow access from other machines")

@@ -8,6 +8,8 @@ from ruamel.yaml import YAML
 from ruamel.yaml.comments import CommentedMap
 
 from pipeline import params, paths
+from pipeline.clips import raw_files
+from pipeline.clips.sources import items_of
 from pipeline.errors import InputError, shown
 from pipeline.params import yaml_file
 from pipeline.params.file import Params, check_name, load, parse
@@ -74,14 +76,19 @@ def add(name: str, settings: dict[str, Any]) -> None:
 
 
 def add_missing(dataset: str, path: Path | None) -> None:
-    """Adds a data set from the catalog, unless it has been added before."""
+    """Adds a data set from the catalog, unless it has been added before. A path that has no footage is replaced by one that has."""
     all_params = load(paths.PARAMS)
     if dataset in all_params.catalog() and dataset not in all_params.datasets():
         return run(dataset, path, like=dataset)
     all_params.require(dataset)
     current = raw_path(all_params.entry(dataset).source)
-    if path and (current and current.resolve()) != path.expanduser().resolve():
+    if not path or (current and current.resolve()) == path.expanduser().resolve():
+        return
+    source, wanted = all_params.entry(dataset).source, path.expanduser().resolve()
+    was_wrong = current and not items_of(source, raw_files.names(current)) and items_of(source, raw_files.names(wanted))
+    if not was_wrong:
         raise InputError(f"{paths.PARAMS}: datasets.{dataset}.source.path is {current}, not {path}: change it there")
+    edit_params.edit(lambda text: edit_params.put_nested(text, ["datasets", dataset, "source"], "path", str(wanted)))
 
 
 def require_new(name: str, all_params: Params) -> None:
