@@ -38,9 +38,7 @@ def check(stage: Stage, dataset: str, all_params: Params) -> None:
         raise InputError("\n  ".join([f"{dataset} still needs:", *dict.fromkeys(missing)]))
     if not stage.reads():  # at the start of a run, so that a missing connection does not stop a later stage
         if entry.task == "maps" and entry.clips.width * entry.clips.height > GPU_PIXELS and all_params.machine.device == "cpu":
-            notice(
-                f"frames of {entry.clips.width}x{entry.clips.height} need a GPU, but machine.device in {paths.PARAMS} is cpu: set it to cuda"
-            )
+            notice(f"the frames of {dataset} need a GPU, but machine.device in {paths.PARAMS} is cpu: set it to cuda")
         for name in names_of_weights(dataset, all_params):
             weights.path_of(name)  # downloads it, if it is in a Python package
 

@@ -38,6 +38,17 @@ def test_own_entry_comes_before_the_example_of_the_same_name(raw):
     new_dataset.add_missing("mine", Path("raw/../raw"))  # the same folder
 
 
+def test_only_a_path_without_footage_is_replaced(raw):
+    for folder in ("right", "other"):
+        Path(folder).mkdir()
+        Path(folder, "drive.mp4").touch()
+    new_dataset.add_missing("edges", raw)
+    new_dataset.add_missing("edges", Path("right"))
+    assert load(paths.PARAMS).entry("edges").source.path == str(Path("right").resolve())
+    with pytest.raises(InputError, match="change it there"):
+        new_dataset.add_missing("edges", Path("other"))
+
+
 def test_weights_from(raw):
     new_dataset.run("highway", raw, like="videos", weights_from="smoke")
     assert load(paths.PARAMS).entry("highway").segmentation.weights_from == "smoke"
