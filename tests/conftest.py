@@ -1,5 +1,6 @@
 """Fixtures for all tests. Tests that need real clips are skipped if these are not there."""
 
+import gc
 import os
 import shutil
 import socket
@@ -10,8 +11,10 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 import uvicorn
-from jaxtyping import install_import_hook
 from ruamel.yaml import YAML
+from ruamel.yaml.representer import SafeRepresenter
+
+from tests import type_checks
 
 if TYPE_CHECKING:
     from playwright.sync_api import Browser
@@ -24,6 +27,11 @@ PARAMS_TEXT = (REPOSITORY / "params.yaml").read_text().replace("  threads: 2\n",
 """With one thread, because parallel tests share the cores. Two threads that wait for each other can take 20 times as long."""
 
 
+class WithoutAliases(SafeRepresenter):
+    def ignore_aliases(self, data: Any) -> bool:
+        return True
+
+
 def change_params(path: Path, changes: dict[str, Any]) -> None:
     """Merges these settings into a params.yaml. `options` replace the old ones."""
 
@@ -32,14 +40,39 @@ def change_params(path: Path, changes: dict[str, Any]) -> None:
             return new
         return {**old, **{key: value if key == "options" else merged(old.get(key), value) for key, value in new.items()}}
 
-    yaml = YAML(typ="safe", pure=True)
-    yaml.representer.ignore_aliases = lambda value: True
+    yaml = YAML(typ="safe")
+    yaml.Representer = WithoutAliases
     values = merged(yaml.load(path.read_text()), changes)
     with path.open("w") as file:
         yaml.dump(values, file)
 
 
-install_import_hook(["models", "pipeline"], "beartype.beartype(conf=beartype.BeartypeConf(is_pep484_tower=True))")  # an int is a float
+type_checks.install()
+
+
+def pytest_sessionstart() -> None:
+    gc.disable()  # imports leave little garbage, but it would be searched for again and again
+
+
+def pytest_collection_finish() -> None:
+    gc.freeze()
+    gc.set_threshold(20_000)
+    gc.enable()
+
+
+def pytest_sessionfinish() -> None:
+    gc.unfreeze()  # triton warns about objects that are left at the exit
+
+
+@pytest.fixture(scope="session", autouse=True)
+def fast_memory_and_disk() -> Iterator[None]:
+    """Keeps freed memory, as the stages do, and does not wait until files are on the disk."""
+    from pipeline import launch  # after the type checks are installed
+
+    launch.keep_memory()
+    with pytest.MonkeyPatch.context() as monkeypatch:
+        monkeypatch.setattr(os, "fsync", lambda descriptor: None)
+        yield
 
 
 @pytest.fixture
