@@ -15,6 +15,7 @@ from jaxtyping import UInt8
 from pipeline.io.images import on_black
 from pipeline.io.images.pixels import resized
 from pipeline.io.video import hdr
+from pipeline.io.video.reformatting import reformatted
 
 BT709 = 1
 """The number of the standard BT.709 for colours in video files."""
@@ -83,7 +84,7 @@ class Display:
             frame.colorspace = self.colours
         size = {"width": self.stretched, "interpolation": Interpolation.BICUBIC} if self.stretched else {}
         options = size | {"interpolation": Interpolation.BICUBIC | ACCURATE} if accurate and not self.curve else size
-        rgb = (self._to_bt709(frame) if self.curve else frame).to_ndarray(format="rgb24", **options)
+        rgb = reformatted(self._to_bt709(frame) if self.curve else frame, "rgb24", **options).to_ndarray()
         if self.has_alpha:
             rgb = on_black(rgb, opacity(frame, **size))
         return self.upright(rgb)
@@ -128,6 +129,6 @@ def is_yuv(frame: Any) -> bool:
 
 
 def opacity(frame: Any, **size: Any) -> UInt8[np.ndarray, "h w"]:
-    """Returns the alpha channel. `size`: as for `to_ndarray`."""
-    alpha: UInt8[np.ndarray, "h w"] = frame.to_ndarray(format="rgba", **size)[..., 3]
+    """Returns the alpha channel. `size`: as for `reformat`."""
+    alpha: UInt8[np.ndarray, "h w"] = reformatted(frame, "rgba", **size).to_ndarray()[..., 3]
     return alpha

@@ -1,0 +1,22 @@
+"""Converts frames of PyAV to another pixel format or size."""
+
+import threading
+from typing import Any
+
+from av.video.reformatter import VideoReformatter
+
+
+class _Reformatters(threading.local):
+    """Two threads must not use the same reformatter."""
+
+    def __init__(self) -> None:
+        self.by_format: dict[str, VideoReformatter] = {}
+
+
+_REFORMATTERS = _Reformatters()
+
+
+def reformatted(frame: Any, format: str, **options: Any) -> Any:
+    """Like `frame.reformat`, which sets up a new reformatter for each frame. For small frames, that takes most of the time."""
+    reformatter = _REFORMATTERS.by_format.setdefault(format, VideoReformatter())
+    return reformatter.reformat(frame, format=format, threads=1, **options)  # further threads would be missing after a fork
