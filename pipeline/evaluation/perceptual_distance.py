@@ -26,7 +26,7 @@ Features = list[Float[Tensor, "_ _ _ _"]]
 
 class FrameFeatures:
     def __init__(self, device: str) -> None:
-        self._network = resnet50().to(device)
+        self._network = resnet50(device)
         self._mean, self._deviation = (torch.tensor(of, device=device)[:, None, None] for of in (IMAGENET_MEAN, IMAGENET_DEVIATION))
 
     @torch.inference_mode()

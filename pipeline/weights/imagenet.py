@@ -1,17 +1,24 @@
 """Networks that were trained on ImageNet."""
 
+from copy import deepcopy
+from pathlib import Path
+
 import torch
 from torch import nn
 
-from pipeline.weights import path_of
+from pipeline.weights import load_once, path_of
 
 
 def mobilenet_v2() -> nn.Sequential:
     """Returns the feature layers of torchvision's MobileNetV2, trained on ImageNet. They are frozen and in eval mode."""
+    return deepcopy(load_once(_load_mobilenet_v2, path_of("mobilenet_v2-imagenet")))  # the caller may change them
+
+
+def _load_mobilenet_v2(file: Path) -> nn.Sequential:
     import torchvision  # takes seconds to import
 
     network = torchvision.models.mobilenet_v2(weights=None)
-    network.load_state_dict(torch.load(path_of("mobilenet_v2-imagenet"), map_location="cpu", weights_only=True))
+    network.load_state_dict(torch.load(file, map_location="cpu", weights_only=True))
     features: nn.Sequential = network.features.eval().requires_grad_(False)
     return features
 

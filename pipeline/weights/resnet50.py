@@ -1,11 +1,14 @@
 """ResNet-50 (He et al. 2015), which timm has trained on ImageNet to name what a picture shows."""
 
+from pathlib import Path
+
+import torch
 from jaxtyping import Float
 from safetensors.torch import load_file
 from torch import Tensor, nn
 from torch.nn import functional as F
 
-from pipeline.weights import path_of
+from pipeline.weights import load_once, path_of
 
 
 class Block(nn.Module):
@@ -44,11 +47,16 @@ class ResNet50(nn.Module):
         return found
 
 
-def resnet50() -> ResNet50:
+def resnet50(device: str) -> ResNet50:
     """Returns the trained network, frozen and in eval mode."""
+    return load_once(_load, path_of("resnet50.a1_in1k"), device)
+
+
+def _load(file: Path, device: str) -> ResNet50:
     network = ResNet50()
-    weights = load_file(path_of("resnet50.a1_in1k"))
+    weights = load_file(file)
     network.load_state_dict({name: weight for name, weight in weights.items() if not name.startswith("fc.")})
+    network.to(device, memory_format=torch.channels_last)  # type: ignore[call-overload]  # like frames, or each call would convert them
     return network.eval().requires_grad_(False)
 
 
