@@ -139,6 +139,7 @@ def library_versions(modules: list[str]) -> dict[str, str]:
     return {COMPUTING[name]: _version(name) for name in sorted(imported & COMPUTING.keys())}
 
 
+@cache
 def _version(name: str) -> str:
     try:
         return version(COMPUTING[name])

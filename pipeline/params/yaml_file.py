@@ -2,7 +2,9 @@
 
 import json
 import re
+from copy import deepcopy
 from dataclasses import dataclass
+from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
@@ -28,6 +30,11 @@ def text(path: Path) -> str:
 
 def values(text: str, path: Path) -> Any:
     """Parses YAML. `path` is used in error messages."""
+    return deepcopy(_parsed(text, path))  # the caller may change it
+
+
+@lru_cache(maxsize=32)
+def _parsed(text: str, path: Path) -> Any:
     try:
         _check_limits(text, path)
         return YAML(typ="safe").load(text)
@@ -71,11 +78,12 @@ class _Node:
 def _check_limits(text: str, path: Path) -> None:
     """Refuses files that would crash the parser, or fill the memory with the values of aliases."""
     parents, anchors = [_Node()], dict[str, _Node]()
+    scalar = _Node()
     for event in YAML(typ="safe").parse(text):
         if isinstance(event, CollectionStartEvent):
             parents.append(_Node(event.anchor))
         elif isinstance(event, CollectionEndEvent | AliasEvent | ScalarEvent):
-            node = parents.pop() if isinstance(event, CollectionEndEvent) else _Node()
+            node = parents.pop() if isinstance(event, CollectionEndEvent) else scalar
             if node.anchor:
                 anchors[node.anchor] = node
             if isinstance(event, AliasEvent):
