@@ -1,5 +1,6 @@
 """The face mesh on real frames."""
 
+from itertools import islice
 from pathlib import Path
 
 import cv2
@@ -17,7 +18,7 @@ MIRRORED += [54, 53, 52, 51, 50, 49, 48, 59, 58, 57, 56, 55, 64, 63, 62, 61, 60,
 
 @pytest.fixture(scope="module")
 def talking(shared_data: Path) -> np.ndarray:
-    return np.stack(list(video.frames(shared_data / "clips/face/face_talk_512x480.mp4"))[:120:40])
+    return np.stack(list(islice(video.frames(shared_data / "clips/face/face_talk_512x480.mp4"), 0, 81, 40)))
 
 
 def test_landmarks_follow_mirrored_and_rotated_faces(talking):

@@ -1,3 +1,4 @@
+from itertools import islice
 from pathlib import Path
 
 import cv2
@@ -52,7 +53,7 @@ def test_a_clip_with_a_long_gap_can_be_refused(tmp_path):
 @pytest.fixture(scope="module")
 def talking(shared_data: Path) -> list[np.ndarray]:
     """Every third frame of a talking face."""
-    return list(video.frames(shared_data / "clips/face/face_talk_512x480.mp4"))[:36:3]
+    return list(islice(video.frames(shared_data / "clips/face/face_talk_512x480.mp4"), 0, 36, 3))
 
 
 @pytest.fixture(scope="module")

@@ -1,12 +1,13 @@
 import numpy as np
 import pytest
 import torch
-from torchmetrics import JaccardIndex
 
 from pipeline.extraction.segmenter.iou import confusion, iou, mean_iou
 
 
 def test_mean_iou_equals_torchmetrics():
+    from torchmetrics import JaccardIndex  # takes seconds
+
     random = np.random.default_rng(0)
     truth, predicted = random.integers(0, 5, (2, 3, 20, 30)).astype(np.uint8)
     truth[random.random(truth.shape) < 0.1] = 255
