@@ -1,6 +1,7 @@
 """How much `vid2vid new` lets a data set compute, and how long that takes."""
 
 from dataclasses import dataclass, replace
+from functools import cache
 from time import process_time
 from typing import Any
 
@@ -86,6 +87,7 @@ CORE_SPEED = 64.0
 """The speed of the cores on which the times below were measured (AMD EPYC), as `core_speed` gives it."""
 
 
+@cache
 def core_speed() -> float:
     """Returns how many billions of operations per second one core takes for products of small matrices."""
     matrices, taken = np.ones((300, 64, 64), np.float32), []
