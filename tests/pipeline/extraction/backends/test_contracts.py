@@ -62,18 +62,25 @@ def clip(tmp_path) -> Path:
 
 @pytest.fixture(scope="module")
 def weights(tmp_path_factory) -> Path:
-    """A folder with untrained weights."""
-    import ptlflow
-
+    """A folder with untrained weights of the networks that only slow tests use."""
     folder = tmp_path_factory.mktemp("weights")
     torch.manual_seed(0)
     Segmenter.untrained("deeplabv3_mobilenet_v3_large", PALETTE, 1.0, "cpu").save(folder / "network.safetensors")
-    torch.save(ptlflow.get_model("raft_small").state_dict(), folder / "raft_small.pth")
     torch.save(stand_ins.maskrcnn_of_cars().state_dict(), folder / "masks.pth")
     torch.save(keypointrcnn_resnet50_fpn(weights=None, weights_backbone=None).state_dict(), folder / "keypoints.pth")
     (folder / "openpose").mkdir()
     (folder / "openpose/body.caffemodel").touch()
     return folder
+
+
+@pytest.fixture(scope="module")
+def raft_weights(tmp_path_factory) -> Path:
+    import ptlflow
+
+    file = tmp_path_factory.mktemp("weights") / "raft_small.pth"
+    torch.manual_seed(0)
+    torch.save(ptlflow.get_model("raft_small").state_dict(), file)
+    return file
 
 
 def made_twice(clip: Path, modality: str, run: Callable[[Path], None]) -> arrays.Clip:
@@ -113,8 +120,8 @@ def test_instances(backend, clip, weights):
 
 
 @pytest.mark.parametrize("backend", of("optical_flow"))
-def test_optical_flow(backend, clip, weights):
-    raft = {"model": "raft_small", "weights": str(weights / "raft_small.pth")}
+def test_optical_flow(backend, clip, raft_weights):
+    raft = {"model": "raft_small", "weights": str(raft_weights)}
     options = {"opencv_dis": {"preset": "fast"}, "ptlflow": raft, "torchvision_raft": raft}.get(backend, {})
     p = params.OpticalFlow(backend=backend, options=options, strides=[1, 2], scale=1.0)
     result = made_twice(clip, "optical_flow", lambda out: optical_flow.run_clip(clip, out, p, {}, "cpu"))
