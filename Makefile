@@ -8,7 +8,7 @@ export DO_NOT_TRACK = 1
 unexport PYTHONDONTWRITEBYTECODE  # without compiled files, each stage would compile its imports again
 
 .DEFAULT_GOAL := help
-.PHONY: help install demo demo-edit demo-remove demo-portrait demo-face demo-person tables train-demo pretrained smoke camvid test test-slow test-all check format server test-detectron2 gpu-check release-hashes
+.PHONY: help install demo demo-edit demo-remove demo-portrait demo-face demo-person tables train-demo pretrained smoke camvid test test-fast test-slow test-all check format server test-detectron2 gpu-check release-hashes
 
 help:  ## list the targets
 	@grep -E '^[a-z0-9-]+:.*##' Makefile | sed -E 's/:.*## /\t/' | expand -t 18
@@ -68,7 +68,10 @@ check: install  ## run ruff, mypy and import-linter
 	python -c 'from importlinter.cli import lint_imports_command; lint_imports_command()'
 	python -m mypy
 
-test: check  ## run all checks and the fast tests
+test: install  ## run all checks and the fast tests
+	@$(MAKE) --no-print-directory -j 2 check test-fast  # mypy uses only one core
+
+test-fast: install  ## run only the fast tests
 	OMP_NUM_THREADS=1 OMP_WAIT_POLICY=PASSIVE python -m pytest -q -n 2 --dist worksteal -m "not slow and not browser and not server"
 
 test-slow: install  ## run the slow tests, and those of the server and the web pages
