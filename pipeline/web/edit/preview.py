@@ -29,6 +29,8 @@ SIDE, QUALITY = 1280, 88
 """Of the JPEG files that the browser gets."""
 WATCH_SECONDS = 0.25
 """Between two looks at the files. A file of another program is read when it has not changed for this long."""
+REST = 10
+"""Looking at all frames of long footage takes time. The pause after it is this many times as long, so that the jobs can work."""
 MAX_BATCH = 6
 """So many successive frames are drawn at once."""
 
@@ -55,7 +57,7 @@ class Preview:
         self._outlines: dict[int, str] = {}
         self.versions: Versions = {}
         self._problem, self._jobs_seen, self._last_stamp = "", -1, 0
-        self._lock, self._stopped = Lock(), Event()
+        self._lock, self._stopped, self._changed = Lock(), Event(), Event()
         self._thread = Thread(target=self._work, daemon=True)
 
     def start(self) -> None:
@@ -78,6 +80,7 @@ class Preview:
             self.jobs.forget_failed()
             self._compose()
             self.revision += 1
+        self._changed.set()
 
     def after_run(self) -> None:
         self.context = replace(self.context, trainings=self.context.trainings + 1)
@@ -142,8 +145,10 @@ class Preview:
                     has_settled, has_changed = seen == before, seen != self.versions
                     if has_settled and has_changed:
                         self.refresh()
+                start = time.thread_time()
                 if not self._draw_next():
-                    self._stopped.wait(0.03)
+                    self._changed.wait(max(0.03, REST * (time.thread_time() - start)))
+                    self._changed.clear()
             except Exception as error:  # the page must go on, so that the change can be undone
                 traceback.print_exc()
                 self.problems = [f"a frame cannot be drawn: {error}"]

@@ -1,5 +1,6 @@
 """The local web server of `vid2vid edit`."""
 
+import time
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from threading import Lock
@@ -18,7 +19,7 @@ from pipeline import paths
 from pipeline.errors import InputError, storage_problem
 from pipeline.web.edit import state
 from pipeline.web.edit.changes import Changes
-from pipeline.web.edit.preview import Preview
+from pipeline.web.edit.preview import REST, Preview
 from pipeline.web.edit.runs import Run
 from pipeline.web.edit.selection import Selection
 from pipeline.web.local_page import GUARD
@@ -33,6 +34,8 @@ class Page:
         self._preview, self._selection, self._about = preview, selection, about
         self._changes, self._changing = Changes(preview, selection), Lock()
         self._run: Run | None = None
+        self._described: tuple[dict[str, Any], float] = {}, 0.0
+        """The last state, and until when it is used again."""
 
     def application(self) -> Starlette:
         results = StaticFiles(directory=paths.stage(self._preview.files.dataset, "report"), check_dir=False, follow_symlink=True)
@@ -63,7 +66,12 @@ class Page:
     def _state(self, request: Request) -> Response:
         if (playhead := request.query_params.get("playhead", "")).isdigit():
             self._preview.playhead = int(playhead)
-        return JSONResponse(state.describe(self._preview, self._selection, self._run), headers=NOT_CACHED)
+        described, valid_until = self._described
+        if time.monotonic() > valid_until or described["revision"] != self._preview.revision:
+            start = time.thread_time()
+            described = state.describe(self._preview, self._selection, self._run)
+            self._described = described, time.monotonic() + REST * (time.thread_time() - start)
+        return JSONResponse(described, headers=NOT_CACHED)
 
     def _frame(self, request: Request) -> Response:
         jpeg, outlines = self._preview.picture(self._checked(request.path_params["t"]))
@@ -109,6 +117,7 @@ class Page:
             elif action in ("train", "report"):
                 self._require_no_run()
                 self._run = Run(self._preview, action, self._preview.after_run)
+            self._described = {}, 0.0
         return JSONResponse({})
 
     def _require_no_run(self) -> None:
