@@ -1,4 +1,4 @@
-"""Strokes: a transparent layer over a frame, such as frame_0010.paint.png. They are always paint, and lie over the key of that frame."""
+"""Strokes: a transparent layer over a frame, such as frame_0010.strokes.png. They are always paint, and lie over the key of that frame."""
 
 from collections.abc import Sequence
 from pathlib import Path, PurePosixPath
@@ -14,7 +14,7 @@ from pipeline.io.recording import Recording, numbers_in
 Strokes = UInt8[np.ndarray, "_ _ 4"]
 """RGBA, not multiplied by alpha."""
 
-ENDING = ".paint.png"
+ENDING = ".strokes.png"
 
 
 def are_strokes(name: str) -> bool:
@@ -35,7 +35,7 @@ def find_strokes(folder: Path, names: Sequence[str], recording: Recording) -> di
 def read_strokes(path: Path, size: tuple[int, int]) -> Strokes:
     rgb, alpha = images.read_layer(path)
     if alpha is None:
-        raise InputError(f"{path} has no transparency: save only the paint in it, or take .paint out of its name to make it a key")
+        raise InputError(f"{path} has no transparency: save only the paint in it, or take .strokes out of its name to make it a key")
     return resized(np.dstack([rgb, alpha]), size)
 
 

@@ -199,7 +199,7 @@ class Place(Section):
     frames: FrameRange | None
     """The first and the last frame that show it; null = none does."""
     strokes: bool = False
-    """Whether it is in the strokes of that frame, such as frame_0010.paint.png, and not in its key."""
+    """Whether it is in the strokes of that frame, such as frame_0010.strokes.png, and not in its key."""
 
 
 class Edit(Section):

@@ -72,7 +72,7 @@ def test_strokes_over_a_key_reach_the_result_and_the_model_in_their_frames(proje
     name = edit.find_or_add(str(save(Path("shot"), EMPTY[:5])))
     save(paths.keys(name), {2: painted(EMPTY[2])})
     strokes = drawing.in_colour(drawing.line([(90.0, 40.0), (130.0, 40.0)], 8.0, (160, 96)), "#00ff00")
-    (paths.keys(name) / "frame_0002.paint.png").write_bytes(drawing.png(strokes))
+    (paths.keys(name) / "frame_0002.strokes.png").write_bytes(drawing.png(strokes))
     limit = {"key": 2, "at": [90, 40], "frames": [1, 4], "strokes": True}
     change_params(paths.PARAMS, {"machine": {"workers": 1}, "datasets": {name: {"source": {"places": [limit]}}}})
     made = result()

@@ -156,7 +156,7 @@ def test_a_logo_is_placed_by_its_corners_in_a_picked_colour(editor, tmp_path):
     editor.drag((80, 48), (120, 20))  # it has 32x16 pixels
     editor.drag((136, 28), (150, 38))
     editor.changing(page.keyboard.press, "Enter")
-    alpha = np.asarray(Image.open(paths.keys("shot") / "frame_0000.paint.png"))[..., 3]
+    alpha = np.asarray(Image.open(paths.keys("shot") / "frame_0000.strokes.png"))[..., 3]
     np.testing.assert_allclose(cv2.boundingRect((alpha > 127).astype(np.uint8)), (104, 12, 46, 26), atol=2)
     assert is_yellow(editor.seen(5)[20, 100])
 
