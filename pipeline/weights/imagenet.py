@@ -11,15 +11,16 @@ from pipeline.weights import load_once, path_of
 
 def mobilenet_v2() -> nn.Sequential:
     """Returns the feature layers of torchvision's MobileNetV2, trained on ImageNet. They are frozen and in eval mode."""
-    return deepcopy(load_once(_load_mobilenet_v2, path_of("mobilenet_v2-imagenet")))  # the caller may change them
+    loaded = load_once(_load_mobilenet_v2, path_of("mobilenet_v2-imagenet"), torch.get_default_dtype())
+    return deepcopy(loaded)  # the caller may change them
 
 
-def _load_mobilenet_v2(file: Path) -> nn.Sequential:
+def _load_mobilenet_v2(file: Path, dtype: torch.dtype) -> nn.Sequential:
     import torchvision  # takes seconds to import
 
     network = torchvision.models.mobilenet_v2(weights=None)
     network.load_state_dict(torch.load(file, map_location="cpu", weights_only=True))
-    features: nn.Sequential = network.features.eval().requires_grad_(False)
+    features: nn.Sequential = network.features.to(dtype).eval().requires_grad_(False)
     return features
 
 

@@ -49,11 +49,11 @@ class ResNet50(nn.Module):
 
 def resnet50(device: str) -> ResNet50:
     """Returns the trained network, frozen and in eval mode."""
-    return load_once(_load, path_of("resnet50.a1_in1k"), device)
+    return load_once(_load, path_of("resnet50.a1_in1k"), device, torch.get_default_dtype())
 
 
-def _load(file: Path, device: str) -> ResNet50:
-    network = ResNet50()
+def _load(file: Path, device: str, dtype: torch.dtype) -> ResNet50:
+    network = ResNet50().to(dtype)
     weights = load_file(file)
     network.load_state_dict({name: weight for name, weight in weights.items() if not name.startswith("fc.")})
     network.to(device, memory_format=torch.channels_last)  # type: ignore[call-overload]  # like frames, or each call would convert them
