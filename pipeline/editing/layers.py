@@ -102,7 +102,13 @@ class Layer(Protocol):
 def render(layers: Sequence[Layer], shot: Shot, frames: range | None = None) -> Iterator[Drawn]:
     """Yields the result of these frames of a shot, by default of all."""
     frames = shot.frames if frames is None else frames
-    drawn: Iterator[Drawn] = map(Drawn.of, ahead(shot.read(frames)))
-    for layer in sorted(layers, key=lambda one: ORDER.index(one.kind)):
-        drawn = layer.draw(layer.follow(shot), shot, frames, drawn)
+    tracks = [(layer, layer.follow(shot)) for layer in layers]
+    return draw_layers(tracks, shot, frames, ahead(shot.read(frames)))
+
+
+def draw_layers(tracks: Sequence[tuple[Layer, Track]], shot: Shot, frames: range, filmed: Iterable[Picture]) -> Iterator[Drawn]:
+    """Draws layers that have been followed over these frames of the footage, from the bottom to the top."""
+    drawn: Iterator[Drawn] = map(Drawn.of, filmed)
+    for layer, track in sorted(tracks, key=lambda pair: ORDER.index(pair[0].kind)):
+        drawn = layer.draw(track, shot, frames, drawn)
     return drawn

@@ -133,13 +133,8 @@ def _input_folders(stage: Stage, dataset: str, all_params: Params) -> dict[str, 
 def job_maker(stage: Stage, dataset: str, all_params: Params, store: Store) -> MakeJob:
     """Computes what all jobs of a stage share."""
     entry, machine, parameters = all_params.entry(dataset), all_params.machine, stage.parameters()
-    sections = {name: getattr(entry, params.section_name(cls)) for name, cls in stage.sections().items()}
-    if stage.name == "train_image_generator":  # it uses only a part of the section `train`
-        sections["p"] = entry.train_image_generator.of(entry.train)
-    # The source or back-end, which the stage imports by name.
-    chosen = [backends.module_of(section) for section in sections.values() if isinstance(section, params.Backend) and section.backend]
-    if stage.per == "item":
-        chosen = [f"pipeline.clips.sources.{entry.source.kind}"]
+    sections = _sections(stage, entry)
+    chosen = _chosen_modules(stage, entry, sections)
     follows_things = params.has_things(entry.source) and stage.name in ("clips", "synthesize")
     modules = fingerprint.reached_modules(
         stage.module, *chosen, *(["pipeline.editing.things.following.sam_tracker"] if follows_things else [])
@@ -191,3 +186,18 @@ def job_maker(stage: Stage, dataset: str, all_params: Params, store: Store) -> M
         return Job(stage, name, key, store, arguments, libraries, machine.device, threads)
 
     return make_job
+
+
+def _sections(stage: Stage, entry: params.Entry) -> dict[str, params.Section]:
+    """Returns the sections of params.yaml that the function of the stage takes, by the name of its parameter."""
+    sections = {name: getattr(entry, params.section_name(cls)) for name, cls in stage.sections().items()}
+    if stage.name == "train_image_generator":  # it uses only a part of the section `train`
+        sections["p"] = entry.train_image_generator.of(entry.train)
+    return sections
+
+
+def _chosen_modules(stage: Stage, entry: params.Entry, sections: dict[str, params.Section]) -> list[str]:
+    """Returns the source or back-end, which the stage imports by name."""
+    if stage.per == "item":
+        return [f"pipeline.clips.sources.{entry.source.kind}"]
+    return [backends.module_of(section) for section in sections.values() if isinstance(section, params.Backend) and section.backend]

@@ -39,7 +39,7 @@ DEMOS = {
 }
 
 
-MARKED_FRAME, CLICK_ON_WOMAN = 50, (535.0, 350.0, True)
+MARKED_FRAME, CLICK_ON_WOMAN = 50, (535.0, 350.0)
 
 
 def add_missing(name: str) -> None:
@@ -77,7 +77,7 @@ def _add_removal(name: str, path: Path) -> None:
     """SAM 2 makes the one mask from a click."""
     from pipeline.editing.things.following.sam_selector import Selector  # imports torch
 
-    mask = Selector(frame_at(video.Video(path), MARKED_FRAME))([CLICK_ON_WOMAN])
+    mask = Selector(frame_at(video.Video(path), MARKED_FRAME))(*CLICK_ON_WOMAN)
     with TemporaryDirectory() as folder:
         file = Path(folder) / f"woman_{MARKED_FRAME:04d}.png"
         cv2.imwrite(str(file), mask)

@@ -15,7 +15,7 @@ from pipeline.editing.decal import Arrays, Place
 from pipeline.editing.edit import Edit
 from pipeline.editing.grade import Grade
 from pipeline.editing.keys import Key
-from pipeline.editing.layers import ORDER, Drawn, Layer, Shot, Track
+from pipeline.editing.layers import Drawn, Layer, Shot, Track, draw_layers
 from pipeline.editing.look import Look
 from pipeline.editing.paint import Paint
 from pipeline.editing.paint_tracks import follow_outwards
@@ -111,7 +111,7 @@ class ShotLayers:
             layers.append((Grade(self.edit.tables), {}))
         if places:
             layers.append((Paint(places), {place.name: padded(followed[place.name], self.shot.frames) for place in places}))
-        return _drawn(layers, self.shot, frames)
+        return draw_layers(layers, self.shot, frames, self.shot.read(frames))
 
     def _with_strokes(self, saved: Saved, settings: dict[str, Any]) -> Edit:
         keys = dict(self.keys)
@@ -185,7 +185,8 @@ class ShotLayers:
             folder = Path(mkdtemp(dir=self._context.folder))
             job.result, frames = folder, self.shot.frames
             layers: list[tuple[Layer, Track]] = [(self._remove, self._track_of_things())] if self._remove else []
-            drawn = _drawn([*layers, (Look(network, self.edit.look_keys), {})], self._cancellable_shot(job), frames)
+            shot = self._cancellable_shot(job)
+            drawn = draw_layers([*layers, (Look(network, self.edit.look_keys), {})], shot, frames, shot.read(frames))
             for t, frame in zip(frames, job.checking(drawn, len(frames)), strict=True):
                 cv2.imwrite(str(folder / "next.jpg"), frame.rgb[..., ::-1])
                 (folder / "next.jpg").rename(folder / f"{t}.jpg")
@@ -207,14 +208,6 @@ class ShotLayers:
             return np.ascontiguousarray(np.asarray(cv2.imread(str(file)))[..., ::-1])
         key = (self.edit.look_keys if self.is_split else self.keys).get(t)
         return key.edited if key else None
-
-
-def _drawn(layers: list[tuple[Layer, Track]], shot: Shot, frames: range) -> Iterator[Drawn]:
-    """Like `render`, with the tracks that there are."""
-    drawn: Iterator[Drawn] = map(Drawn.of, shot.read(frames))
-    for layer, track in sorted(layers, key=lambda one: ORDER.index(one[0].kind)):
-        drawn = layer.draw(track, shot, frames, drawn)
-    return drawn
 
 
 def _if_done(job: Job | None) -> Job | None:

@@ -1,7 +1,5 @@
 """Selects a thing in one frame by clicks, with SAM 2."""
 
-from collections.abc import Sequence
-
 import cv2
 import numpy as np
 import torch
@@ -47,22 +45,13 @@ class Selector:
         scale = (SELECTION_PIXELS / (rgb.shape[0] * rgb.shape[1])) ** 0.5
         height, width = (32 * max(round(side * scale / 32), 1) for side in rgb.shape[:2])
         self._features = self._network.encode(resized_by_side(rgb, width, height))
-        self._answers: dict[tuple[Click, ...], Tensor] = {}
 
     @torch.inference_mode()
-    def __call__(self, points: Sequence[tuple[float, float, bool]]) -> Mask:
-        """`points`: x and y in pixels, and whether the point is inside the thing, in the order of the clicks."""
-        height, width = self._rgb.shape[:2]
-        if not any(is_inside for _, _, is_inside in points):
-            return np.zeros((height, width), np.uint8)
-        clicks = tuple(self._click(x, y, is_inside=is_inside) for x, y, is_inside in points)
-        steps = [clicks[: count + 1] for count in range(len(clicks))]
-        answers: dict[tuple[Click, ...], Tensor] = {}
-        for step in steps:
-            answers[step] = self._answers[step] if step in self._answers else self._answer(step, answers.get(step[:-1]))
-        self._answers = answers
-        logits = without_specks(answers[clicks].cpu().numpy(), [(x, y) for x, y, _ in clicks])
-        return matte(self._rgb, Sighting.of(Box(0, 0, width, height), logits, 1.0))
+    def __call__(self, x: float, y: float) -> Mask:
+        """Returns the whole thing at this pixel."""
+        click = self._click(x, y)
+        logits = without_specks(self._answer((click,), None).cpu().numpy(), [click[:2]])
+        return matte(self._rgb, Sighting.of(Box(0, 0, *self._rgb.shape[1::-1]), logits, 1.0))
 
     @torch.inference_mode()
     def corrected(self, mask: Mask, x: float, y: float) -> Mask:
@@ -70,7 +59,7 @@ class Selector:
         height, width = mask.shape
         pixel = min(max(round(y), 0), height - 1), min(max(round(x), 0), width - 1)
         if not mask.any():
-            answer = self([(x, y, True)])
+            answer = self(x, y)
             return _without_crumbs(answer, ~_piece_at(answer > 127, pixel))
         if mask[pixel] > 127:
             part = self._part_at(mask > 127, pixel)
@@ -81,7 +70,7 @@ class Selector:
         )
         answer = self._matte(self._answer((self._click(*deepest_point(mask)), self._click(x, y)), prompt))
         if answer[pixel] < 128:  # SAM keeps the mask, so take what it finds for this click alone
-            answer = self([(x, y, True)])
+            answer = self(x, y)
         return np.maximum(mask, answer * _piece_at((answer > 127) & (mask < 128), pixel))
 
     def _part_at(self, inside: Bool[np.ndarray, "h w"], pixel: tuple[int, int]) -> Bool[np.ndarray, "h w"]:
@@ -93,14 +82,14 @@ class Selector:
                 return _piece_at(self._matte(answers.logits[n]) > 127, pixel)
         return _piece_at(inside, pixel)
 
-    def _click(self, x: float, y: float, *, is_inside: bool = True) -> Click:
-        return (x + 0.5) / self._rgb.shape[1], (y + 0.5) / self._rgb.shape[0], is_inside
+    def _click(self, x: float, y: float) -> Click:
+        return (x + 0.5) / self._rgb.shape[1], (y + 0.5) / self._rgb.shape[0], True
 
     def _matte(self, logits: Float[Tensor, "h w"]) -> Mask:
         return matte(self._rgb, Sighting.of(Box(0, 0, *self._rgb.shape[1::-1]), logits.cpu().numpy(), 1.0))
 
     def _answer(self, clicks: tuple[Click, ...], before: Tensor | None) -> Float[Tensor, "h w"]:
-        """Each click corrects the answer to the clicks before it."""
+        """Corrects the mask `before`. Without one, returns the largest plausible answer."""
         answers = self._network.answer(self._features, clicks, before)
         if before is not None:
             return answers.logits[0]

@@ -15,9 +15,9 @@ from pathlib import Path
 from typing import TypeVar
 
 import numpy as np
-from jaxtyping import UInt8
 
 from pipeline.editing.layers import Shot
+from pipeline.editing.things.following.matte import Mask
 from pipeline.editing.things.removal.filling import Filling, Patch
 from pipeline.editing.things.removal.inpainting import grown
 from pipeline.editing.things.removal.patches import Margins, Window
@@ -27,8 +27,6 @@ from pipeline.io.images.pixels import Picture
 from pipeline.progress import track
 
 T = TypeVar("T")
-Mask = UInt8[np.ndarray, "h w"]
-"""0 or 255, of the size of the footage."""
 
 
 @dataclass(frozen=True)

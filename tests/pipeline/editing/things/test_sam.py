@@ -55,7 +55,7 @@ def test_the_network_computes_the_same_as_transformers(monkeypatch: pytest.Monke
 
 def test_a_clicked_ball_is_followed_out_of_the_picture_and_back() -> None:
     frames, masks = zip(*map(ball_at, (90, 50, 10, -100, -100, 290, 270)), strict=True)
-    clicked = Selector(frames[0])([(90.0, 192.0, True)])
+    clicked = Selector(frames[0])(90.0, 192.0)
     outlines = Outlines({0: clicked}, Shot(range(len(frames)), lambda part: frames[part.start : part.stop]))
     assert list(outlines.follow()) == list(range(len(frames)))
     assert min(overlap(outlines.mask(t) > 0, masks[t]) for t in (0, 1, 2, 5, 6)) > 0.9
