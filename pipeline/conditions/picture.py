@@ -36,6 +36,6 @@ class InputVideo(condition.Condition):
         clips = paths.stage(dataset, "clips")
         marked = edit_parts.marked_footage(clips)
         stored = {thing.name: thing.settings for thing in marked.things} if marked else {}
-        if isinstance(source, params.Edit) and source.things != stored:  # or a face that has been added would stay as it is
+        if isinstance(source, params.Edit) and source.things != stored:  # a newly added face would not be blurred
             raise InputError(f"the things of {dataset} have changed since its last run: run `vid2vid run {dataset}` first")
         return as_arrays(edit_parts.all_keys(clips)) | (marked.as_arrays() if marked else {})

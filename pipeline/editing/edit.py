@@ -33,7 +33,7 @@ A place whose colours it would miss by more is paint.
 SAME_PAINT = 12.0
 """In levels. A key of the look shows the paint of another key if it differs from it by less, on average."""
 OVERLAP = 0.2
-"""Paint of which a larger share lies on a thing moves with it."""
+"""If more than this share of a place lies on a thing, the paint moves with that thing."""
 ON_REMOVED = "paint on a removed thing moves with it: paint in a frame in which the thing is elsewhere"
 LIMIT_REACH = 2
 """In pixels. The point of a limit may miss the paint by this much, as in a scaled copy of the footage."""

@@ -17,7 +17,7 @@ LOST = 0.5
 """A layer with a lower coverage has lost its place in that frame."""
 
 ALWAYS = range(-(2**31), 2**31)
-"""The frames of what is not limited to some."""
+"""The range of a layer that is shown in all frames."""
 
 CHUNK = 24
 """Frames that are in memory at once while a shot is read backwards."""

@@ -95,7 +95,7 @@ class _Run:
     def __init__(self, places: Sequence[Place], shot: Shot, *, step: int) -> None:
         keys = [place.t for place in places]
         self.frames = range(min(keys), shot.frames.stop) if step == 1 else range(max(keys), shot.frames.start - 1, -1)
-        """Those that are left."""
+        """The frames that have not been followed yet."""
         self._keys, self._shot = keys, shot
         self._followers = [Follower(place.source, place.mask) for place in places]
         self._records = [[_record(follower)] for follower in self._followers]

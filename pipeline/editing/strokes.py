@@ -27,7 +27,9 @@ def find_strokes(folder: Path, names: Sequence[str], recording: Recording) -> di
     for name in filter(are_strokes, names):
         number = next(reversed(numbers_in(PurePosixPath(name).stem)), -1)
         if number not in numbers or numbers.index(number) in found:
-            raise InputError(f"{folder / name} needs the number of a frame of its own, {numbers[0]} to {numbers[-1]}: rename it")
+            raise InputError(
+                f"{folder / name} needs a frame number from {numbers[0]} to {numbers[-1]} that no other strokes have: rename it"
+            )
         found[numbers.index(number)] = folder / name
     return found
 

@@ -64,7 +64,7 @@ class Remove(_OfThings):
     kind: ClassVar[str] = "remove"
 
     def follow(self, shot: Shot) -> Track:
-        """The thing is a hole in all frames, also in those where it stays: they cannot show what is behind it."""
+        """Frames outside the thing's range count as holes, too, because the thing hides the background there."""
         hole = Hole(
             lambda t: _union(thing.mask(t) for thing in self.things),
             (lambda t: _union(thing.mask(t) for thing in self.others)) if self.others else None,

@@ -42,7 +42,7 @@ class Things:
     followed: Sequence[Followed] = ()
     plates: dict[int, tuple[Picture, Mask]] = field(default_factory=dict)
     found: dict[int, list[str]] = field(default_factory=dict)
-    """What each key has, for people."""
+    """For each key, the phrases that tell the user what was found in it."""
     _coloured: dict[str, list[tuple[Key, Where]]] = field(default_factory=dict)
 
     def layers(self) -> list[Layer]:
@@ -166,7 +166,7 @@ def _same_detail(key: Key, where: Where) -> float:
 
 
 def _usual_brightness(thing: Followed) -> float:
-    """Of what is coloured, in the frame of the first mask that is not empty. It is the same for all frames, so that nothing flickers."""
+    """Returns the median brightness of the coloured area in the first marked frame. One value for all frames avoids flicker."""
     t = next((t for t, mask in thing.thing.masks.items() if mask.any()), None)
     if t is None:
         return 128.0

@@ -21,7 +21,7 @@ NOISE = 24
 MOST_LABELS = 32
 """Labelling tools write a few small numbers or dark colours in place of white."""
 MOST_GREY = 0.3
-"""A picture in which a larger share is neither black nor white is no mask."""
+"""A file is refused if more than this share of its pixels is neither black nor white."""
 
 
 def read_things(folder: Path, files: Sequence[str], settings: Mapping[str, Any], recording: Recording) -> tuple[list[Thing], list[str]]:

@@ -81,7 +81,7 @@ class Page:
         return Response(self._preview.original(self._checked(request.path_params["t"])), media_type="image/jpeg", headers=NOT_CACHED)
 
     def _load(self, _request: Request) -> Response:
-        """The browser asks for it when it has the page, which SAM 2 would delay."""
+        """Starts to load SAM 2. The browser calls this once the page is shown, so that loading does not delay it."""
         self._selection.start()
         return JSONResponse({})
 

@@ -18,7 +18,7 @@ from pipeline.web.edit.selection import Selection
 
 RESULTS = {"result.mov": "ProRes 4444, with alpha", "result.mp4": "H.264", "grade.cube": "the grade, for other programs"}
 SHOWN_LINES = 4
-"""Of a run that has failed."""
+"""The page shows this many of the last lines of a failed run."""
 
 
 def describe(preview: Preview, selection: Selection, run: Run | None) -> dict[str, Any]:
@@ -104,7 +104,7 @@ def _run(run: Run, preview: Preview) -> dict[str, Any]:
 
 
 def _time_left(job: Job) -> str:
-    """It is rounded, and only given when there is enough to go by."""
+    """Returns a rounded estimate, or an empty string during the first tenth of the job."""
     if not job.progress or not 0.1 < job.progress < 1:
         return ""
     seconds = job.seconds * (1 - job.progress) / job.progress
