@@ -5,6 +5,7 @@ from pathlib import Path
 from typing import Any
 
 import torch
+from safetensors.torch import load_file
 from torch import nn
 
 from pipeline.errors import unreadable
@@ -12,8 +13,10 @@ from pipeline.io import outputs
 
 
 def read_weights(path: Path) -> dict[str, Any]:
-    """Reads a state dict."""
+    """Reads a state dict, from a file of torch or of safetensors."""
     with unreadable(f"{path} is not a file with weights"):
+        if path.suffix == ".safetensors":
+            return load_file(path)
         return torch.load(path, map_location="cpu", weights_only=True)
 
 

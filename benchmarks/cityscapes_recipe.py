@@ -1,0 +1,174 @@
+"""Runs the entry `cityscapes` on real pictures, through its three Prefect deployments, and scores the DeepLabV3 that it trains.
+
+CamVid is laid out as Cityscapes: overlapping snippets of 30 frames, of which only the 20th has labels. The last 30 frames are in no
+training snippet. They are the snippet of `val`, and all 30 are scored.
+"""
+
+import argparse
+import re
+import shutil
+import socket
+import subprocess
+import sys
+import time
+from collections.abc import Iterator
+from contextlib import chdir, contextmanager
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any
+
+import cv2
+import numpy as np
+from jaxtyping import UInt8
+from PIL import Image
+from ruamel.yaml import YAML
+
+from benchmarks.measure import print_table
+from flows import environment
+from pipeline import params, paths
+from pipeline.clips.sources.cityscapes import ANNOTATED, SNIPPET, TRAIN, VAL
+from pipeline.extraction import segmentation_model
+from pipeline.extraction.segmenter.iou import confusion, iou, mean_iou
+from pipeline.extraction.segmenter.labelled_frames import labelled_frames
+from pipeline.extraction.segmenter.network import Segmenter
+from pipeline.io import arrays, manifest, palettes
+from pipeline.params.file import load
+
+NAME = "cityscapes"
+WIDTH, HEIGHT = 320, 240
+SNIPPETS = 8
+"""The number of training snippets, and so of labelled training frames."""
+
+LABEL_IDS = np.array([23, 11, 17, 7, 8, 21, 20, 13, 26, 24, 25, 0], np.uint8)
+"""Id in CamVid -> label id in Cityscapes."""
+
+FEWER_STEPS, FEWER_CHANNELS = 600, 8
+"""The steps and widths of vid2vid in the catalog are divided by these."""
+
+Labels = UInt8[np.ndarray, "t h w"]
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(prog="python -m benchmarks.cityscapes_recipe", description=__doc__)
+    parser.add_argument("camvid", type=Path, help="folder with images/ and labels/: successive frames of CamVid, with the ids 0 to 11")
+    parser.add_argument("project", type=Path, help="new folder for the project")
+    parser.add_argument("--raft", default="princeton-raft_small-things", help="name or absolute path of the weights of RAFT-small")
+    parser.add_argument("--steps", type=int, default=440, help="of DeepLabV3; the default takes half an hour on 2 cores")
+    asked = parser.parse_args()
+    camvid = asked.camvid.resolve()
+    asked.project.mkdir(parents=True)
+    with chdir(asked.project):
+        lay_out(camvid, Path("raw"))
+        subprocess.run([sys.executable, "-m", "pipeline", "new", "raw", "--like", NAME, "--name", NAME], check=True)
+        make_small(asked.raft, asked.steps)
+        with prefect_server() as api_url:
+            starts = [(start, flow) for start in ("first", "second") for flow in ("preprocess", "train", "evaluate")]
+            print_table(["deployment", "start", "time", "result"], ([flow, start, *run(flow, api_url)] for start, flow in starts))
+        print_scores(camvid)
+        print(f"The report is {asked.project / paths.stage(NAME, 'report') / 'index.html'}")
+
+
+def lay_out(camvid: Path, raw: Path) -> None:
+    """Writes the folders of Cityscapes. Each snippet is a sequence of its own, because they overlap."""
+    images = sorted((camvid / "images").glob("*.png"))
+    held_out = len(images) - SNIPPET
+    starts = [(TRAIN, start) for start in np.linspace(0, held_out - SNIPPET, SNIPPETS, dtype=int)] + [(VAL, held_out)]
+    for number, (part, start) in enumerate(starts):
+        frames, labels = raw / part / "cambridge", raw / "gtFine" / Path(part).name / "cambridge"
+        frames.mkdir(parents=True, exist_ok=True)
+        labels.mkdir(parents=True, exist_ok=True)
+        for t, image in enumerate(images[start : start + SNIPPET]):
+            shutil.copyfile(image, frames / f"cambridge_{number:06d}_{t:06d}_leftImg8bit.png")
+        label = read_label(camvid / "labels" / images[start + ANNOTATED].name)
+        Image.fromarray(label).save(labels / f"cambridge_{number:06d}_{ANNOTATED:06d}_gtFine_labelIds.png")
+
+
+def read_label(path: Path) -> UInt8[np.ndarray, "h w"]:
+    return LABEL_IDS[np.asarray(Image.open(path))]
+
+
+def make_small(raft: str, steps: int) -> None:
+    """Changes the entry in params.yaml: smaller sizes, and the replacements of docs/guide/paper.md."""
+    yaml = YAML()
+    settings = yaml.load(paths.PARAMS)
+    entry: dict[str, Any] = settings["datasets"][NAME]
+    entry["clips"].update(width=WIDTH, height=HEIGHT)
+    entry["segmentation_model"].update(
+        architecture="deeplabv3_resnet50", backbone_weights="resnet50.a1_in1k", crop=[193, 193], steps=steps, save_every=50
+    )
+    entry["instances"] = {"backend": "components"}
+    entry["optical_flow"] = {"backend": "ptlflow", "options": {"model": "raft_small", "weights": raft}, "strides": [1, 3]}
+    train = entry["train"]
+    train.update(vgg_weights=None, precision="float32", checkpointing=False, log_every=10, preview_every=50)
+    train["video_discriminator"]["strides"] = [1, 3]
+    for network in ("generator", "image_discriminator", "video_discriminator"):
+        train[network]["width"] //= FEWER_CHANNELS
+    for phase in (*train["earlier_phases"], train):
+        phase["steps"] //= FEWER_STEPS
+        phase["double_every"] //= FEWER_STEPS
+    yaml.dump(settings, paths.PARAMS)
+
+
+@contextmanager
+def prefect_server() -> Iterator[str]:
+    """Runs `vid2vid server` on a free port, and yields the address of its API."""
+    with socket.socket() as probe:
+        probe.bind(("127.0.0.1", 0))
+        port = probe.getsockname()[1]
+    log = Path("server.log")
+    with log.open("w") as file, subprocess.Popen([sys.executable, "-m", "pipeline", "server", "--port", str(port)], stdout=file) as server:
+        try:
+            while "Ready" not in log.read_text():
+                if server.poll() is not None:
+                    sys.exit("error: the Prefect server did not start")
+                time.sleep(1)
+            yield f"http://127.0.0.1:{port}/api"
+        finally:
+            server.terminate()
+
+
+def run(flow: str, api_url: str) -> list[str]:
+    """Starts a deployment and waits for it. Returns its time, and how many stages ran."""
+    start = time.monotonic()
+    command = [sys.executable, "-m", "prefect", "deployment", "run", f"{flow}/{NAME}", "--watch"]
+    variables = environment.variables(**{environment.API_URL: api_url}, COLUMNS="200")
+    printed = []
+    with subprocess.Popen(command, env=variables, stdout=subprocess.PIPE, text=True) as process:
+        for line in process.stdout or ():
+            print(line, end="", file=sys.stderr)
+            printed.append(line)
+    if process.returncode:
+        sys.exit(f"error: {flow}/{NAME} failed")
+    return [f"{time.monotonic() - start:.0f} s", "".join(re.findall(r"\d+ stages ran, \d+ were up to date", "".join(printed))[-1:])]
+
+
+def print_scores(camvid: Path) -> None:
+    """Compares the labels of the held-out frames with the true ones. All methods get the same labelled frames."""
+    palette, clips = palettes.load(NAME), paths.stage(NAME, "clips")
+    held_out = manifest.clips(clips, "test")[0]["clip"]
+    labels = [read_label(path) for path in sorted((camvid / "labels").glob("*.png"))[-SNIPPET:]]
+    truth = palette.learned_labels(np.stack([cv2.resize(one, (WIDTH, HEIGHT), interpolation=cv2.INTER_NEAREST_EXACT) for one in labels]))
+    rgb = arrays.reading(clips / held_out / "frames.zip")["rgb"]
+    default = load(paths.PARAMS).shared(params.SegmentationModel).model_copy(update={"label_every": 1})
+    predicted = {
+        "DeepLabV3": arrays.reading(paths.stage(NAME, "segmentation") / held_out / "segmentation.zip")["label"][:],
+        f"{default.architecture} (default of params.yaml)": labels_of(default, clips, rgb),
+        "dinov2 (default of `vid2vid new`)": labels_of(default.model_copy(update={"architecture": "dinov2"}), clips, rgb),
+        "copy of the nearest label": np.broadcast_to(labelled_frames(clips, "train")[-1].label(), truth.shape),
+    }
+    classes = [id_ for id_ in palette.learned if (truth == id_).any()]
+    counts = {name: confusion(truth, found, palette.num_labels) for name, found in predicted.items()}
+    rows = ([name, f"{mean_iou(one):.3f}", *(f"{value:.2f}" for value in iou(one)[classes])] for name, one in counts.items())
+    print_table(["labels", "mIoU", *(palette.names()[id_] for id_ in classes)], rows)
+
+
+def labels_of(p: params.SegmentationModel, clips: Path, rgb: arrays.ArrayView) -> Labels:
+    """Trains another segmentation model, and returns its labels for the frames."""
+    with TemporaryDirectory() as folder:
+        segmentation_model.run(clips, None, Path(folder), Path(folder), p, NAME, "cpu")
+        segmenter = Segmenter.load(Path(folder) / "network.safetensors", "cpu")
+    return np.concatenate([segmenter.predict(frame[None]) for frame in rgb])
+
+
+if __name__ == "__main__":
+    main()
