@@ -37,7 +37,7 @@ def show_page(stage: str, dataset: str) -> None:
     """Links to the page on the reports server, or to the file if there is no such server."""
     page = paths.stage(dataset, stage) / "index.html"
     server = os.environ.get(environment.REPORTS_URL)
-    link = f"{server.rstrip('/')}/{page.relative_to(paths.REPORTS).as_posix()}" if server else page.resolve().as_uri()
+    link = f"{server.rstrip('/')}/{page.relative_to(paths.REPORTS).as_posix()}" if server else page.absolute().as_uri()
     create_link_artifact(link=link, link_text=f"{PAGES[stage]}: {dataset}", key=_key(stage, dataset))
 
 

@@ -72,11 +72,13 @@ def run_up_to(targets: list[str], dataset: str) -> State[Any]:
         stages: dict[str, set[str]] = {}
         for target in targets:
             stages |= dvc_commands.upstream_stages(f"{target}@{dataset}")
-        for name in sorted({stage.split("@")[1] for stage in stages}):  # the segmentation model may come from another data set
+        datasets = sorted({stage.split("@")[1] for stage in stages})  # the segmentation model may come from another data set
+        for name in datasets:
             get_run_logger().info("%s: %d raw files", name, len(store_admin.scan(name)))
+        options = dvc_commands.options_to_heal(datasets)
     except InputError as error:
         return Failed(message=str(error))
-    states = _run_all(stages)
+    states = _run_all(stages, options)
     rows = [_row(stage, state) for stage, state in states.items()]
     show_table(targets[0], dataset, "stages", rows=rows, description=f"Stages up to {targets[0]}@{dataset}")
     for stage in PAGES:
@@ -95,13 +97,13 @@ def _end_at_once(*_: object) -> None:
     os._exit(0)
 
 
-def _run_all(stages: dict[str, set[str]]) -> dict[str, State[Any]]:
+def _run_all(stages: dict[str, set[str]], options: list[str]) -> dict[str, State[Any]]:
     """Runs each stage as a task, after the stages that it depends on: `stages` maps to these. Returns the final state of each."""
     signal.signal(signal.SIGTERM, _end_at_once)
     futures: dict[str, PrefectFuture[Any]] = {}
     for stage in TopologicalSorter(stages).static_order():
         upstream = [futures[name] for name in stages[stage]]
-        futures[stage] = repro.submit(stage=stage, wait_for=upstream, return_state=False)
+        futures[stage] = repro.submit(stage=stage, options=options, wait_for=upstream, return_state=False)
     for future in futures.values():
         future.wait()
     return {stage: future.state for stage, future in futures.items()}
@@ -115,9 +117,9 @@ def _run_all(stages: dict[str, set[str]]) -> dict[str, State[Any]]:
     cache_policy=NO_CACHE,
     persist_result=False,
 )
-def repro(stage: str) -> State[Repro]:
+def repro(stage: str, options: list[str]) -> State[Repro]:
     """Runs `dvc repro` for one stage."""
-    done = dvc_commands.repro(stage, parent_flow_run=str(flow_run.id), log=get_run_logger().info)
+    done = dvc_commands.repro(stage, parent_flow_run=str(flow_run.id), log=get_run_logger().info, options=options)
     if done.result in ("ran", "unchanged"):
         return Completed(message=done.result, data=done)
     return Failed(name=BUSY if done.result == "busy" else "Failed", message=done.error(), data=done)

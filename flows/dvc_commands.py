@@ -4,13 +4,14 @@ import fcntl
 import re
 import subprocess
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
 
 from flows import environment
 from pipeline import paths
+from pipeline.engine import store_admin
 from pipeline.errors import InputError, one_line
 
 DVC = [sys.executable, "-m", "dvc"]
@@ -73,6 +74,12 @@ def _has_locks(path: Path) -> bool:
     return True
 
 
+def options_to_heal(datasets: Iterable[str]) -> list[str]:
+    """Marks incomplete outputs as out of date. Returns the options with which `dvc repro` then computes them again."""
+    marked = [dataset for dataset in datasets if store_admin.mark_incomplete(dataset)]
+    return ["--no-run-cache"] if marked else []
+
+
 def upstream_stages(target: str) -> dict[str, set[str]]:
     """The target (STAGE@DATASET) and all stages that it depends on. Each maps to the stages whose outputs it reads."""
     done = subprocess.run([*DVC, "dag", "--dot", target], env=environment.variables(), capture_output=True, text=True)
@@ -85,14 +92,14 @@ def upstream_stages(target: str) -> dict[str, set[str]]:
     return upstream
 
 
-def repro(stage: str, *, parent_flow_run: str, log: Callable[[str], None]) -> Repro:
+def repro(stage: str, *, parent_flow_run: str, log: Callable[[str], None], options: Sequence[str] = ()) -> Repro:
     """Runs one stage if it is out of date. The stages that it depends on must be up to date.
 
     The stage's own flow run is shown below `parent_flow_run`. `log` gets each line that DVC and the stage print.
     """
     lines: list[str] = []
     with subprocess.Popen(
-        [*DVC, *REPRO, "--single-item", stage],
+        [*DVC, *REPRO, *options, "--single-item", stage],
         env=environment.variables(**{environment.PARENT_FLOW_RUN: parent_flow_run}),
         stdin=subprocess.DEVNULL,
         stdout=subprocess.PIPE,

@@ -48,13 +48,13 @@ def find_or_add(footage: str) -> str:
     datasets = load(paths.PARAMS).datasets() if paths.PARAMS.exists() else []
     if footage in datasets:
         return footage
-    path = Path(footage).expanduser().resolve()
+    path = paths.as_setting(Path(footage))
     if not path.exists():
         raise InputError(f"{footage} is neither a video nor a data set of this project{did_you_mean(footage, datasets)}")
     for name in datasets:
         with suppress(InputError):  # an error in another data set does not matter
             source = load(paths.PARAMS).entry(name).source
-            if isinstance(source, params.Edit) and source.keys and Path(source.path).expanduser().resolve() == path:
+            if isinstance(source, params.Edit) and source.keys and paths.raw(source.path).resolve() == path.resolve():
                 return name
     new_edit.open_footage(path)  # before a project is made for it
     create_if_missing()

@@ -35,7 +35,9 @@ def is_news(record: logging.LogRecord) -> bool:
 
 def skip_unused_stages() -> None:
     """Lets this process write the empty outputs of unused stages. A data set has up to nine, and starting each takes half a second."""
-    run_command = dvc.stage.run.cmd_run
+    run_command = getattr(dvc.stage.run, "cmd_run", None)
+    if run_command is None:  # DVC promises nothing about this function. Without it, the stages only take longer.
+        return
 
     def run_unless_unused(stage: Any, dry: bool = False, **options: Any) -> None:
         command = STAGE_COMMAND.fullmatch(str(stage.cmd))

@@ -30,12 +30,13 @@ def run(dataset: str, stage: str = "report", path: Path | None = None) -> int:
     labelled_by = load(paths.PARAMS).entry(dataset).segmentation.weights_from  # has the segmentation model
     for name in {dataset, labelled_by}:
         store_admin.scan(name)
+    options = [*_force_after_edits(), *dvc_commands.options_to_heal({dataset, labelled_by})]
     file = ""
     if stage in ("methods", "tables"):  # they compare methods, which a plain `dvc repro` should not do, so they have their own file
         file = f"{paths.TABLES_DVC_YAML}:"
         if not paths.TABLES_DVC_YAML.exists():
             write_stages(paths.TABLES_DVC_YAML)
-    command = [*dvc_commands.QUIET_DVC, *dvc_commands.REPRO, *_force_after_edits(), f"{file}{stage}@{dataset}"]  # the stages still print
+    command = [*dvc_commands.QUIET_DVC, *dvc_commands.REPRO, *options, f"{file}{stage}@{dataset}"]  # the stages still print
     sys.stdout.flush()  # before they do
     dvc_commands.allow_drives_without_locks()
     status = run_to_end(command)
@@ -47,7 +48,7 @@ def run(dataset: str, stage: str = "report", path: Path | None = None) -> int:
             print("\nPlease check:", *warnings.read_text(encoding="utf-8").splitlines(), sep="\n  ")
         if result := next(filter(Path.is_file, map(page.with_name, ("result.mov", "result.mp4"))), None):
             print(f"\nThe result is {result}", end="")
-        print(f"\nOpen this page in a browser: {page.resolve().as_uri()}")
+        print(f"\nOpen this page in a browser: {page.absolute().as_uri()}")
     return status
 
 

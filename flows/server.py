@@ -80,7 +80,8 @@ def _prefect_server(port: int, host: str, home: Path) -> Iterator[None]:
 
 def _reports() -> Starlette:
     """Serves reports/. Starlette supports range requests, which browsers need to seek in videos; http.server does not."""
-    files = StaticFiles(directory=paths.REPORTS, html=True, check_dir=False)  # there may be no reports yet
+    # There may be no reports yet, and their files may be links into DVC's cache.
+    files = StaticFiles(directory=paths.REPORTS, html=True, check_dir=False, follow_symlink=True)
     return Starlette(routes=[Route("/", _list_of_reports), Mount("/", files)])
 
 

@@ -9,7 +9,7 @@ import ast
 import csv
 import hashlib
 import json
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import asdict, dataclass
 from functools import cache
@@ -41,7 +41,22 @@ COMPUTING |= {"scenedetect": "scenedetect-headless", "transformers": "transforme
 
 def key_of(parts: dict[str, Any]) -> str:
     """Returns the sha256 of the parts as JSON."""
-    return hashlib.sha256(json.dumps(parts, sort_keys=True, separators=(",", ":")).encode()).hexdigest()
+    return hashlib.sha256(_as_json(parts)).hexdigest()
+
+
+def keys_with(parts: dict[str, Any], name: str, numbers: Iterable[int]) -> Iterator[str]:
+    """Yields `key_of({**parts, name: number})` for each number. What stands before the number is hashed only once."""
+    marker = "\0number"
+    before, _, after = _as_json({**parts, name: marker}).rpartition(_as_json(marker))
+    start = hashlib.sha256(before)
+    for number in numbers:
+        whole = start.copy()
+        whole.update(b"%d%s" % (number, after))
+        yield whole.hexdigest()
+
+
+def _as_json(value: Any) -> bytes:
+    return json.dumps(value, sort_keys=True, separators=(",", ":")).encode()
 
 
 def file_sha256(path: Path) -> str:

@@ -8,7 +8,7 @@ data/<dataset>.keys/                  frames that somebody has edited (in git)
 data/<dataset>.things/<name>/         masks of a thing (in git)
 data/<dataset>/<stage>/manifest.csv   results of a stage, with their keys in the store
 data/<dataset>/<stage>/<clip>/        files of a clip, hard links to the store
-reports/<dataset>/index.html          report; also <dataset>.quality and <dataset>.tables
+reports/<dataset>/index.html          report; also <dataset>.quality, <dataset>.backends and <dataset>.tables
 runs/<id>/                            tracebacks, and TensorBoard curves of trainings
 .store/                               finished results (pipeline/io/store.py)
 ~/.cache/vid2vid/weights/             downloaded weights (pipeline/weights/__init__.py)
@@ -46,6 +46,23 @@ def here_or_included(name: str | Path) -> Path:
 def store() -> Path:
     """`dvc exp run --temp` runs in a copy of the project. DVC_ROOT is the original project, so both share a store."""
     return Path(os.environ.get("V2V_STORE") or Path(os.environ.get("DVC_ROOT", ".")) / ".store").resolve()
+
+
+def raw(setting: str) -> Path:
+    """Returns the file or folder that a setting names. The copy of `dvc exp run --temp` lacks raw files, so it uses the project's."""
+    path = Path(setting).expanduser()
+    return path if path.exists() or "DVC_ROOT" not in os.environ else Path(os.environ["DVC_ROOT"]) / path
+
+
+def as_setting(path: Path) -> Path:
+    """Returns a path as params.yaml should have it: relative inside the project, so that it holds in a clone, and else absolute.
+
+    A file keeps its name. It may be a link into a cache, where it has another.
+    """
+    path = path.expanduser()
+    real = path.resolve() if path.is_dir() else path.parent.resolve() / path.name
+    as_typed = [] if ".." in path.parts else [path.absolute()]  # a link in the project may lead to another disk
+    return next((one.relative_to(Path.cwd()) for one in (*as_typed, real) if Path.cwd() in one.parents), real)
 
 
 def weights() -> Path:
@@ -92,6 +109,11 @@ def stage(dataset: str, name: str) -> Path:
     """The output folder of a stage. Web pages are in reports/, everything else in data/."""
     pages = {"report": dataset, "quality_page": f"{dataset}.quality", "tables": f"{dataset}.tables"}
     return REPORTS / pages[name] if name in pages else DATA / dataset / name
+
+
+def backends_page(dataset: str) -> Path:
+    """The folder that `vid2vid check --backends` writes."""
+    return REPORTS / f"{dataset}.backends"
 
 
 def manifest(stage_folder: Path) -> Path:

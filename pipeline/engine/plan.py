@@ -2,12 +2,13 @@
 
 The key of a result is a hash of its inputs, settings and weights, and of the version of the stage, which rises when a release changes
 its results. If the stage uses torch, the device and the number of threads count, too; if somebody has edited its code, the code does.
-Finished results of another device are kept, because `vid2vid new` sets the device for all data sets.
+Finished results of another device or number of threads are kept, because these are settings of the machine, not of a data set.
 """
 
 import sys
 from collections.abc import Callable, Collection
 from dataclasses import dataclass
+from functools import cache, partial
 from pathlib import Path
 from typing import Any
 
@@ -15,15 +16,16 @@ from pipeline import fingerprint, params, paths, weights
 from pipeline.clips import raw_files
 from pipeline.clips.sources import items_of
 from pipeline.conditions.maps import Maps
-from pipeline.engine import check_data, preflight
+from pipeline.engine import preflight, store_admin
 from pipeline.engine.first_release import version_in_key
 from pipeline.engine.stages import MAPS, STAGES, Stage
 from pipeline.errors import InputError
 from pipeline.extraction import backends
-from pipeline.fingerprint import key_of
+from pipeline.fingerprint import key_of, keys_with
 from pipeline.io import manifest
 from pipeline.io.store import Store
 from pipeline.params.file import Params
+from pipeline.params.section import MOST_THREADS
 
 
 @dataclass(frozen=True)
@@ -42,6 +44,9 @@ class Job:
     """Versions of the libraries that the stage computes with."""
     device: str
     threads: int
+
+    def is_stored(self) -> bool:
+        return self.store.has(self.key, self.stage.files)
 
 
 MakeJob = Callable[[str, dict[str, Any], dict[str, Any]], Job]
@@ -88,8 +93,8 @@ def _plan_items(stage: Stage, dataset: str, all_params: Params, store: Store) ->
     path = params.raw_path(source)
     files = raw_files.read(paths.files_table(dataset)) if path else {}
     items = items_of(source, sorted(files))
-    check_data.check_items(items, dataset, all_params)
-    if warning := check_data.missing_split(items, dataset):
+    preflight.check_items(items, dataset, all_params)
+    if warning := preflight.missing_split(items, dataset):
         print(warning, file=sys.stderr, flush=True)
     make_job = job_maker(stage, dataset, all_params, store)
     jobs = []
@@ -144,7 +149,8 @@ def job_maker(stage: Stage, dataset: str, all_params: Params, store: Store) -> M
         version_in_key(stage.name, chosen[0].split(".")[-1] if chosen else "", number)
         for number in (stage.version, all_params.version(stage.name, stage.version))
     )
-    threads = machine.threads if stage.per == "dataset" or follows_things else 1
+    uses_threads = stage.per == "dataset" or follows_things
+    threads = machine.threads if uses_threads else 1
     uses_torch = "torch" in installed.get("libraries", libraries)
     shared = {
         "format": paths.VERSION,
@@ -161,15 +167,15 @@ def job_maker(stage: Stage, dataset: str, all_params: Params, store: Store) -> M
     }
 
     other_device = {"device": "cpu" if machine.device == "cuda" else "cuda"} if uses_torch else {}
-
+    choose_key = _key_chooser(stage, dataset, store, other_threads=uses_torch and uses_threads)
     root = raw_files.root(params.raw_path(entry.source) or Path()).resolve()
 
     def make_job(name: str, inputs: dict[str, Any], arguments: dict[str, Any]) -> Job:
         # Until `vid2vid update`, a project keeps results of an older version. It also keeps those of the other device. If none of the four
         # possible results is there, the installed version computes a new one on this device.
         versions = (of_project, installed, {**of_project, **other_device}, {**installed, **other_device})
-        keys = [key_of({**shared, **version, "inputs": inputs}) for version in versions]
-        key = next(filter(store.has, keys), keys[1])
+        candidates = [{**shared, **version, "inputs": inputs} for version in versions]
+        key = choose_key(candidates) or key_of(candidates[1])
         offered = {
             **arguments,
             **sections,
@@ -186,6 +192,27 @@ def job_maker(stage: Stage, dataset: str, all_params: Params, store: Store) -> M
         return Job(stage, name, key, store, arguments, libraries, machine.device, threads)
 
     return make_job
+
+
+def _key_chooser(stage: Stage, dataset: str, store: Store, *, other_threads: bool) -> Callable[[list[dict[str, Any]]], str | None]:
+    """Returns a function that takes the parts of several keys, and returns the first key whose result is stored.
+
+    With `other_threads`, it then tries all other numbers of threads. Of these results, it prefers the one that is in use.
+    """
+    is_stored = partial(store.has, needed=stage.files)
+    all_stored = cache(lambda: set(store.keys()))
+
+    def choose(candidates: list[dict[str, Any]]) -> str | None:
+        key = next(filter(is_stored, map(key_of, candidates)), None)
+        if key or not other_threads:
+            return key
+        keys = (key for parts in candidates for key in keys_with(parts, "threads", range(1, MOST_THREADS + 1)))
+        found = [key for key in keys if key in all_stored() and is_stored(key)]
+        folder = paths.stage(dataset, stage.name)
+        in_use = store_admin.keys_in(folder) if len(found) > 1 and paths.manifest(folder).is_file() else []
+        return max(found, key=lambda key: key in in_use, default=None)
+
+    return choose
 
 
 def _sections(stage: Stage, entry: params.Entry) -> dict[str, params.Section]:

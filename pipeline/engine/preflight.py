@@ -3,12 +3,13 @@
 Checks that need only the settings are in pipeline/params/entry.py.
 """
 
+from collections import Counter
 from collections.abc import Iterator
 from typing import Any
 
 from pipeline import launch, params, paths, weights
 from pipeline.clips import raw_files
-from pipeline.clips.sources import items_of
+from pipeline.clips.sources import Item, items_of
 from pipeline.engine.stages import STAGES, Stage, has_own_model
 from pipeline.errors import InputError
 from pipeline.extraction import backends
@@ -33,9 +34,9 @@ def check(stage: Stage, dataset: str, all_params: Params) -> None:
         require_ability(entry.task, "tables", dataset)
     ahead = STAGES.keys() - upstream(stage)  # the others have run already
     used = {cls for name in ahead for cls in STAGES[name].sections().values()}
-    missing = [line for name, cls in params.SECTIONS.items() if cls in used for line in _missing(dataset, entry, name)]
-    if missing:
-        raise InputError("\n  ".join([f"{dataset} still needs:", *dict.fromkeys(missing)]))
+    lines = [line for name, cls in params.SECTIONS.items() if cls in used for line in missing(dataset, entry, name)]
+    if lines:
+        raise InputError("\n  ".join([f"{dataset} still needs:", *dict.fromkeys(lines)]))
     if not stage.reads():  # at the start of a run, so that a missing connection does not stop a later stage
         if entry.task == "maps" and entry.clips.width * entry.clips.height > GPU_PIXELS and all_params.machine.device == "cpu":
             notice(f"the frames of {dataset} need a GPU, but machine.device in {paths.PARAMS} is cpu: set it to cuda")
@@ -112,7 +113,7 @@ def _check_machine(machine: params.Machine, entry: params.Entry, where: str) -> 
         raise InputError(f"{where}.train.precision: float16 needs a GPU, but machine.device is cpu: use bfloat16")
 
 
-def _missing(dataset: str, entry: params.Entry, name: str) -> Iterator[str]:
+def missing(dataset: str, entry: params.Entry, name: str) -> Iterator[str]:
     """Yields the files, libraries and weights that are missing for one section."""
     section = getattr(entry, name)
     if isinstance(section, params.Clips):
@@ -146,3 +147,24 @@ def weights_in(name: str, values: dict[str, Any]) -> Iterator[tuple[str, str]]:
             yield from weights_in(f"{name}.{key}", value)
         elif key.endswith("weights") and isinstance(value, str):
             yield f"{name}.{key}", value
+
+
+def check_items(items: list[Item], dataset: str, all_params: Params) -> None:
+    """Raises InputError if two sequences have the same name, or if instance images are needed but missing."""
+    where = f"{paths.PARAMS}: datasets.{dataset}"
+    name, count = Counter(item.name for item in items).most_common(1)[0] if items else ("", 0)
+    if count > 1:
+        raise InputError(f"{where}.source: {count} sequences would be called {name}: rename their files or folders")
+    without_instances = [item.name for item in items if item.files and not item.problem and not item.truth.get("instance")]
+    if without_instances and all_params.entry(dataset).instances.backend == "given":
+        raise InputError(f"{where}.instances.backend is given, but {without_instances[0]} has no instance images: use components")
+
+
+def missing_split(items: list[Item], dataset: str) -> str | None:
+    """Returns a warning if there are no sequences for training, or none for testing."""
+    for split, test_frames in {"training": "all", "testing": 0}.items():
+        # A sequence with a problem may be for either split.
+        if items and all(item.parameters.get("test_frames") == test_frames and not item.problem for item in items):
+            problem = f"{dataset} has no sequence for {split}, so the stage dataset will fail"
+            return f"warning: {problem}: change the split in datasets.{dataset}.source, or add sequences"
+    return None

@@ -16,6 +16,7 @@ from pipeline import launch, paths, progress
 from pipeline.clips import clip_table
 from pipeline.engine.plan import Job, plan
 from pipeline.engine.stages import STAGES, Stage, skip_if_unused
+from pipeline.engine.store_admin import require_complete
 from pipeline.engine.worker import Outcome, call, compute, compute_in_workers
 from pipeline.errors import InputError, storage_problem
 from pipeline.fingerprint import key_of
@@ -61,9 +62,11 @@ def run(stage_name: str, dataset: str, map_jobs: MapJobs | None = None) -> Summa
         start, all_params = time.monotonic(), load(paths.PARAMS)
         machine = all_params.machine
         jobs = plan(stage, dataset, all_params, store)
-        missing = [job for job in jobs if not store.has(job.key)]
+        missing = [job for job in jobs if not job.is_stored()]
         planned = store.root / "planned" / f"{stage_name}@{dataset}"
-        if missing:  # if the stage fails, `store prune` must keep what is finished
+        if missing:
+            require_complete(stage.reads(), dataset)
+            # If the stage fails, `store prune` must keep what is finished.
             manifest.write(planned, [{"clip": job.name, "key": job.key} for job in jobs])
         if machine.device == "cuda" and machine.task_runner == "local" and any("torch" in job.libraries for job in missing):
             launch.require_gpus(launch.this_process().local_world_size)
@@ -107,7 +110,7 @@ def take_part(stage_name: str, dataset: str) -> None:
     """Called in all processes of torchrun except the first. Trains together with the first, which calls `run` and saves the result."""
     store = Store(paths.store())
     for job in plan(STAGES[stage_name], dataset, load(paths.PARAMS), store):
-        if not store.has(job.key):
+        if not job.is_stored():
             with TemporaryDirectory() as out:
                 call(job, Path(out))
 

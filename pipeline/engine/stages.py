@@ -35,6 +35,10 @@ from pipeline.params.file import Params, load
 MAPS = ("segmentation", "instances", "edges", "pose")
 """The stages that make what a generator turns into frames. Many functions take their folders together, as Maps."""
 
+PAGE = ("index.html",)
+VIDEO_MODEL = ("losses.csv", "networks/generator.json", "networks/generator.safetensors")
+IMAGE_MODEL = ("losses.csv", "networks/image_generator.json", "networks/image_generator.safetensors")
+
 
 @dataclass(frozen=True)
 class Stage:
@@ -51,6 +55,8 @@ class Stage:
     """The clips that the result depends on, if the stage works on the whole data set. `labelled`: all of `train` if none has labels."""
     distributed: bool = False
     """Whether torchrun can compute one call in several processes, one per GPU."""
+    files: tuple[str, ...] = ()
+    """Files without which a result is incomplete, if it has several."""
 
     @property
     def folders(self) -> bool:
@@ -107,15 +113,15 @@ STAGES = {
         Stage("pose", "pipeline.extraction.pose:run_clip", per="clip"),
         Stage("edges", "pipeline.extraction.edges:run_clip", per="clip"),
         Stage("quality", "pipeline.dataset.quality:run_clip", per="clip"),
-        Stage("quality_page", "pipeline.report.quality_page:run", per="dataset"),
+        Stage("quality_page", "pipeline.report.quality_page:run", per="dataset", files=PAGE),
         Stage("dataset", "pipeline.dataset.dataset:run_split", per="split"),
-        Stage("train", "pipeline.training.stage:run", per="dataset", uses="train", distributed=True),
-        Stage("train_image_generator", "pipeline.training.stage:run", per="dataset", uses="train", distributed=True),
-        Stage("synthesize", "pipeline.synthesis.synthesize:run_clip", per="clip", only_test=True),
+        Stage("train", "pipeline.training.stage:run", per="dataset", uses="train", distributed=True, files=VIDEO_MODEL),
+        Stage("train_image_generator", "pipeline.training.stage:run", per="dataset", uses="train", distributed=True, files=IMAGE_MODEL),
+        Stage("synthesize", "pipeline.synthesis.synthesize:run_clip", per="clip", only_test=True, files=("frames.zip",)),
         Stage("evaluate", "pipeline.evaluation.evaluate:run", per="dataset", version=3),
-        Stage("report", "pipeline.report.report:run", per="dataset", version=2),
+        Stage("report", "pipeline.report.report:run", per="dataset", version=2, files=PAGE),
         Stage("methods", "pipeline.tables.methods:run", per="method"),
-        Stage("tables", "pipeline.tables.tables:run", per="dataset", version=3),
+        Stage("tables", "pipeline.tables.tables:run", per="dataset", version=3, files=PAGE),
     )
 }
 

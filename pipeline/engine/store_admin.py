@@ -1,17 +1,21 @@
-"""The commands `vid2vid store` and `scan`."""
+"""Keeps the store and the output folders in step. Has the commands `vid2vid store` and `scan`."""
 
 import shutil
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
 from pipeline import params, paths
 from pipeline.clips import raw_files
-from pipeline.engine.stages import STAGES
+from pipeline.engine.stages import STAGES, Stage
 from pipeline.errors import InputError
 from pipeline.io import manifest
+from pipeline.io.folders import is_hidden
 from pipeline.io.outputs import link_or_copy
-from pipeline.io.store import ALL_RESULTS, Store
+from pipeline.io.store import ALL_RESULTS, Store, files_in, is_complete
+from pipeline.params import yaml_file
 from pipeline.params.file import load
+from pipeline.progress import notice, track
 
 
 def scan(dataset: str) -> list[dict[str, Any]]:
@@ -68,21 +72,66 @@ def keys_in(stage_folder: Path) -> list[str]:
     return [key for key in keys if key]
 
 
+def incomplete(dataset: str, stages: Iterable[str] = STAGES) -> list[Path]:
+    """Returns the output folders whose manifest lists a result that is not there, or not all of it."""
+
+    def has_all(stage: Stage) -> bool:
+        return all(is_complete(folder, stage.files) for folder in _results(stage, dataset).values())
+
+    return [paths.stage(dataset, name) for name in stages if not has_all(STAGES[name])]
+
+
+def require_complete(stages: Iterable[str], dataset: str) -> None:
+    if folders := incomplete(dataset, stages):
+        raise InputError(f"{folders[0]} is incomplete: get it with `dvc pull`, or compute it again with `vid2vid run {dataset}`")
+
+
+def mark_incomplete(dataset: str) -> bool:
+    """Removes the manifests of incomplete outputs, so that DVC runs their stages. Returns whether there were any.
+
+    DVC may have recorded such an output as finished. Then it must not restore it from its run cache.
+    """
+    folders = incomplete(dataset)
+    for folder in folders:
+        notice(f"{folder} is incomplete, so its stage runs again")
+        paths.manifest(folder).unlink()
+    return bool(folders)
+
+
+def _results(stage: Stage, dataset: str) -> dict[str, Path]:
+    """Returns the folder of each result in the output of a stage, by its key. The results of splits have no folders."""
+    folder = paths.stage(dataset, stage.name)
+    rows = manifest.read(folder) if stage.per != "split" and paths.manifest(folder).is_file() else []
+    return {row["key"]: folder if stage.per == "dataset" else folder / row["clip"] for row in rows}
+
+
 def _adopt_outputs(dataset: str) -> None:
-    """Adds results from `dvc pull` to the store, so that they are not computed again."""
+    """Adds complete results from `dvc pull` to the store, so that they are not computed again."""
     store = Store(paths.store())
     with store.locked(ALL_RESULTS, shared=True):
-        for stage in STAGES.values():
-            folder = paths.stage(dataset, stage.name)
-            # Results of items and splits share a folder, so it is unknown which files belong to which key.
-            if (stage.folders or stage.per == "dataset") and paths.manifest(folder).is_file():
-                for row in manifest.read(folder):
-                    _adopt(store, row["key"], folder / row["clip"] if stage.folders else folder)
+        store.replace_links()
+        for stage in (stage for stage in STAGES.values() if stage.per != "item"):  # the store has all clips of an item under one key
+            new = {key: folder for key, folder in _results(stage, dataset).items() if not store.has(key, stage.files)}
+            if new and _is_as_recorded(f"{stage.name}@{dataset}"):
+                for key, folder in track(new.items(), f"storing {stage.name}@{dataset}" * stage.folders, len(new)):
+                    _adopt(store, key, folder, stage.files)
 
 
-def _adopt(store: Store, key: str, folder: Path) -> None:
-    files = [file for file in folder.rglob("*") if file.is_file() and file != paths.manifest(folder)]
-    if files and not store.has(key):
-        with store.writing(key) as entry:
+def _adopt(store: Store, key: str, folder: Path, needed: tuple[str, ...]) -> None:
+    files = [file for file in files_in(folder) if file != paths.manifest(folder)]
+    if files and is_complete(folder, needed):
+        with store.writing(key, needed) as entry:
             for file in files:
                 link_or_copy(file, entry / file.relative_to(folder))
+
+
+def _is_as_recorded(stage: str) -> bool:
+    """Returns whether the outputs of STAGE@DATASET have the sizes that dvc.lock records, if it does. A download may have ended early."""
+    locks = [lock for file in (paths.DVC_YAML, paths.TABLES_DVC_YAML) if (lock := file.with_suffix(".lock")).is_file()]
+    recorded = [out for lock in locks for out in (yaml_file.read(lock) or {}).get("stages", {}).get(stage, {}).get("outs", [])]
+    return all(_size(Path(out["path"])) == out["size"] for out in recorded if "size" in out)
+
+
+def _size(path: Path) -> int:
+    files = [path] if path.is_file() else files_in(path)
+    return sum(file.stat().st_size for file in files if not is_hidden(file.name))

@@ -39,9 +39,9 @@ def compute(job: Job) -> Outcome:
     has_checkpoints = job.stage.takes("work")  # two processes must not write the same ones
     try:
         with job.store.locked(job.key) if has_checkpoints else nullcontext():
-            if job.store.has(job.key):
+            if job.is_stored():
                 return Outcome(job.name, "reused")
-            with job.store.writing(job.key) as out:
+            with job.store.writing(job.key, job.stage.files) as out:
                 call(job, out)
     except TimeoutError:
         return Outcome(job.name, "failed", f"{job.stage.name} is being computed by another run: wait for it to end")

@@ -37,12 +37,13 @@ def replacing(out: Path) -> Iterator[Path]:
 
     After an error, or if the machine stops, `out` is as before.
     """
-    out = out.resolve()  # keep a link, and replace what it points to
+    is_cached = out.is_symlink() and out.is_file() and not out.stat().st_mode & 0o222  # DVC and git-annex link to read-only files
+    out = out.absolute() if is_cached else out.resolve()  # keep other links, and replace what they point to
     out.parent.mkdir(parents=True, exist_ok=True)
     with TemporaryDirectory(dir=out.parent, prefix=UNFINISHED) as folder:
         unfinished = Path(folder) / out.name
         yield unfinished
-        if out.is_file():
+        if out.is_file() and not is_cached:
             shutil.copymode(out, unfinished)
         elif out.is_dir():
             out.rename(Path(folder) / "replaced")  # a folder with files cannot be replaced in one step
@@ -58,10 +59,10 @@ def move_finished(unfinished: Path, out: Path) -> None:
 
 
 def link_or_copy(source: Path, destination: Path) -> None:
-    """Makes a hard link, or a copy if the file system does not allow a link."""
+    """Makes a hard link, or a copy if the file system does not allow a link. Never makes a symbolic link."""
     destination.parent.mkdir(parents=True, exist_ok=True)
     try:
-        os.link(source, destination)
+        os.link(source.resolve(), destination)
     except OSError as error:
         if isinstance(error, FileExistsError | FileNotFoundError):
             raise

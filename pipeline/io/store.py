@@ -1,6 +1,7 @@
 """Stores finished results, so that nothing is computed twice. Several processes and machines can share a store.
 
 .store/<2 hex>/<key>/   read-only files of a result; the key is a hash of everything it depends on (see engine/plan.py)
+.store/<2 hex>/<key>/.sizes.json  the size of each of these files, which shows whether the result is still complete
 .store/work/<key>/      checkpoints of an unfinished result
 .store/planned/<stage>@<dataset>/  manifest of a stage that has not finished
 .store/tmp/             results that are being written
@@ -9,11 +10,12 @@
 """
 
 import fcntl
+import json
 import shutil
 import time
 import uuid
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -25,6 +27,7 @@ ALL_RESULTS = "the store"
 """Name of the lock that all runs share, so that `prune` cannot remove results that they need. Its file is `use`."""
 WAIT_SECONDS = 60.0
 """How long a run waits for another one that uses the same files. A cancelled run ends sooner than this."""
+SIZES = ".sizes.json"
 
 
 class InUse(InputError, TimeoutError):
@@ -38,8 +41,18 @@ class Store:
     def path(self, key: str) -> Path:
         return self.root / key[:2] / key
 
-    def has(self, key: str) -> bool:
-        return self.path(key).is_dir()
+    def has(self, key: str, needed: Sequence[str] = ()) -> bool:
+        """Returns whether the result is there with all of its files.
+
+        Results of releases before 0.4 have no list of their files. They must have the `needed` ones, and no broken link.
+        """
+        entry = self.path(key)
+        try:
+            if not (entry / SIZES).exists():
+                return is_complete(entry, needed)
+            return all((entry / name).stat().st_size == size for name, size in json.loads((entry / SIZES).read_text()).items())
+        except (FileNotFoundError, ValueError):
+            return False
 
     def keys(self) -> Iterator[str]:
         """Yields the keys of all finished results."""
@@ -52,16 +65,24 @@ class Store:
         return folder
 
     @contextmanager
-    def writing(self, key: str) -> Iterator[Path]:
-        """Yields an empty folder and stores its content at the end of the block. After an exception nothing is stored."""
+    def writing(self, key: str, needed: Sequence[str] = ()) -> Iterator[Path]:
+        """Yields an empty folder and stores its content at the end of the block. After an exception nothing is stored.
+
+        It replaces an incomplete result. `needed`: as for `has`.
+        """
         unfinished = self.root / "tmp" / uuid.uuid4().hex
         unfinished.mkdir(parents=True)
         try:
             yield unfinished
-            for file in unfinished.rglob("*"):
-                if file.is_file():
+            sizes = {file.relative_to(unfinished).as_posix(): file.stat().st_size for file in files_in(unfinished)}
+            (unfinished / SIZES).write_text(json.dumps(sizes))
+            for file in files_in(unfinished):
+                if file.stat().st_mode & 0o222:  # a link to a shared cache is read-only already, and may belong to another user
                     file.chmod(0o444)
             entry = self.path(key)
+            if entry.is_dir() and not self.has(key, needed):
+                with suppress(FileNotFoundError):  # another process has removed it
+                    self.remove(key)
             entry.parent.mkdir(parents=True, exist_ok=True)
             try:
                 move_finished(unfinished, entry)
@@ -75,12 +96,20 @@ class Store:
     def link(self, key: str, destination: Path) -> None:
         """Hard links the files of a result to `destination`, or copies them to another file system."""
         entry = self.path(key)
-        if not entry.is_dir():
+        if not self.has(key):
             raise InputError(f"{entry} was removed from the store during the run: run again")
         destination.mkdir(parents=True, exist_ok=True)
-        for file in sorted(entry.rglob("*")):
-            if file.is_file():
+        for file in files_in(entry):
+            if file.name != SIZES:
                 link_or_copy(file, destination / file.relative_to(entry))
+
+    def replace_links(self) -> None:
+        """Replaces symbolic links by their files. Releases before 0.4 stored links into DVC's cache, which `dvc gc` breaks."""
+        older = (self.path(key) for key in self.keys() if not (self.path(key) / SIZES).exists())
+        for link in (file for entry in older for file in files_in(entry) if file.is_symlink()):
+            real = self.root / "tmp" / uuid.uuid4().hex
+            link_or_copy(link, real)
+            move_finished(real, link)
 
     def remove(self, key: str) -> None:
         """Renames the folder before it deletes the files, so that a kill leaves no incomplete result."""
@@ -112,3 +141,13 @@ class Store:
                     problem = f"{path} cannot be locked ({error.strerror})"
                     raise InputError(f"{problem}: set V2V_STORE to a folder on a drive with file locks") from None
             yield
+
+
+def files_in(folder: Path) -> list[Path]:
+    return sorted(file for file in folder.rglob("*") if file.is_file())
+
+
+def is_complete(folder: Path, needed: Sequence[str]) -> bool:
+    """Returns whether a folder is not empty, and has the `needed` files and no broken link."""
+    found = list(folder.rglob("*"))
+    return bool(found) and all(path.exists() for path in found) and all((folder / name).is_file() for name in needed)

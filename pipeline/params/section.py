@@ -14,6 +14,8 @@ Rate = Annotated[float, Field(ge=0.01, le=1000)]
 Size = Annotated[list[Pixels], Field(min_length=2, max_length=2)]
 """Width and height in pixels."""
 
+MOST_THREADS = 1024
+
 
 def _ascending(values: list[float]) -> list[float]:
     if sorted(values) != values:
@@ -44,7 +46,7 @@ class Section(BaseModel):
 
 class Machine(Section):
     device: Literal["cpu", "cuda"]
-    threads: Annotated[int, Field(gt=0, le=1024)]
+    threads: Annotated[int, Field(gt=0, le=MOST_THREADS)]
     """CPU threads of stages that process the whole data set at once, such as training, and for following things.
     Other stages use one thread per worker."""
     devices: Count

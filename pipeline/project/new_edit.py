@@ -81,10 +81,10 @@ def add_empty(name: str, path: Path) -> None:
 
 
 def _footage_and_edit(path: Path, edited: Path | None) -> tuple[Path, Path | None]:
-    """Returns absolute paths. In the layout of NVIDIA's vid2vid, `path` has both."""
-    path = path.expanduser().resolve()
+    """Returns the paths for params.yaml. In the layout of NVIDIA's vid2vid, `path` has both."""
+    path = paths.as_setting(path)
     if edited:
-        return path, edited.expanduser().resolve()
+        return path, paths.as_setting(edited)
     if not ((path / "train_A").is_dir() and (path / "train_B").is_dir()):
         return path, None
     if (path / "test_A").is_dir():
@@ -97,7 +97,7 @@ def _source(path: Path, keys: Path | None, truth: Path | None, recipe: recipes.E
         "kind": "edit",
         "path": str(path),
         "keys": str(keys) if keys else None,
-        "truth": str(truth.resolve()) if truth else None,
+        "truth": str(truth) if truth else None,
         "truth_keys": recipe.truth_keys,
         "frames_per_second": float(USUAL_RATE),
         "scene_threshold": SCENE_THRESHOLD,
@@ -156,7 +156,7 @@ def _copy_keys(edited: Path, folder: Path, recording: Recording) -> str:
         notice(line)
     if not files:
         raise InputError(f"--edited: {edited} has no edited frame of this footage, with the number of its frame in its name")
-    if folder.resolve() != edited:
+    if folder.resolve() != edited.resolve():
         outputs.require_new_folder("the folder for the keys", folder)
         with outputs.replacing(folder) as unfinished:
             unfinished.mkdir()

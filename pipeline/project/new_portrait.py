@@ -14,7 +14,7 @@ LARGEST = 1024
 
 
 def run(name: str, path: Path, *, quick: bool) -> None:
-    all_params, path = load(paths.PARAMS), path.expanduser().resolve()
+    all_params, path = load(paths.PARAMS), paths.as_setting(path)
     new_dataset.require_new(name, all_params)
     if not path.exists():
         raise InputError(f"{path}: no such folder or file")

@@ -12,7 +12,7 @@ from dvc.stage.exceptions import StageCmdFailedError
 
 from flows import environment
 from flows.dvc_commands import REPRO
-from flows.quiet_dvc import is_news
+from flows.quiet_dvc import is_news, skip_unused_stages
 from flows.run import run
 from pipeline.errors import InputError
 from tests.flows.processes import assert_ended, wait_for
@@ -86,3 +86,9 @@ def test_after_ctrl_c_dvc_can_release_its_locks() -> None:
         assert process.stdout.readline() == "started\n"
         os.killpg(process.pid, signal.SIGINT)
         assert process.stdout.read() == "released\n"
+
+
+def test_stages_run_without_the_shortcut_if_dvc_lacks_its_function(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delattr("dvc.stage.run.cmd_run")
+    skip_unused_stages()
+    assert not hasattr(sys.modules["dvc.stage.run"], "cmd_run")

@@ -9,6 +9,7 @@ import pytest
 from pipeline import params, paths
 from pipeline.engine.plan import job_maker
 from pipeline.engine.stages import STAGES
+from pipeline.io import manifest
 from pipeline.io.store import Store
 from pipeline.params.file import load
 from pipeline.project import new_from_footage
@@ -19,6 +20,11 @@ def key(stage: str, changes: dict[str, Any]) -> str:
     """Returns the key of a stage of the data set `smoke`."""
     all_params = changed({f"datasets.smoke.{name}": value for name, value in changes.items()})
     return job_maker(STAGES[stage], "smoke", all_params, Store(PATH.parent))("*", {}, {}).key
+
+
+def finish(store: Store, key: str) -> None:
+    with store.writing(key):
+        pass
 
 
 ANY_TRAINING: list[dict[str, Any]] = [
@@ -75,7 +81,7 @@ def test_a_project_keeps_results_of_an_older_version_until_it_is_updated(tmp_pat
     monkeypatch.setitem(STAGES, "train", replace(STAGES["train"], version=2))
     second = planned(2)
     assert planned(1) == second != first, "nothing is stored, so the installed version computes the result"
-    store.path(first).mkdir(parents=True)
+    finish(store, first)
     assert planned(1) == first
     assert planned(2) == second
 
@@ -90,11 +96,27 @@ def test_finished_results_keep_their_device(project, monkeypatch):
         return job_maker(STAGES["train"], "smoke", load(paths.PARAMS), store)("*", {"seed": seed}, {}).key
 
     finished, unfinished = planned(1), planned(2)
-    store.path(finished).mkdir(parents=True)
+    finish(store, finished)
     new_from_footage.use_gpu()
     assert load(paths.PARAMS).machine.device == "cuda"
     assert planned(1) == finished
     assert planned(2) != unfinished
+
+
+def test_finished_results_keep_their_number_of_threads(project):
+    store = Store(project / "store")
+
+    def planned(threads: int) -> str:
+        return job_maker(STAGES["train"], "smoke", changed({"machine.threads": threads}), store)("*", {}, {}).key
+
+    two, four, most = planned(2), planned(4), planned(1024)
+    assert len({two, four, most}) == 3
+    finish(store, most)
+    assert planned(2) == most
+    finish(store, two)
+    finish(store, four)
+    manifest.write(paths.stage("smoke", "train"), [{"clip": "*", "key": four}])
+    assert (planned(2), planned(8)) == (two, four), "of several, the one in use stays"
 
 
 def test_a_later_setting_leaves_keys_as_they_were():

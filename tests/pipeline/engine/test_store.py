@@ -12,7 +12,7 @@ from pipeline.engine import runner, store_admin
 from pipeline.engine.worker import compute
 from pipeline.errors import InputError
 from pipeline.io import manifest
-from pipeline.io.store import ALL_RESULTS, Store
+from pipeline.io.store import ALL_RESULTS, SIZES, Store
 from tests.conftest import PARAMS_TEXT
 from tests.pipeline.engine.test_check_data import footage  # noqa: F401
 
@@ -135,10 +135,49 @@ def test_prune_keeps_what_a_failed_stage_has_finished(footage):  # noqa: F811
 def test_results_from_dvc_pull_are_added_to_the_store(project):
     paths.PARAMS.write_text(PARAMS_TEXT)
     store = Store(paths.store())
-    for stage, clip in (("segmentation", "a"), ("train", "")):
+    for stage, clip in (("segmentation", "a"), ("evaluate", "")):
         file = paths.stage("smoke", stage) / clip / "x.txt"
         file.parent.mkdir(parents=True)
         file.write_text("result")
         manifest.write(paths.stage("smoke", stage), [{"clip": clip or manifest.WHOLE, "key": f"{stage[:2]}01"}])
     store_admin.scan("smoke")
-    assert {key: [file.name for file in store.path(key).iterdir()] for key in ("se01", "tr01")} == {"se01": ["x.txt"], "tr01": ["x.txt"]}
+    assert {key: [file.name for file in store.path(key).glob("x*")] for key in ("se01", "ev01")} == {"se01": ["x.txt"], "ev01": ["x.txt"]}
+
+
+@pytest.mark.parametrize("damage", ["removed", "cut short", "broken link"])
+def test_an_incomplete_result_is_replaced(tmp_path, damage):
+    store = Store(tmp_path)
+    write(store, "ab12")
+    file = store.path("ab12") / "deep" / "x.txt"
+    file.unlink()
+    if damage == "cut short":
+        file.write_text("ab")
+    if damage == "broken link":  # as older releases left it, without a list of the files
+        file.symlink_to("gone")
+        (store.path("ab12") / SIZES).unlink()
+    assert not store.has("ab12")
+    write(store, "ab12")
+    assert store.has("ab12") and file.read_text() == "ab12"
+
+
+@pytest.mark.parametrize(("recorded", "is_stored"), [(6, True), (9, False)])
+def test_only_whole_downloads_are_stored_and_as_real_files(project, recorded, is_stored):
+    paths.PARAMS.write_text(PARAMS_TEXT)
+    (cached := project / "cached").write_text("result")
+    (folder := paths.stage("smoke", "segmentation") / "a").mkdir(parents=True)
+    (folder / "x.txt").symlink_to(cached)
+    manifest.write(folder.parent, [{"clip": "a", "key": "se01"}])
+    (project / "dvc.lock").write_text(f"stages: {{segmentation@smoke: {{outs: [{{path: {folder}, size: {recorded}}}]}}}}")
+    store_admin.scan("smoke")
+    cached.unlink()
+    assert Store(paths.store()).has("se01") is is_stored
+
+
+def test_links_in_an_older_store_become_files(project):
+    paths.PARAMS.write_text(PARAMS_TEXT)
+    (cached := project / "cached").write_text("result")
+    (entry := Store(paths.store()).path("ab12")).mkdir(parents=True)
+    (entry / "x.txt").symlink_to(cached)
+    store_admin.scan("smoke")
+    cached.unlink()
+    assert (entry / "x.txt").read_text() == "result"

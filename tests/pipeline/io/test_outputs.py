@@ -68,3 +68,13 @@ def test_a_stopped_command_leaves_nothing_behind(old, number, default_signals):
     assert old.read_text() == "old"
     assert sorted(Path().rglob("*")) == before
     assert signal.getsignal(signal.SIGTERM) == signal.SIG_DFL
+
+
+def test_a_link_into_a_cache_is_replaced_and_not_written_through(tmp_path):
+    cached, key = tmp_path / "3f9a", tmp_path / "key.png"
+    cached.write_text("old")
+    cached.chmod(0o444)
+    key.symlink_to(cached)
+    with outputs.replacing(key) as new:
+        new.write_text("new")
+    assert (cached.read_text(), key.read_text()) == ("old", "new")

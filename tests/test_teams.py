@@ -1,0 +1,91 @@
+"""A data set goes through a DVC remote to a colleague, whose cache is linked and cleaned."""
+
+import shutil
+import subprocess
+from contextlib import chdir
+from pathlib import Path
+
+import pytest
+
+from flows import environment
+from pipeline.io.store import SIZES
+from tests.conftest import change_params
+from tests.pipeline.project.streets import frame, label, write
+
+pytestmark = pytest.mark.slow
+
+TINY = {
+    "clips": {"width": 64, "height": 32, "frames": 10},
+    "segmentation_model": {"architecture": None},
+    "optical_flow": {"strides": [1]},
+    "train": {"earlier_phases": [], "video_discriminator": {"strides": [1]}, "steps": 2, "generator": {"width": 4}},
+    "evaluate": {"pairs": 1},
+}
+
+
+def sh(folder: Path, *commands: str) -> str:
+    variables = environment.variables(**{environment.API_URL: ""}, GIT_CONFIG_GLOBAL="/dev/null")
+    done = subprocess.run(" && ".join(commands), shell=True, cwd=folder, env=variables, text=True, capture_output=True)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout + done.stderr
+
+
+@pytest.fixture(scope="module")
+def first(tmp_path_factory):
+    """A project with its footage inside, pushed to a remote."""
+    folder = tmp_path_factory.mktemp("team") / "first"
+    folder.mkdir()
+    with chdir(folder):
+        for split in ("train", "test"):
+            write(f"raw/{split}_B/a/{{}}.png", frame, range(10))
+            write(f"raw/{split}_A/a/{{}}.png", label, range(10))
+    sh(folder, f"vid2vid new {folder}/raw --like paired --name m")
+    change_params(folder / "params.yaml", {"machine": {"threads": 1, "workers": 1}, "datasets": {"m": TINY}})
+    sh(folder, "dvc add -q raw", "vid2vid run m", "dvc remote add -d lab ../remote", "dvc push -q")
+    sh(folder, "git add .", "git -c user.name=a -c user.email=a@localhost commit -qm m")
+    return folder
+
+
+def clone(first: Path, folder: Path, links: str) -> Path:
+    sh(folder, f"git clone -q {first} second")
+    settings = [f"remote modify --local lab url {first.parent}/remote", "cache dir --local ../cache", f"config --local cache.type {links}"]
+    sh(folder / "second", *(f"dvc {setting}" for setting in settings), "dvc pull -q --with-deps report@m", "dvc pull -q raw.dvc")
+    return folder / "second"
+
+
+def test_a_linked_cache_can_be_cleaned(first, tmp_path):
+    second = clone(first, tmp_path, "symlink")
+    weights = second / "data/m/train/networks/generator.safetensors"
+    before = weights.read_bytes()
+    assert sh(second, "vid2vid run m").strip().endswith((second / "reports/m/index.html").as_uri())
+    assert not any(path.is_symlink() for path in (second / ".store").rglob("*"))
+
+    change_params(second / "params.yaml", {"datasets": {"m": {"train": {"steps": 3}}}})
+    sh(second, "vid2vid run m --stage train", "dvc gc -q -w -f", "git checkout -q params.yaml")
+    change_params(second / "params.yaml", {"machine": {"threads": 3}})
+    assert "train@m: 0 computed, 1 reused" in sh(second, "vid2vid run m --stage train")
+    assert weights.read_bytes() == before
+
+
+def test_a_project_that_an_older_release_has_broken_heals(first, tmp_path):
+    """Its store has links to files that are gone, and DVC has recorded the empty output that it made of them."""
+    second = clone(first, tmp_path, "hardlink")
+    sh(second, "vid2vid scan m")
+    for listing in list((second / ".store").rglob(SIZES)):
+        listing.unlink()
+    for file in list((second / ".store").rglob("optical_flow.zip")):
+        file.unlink()
+        file.symlink_to("gone")
+    for clip in list((second / "data/m/optical_flow").glob("*/")):
+        shutil.rmtree(clip)
+    sh(second, "dvc commit -q -f optical_flow@m")
+    assert "optical_flow@m: 2 computed" in sh(second, "vid2vid run m")
+    assert len(list(second.glob("data/m/optical_flow/*/optical_flow.zip"))) == 2
+    assert "computed" not in sh(second, "vid2vid run m")
+
+
+def test_an_experiment_finds_footage_that_its_copy_lacks(first, tmp_path):
+    second = clone(first, tmp_path, "copy")
+    sh(second, "git rm -q --cached raw.dvc", "rm raw.dvc", "git -c user.name=a -c user.email=a@localhost commit -qm untrack")
+    sh(second, "git config user.name a", "git config user.email a@localhost")
+    assert "clips@m: 2 computed" in sh(second, "dvc exp run --temp -S datasets.m.clips.width=48 clips@m")
