@@ -11,6 +11,7 @@ from pipeline.errors import InputError
 from pipeline.params.file import load, load_or_released
 from pipeline.project import new_dataset, new_edit, new_from_footage, new_portrait
 from pipeline.project.create import create_if_missing
+from pipeline.project.footage_source import Choices
 
 
 def fetch(names: list[str], dataset: str | None, packaged: bool) -> None:
@@ -48,6 +49,9 @@ def new(
     quick: bool,
     weights_from: str | None,
     edited: Path | None = None,
+    frames: str = "",
+    labels: str = "",
+    palette: str = "",
     **masks: list[Path],
 ) -> None:
     """`masks`: the files of --remove, --cut-out and --blur."""
@@ -55,11 +59,13 @@ def new(
         raise InputError("--remove, --cut-out and --blur only work with --task edit")
     if (edited and task != "edit") or (weights_from and task in ("edit", "portrait")):
         raise InputError("--edited only works with --task edit, and --weights-from only with --task street or --like")
+    if (frames or labels or (palette and not like)) and task in (None, "edit", "portrait"):
+        raise InputError("--frames and --labels only work with --task street, person or edges, and --palette also with --like")
     if like and quick:
         raise InputError("--quick only works with --task: the steps of --like are those of the copied entry")
     create_if_missing()
     if like:
-        new_dataset.run(name, path, like, weights_from)
+        new_dataset.run(name, path, like, weights_from, palette)
         new_from_footage.use_gpu()
         print(f"{paths.PARAMS} has {name} now.")
     elif path and task == "edit":
@@ -69,7 +75,7 @@ def new(
     elif path and task == "portrait":
         new_portrait.run(name, path, quick=quick)
     elif path and task:
-        new_from_footage.run(name, path, task, quick=quick, weights_from=weights_from)
+        new_from_footage.run(name, path, task, quick=quick, weights_from=weights_from, choices=Choices(frames, labels, palette))
         if task == "face":
             print("For the video of one person, --task portrait is faster, and as sharp as the footage.")
     else:

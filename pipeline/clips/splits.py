@@ -4,7 +4,7 @@ from collections.abc import Collection
 from pathlib import Path
 from typing import Literal
 
-from pipeline import params
+from pipeline import params, paths
 from pipeline.errors import InputError
 from pipeline.io import tables
 
@@ -22,7 +22,7 @@ def test_frames(source: params.Videos | params.Frames | params.FaceForensics, de
     """
     if not source.splits:
         return default
-    path = Path(source.path).expanduser() / source.splits
+    path = paths.raw(source.path) / source.splits
     split_of = _read(path, default)
     if missing := [sequence for sequence in default if sequence not in split_of]:
         raise InputError(f"{path}: has no row for {', '.join(missing[:10])}: add one with the split train, test or none")

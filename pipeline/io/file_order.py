@@ -1,10 +1,11 @@
-"""Puts files in order by the numbers in their names, and finds out where another recording begins."""
+"""Reads the numbers in file names: the order of frames, where a recording begins or has a gap, and which files belong together."""
 
 import re
 from collections import Counter
 from collections.abc import Iterable
 from itertools import pairwise
 from pathlib import PurePosixPath
+from statistics import median_low
 
 Name = list[str]
 """A file name, split into text and numbers, which take turns: drive1_0010 is `drive`, `1`, `_`, `0010` and an empty text."""
@@ -20,6 +21,9 @@ If the numbers of several recordings start again at such a value, the names look
 
 LONGEST_PAUSE = 3
 """Two frames of a recording are at most this many times as far apart as usual."""
+
+GAP = 1.5
+"""Frames are missing where the numbers are more than this many times as far apart as usual. Time stamps vary by less."""
 
 
 def in_order(files: Iterable[str]) -> list[str]:
@@ -51,6 +55,44 @@ def recordings(files: list[str]) -> list[int]:
     going_on = Counter(changes[t - 1] for t in starts if _goes_on(names, t, changes[t - 1]))
     times = {place for place, count in going_on.items() if 2 * count > counts[place]}  # parts of the name that are a time
     return [t for t in starts if changes[t - 1] not in times]
+
+
+def gaps(files: list[str]) -> list[int]:
+    """Returns the frames that follow missing ones: 1, 2, 3, 7 has a gap, and 2, 4, 6, 8 has none. `files` are in order."""
+    names, found = _split(files), list[int]()
+    for start, stop in pairwise([0, *recordings(files), len(files)]):
+        steps = {t: step for t in range(start + 1, stop) if (step := _step(names[t - 1], names[t]))}
+        usual = median_low(steps.values()) if steps else 0
+        found += [t for t, step in steps.items() if step > GAP * usual]
+    return found
+
+
+def _step(before: Name, now: Name) -> float:
+    """Returns by how much the number grows, or 0 if the names differ in anything else."""
+    changed = [n for n, (old, new) in enumerate(zip(before, now, strict=False)) if old != new]
+    is_one_number = len(before) == len(now) and len(changed) == 1 and changed[0] % 2 == 1
+    return float(now[changed[0]]) - float(before[changed[0]]) if is_one_number else 0.0
+
+
+def same_numbers(frames: list[str], others: list[str]) -> dict[str, str]:
+    """Returns frame -> the other file with its number, such as rgb_0100 -> seg_0100. Numbers that all frames share do not count."""
+    of_frames, of_others = _numbers(frames), _numbers(others)
+    count = min(map(len, of_frames), default=0)
+    varying = [n for n in range(count) if len({numbers[n] for numbers in of_frames}) > 1]
+    if not varying or not others:
+        return {}
+    first, length = varying[0], varying[-1] + 1 - varying[0]
+    frame_of = {numbers[first : first + length]: frame for frame, numbers in zip(frames, of_frames, strict=True)}
+    options = []
+    for start in reversed(range(min(map(len, of_others)) - length + 1)):  # the other names may have more numbers, or fewer
+        other_of = {numbers[start : start + length]: other for other, numbers in zip(others, of_others, strict=True)}
+        if len(frame_of) == len(frames) and len(other_of) == len(others):
+            options.append({frame: other_of[number] for number, frame in frame_of.items() if number in other_of})
+    return max(options, key=len, default={})
+
+
+def _numbers(files: list[str]) -> list[tuple[tuple[int, str], ...]]:
+    return [tuple(map(_value, name[1::2])) for name in _split(files)]
 
 
 def _split(files: list[str]) -> list[Name]:

@@ -214,6 +214,7 @@ catalog:
       frames_per_second: 15.0
       scene_threshold: 3.0
       ignore_flashes: true
+      use_numbers: true
     segmentation_model: {architecture: dinov2, label_every: 1}
     segmentation: {weights_from: frames}
 
@@ -353,10 +354,11 @@ catalog:
       palette: cityscapes
       test_frames: 0
       frames_per_second: 17.0
+      use_numbers: true
     clips: {width: 1024, height: 512, frames: 30}
     segmentation_model: {architecture: dinov2, label_every: 1}
     segmentation: {backend: given, weights_from: paired}
-    instances: {backend: given}   # components, if there are no _inst folders
+    instances: {backend: given}
     optical_flow: {strides: [1, 3, 9]}
 
   # The same for faces: train_img, train_keypoints, test_img, test_keypoints.
@@ -368,6 +370,7 @@ catalog:
       palette: null
       test_frames: 0
       frames_per_second: 25.0
+      use_numbers: true
     clips: {width: 512, height: 512, frames: 30}
     segmentation: {backend: null, weights_from: paired_faces}
     instances: {backend: null}
@@ -382,6 +385,7 @@ catalog:
       palette: null
       test_frames: 0
       frames_per_second: 25.0
+      use_numbers: true
     clips: {width: 512, height: 720, frames: 30}
     segmentation: {backend: null, weights_from: paired_poses}
     instances: {backend: null}

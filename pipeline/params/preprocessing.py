@@ -40,8 +40,8 @@ class SegmentationModel(Section):
     """A finished model that replaces `architecture` and the training: OWNER/MODEL@COMMIT on the Hugging Face hub, or a folder that
     `save_pretrained` of transformers has written. Only its classes that occur in the data set are used."""
     backbone_weights: str | None
-    """Path or name of torchvision's weights to start from: a classifier with the same backbone, or a DeepLabV3.
-    null = random weights."""
+    """Path or name of the weights to start from: a classifier with the same backbone, of torchvision or timm, or a DeepLabV3.
+    `resnet50.a1_in1k` is on the Hugging Face hub. null = random weights."""
     enlarge: PositiveFloat
     """Frames are enlarged by this factor before the network sees them, because it misses thin objects otherwise."""
     label_every: Count

@@ -5,6 +5,7 @@ from typing import Annotated, Any, Literal
 
 from pydantic import Field, PositiveFloat, model_validator
 
+from pipeline import paths
 from pipeline.params.section import Ascending, Count, CountOrZero, Fraction, Pixels, Rate, Section
 
 
@@ -36,11 +37,12 @@ class Frames(Section):
     kind: Literal["frames"]
     path: str
     frames: str
-    """Folder of images in `path`. Each subfolder is a sequence. Without subfolders, the folder is a single sequence."""
+    """Folder of images in `path`. Each subfolder is a sequence. Without subfolders, the folder is a single sequence.
+    `*` stands for any one folder, as in `data/*/origin`."""
     labels: str | None
-    """Folder of label images in `path`, with the same subfolders and file names; null = none."""
+    """Folder of label images in `path`, with the same subfolders, and the names or numbers of their frames; null = none."""
     labels_cover: Literal["all", "some"]
-    """Whether all frames have label images, or only some. With `all`, a missing one is an error."""
+    """Whether all frames have label images, or only some. With `all`, a missing one is an error, but see `use_numbers`."""
     palette: str | None
     """Name of a built-in palette or path of a palette file; required if there are labels."""
     splits: str | None
@@ -65,6 +67,9 @@ class Frames(Section):
     """Whether `labels` has a black-and-white mask for each class of a frame, in place of one label image."""
     background: Annotated[int, Field(ge=0, le=254)] | None = None
     """Id of the class of all pixels that nobody has marked. A label image without any other class counts as missing."""
+    use_numbers: bool = False
+    """The numbers in file names count frames. They pair frames and labels, and no clip crosses a gap in them. Label images without
+    a frame are left out, and so are frames without a label image, if `labels_cover` is `all`."""
 
 
 class VideoFiles(Section):
@@ -132,6 +137,13 @@ class Paired(Section):
     test_frames: CountOrZero
     """Number of frames for testing at the end of each sequence in the `train_` folders."""
     frames_per_second: Rate
+    use_numbers: bool = False
+    """The numbers in file names count frames. They pair the files, and no clip crosses a gap in them. Frames that lack a file are
+    left out. false = files are paired by their order."""
+    no_instance: Literal[0, 255] = 255
+    """The value of pixels without an object, in instance images of 8 bits."""
+    instances_linked: bool = False
+    """Whether an id in the instance images means the same object in all frames. false = objects are tracked, and get new ids."""
 
 
 class Cityscapes(Section):
@@ -251,7 +263,7 @@ Source = SampleStreet | Frames | Videos | FaceForensics | Paired | Cityscapes | 
 
 def raw_path(source: Source) -> Path | None:
     """Returns the folder or file of the raw data. The built-in street has none."""
-    return None if isinstance(source, SampleStreet) else Path(source.path).expanduser()
+    return None if isinstance(source, SampleStreet) else paths.raw(source.path)
 
 
 def other_paths(source: Source) -> dict[str, Path]:
@@ -264,7 +276,7 @@ def other_paths(source: Source) -> dict[str, Path]:
             del named["keys"]
     if isinstance(source, Frames) and source.palette and source.palette.endswith(".palette.yaml"):
         named = {"palette": source.palette}  # `vid2vid new` has written it, and DVC must see edits
-    return {setting: Path(path).expanduser() for setting, path in named.items() if path}
+    return {setting: paths.raw(path) for setting, path in named.items() if path}
 
 
 def has_things(source: Source) -> bool:

@@ -1,9 +1,8 @@
 """Finds out what a folder of footage contains: videos, images, or images with labels; and whether it has bars and fades."""
 
-from collections.abc import Collection, Sequence
+from dataclasses import dataclass
 from itertools import islice
-from os.path import commonpath
-from pathlib import Path, PurePosixPath
+from pathlib import Path
 from typing import Any, Literal, TypeVar
 
 import numpy as np
@@ -12,30 +11,39 @@ from PIL import Image
 
 from pipeline import params
 from pipeline.clips import raw_files, trimming
-from pipeline.clips.sources import Item, items_of, masks, open_item
+from pipeline.clips.sources import Item, items_of, open_item
 from pipeline.clips.sources.videos import rate_to_use, video_files
 from pipeline.errors import InputError
 from pipeline.frame_lists import format_frames
-from pipeline.io.images.files import IMAGES, by_folder
+from pipeline.io.images.files import by_folder
 from pipeline.io.video.files import say_left_out
 from pipeline.params.file import Params
 from pipeline.progress import notice, track
+from pipeline.project import folder_layout
+from pipeline.project.folder_layout import LABELS, Layout, named
 from pipeline.project.label_source import with_labels
 
 T = TypeVar("T", bound=params.Source)
 Task = Literal["face", "person", "street", "edges"]
 
-FRAMES = ("images", "frames", "jpegimages")
-LABELS = ("labels", "segmentationclasspng", "segmentationclass", "masks")
-"""Names of the folders of a street with labels, in small letters. The first one that has images is used."""
-
 FEW_COLOURS, FLAT = 32, 0.85
 """See `_is_flat`."""
 
 
-def find(name: str, path: Path, files: list[str], task: Task, all_params: Params) -> params.Videos | params.Frames:
+@dataclass(frozen=True)
+class Choices:
+    """The options --frames, --labels and --palette. What is empty is found out from the files."""
+
+    frames: str = ""
+    labels: str = ""
+    palette: str = ""
+
+
+def find(
+    name: str, path: Path, files: list[str], task: Task, all_params: Params, choices: Choices | None = None
+) -> params.Videos | params.Frames:
     """Returns where the frames are, and their labels, if there are any. Other settings are as in the catalog."""
-    source = _files_of(name, path, files, task, all_params)
+    source = _files_of(name, path, files, task, all_params, choices or Choices())
     trims = [_trim_of(item, raw_files.root(path)) for item in items_of(source.model_copy(update={"scene_threshold": None}), files)]
     has_fades = any(trim.kept.any() for trim in trims) and not all(trim.kept.all() for trim in trims)
     return source.model_copy(update={"cut_bars": any(trim.picture != trim.whole for trim in trims), "skip_fades": has_fades})
@@ -56,10 +64,16 @@ def _trim_of(item: Item, root: Path) -> trimming.Trim:
     return trim
 
 
-def _files_of(name: str, path: Path, files: list[str], task: Task, all_params: Params) -> params.Videos | params.Frames:
-    folder, labels = _frames_and_labels(files)
+def _files_of(name: str, path: Path, files: list[str], task: Task, all_params: Params, choices: Choices) -> params.Videos | params.Frames:
+    videos = [] if choices.frames else video_files(files, raw_files.root(path))
+    layout = Layout()
+    if task == "street" or not videos:
+        chosen = Layout(_inside(choices.frames, path), _inside(choices.labels, path))
+        layout = folder_layout.find(raw_files.root(path), files, chosen, needs_labels=task == "street", has_videos=bool(videos))
+    folder, labels = layout.frames, layout.labels
     has_labels = task == "street" and folder and labels
-    videos = video_files(files, raw_files.root(path))
+    if choices.palette and not has_labels:
+        raise InputError(f"--palette {choices.palette}: {path} has no frames with label images, or --task is not street")
     if task == "street" and not has_labels and (shapes := [file for file in files if file.lower().endswith((".json", ".xml"))]):
         notice(f"{shapes[0]} is not read. If it has labels, export them as images: see docs/guide/own-data.md.")
     if videos and not has_labels:
@@ -68,7 +82,7 @@ def _files_of(name: str, path: Path, files: list[str], task: Task, all_params: P
         rate = rate_to_use([raw_files.root(path) / file for file in videos])
         better = {"accurate_colours": True, "ignore_flashes": True}  # a project may have an older catalog of its own
         return _from_catalog(params.Videos, "videos", all_params, path=str(path), frames_per_second=rate, **better)
-    if not folder and (alone := _named(by_folder(files, "."), LABELS)):
+    if not folder and (alone := labels or named(by_folder(files, "."), LABELS)):
         raise InputError(
             f"{path}: {alone} has label images, but their frames were not found: put them into images/ and the labels into labels/, "
             "with a subfolder for each recording"
@@ -80,32 +94,20 @@ def _files_of(name: str, path: Path, files: list[str], task: Task, all_params: P
         images = "" if task == "face" else ", and no images in this folder, in images/ or in frames/"
         raise InputError(f"{path}: there are no videos (mp4, mov, mkv, avi, webm, mts and others){images}")
     threshold = _from_catalog(params.Videos, "videos", all_params).scene_threshold
-    without = {"frames": folder, "labels": None, "labels_cover": "some", "palette": None}
+    without = {"frames": folder, "labels": None, "labels_cover": "some", "palette": None, "use_numbers": True}
     source = _from_catalog(params.Frames, "camvid", all_params, path=str(path), **without, scene_threshold=threshold, ignore_flashes=True)
     if not has_labels:
+        if labels:
+            notice(f"The label images in {labels} are not used: only --task street learns from labels.")
         return source
     say_left_out(path, videos, "the frames with labels are used")  # beside them, a video is mostly a preview
-    return with_labels(name, source, files, labels)
+    return with_labels(name, source, files, labels, choices.palette)
 
 
-def _frames_and_labels(files: list[str]) -> tuple[str, str]:
-    """Returns both folders, or an empty name for one that is missing. They may be inside the folder that an archive unpacks to."""
-    images = [file for file in files if PurePosixPath(file).suffix.lower() in IMAGES]
-    tasks = {PurePosixPath(file).parent.as_posix() for file in images if masks.of_label_studio(file)}
-    parents = {PurePosixPath(file).parent for file in images if not masks.of_label_studio(file)}
-    top = PurePosixPath(commonpath(parents) if parents else "")
-    folders = {parent.parts[0] for parent in parents if parent.parts}
-    inside = {(top / parent.relative_to(top).parts[0]).as_posix() for parent in parents if parent != top}
-    if not _named(folders, FRAMES + LABELS) and (tasks or _named(inside, LABELS)):
-        folders = inside
-    frames, labels = _named(folders, FRAMES), _named(folders, LABELS)
-    if tasks:  # the masks of Label Studio are known by their own names
-        return frames or (top.as_posix() if parents else ""), commonpath(tasks) or "."
-    return frames, labels
-
-
-def _named(folders: Collection[str], names: Sequence[str]) -> str:
-    return next((folder for name in names for folder in sorted(folders) if PurePosixPath(folder).name.lower() == name), "")
+def _inside(folder: str, path: Path) -> str:
+    """Returns a folder relative to `path`. A shell completes it with `path` in front."""
+    typed, top = Path(folder).expanduser().absolute(), path.absolute()
+    return (typed.relative_to(top) if typed.is_relative_to(top) and top != Path.cwd() else Path(folder)).as_posix() if folder else ""
 
 
 def _is_flat(rgb: UInt8[np.ndarray, "h w 3"]) -> bool:

@@ -14,12 +14,15 @@ from pipeline.errors import InputError, shown
 from pipeline.params import yaml_file
 from pipeline.params.file import Params, check_name, load, parse
 from pipeline.params.sources import raw_path
-from pipeline.project import edit_params
+from pipeline.project import copied_entry, edit_params
 from pipeline.weights import hub
 
 
-def run(name: str, path: Path | None, like: str, weights_from: str | None = None) -> None:
-    """Copies the entry `like`. `weights_from`: what labels the new one, a data set or a finished model; by default its own model."""
+def run(name: str, path: Path | None, like: str, weights_from: str | None = None, palette: str = "") -> None:
+    """Copies the entry `like`. `weights_from`: what labels the new one, a data set or a finished model; by default its own model.
+
+    `palette` replaces that of the entry. By default, the label images decide.
+    """
     all_params = load(paths.PARAMS)
     require_new(name, all_params)
     known = [*all_params.catalog(), *all_params.datasets()]
@@ -28,7 +31,10 @@ def run(name: str, path: Path | None, like: str, weights_from: str | None = None
     if path and not path.expanduser().exists():
         raise InputError(f"{path}: no such folder or file")
     in_catalog = like not in all_params.datasets()
-    has_path = raw_path((all_params.example(like) if in_catalog else all_params.entry(like)).source) is not None
+    source = (all_params.example(like) if in_catalog else all_params.entry(like)).source
+    has_path = raw_path(source) is not None
+    if palette and not isinstance(source, params.Frames | params.Paired):
+        raise InputError(f"--palette {palette}: {like} has no label images with a choice of palettes: leave it out")
     if path and not has_path:
         raise InputError(f"{like} is built in and has no files: leave out {path}")
     if not path and has_path:
@@ -36,7 +42,11 @@ def run(name: str, path: Path | None, like: str, weights_from: str | None = None
     file = all_params.file_of_example(like) if in_catalog else paths.PARAMS
     entry = edit_params.copy_of(yaml_file.decoded(file)[0], ["datasets", "catalog"], like)
     if path:
-        entry["source"]["path"] = str(path.expanduser().resolve())
+        entry["source"]["path"] = str(paths.as_setting(path))
+    if path and isinstance(source, params.Frames | params.Paired):
+        for section, changes in copied_entry.changes(source.model_copy(update={"path": entry["source"]["path"]}), palette).items():
+            entry[section] = entry.get(section) or {}
+            entry[section].update(changes)
     # By default, only replace the name of the copied entry: it may use the model of another data set.
     if pretrained := pretrained_weights(weights_from, all_params):
         entry.setdefault("segmentation_model", {})["pretrained_weights"] = pretrained
@@ -84,7 +94,7 @@ def add_missing(dataset: str, path: Path | None) -> None:
     current = raw_path(all_params.entry(dataset).source)
     if not path or (current and current.resolve()) == path.expanduser().resolve():
         return
-    source, wanted = all_params.entry(dataset).source, path.expanduser().resolve()
+    source, wanted = all_params.entry(dataset).source, paths.as_setting(path)
     was_wrong = current and not items_of(source, raw_files.names(current)) and items_of(source, raw_files.names(wanted))
     if not was_wrong:
         raise InputError(f"{paths.PARAMS}: datasets.{dataset}.source.path is {current}, not {path}: change it there")

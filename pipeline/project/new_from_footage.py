@@ -15,11 +15,12 @@ from pipeline.clips.sources import Footage, items_of, open_item, videos
 from pipeline.engine.stages import has_own_model
 from pipeline.errors import InputError
 from pipeline.io import palettes
+from pipeline.io.file_order import gaps
 from pipeline.params.file import Params, load
 from pipeline.params.sources import cuts_out
 from pipeline.progress import notice
 from pipeline.project import edit_params, footage_source, new_dataset
-from pipeline.project.footage_source import Task
+from pipeline.project.footage_source import Choices, Task
 from pipeline.project.recipes import GOOD, ON_GPU, QUICK, Recipe, expected_time
 
 CLIP_FRAMES = (range(40, 19, -1), range(19, 9, -1))
@@ -35,21 +36,24 @@ DINOV2 = {"architecture": "dinov2"}
 LIGHT_LINES = {"light_lines": True}
 
 
-def run(name: str, path: Path, task: Task, *, quick: bool, weights_from: str | None = None) -> None:
+def run(name: str, path: Path, task: Task, *, quick: bool, weights_from: str | None = None, choices: Choices | None = None) -> None:
     """Adds the data set to params.yaml and prints what was chosen. `weights_from`: a data set or a finished model that labels a street."""
-    all_params, path, gpu = load(paths.PARAMS), path.expanduser().resolve(), not quick and _has_gpu()
+    all_params, path, gpu = load(paths.PARAMS), paths.as_setting(path), not quick and _has_gpu()
     new_dataset.require_new(name, all_params)
     if not path.exists():
         raise InputError(f"{path}: no such folder or file")
     recipe = QUICK if quick else ON_GPU if gpu else GOOD
     files = raw_files.names(path)
-    source = footage_source.find(name, path, files, task, all_params)
+    source = footage_source.find(name, path, files, task, all_params, choices)
     pretrained = _check_labeller(weights_from, task, source, all_params) if weights_from and weights_from != name else None
 
-    footage = {item.name: open_item(item, raw_files.root(path)) for item in items_of(source, files)}
+    items = items_of(source, files)
+    footage = {item.name: open_item(item, raw_files.root(path)) for item in items}
     if isinstance(source, params.Frames) and not any(one.shots for one in footage.values()):
         source = source.model_copy(update={"scene_threshold": None})  # later runs need not look for cuts again
-    maps = _maps(task, name, source, name if pretrained else weights_from, sum(len(one.shots) for one in footage.values()), all_params)
+    after_gaps = sum(len(gaps([*item.files])) for item in items)  # the scene goes on there
+    num_cuts = sum(len(one.shots) for one in footage.values()) - after_gaps
+    maps = _maps(task, name, source, name if pretrained else weights_from, num_cuts, all_params)
     if pretrained:
         maps["segmentation_model"] = {"pretrained_weights": pretrained}
         del maps["segmentation"]["options"]  # only the classes of this model
@@ -96,7 +100,11 @@ def _print_choices(name: str, footage: Mapping[str, Footage], test_frames: int) 
     if isinstance(entry.source, params.Frames):
         lines["footage"] += f", {entry.source.frames_per_second:g} frames per second"
     if params.has_labels(entry.source):
-        lines["labels"] = _described(str(entry.source.palette))  # type: ignore[union-attr]
+        assert isinstance(entry.source, params.Frames)
+        lines["folders"] = f"frames in {entry.source.frames}, labels in {entry.source.labels}"
+        lines["labels"] = _described(str(entry.source.palette))
+        if entry.source.labels_cover == "some":
+            lines["labels"] += "; some frames have none, so a model learns from the others, and labels all"
     elif pretrained := entry.segmentation_model.pretrained_weights:
         lines["labels"] = f"the classes of {pretrained.partition('@')[0]} that occur"
     elif entry.segmentation.weights_from != name:

@@ -1,7 +1,7 @@
 """Read the maps of one video from plain files, in a folder for each kind:
 
 labels/      ids or colours of the palette
-instances/   instance ids (8 or 16 bits). Background is 0, and with 8 bits also 255.
+instances/   instance ids (8 or 16 bits). Background is 0; with 8 bits also 255, or only 255 if that is more frequent.
 edges/       light lines on black, or dark lines on white or on nothing
 landmarks/   68 lines `x,y` of a face (.txt); also needs images/
 densepose/   DensePose's IUV images
@@ -11,6 +11,7 @@ images/      the frames of the video
 The n-th file of each folder belongs to the n-th frame. Maps that `vid2vid play` has saved need no folder of their own.
 """
 
+from dataclasses import replace
 from pathlib import Path
 
 import numpy as np
@@ -18,20 +19,21 @@ import numpy as np
 from pipeline import params
 from pipeline.clips import clip_files
 from pipeline.clips.fit import fit, scaled
-from pipeline.clips.sources import Box, Footage, Item, SourceFrame, image_files
+from pipeline.clips.sources import Box, Footage, Item, SourceFrame, image_files, pairing
 from pipeline.conditions.edges import Edges
 from pipeline.conditions.instances import Instances
 from pipeline.conditions.maps import MapKind, Maps
 from pipeline.errors import InputError
 from pipeline.extraction import edges, instance_masks
 from pipeline.extraction.instances import Tracker
-from pipeline.io import arrays
-from pipeline.io.annotations.instance_files import InstanceImages
+from pipeline.io import arrays, palettes
+from pipeline.io.annotations.instance_files import NO_OBJECT, InstanceImages, background_of
+from pipeline.io.annotations.street_palettes import better_palette
 from pipeline.io.file_order import in_order
 from pipeline.io.folders import is_hidden
 from pipeline.io.images import read_layer, read_size
 from pipeline.io.images.files import IMAGES
-from pipeline.io.palettes import Palette
+from pipeline.io.palettes import VOID, Palette
 from pipeline.progress import notice
 from pipeline.synthesis import saved_maps
 from pipeline.training.augmentation import borders
@@ -52,11 +54,12 @@ LEAST_EDGE = 32
 """Thin lines become grey when they are scaled down. Brighter pixels than this are a line."""
 
 
-def store(folder: Path, out: Path, trained_on: MapKind, size: tuple[int, int] | None, min_pixels: int) -> Maps:
+def store(folder: Path, out: Path, trained_on: MapKind, size: tuple[int, int] | None, min_pixels: int, palette: str = "") -> Maps:
     """Converts the files in `folder` to the format of the stages, in the folder `out`.
 
     `trained_on`: the maps that the generator needs. Without instance files, each connected region of at least `min_pixels` in a
     countable class becomes an instance. `size`: width and height to scale the maps to; None = their own size.
+    `palette`: that of the label images; by default the model's, unless they only look like a street in another.
     """
     files = _files(folder, trained_on, out)
     images = next(files[name] for name in IMAGE_FOLDERS if name in files)  # without images/, a folder of maps stands in
@@ -64,7 +67,9 @@ def store(folder: Path, out: Path, trained_on: MapKind, size: tuple[int, int] | 
     width, height = size or own_size
     if (width, height) != own_size:
         print(f"{folder}: the maps are scaled from {own_size[0]}x{own_size[1]} to {width}x{height}, as in the training")
-    footage, clip = _open(images, files, trained_on.palette), out / "clip"
+    footage, clip = _open(images, files, _palette_of(files.get("labels", []), trained_on.palette, palette)), out / "clip"
+    if footage.palette and trained_on.palette and footage.palette != trained_on.palette:
+        footage = _converted(footage, footage.palette, trained_on.palette)
     frames = (_fitted(frame, width, height) for frame in footage.frames)
     clip_files.write(frames, clip, footage, made_by={"width": width, "height": height})
     if trained_on.palette and trained_on.has(Instances) and "labels" in files and "instances" not in files:
@@ -130,16 +135,43 @@ def _find(folder: Path, names: list[str]) -> dict[str, list[str]]:
     if len({len(found) for found in files.values()}) > 1:
         found = ", ".join(f"{len(found)} in {name}" for name, found in files.items())
         raise InputError(f"{folder}: the numbers of files differ: {found}")
+    first, *others = files.values()
+    for found in others:
+        pairs = pairing.partners(first, found)
+        wrong = [(frame, file) for frame, file in zip(first, found, strict=True) if pairs.get(frame, file) != file]
+        if wrong and not pairing.shift_problem(first, found, pairs):  # one folder may count from 0, and another from 1
+            raise InputError(f"{wrong[0][0]} and {wrong[0][1]} would be one frame: remove the files whose number is not in all folders")
     if "images" not in files and ("landmarks" in files or files.keys() == {"openpose"}):
         raise InputError(f"{folder}: the frames of the video are needed, too: put them into {folder / 'images'}")
     return files
+
+
+def _palette_of(labels: list[str], of_model: Palette | None, chosen: str) -> Palette | None:
+    if not of_model or not labels or chosen == of_model.name:
+        return of_model
+    if not chosen and (better := better_palette([*map(Path, labels)], of_model.name)):
+        notice(f"The labels have the ids of {better}, and are converted to those of the model; --palette {of_model.name} keeps them")
+        return palettes.load(better)
+    return palettes.load(chosen) if chosen else of_model
+
+
+def _converted(footage: Footage, old: Palette, new: Palette) -> Footage:
+    """Gives each class the id that its name has in the new palette. Pixels of other classes lose their label."""
+    id_of = {one.name: one.id for one in new.classes}
+    table = np.full(VOID + 1, VOID, np.uint8)
+    table[[*old.names()]] = [id_of.get(name, VOID) for name in old.names().values()]
+    if missing := [name for name in old.names().values() if name not in id_of]:
+        notice(f"The model does not know these classes of {old.name}, so their pixels have no label: {', '.join(missing)}")
+    frames = (frame if frame.label is None else replace(frame, label=table[frame.label]) for frame in footage.frames)
+    return replace(footage, frames=frames, palette=new)
 
 
 def _open(frames: list[str], files: dict[str, list[str]], palette: Palette | None) -> Footage:
     """Reads the files as if they were raw data."""
     truth = {field: dict(enumerate(files[name])) for name, field in FIELDS.items() if name in files}
     parameters = {"palette": palette and palette.as_attributes(), "frames_per_second": "1/1"}
-    instances = InstanceImages([Path(file) for file in files.get("instances", [])])
+    of_instances = [Path(file) for file in files.get("instances", [])]
+    instances = InstanceImages(of_instances, zero_is_object=background_of(of_instances, 0) == NO_OBJECT)
     return image_files.footage(Item("maps", "maps", tuple(frames), parameters, truth), Path(), {"instance": instances.read})
 
 

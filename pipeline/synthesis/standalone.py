@@ -16,6 +16,8 @@ from pipeline.clips.sources import image_files
 from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError
 from pipeline.io import arrays, manifest, outputs
+from pipeline.io.annotations.label_files import COMPARED
+from pipeline.io.annotations.street_palettes import STREETS, looks_like_street
 from pipeline.io.images.files import IMAGES
 from pipeline.io.recording import USUAL_RATE, FrameFolder, read_video
 from pipeline.io.video import Video, sound
@@ -24,6 +26,8 @@ from pipeline.params.file import load_or_released
 from pipeline.params.tasks import has_ability, require_ability
 from pipeline.progress import notice
 from pipeline.synthesis import map_files
+from pipeline.trained import examples
+from pipeline.trained.examples import Example
 from pipeline.trained.folder import networks_in
 from pipeline.trained.generate import generate_first_frames
 from pipeline.trained.generator import TrainedImageGenerator
@@ -48,11 +52,14 @@ def run(
     device: str | None,
     face: int | None = None,
     whole_frame: bool = False,
+    palette: str = "",
 ) -> None:
     """The arguments are the options of the command; `seen` is --video. All other settings are from params.yaml, or the defaults."""
     all_params, name = load_or_released(), str(seen or clip or maps)
     if (looks is not None and looks < 1) or (frames_per_second is not None and not 0 < frames_per_second <= 1000) or seed < 0:
         raise InputError("--looks and --frames-per-second must be more than 0, the latter at most 1000, and --seed 0 or more")
+    if palette and not maps:
+        raise InputError("--palette only works with --maps")
     trained = load(model, prepare_torch(all_params.machine, device))
     entry = trained.folder.entry
     results = _results(out, lossless, looks, [*([seen] if seen else []), *(footage(trained.name, entry) if entry else [])])
@@ -89,7 +96,7 @@ def run(
         elif maps:
             size = (entry.clips.width, entry.clips.height) if entry and model == trained.name else None
             instances = entry.instances if entry else all_params.shared(params.Instances)
-            stored = map_files.store(maps, Path(temporary), trained.kind, size, instances.min_pixels)
+            stored = map_files.store(maps, Path(temporary), trained.kind, size, instances.min_pixels, palette or _usual_palette(trained))
             if not (frames_per_second := frames_per_second or (map_files.STILL_RATE if maps.is_file() else None)):
                 raise InputError("--frames-per-second is needed for a folder of maps")
         else:
@@ -104,6 +111,21 @@ def run(
             )
         for look, result in enumerate(results, start=seed):
             write(trained.frames_of(stored, name, seed=look, first_frames=given), *result)
+
+
+def _usual_palette(model: MapModel) -> str:
+    """Returns the model's palette if it has learned from other ids under this name, as older data sets may have. Otherwise, empty.
+
+    Maps with such ids must not be converted.
+    """
+    palette, networks = model.kind.palette, model.folder.networks
+    if not palette or palette.name not in STREETS:
+        return ""
+    if model.folder.entry and paths.manifest(clips := paths.stage(model.name, "clips")).is_file():
+        labels = [model.maps_of_clip(row["clip"]).read([0])["label"][0] for row in manifest.clips(clips)[:COMPARED]]
+    else:
+        labels = [*Example.load(networks).maps["label"]] if (networks / examples.FILE).is_file() else []
+    return palette.name if labels and not looks_like_street(labels, palette) else ""
 
 
 def _rate_of_folder(folder: FrameFolder, entry: params.Entry | None) -> float:

@@ -20,7 +20,7 @@ from typing import Any
 import numpy as np
 from jaxtyping import Bool, Float32, UInt8, UInt16
 
-from pipeline import params
+from pipeline import params, paths
 from pipeline.errors import InputError
 from pipeline.io import folders
 from pipeline.io.palettes import Palette
@@ -119,7 +119,7 @@ def items_of(source: params.Source, files: list[str]) -> list[Item]:
     """Finds the sequences of a source. `files` are sorted paths relative to the source's path."""
     items: list[Item] = module_of(source.kind).items(source, files)
     if isinstance(source, params.VideoFiles | params.Frames):  # other sources have folders with a fixed meaning
-        return _without_links(items, folders.root(Path(source.path).expanduser()))
+        return _without_links(items, folders.root(paths.raw(source.path)))
     return items
 
 

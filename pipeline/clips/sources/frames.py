@@ -1,24 +1,26 @@
 """Folders of images. Each folder is a sequence. All, some or none of the frames have label images."""
 
+import re
 from dataclasses import replace
+from math import ceil
 from pathlib import Path, PurePosixPath
 from typing import Any
 
-from pipeline import params
+from pipeline import params, paths
 from pipeline.clips import scene_cuts, splits, trimming
-from pipeline.clips.sources import Footage, Item, image_files, item_name, masks, rate
+from pipeline.clips.sources import Footage, Item, image_files, item_name, masks, pairing, rate
+from pipeline.clips.sources.pairing import stem
 from pipeline.errors import InputError
 from pipeline.io import palettes, tables
-from pipeline.io.file_order import in_order, two_for_one_number
-from pipeline.io.images.files import by_folder
+from pipeline.io.file_order import gaps, in_order, two_for_one_number
+from pipeline.io.images.files import by_folder, subfolder
 
 
 def items(source: params.Frames, files: list[str]) -> list[Item]:
-    """A frame and its label image have the same folder and file name, except for the extension."""
+    """A frame and its label image have the same subfolder, and the same name or number."""
     if source.labels is not None and source.palette is None:
         raise InputError("source.labels is given without source.palette: name the palette of the label ids")
-    images = by_folder([file for file in files if not (source.masks and masks.of_label_studio(file))], source.frames)
-    labels = by_folder(files, source.labels) if source.labels is not None and not source.masks else {}
+    images, labels = by_sequence(source, files)
     if missing := [folder for folder in source.test_sequences if folder not in images]:
         there = ", ".join(sorted(images)[:10])
         raise InputError(f"source.test_sequences: there is no folder {missing[0]} in {source.frames}; there are {there}")
@@ -28,14 +30,30 @@ def items(source: params.Frames, files: list[str]) -> list[Item]:
     default: dict[str, splits.TestFrames] = {
         folder: "all" if folder in source.test_sequences else source.test_frames for folder in sorted({**images, **labels})
     }
-    found = [
+    made = [
         _item(source, folder, images.get(folder, []), labels.get(folder, []), {**common, "test_frames": test_frames})
         for folder, test_frames in splits.test_frames(source, default).items()
     ]
+    found = [item for item, _ in made]
+    pairing.say_unpaired([file for _, unpaired in made for file in unpaired])
+    pairing.say_gaps([item.files for item in found], use_numbers=source.use_numbers)
     if not (source.masks and source.labels and source.palette):
         return found
-    of_frames = masks_in(Path(source.path).expanduser(), files, source.frames, source.labels)
+    of_frames = masks_in(paths.raw(source.path), files, source.frames, source.labels)
     return [_with_masks(item, of_frames, source) for item in found]
+
+
+def by_sequence(source: params.Frames, files: list[str]) -> tuple[dict[str, list[str]], dict[str, list[str]]]:
+    """Returns the frames and the label images of each sequence. One of their folders may lie inside the other."""
+    if source.labels is None or source.masks:
+        return by_folder([file for file in files if not (source.masks and masks.of_label_studio(file))], source.frames), {}
+    of_frames, of_labels = _outside(files, source.labels, source.frames), _outside(files, source.frames, source.labels)
+    return by_folder(of_frames, source.frames), by_folder(of_labels, source.labels, stars=PurePosixPath(source.frames).parts.count("*"))
+
+
+def _outside(files: list[str], inner: str, outer: str) -> list[str]:
+    """Leaves out the files in the folder `inner`, if that lies inside `outer`."""
+    return files if inner == outer or subfolder(inner, outer) is None else [file for file in files if subfolder(file, inner) is None]
 
 
 def open_item(item: Item, root: Path) -> Footage:
@@ -72,33 +90,43 @@ def _with_masks(item: Item, of_frames: masks.Masks, source: params.Frames) -> It
     return replace(item, truth=truth, parameters=item.parameters | {"masks": of_first}, problem=problem)
 
 
-def _item(source: params.Frames, folder: str, images: list[str], labels: list[str], parameters: dict[str, Any]) -> Item:
+def _item(source: params.Frames, folder: str, images: list[str], labels: list[str], parameters: dict[str, Any]) -> tuple[Item, list[str]]:
+    """Also returns the files that are left out, because their frame or their label image is missing."""
     # Without subfolders, the sequence is named after the folder of images.
     name = item_name(folder if folder != "." else PurePosixPath(source.frames).name or Path(source.path).name)
     order, pages = in_order(images), list[int]()
+    label_of = pairing.partners(order, labels, use_numbers=source.use_numbers)
+    problem = _problem(source, folder, order, in_order(labels), label_of)
+    unpaired = sorted({*labels} - {*label_of.values()})
+    if label_of and source.labels_cover == "all" and not problem:
+        unpaired += [image for image in order if image not in label_of]
+        order = [image for image in order if image in label_of]
     if not labels and not source.masks:  # a label image belongs to a whole file
         order, pages = image_files.with_pages(source.path, order)
+    after_gaps = [ceil(t / source.take_every) for t in gaps(order)] if source.use_numbers else []
     order, pages = order[:: source.take_every], pages[:: source.take_every]
-    label_of = {_stem(label): label for label in labels}
-    label = {t: label_of[_stem(image)] for t, image in enumerate(order) if _stem(image) in label_of}
-    parameters = {**parameters, **image_files.parameters(source.path, order, {"label": label}, parameters["palette"])}
+    label = {t: label_of[image] for t, image in enumerate(order) if image in label_of}
+    after_gaps = [t for t in after_gaps if t < len(order)]
+    parameters = {**parameters, **image_files.parameters(source.path, order, {"label": label}, parameters["palette"], after_gaps)}
     parameters |= {"pages": pages} if pages else {}
-    return Item(name, source.kind, tuple(order), parameters, {"label": label}, _problem(source, folder, images, labels))
+    return Item(name, source.kind, tuple(order), parameters, {"label": label}, problem), [] if problem else unpaired
 
 
-def _problem(source: params.Frames, folder: str, images: list[str], labels: list[str]) -> str:
-    """Returns why frames and label images do not match, or an empty string."""
-    frame_names, label_names = set(map(_stem, images)), set(map(_stem, labels))
-    if len(frame_names) < len(images) or len(label_names) < len(labels):
+def _problem(source: params.Frames, folder: str, images: list[str], labels: list[str], label_of: dict[str, str]) -> str:
+    """Returns why frames and label images do not match, or an empty string. Both are in order."""
+    if len({*map(stem, images)}) < len(images) or len({*map(stem, labels)}) < len(labels):
         return f"{folder}: two images differ only in the extension; remove one"
     counts = f"({len(images)} frames, {len(labels)} label images in {folder})"
     if pair := two_for_one_number(images):
         return f"{pair[0]} and {pair[1]}: most frames have several images; put each camera or kind of image into its own folder"
-    for label in labels:
-        if _stem(label) not in frame_names:
-            return f"{label}: has no frame with the same name {counts}"
+    alone = sorted({*labels} - {*label_of.values()})
+    are_dropped = len(alone) < len(label_of) and all(re.search(r"\d", stem(label)) for label in alone)  # as cameras drop frames
+    if source.use_numbers and are_dropped:
+        return pairing.shift_problem(images, labels, label_of)
+    if alone:
+        return f"{alone[0]}: has no frame with the same name {counts}"
     for image in images:
-        if _stem(image) not in label_names and source.labels is not None and source.labels_cover == "all" and not source.masks:
+        if image not in label_of and source.labels is not None and source.labels_cover == "all" and not source.masks:
             return f"{image}: has no label image {counts}; if this is intended, set source.labels_cover to some"
     return ""
 
@@ -106,8 +134,4 @@ def _problem(source: params.Frames, folder: str, images: list[str], labels: list
 def by_name(files: list[str], below: str) -> dict[str, str]:
     """Returns the images in `below` in their order, by their path in it without the extension."""
     groups = sorted(by_folder(files, below).items())
-    return {tables.comparable(f"{folder}/{_stem(file)}".removeprefix("./")): file for folder, group in groups for file in in_order(group)}
-
-
-def _stem(file: str) -> str:
-    return tables.comparable(PurePosixPath(file).stem)
+    return {tables.comparable(f"{folder}/{stem(file)}".removeprefix("./")): file for folder, group in groups for file in in_order(group)}

@@ -8,6 +8,7 @@ import cv2
 import numpy as np
 from jaxtyping import UInt8
 
+from pipeline import paths
 from pipeline.clips.sources import Footage, Item, SourceFrame
 from pipeline.errors import InputError
 from pipeline.io import folders
@@ -20,19 +21,22 @@ Readers = Mapping[str, Callable[[Path], np.ndarray]]
 """Field of SourceFrame -> function that reads a file with this ground truth."""
 
 
-def parameters(folder: str, files: list[str], truth: dict[str, dict[int, str]], palette: dict[str, Any] | None) -> dict[str, Any]:
+def parameters(
+    folder: str, files: list[str], truth: dict[str, dict[int, str]], palette: dict[str, Any] | None, gaps: Sequence[int] = ()
+) -> dict[str, Any]:
     """Returns the parameters that only some items have. `folder`: path of the source; `files`: in order; `truth`: as in Item.
 
-    shots        the first frame of each recording, except the first recording
+    shots        the first frame of each recording, except the first recording, and the frames in `gaps`
     conversion   how files are converted that an earlier release stored wrongly, e.g. images upside down
     """
-    root = folders.root(Path(folder).expanduser())
+    root = folders.root(paths.raw(folder))
     conversion = read_conversion(root / files[0]) if files else {}
     if palette and (labels := [root / file for file in truth.get("label", {}).values()]):
         conversion |= label_files.read_conversion(labels, Palette(**palette))
     if files and "keypoints" in truth:
         conversion |= keypoint_files.read_conversion([root / file for file in truth["keypoints"].values()], root / files[0])
-    return {name: value for name, value in (("shots", recordings(files)), ("conversion", conversion)) if value}
+    shots = sorted({*recordings(files), *gaps})
+    return {name: value for name, value in (("shots", shots), ("conversion", conversion)) if value}
 
 
 def with_pages(folder: str, files: list[str]) -> tuple[list[str], list[int]]:
@@ -40,7 +44,7 @@ def with_pages(folder: str, files: list[str]) -> tuple[list[str], list[int]]:
 
     If the first file has a single page, all must have one, and the numbers are an empty list.
     """
-    root = folders.root(Path(folder).expanduser())
+    root = folders.root(paths.raw(folder))
     if not files or len(page_numbers(root / files[0])) == 1:
         return files, []
     found = [(file, page) for file in files for page in page_numbers(root / file)]

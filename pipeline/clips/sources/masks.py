@@ -118,6 +118,13 @@ def read(masks: Sequence[tuple[Path, int]], background: int) -> UInt8[np.ndarray
     return label
 
 
+def has_one_class(path: Path) -> bool:
+    """Returns whether an image has at most two colours, besides those of a soft outline."""
+    rgb = read_layer(path)[0]
+    counts = np.unique(rgb @ np.array([1 << 16, 1 << 8, 1]), return_counts=True)[1]
+    return bool(np.count_nonzero(counts > AREA / 10 * counts.sum()) <= 2)
+
+
 def _marked(path: Path) -> np.ndarray:
     """A mask is light on black, or has any colour on nothing. Its outline may be soft, and its values may be 0 and 1."""
     rgb, alpha = read_layer(path)

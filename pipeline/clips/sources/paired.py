@@ -6,19 +6,23 @@
                                    train_openpose   OpenPose's JSON files
                                    train_densepose  DensePose's images
 
-Each folder has a subfolder for each sequence, or the files of a single sequence. The n-th file belongs to the n-th frame.
+Each folder has a subfolder for each sequence, or the files of a single sequence. A file belongs to the frame with its number,
+if `source.use_numbers` is on and they share their numbers. Otherwise, the n-th file belongs to the n-th frame.
 Test sequences without frames are ignored: there is nothing to compare a generated video with.
 """
 
+from dataclasses import replace
 from pathlib import Path, PurePosixPath
+from typing import Any
 
-from pipeline import params
-from pipeline.clips.sources import Footage, Item, image_files, item_name, rate
+from pipeline import params, paths
+from pipeline.clips.sources import Footage, Item, image_files, item_name, pairing, rate
 from pipeline.errors import InputError
 from pipeline.io import palettes, tables
-from pipeline.io.annotations.instance_files import InstanceImages
-from pipeline.io.file_order import in_order
+from pipeline.io.annotations.instance_files import NO_OBJECT, InstanceImages, background_of
+from pipeline.io.file_order import gaps, in_order
 from pipeline.io.images.files import IMAGES, by_folder
+from pipeline.progress import notice
 
 FRAMES = {"B": ("A", "inst"), "img": ("keypoints", "openpose", "densepose")}
 """Folder of frames -> folders of their ground truth. All names are without `train_` or `test_`."""
@@ -29,17 +33,29 @@ TRUTH = {"A": "label", "inst": "instance", "keypoints": "landmarks", "openpose":
 ENDINGS = {"keypoints": (".txt",), "openpose": (".json",)}
 """Extensions of files that are not images."""
 
+SETTINGS = "vid2vid.yaml"
+"""A file beside the folders, with the settings that read an exported data set as it was."""
+
 
 def items(source: params.Paired, files: list[str]) -> list[Item]:
     found = [item for split in ("train", "test") for part in FRAMES for item in _items(source, files, split, part)]
     if not found:
         raise InputError(f"source.path: there is no train_B, test_B, train_img or test_img with images in {source.path}")
+    pairing.say_gaps([item.files for item in found], use_numbers=source.use_numbers)
+    if source.no_instance == NO_OBJECT and no_instance(found, paths.raw(source.path)) == 0:
+        notice("Most pixels of the instance images are 0, and are taken for one object, unless you set source.no_instance to 0")
     return found
 
 
+def no_instance(found: list[Item], root: Path) -> int:
+    """Returns the value that the instance images have where there is no object."""
+    return background_of([file for item in found for file in image_files.truth_files(item, root, "instance")[:1]])
+
+
 def open_item(item: Item, root: Path) -> Footage:
-    instances = InstanceImages(image_files.truth_files(item, root, "instance"), zero_is_object=True)
-    return image_files.footage(item, root, {"instance": instances.read})
+    linked, background = item.parameters.get("instances_linked", False), item.parameters.get("no_instance", NO_OBJECT)
+    instances = InstanceImages(image_files.truth_files(item, root, "instance"), zero_is_object=background != 0, exact=linked)
+    return replace(image_files.footage(item, root, {"instance": instances.read}), instances_linked=linked)
 
 
 def _items(source: params.Paired, files: list[str], split: str, part: str) -> list[Item]:
@@ -49,22 +65,42 @@ def _items(source: params.Paired, files: list[str], split: str, part: str) -> li
     folders = FRAMES[part] if part == "img" or palette else ()
     truth = {folder: by_folder(files, f"{split}_{folder}", ENDINGS.get(folder, IMAGES)) for folder in folders}  # -> sequence -> files
     truth = {folder: found for folder, found in truth.items() if found or folder == "A"}  # only label maps are required
-    common = {
+    common: dict[str, Any] = {
         "test_frames": "all" if split == "test" else source.test_frames,
         "frames_per_second": rate(source.frames_per_second),
         "palette": palette,
     }
-    result = []
+    common |= source.model_dump(include={"no_instance", "instances_linked"}, exclude_defaults=True) if "inst" in truth else {}
+    result, unpaired = [], []
     sequences = {*frames} if split == "test" else {*frames}.union(*truth.values())
     for sequence in sorted(sequences):
         images = in_order(frames.get(sequence, []))
         groups = {folder: in_order(found.get(sequence, [])) for folder, found in truth.items()}
+        pairs = {folder: _pairs(source, f"{split}_{folder}/{sequence}".removesuffix("/."), groups[folder], images) for folder in groups}
+        problem = next(filter(None, (problem for _, problem in pairs.values())), "")
+        if not problem:
+            images = [image for image in images if all(image in found for found, _ in pairs.values())]
+            used = {folder: [found[image] for image in images] for folder, (found, _) in pairs.items()}
+            unpaired += sorted({*frames.get(sequence, [])}.union(*groups.values()).difference(images, *used.values()))
+            groups = used
         numbered = {TRUTH[folder]: dict(enumerate(group)) for folder, group in groups.items()}
-        problems = [_problem(f"{split}_{folder}/{sequence}".removesuffix("/."), group, images) for folder, group in groups.items()]
         name = item_name(split if sequence == "." else f"{split}-{sequence}")
-        parameters = {**common, **image_files.parameters(source.path, images, numbered, palette)}
-        result.append(Item(name, source.kind, tuple(images), parameters, numbered, next(filter(None, problems), "")))
+        parameters = common | image_files.parameters(source.path, images, numbered, palette, gaps(images) if source.use_numbers else ())
+        result.append(Item(name, source.kind, tuple(images), parameters, numbered, problem))
+    pairing.say_unpaired(unpaired)
     return result
+
+
+def _pairs(source: params.Paired, folder: str, group: list[str], frames: list[str]) -> tuple[dict[str, str], str]:
+    """Returns frame -> its file in `folder`, and why the files do not match the frames, or an empty string."""
+    by_order, by_number = dict(zip(frames, group, strict=False)), pairing.partners(frames, group)
+    shifted = pairing.shift_problem(frames, group, by_number)
+    if source.use_numbers and by_number:
+        return by_number, shifted
+    problem = _problem(folder, group, frames)
+    if by_number and by_number != by_order and not (problem or shifted):
+        notice(f"The files in {folder} have other numbers than their frames, but are paired by their order, unless you {pairing.TURN_ON}")
+    return by_order, problem
 
 
 def _problem(folder: str, group: list[str], frames: list[str]) -> str:

@@ -8,7 +8,7 @@ from math import ceil
 from pathlib import Path, PurePosixPath
 from typing import TYPE_CHECKING
 
-from pipeline import params
+from pipeline import params, paths
 from pipeline.clips import scene_cuts, splits, trimming
 from pipeline.clips.sources import Footage, Item, SourceFrame, item_name
 from pipeline.errors import InputError
@@ -23,7 +23,7 @@ FASTEST = 31
 
 
 def items(source: params.Videos, files: list[str]) -> list[Item]:
-    found = video_files(files, folders.root(Path(source.path).expanduser()))
+    found = video_files(files, folders.root(paths.raw(source.path)))
     for name in source.test_videos:
         if not any(PurePosixPath(file).is_relative_to(name) for file in found):
             there = ", ".join(found[:10]) or "no videos"
@@ -90,6 +90,6 @@ def parameters(source: params.VideoFiles, file: str, test_frames: splits.TestFra
 
     Only the key of the results needs `conversion`, which says what the first release read wrongly.
     """
-    conversion = video.read_conversion(folders.root(Path(source.path).expanduser()) / file)
+    conversion = video.read_conversion(folders.root(paths.raw(source.path)) / file)
     found = {"test_frames": test_frames, "frames_per_second": source.frames_per_second, "scene_threshold": source.scene_threshold}
     return {**found, **trimming.parameters(source), **({"conversion": conversion} if conversion else {})}

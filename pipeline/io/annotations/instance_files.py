@@ -1,6 +1,7 @@
 """Reads instance images, which have the id of an object at each pixel."""
 
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
@@ -30,18 +31,29 @@ class InstanceImages:
     files: Sequence[Path]
     zero_is_object: bool = False
     """Whether an object can have the id 0 in images of 8 bits. Then 1 is added to all ids."""
+    exact: bool = False
+    """Whether all ids but 0 in images of 16 bits are objects, even if they look like those of Cityscapes."""
 
     def read(self, path: Path) -> UInt16[np.ndarray, "h w"]:
         """Returns the ids of objects, and 0 elsewhere, also for the areas and groups of Cityscapes."""
         ids = _ids(path)
         if ids.dtype == np.uint8:
             return np.where(ids == NO_OBJECT, 0, ids.astype(np.uint16) + self.zero_is_object).astype(np.uint16)
-        return np.where(ids < FIRST_OBJECT, np.uint16(0), ids) if self._like_cityscapes else ids
+        return np.where(ids < FIRST_OBJECT, np.uint16(0), ids) if not self.exact and self._like_cityscapes else ids
 
     @cached_property
     def _like_cityscapes(self) -> bool:
         ids = {id_ for path in some(self.files) for id_ in np.unique(_ids(path)).tolist()}
         return max(ids) >= FIRST_OBJECT and ids.isdisjoint(NO_CLASS)
+
+
+def background_of(files: Sequence[Path], default: int = NO_OBJECT) -> int:
+    """Returns which of 0 and 255 stands for "no object" in images of 8 bits: the more frequent one. Reads only a few of them."""
+    counts = np.zeros(NO_OBJECT + 1, np.int64)
+    with suppress(InputError):  # reading the frames reports it
+        for ids in map(_ids, some(files)[::4]):
+            counts += np.bincount(ids.ravel(), minlength=len(counts)) if ids.dtype == np.uint8 else 0
+    return max((default, 0, NO_OBJECT), key=lambda value: counts[value])
 
 
 def _ids(path: Path) -> UInt8[np.ndarray, "h w"] | UInt16[np.ndarray, "h w"]:

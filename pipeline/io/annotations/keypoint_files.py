@@ -1,4 +1,4 @@
-"""Reads files with poses and face landmarks: OpenPose's JSON, DensePose's images, and text files with 68 landmarks."""
+"""Reads and writes files with poses and face landmarks: OpenPose's JSON, DensePose's images, and text files with 68 landmarks."""
 
 import json
 from collections.abc import Sequence
@@ -135,3 +135,13 @@ def read_landmarks(path: Path) -> Float32[np.ndarray, "68 2"]:
     if known.size and np.abs(known).max() <= 1:
         raise InputError(f"{path}: landmarks are in pixels, but these are fractions of the frame: multiply them by its width and height")
     return points
+
+
+def write_landmarks(path: Path, points: Float32[np.ndarray, "68 2"]) -> None:
+    np.savetxt(path, points, fmt="%.9g", delimiter=",")  # nine digits keep a float32
+
+
+def write_openpose(path: Path, keypoints: Float32[np.ndarray, "person 137 3"]) -> None:
+    """Leaves out people without any point."""
+    people = [{name: person[where].ravel().tolist() for name, where in OPENPOSE.items()} for person in keypoints if person.any()]
+    path.write_text(json.dumps({"version": 1.3, "people": people}))

@@ -1,7 +1,8 @@
 """Reads label images, which have the id or the colour of a class at each pixel.
 
 In an image with a colour table, the indices may be ids. But some programs number the colours of each file anew, and then only the
-colours show the classes. So a few images of the sequence are compared first.
+colours show the classes. So a few images of the sequence are compared first. Simulators and panoptic data sets have the id in one
+colour channel, and may have the number of the object in the others.
 """
 
 from collections.abc import Iterable, Sequence
@@ -10,7 +11,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from math import ceil
 from pathlib import Path
-from typing import Any, Literal
+from typing import Any
 
 import numpy as np
 from jaxtyping import UInt8
@@ -37,6 +38,15 @@ BLACK = (0, 0, 0)
 NO_TABLE = -1
 """Stands for an index in images without a colour table."""
 
+MODES = ("1", "L", "I;16", "I;16B", "I", "P", "RGB")
+CHANNELS = ("red", "green", "blue")
+
+MOST_COLOURS, MOST_OBJECTS = 256, 4096
+"""Limits for an image with a colour for each class, and for one with a colour for each object."""
+
+PANOPTIC_IDS = {*range(64), VOID}
+"""If several channels are used, that of the classes must have such small values. Colours have larger ones."""
+
 
 @dataclass(frozen=True)
 class LabelImages:
@@ -51,15 +61,17 @@ class LabelImages:
 
     def read(self, path: Path) -> UInt8[np.ndarray, "h w"]:
         """Returns ids of the palette. If all pixels are 255, the frame has no labels, whatever 255 means in the palette."""
-        image = _open(path)
+        has_channel = read_mode(path) in ("RGB", "RGBA") and self.coding in CHANNELS
+        image = _open(path, "RGBA").getchannel(CHANNELS.index(self.coding)) if has_channel else _open(path)
         if image.mode in ("P", "RGB") and (self.coding == "colour" or (self.coding == "index" and image.mode == "RGB")):
             return self._labels_of_colours(image, path)
         ids = self._ids(image, path)
         return ids if ids.min() == VOID else self.palette.store_labels(ids, str(path), self.new_ids)
 
     @cached_property
-    def coding(self) -> Literal["index", "grey", "colour"]:
-        """What shows the class in coloured images: the index in the colour table, a grey value that is an id, or the colour."""
+    def coding(self) -> str:
+        """What shows the class in coloured images: the `index` in the colour table, a `grey` value that is an id, the `colour`, or the
+        id in one of the CHANNELS."""
         entries = {(index, colour) for index, colour in self._entries if index not in self.palette.void}
         colours = {colour for _, colour in entries}
         have_tables = all(index != NO_TABLE for index, _ in entries)
@@ -72,8 +84,30 @@ class LabelImages:
             return "colour"
         if greys := _greys(colours):
             return "grey" if have_tables or greys - {0, VOID} else "colour"
+        if not have_tables and (channel := self._channel_of_ids(colours)):
+            return channel
         of_other_classes = {colour for index, colour in entries if colour != self._colour_of.get(index)} - self.unknown_colours
         return "index" if same_table and len(of_other_classes) <= len(colours) / 2 else "colour"
+
+    def _channel_of_ids(self, colours: set[Colour]) -> str | None:
+        """Returns the channel whose values are ids of the palette, or None.
+
+        Numbers of objects can look like ids, too. But areas such as road have no number, so they show the channel of the classes.
+        """
+        ids = {*self.palette.names(), *self.palette.void, VOID}
+        values = [{colour[n] for colour in colours} for n in range(len(CHANNELS))]
+        used = [n for n, found in enumerate(values) if found != {0}]
+        if len(used) == 1:
+            return CHANNELS[used[0]] if values[used[0]] <= ids and values[used[0]] - {0, VOID} else None
+        fitting = [n for n in used if values[n] <= ids & PANOPTIC_IDS and len(values[n] - {VOID}) > 1]
+        areas = {n: sum(sum(colour) == colour[n] for colour in colours) for n in fitting}
+        best = [n for n in fitting if areas[n] == max(areas.values())]
+        return CHANNELS[best[0]] if len(best) == 1 else None
+
+    @property
+    def has_objects(self) -> bool:
+        """Whether other channels than that of the ids have values, which are not read."""
+        return self.coding in CHANNELS and any(sum(colour) > colour[CHANNELS.index(self.coding)] for _, colour in self._entries)
 
     def _are_ids(self, entries: set[tuple[int, Colour]]) -> bool:
         """Returns whether all indices have the colours of their classes, those of Pascal VOC, or evenly spaced greys."""
@@ -103,7 +137,7 @@ class LabelImages:
     def _entries(self) -> set[tuple[int, Colour]]:
         """The indices that some images use, with their colours. Images without a colour table have the index NO_TABLE."""
         coloured = [path for path in self.files if read_mode(path) in ("P", "RGB", "RGBA")]
-        return {entry for path in some(coloured) for entry in _colours(_open(path), path)}
+        return {entry for path in some(coloured) for entry in _colours(_open(path, "RGBA"), path, MOST_OBJECTS)}
 
     def _ids(self, image: Image.Image, path: Path) -> UInt8[np.ndarray, "h w"]:
         if image.mode == "1":
@@ -150,8 +184,8 @@ def some(files: Sequence[Path]) -> Sequence[Path]:
     return files[:: ceil(len(files) / COMPARED) or 1]
 
 
-def _open(path: Path) -> Image.Image:
-    return read_exact(path, ("1", "L", "I;16", "I;16B", "I", "P", "RGB"), RULE)
+def _open(path: Path, *more_modes: str) -> Image.Image:
+    return read_exact(path, (*MODES, *more_modes), RULE)
 
 
 def _greys(colours: Iterable[Colour]) -> set[int]:
@@ -160,12 +194,12 @@ def _greys(colours: Iterable[Colour]) -> set[int]:
     return set().union(*values) if all(len(one) == 1 for one in values) else set()
 
 
-def _colours(image: Image.Image, path: Path) -> set[tuple[int, Colour]]:
+def _colours(image: Image.Image, path: Path, most: int = MOST_COLOURS) -> set[tuple[int, Colour]]:
     """Returns the colours in an image, with their index in the colour table."""
-    used: list[tuple[int, Any]] | None = image.getcolors(256)
+    used: list[tuple[int, Any]] | None = image.getcolors(most)
     if used is None:
-        raise InputError(f"{path}: {RULE}; this one has more than 256 colours: {ADVICE}")
-    if image.mode == "RGB":
-        return {(NO_TABLE, colour) for _, colour in used}
+        raise InputError(f"{path}: {RULE}; this one has more than {MOST_COLOURS} colours: {ADVICE}")
+    if image.mode != "P":
+        return {(NO_TABLE, colour[:3]) for _, colour in used}
     table = np.reshape(image.getpalette() or [], (-1, 3)).tolist()
     return {(index, tuple(table[index]) if index < len(table) else BLACK) for _, index in used}

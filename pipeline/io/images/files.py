@@ -1,5 +1,6 @@
 """Tells which files of a folder are images."""
 
+from functools import cache
 from pathlib import Path, PurePosixPath
 
 from pipeline.errors import InputError
@@ -17,27 +18,41 @@ OTHER_IMAGES = (".jfif", ".jpe", ".jp2", ".gif", ".tga", ".exr", ".hdr", ".pgm",
 """A notice says that these are left out."""
 
 
-def by_folder(files: list[str], below: str, endings: tuple[str, ...] = IMAGES) -> dict[str, list[str]]:
-    """Returns the files in each subfolder of `below`. Files in `below` itself have the key `.`.
+def by_folder(files: list[str], below: str, endings: tuple[str, ...] = IMAGES, stars: int | None = None) -> dict[str, list[str]]:
+    """Returns the files in each subfolder of `below`. Files in `below` itself have the key `.`. See `subfolder` for `*` and `stars`.
 
     Raises InputError for photos that cannot be read, unless there is a copy of the same name.
     """
-    inside = {PurePosixPath(file).suffix.lower() for file in files if PurePosixPath(file).is_relative_to(below)}
-    if endings == IMAGES and inside.isdisjoint(IMAGES):
+    subfolder_of = cache(lambda parent: subfolder(parent, below, stars))
+    inside = {file: name for file in files if (name := subfolder_of(file.rpartition("/")[0])) is not None}
+    suffixes = {file: PurePosixPath(file).suffix.lower() for file in inside}
+    if endings == IMAGES and {*suffixes.values()}.isdisjoint(IMAGES):
         endings = (DPX,)
     folders: dict[str, list[str]] = {}
     photos: dict[str, str] = {}
     others: list[str] = []
-    for file in files:
-        path = PurePosixPath(file)
-        if path.suffix.lower() in endings and path.is_relative_to(below):
-            folders.setdefault(path.parent.relative_to(below).as_posix(), []).append(file)
-        elif path.suffix.lower() in OTHER_PHOTOS and path.is_relative_to(below):
-            photos[path.stem] = file
-        elif path.suffix.lower() in OTHER_IMAGES and path.is_relative_to(below):
+    for file, suffix in suffixes.items():
+        if suffix in endings:
+            folders.setdefault(inside[file], []).append(file)
+        elif suffix in OTHER_PHOTOS:
+            photos[PurePosixPath(file).stem] = file
+        elif suffix in OTHER_IMAGES:
             others.append(file)
     copied = {PurePosixPath(file).stem for group in folders.values() for file in group} if photos else set()
     say_left_out(Path(below), others, "convert these images to PNG")
     if missing := photos.keys() - copied:
         raise InputError(f"{photos[min(missing)]}: this format cannot be read: convert the photos to JPEG or PNG")
     return folders
+
+
+def subfolder(path: str, below: str, stars: int | None = None) -> str | None:
+    """Returns `path` relative to the folder `below`, or None if it is not in it.
+
+    A `*` in `below` stands for any one folder, whose name is kept: data/a/rgb/left in data/*/rgb is a/left.
+    `stars`: how many of these names are kept; None = all.
+    """
+    parts, pattern = PurePosixPath(path).parts, PurePosixPath(below).parts
+    if len(parts) < len(pattern) or any(wanted not in ("*", part) for wanted, part in zip(pattern, parts, strict=False)):
+        return None
+    matched = [part for wanted, part in zip(pattern, parts, strict=False) if wanted == "*"]
+    return PurePosixPath(*matched[:stars], *parts[len(pattern) :]).as_posix()

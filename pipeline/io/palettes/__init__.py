@@ -13,6 +13,7 @@ from jaxtyping import UInt8
 from pydantic import ConfigDict, Field, ValidationError
 from pydantic.dataclasses import dataclass
 
+from pipeline import paths
 from pipeline.errors import InputError
 from pipeline.io import outputs, tables
 from pipeline.params import yaml_file
@@ -99,7 +100,7 @@ class Palette:
 
 def load(name: str) -> Palette:
     """Loads a built-in palette by its name, or a .yaml file by its path."""
-    path = Path(name) if name.lower().endswith((".yaml", ".yml")) else Path(__file__).parent / f"{name}.yaml"
+    path = paths.raw(name) if name.lower().endswith((".yaml", ".yml")) else Path(__file__).parent / f"{name}.yaml"
     if not path.is_file():
         built_in = ", ".join(sorted(p.stem for p in Path(__file__).parent.glob("*.yaml")))
         raise InputError(f"palette {name}: there is no such palette; built in are {built_in}, or give the path of a .yaml file")
@@ -117,6 +118,10 @@ def load(name: str) -> Palette:
     if not palette.learned:
         raise InputError(f"{path}: learned is false for all classes: a segmentation model would have none to predict")
     return palette
+
+
+def is_built_in(palette: Palette) -> bool:
+    return Path(__file__).with_name(f"{palette.name}.yaml").is_file() and load(palette.name) == palette
 
 
 def save(palette: Palette, path: Path) -> None:

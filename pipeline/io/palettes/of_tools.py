@@ -42,6 +42,11 @@ def of_names(names: Sequence[str], where: str) -> Palette:
     return _palette([(background, BLACK), *zip(others, colours.distinct(len(others)), strict=True)], where)
 
 
+def of_ids(ids: Sequence[int]) -> Palette:
+    """For classes without names and colours."""
+    return Palette("own", tuple(Class(id_, f"class {id_}", colours.of_voc(id_)) for id_ in ids), (VOID,))
+
+
 def background_of(palette: Palette) -> int | None:
     return next((one.id for one in palette.classes if one.name.lower() == BACKGROUND), None)
 

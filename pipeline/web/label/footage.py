@@ -6,7 +6,7 @@ from pathlib import Path
 import numpy as np
 from jaxtyping import UInt8
 
-from pipeline import params
+from pipeline import params, paths
 from pipeline.clips import raw_files, trimming
 from pipeline.clips.clips import fit_to_clip
 from pipeline.clips.sources import Box, Item, SourceFrame, image_files, items_of
@@ -17,7 +17,7 @@ class Frames:
     """The frames of all sequences, one after another."""
 
     def __init__(self, source: params.Videos | params.Frames, clips: params.Clips) -> None:
-        path = Path(source.path).expanduser()
+        path = paths.raw(source.path)
         self.clips, self.sequences = clips, [_Sequence(item, raw_files.root(path)) for item in items_of(source, raw_files.names(path))]
         self.starts = np.cumsum([0, *map(len, self.sequences)]).tolist()
 

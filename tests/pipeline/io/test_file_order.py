@@ -3,7 +3,7 @@ from random import Random
 
 import pytest
 
-from pipeline.io.file_order import in_order, recordings, two_for_one_number
+from pipeline.io.file_order import gaps, in_order, recordings, same_numbers, two_for_one_number
 
 TIMES = [datetime(2024, 5, 1, 12, 58, 50) + timedelta(milliseconds=66.7 * t) for t in range(300)]
 
@@ -75,3 +75,23 @@ def test_recordings_with_names_as_in_camvid():
 def test_two_cameras_in_one_folder():
     files = [f"{t:04d}_{side}.png" for t in range(9) for side in ("left", "right")]
     assert two_for_one_number(files) == ("0000_left.png", "0000_right.png")
+
+
+@pytest.mark.parametrize(
+    ("names", "found"),
+    [
+        ("1 2 3 7 8 10", [3, 5]),
+        ("0016E5_07959 0016E5_07961 0016E5_07963 0016E5_07967 0016E5_07969", [3]),
+        ("0 33 67 100 133 200", [5]),
+        ("12.5 12.54 12.58 12.62 12.7", [4]),
+        ("a1_01 a1_02 a1_03 a2_10 a2_20 a2_30", []),
+        ("12-58 12-59 13-00 13-01", []),
+    ],
+)
+def test_gaps(names, found):
+    assert gaps([f"{name}.png" for name in names.split()]) == found
+
+
+def test_numbers_that_all_names_share_do_not_pair_them():
+    frames, labels = [f"ulm_7_{t}_leftImg8bit.png" for t in (7, 8, 9)], [f"cam9_{t:03d}_gt.png" for t in (8, 9, 10)]
+    assert same_numbers(frames, labels) == {frames[1]: labels[0], frames[2]: labels[1]}

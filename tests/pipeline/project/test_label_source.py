@@ -180,10 +180,9 @@ def test_other_tasks_need_their_list(raw, tasks):
 @pytest.mark.parametrize(
     ("frames", "form", "labelmap", "sentence"),
     [
-        ("JPEGImages", "SegmentationClass/{t}.png", LABELMAP, "0 of 3 label images have the name of a frame"),
-        ("images", "labels/frame {t}_mask.png", LABELMAP, "0 of 3 label images have the name of a frame"),
+        ("JPEGImages", "SegmentationClass/10{t}.png", LABELMAP, "0 of 3 label images have the name or number of a frame"),
         (None, "SegmentationClass/frame {t}.png", LABELMAP, "has label images, but their frames were not found"),
-        ("job 1/JPEGImages", "job {t}/SegmentationClass/frame {t}.png", LABELMAP, "a subfolder for each recording"),
+        ("job 1/JPEGImages", "job {t}/SegmentationClass/frame {t}.png", LABELMAP, "several folders can be the frames and their labels"),
         ("images", "labels/frame {t}_kind{t}.png", LABELMAP, "has several colours, but a mask shows one class"),
         ("JPEGImages", "SegmentationClass/frame {t}.png", LABELMAP + "bus:36,179,83::", "race-car and bus both have the colour"),
         ("JPEGImages", "SegmentationClass/frame {t}.png", LABELMAP + "bus 1 2 3", "names no class"),
@@ -201,11 +200,20 @@ def test_exports_that_cannot_be_read(raw, frames, form, labelmap, sentence):
     assert "mine" not in load(paths.PARAMS).datasets()
 
 
-@pytest.mark.parametrize("ending", ["png", "jpg"])
-def test_flat_colours_are_not_taken_for_footage_without_a_word(raw, capsys, ending):
+@pytest.mark.parametrize("form", ["SegmentationClass/{t}.png", "labels/frame {t}_mask.png"])
+def test_label_images_need_only_the_numbers_of_their_frames(raw, form):
+    write_frames(raw / "images")
+    for t in SOME:
+        save(COLOURS[truth(t)], raw / form.format(t=t))
+    (raw / "labelmap.txt").write_text(LABELMAP, encoding="utf-8")
+    assert labels_read(raw) == expected(SOME)
+
+
+@pytest.mark.parametrize(("ending", "sentence"), [("png", "label images in painted are not used"), ("jpg", "painted has a few flat")])
+def test_flat_colours_are_not_taken_for_footage_without_a_word(raw, capsys, ending, sentence):
     write_frames(raw / "camera")
     for t in range(FRAMES):
         save(COLOURS[truth(t)].repeat(8, axis=0).repeat(8, axis=1), raw / "painted" / f"frame {t}.{ending}")
     new_from_footage.run("mine", raw, "edges", quick=True)
     said = capsys.readouterr().err
-    assert "painted has a few flat colours" in said and "camera has" not in said
+    assert sentence in said and "camera has" not in said

@@ -6,11 +6,15 @@ import pytest
 from dvc.utils.hydra import apply_overrides
 
 from pipeline import params, paths
+from pipeline.__main__ import main
+from pipeline.clips import raw_files
 from pipeline.errors import InputError
+from pipeline.io import video
 from pipeline.params import yaml_file
 from pipeline.params.file import load
 from pipeline.project import new_dataset
 from tests.conftest import REPOSITORY
+from tests.pipeline.project.streets import frame
 
 
 @pytest.fixture
@@ -27,7 +31,7 @@ def test_entry_is_copied_with_its_comments(raw):
     assert changes[0] == "+   mine:" and all(line.startswith("+ ") for line in changes)
     assert "+       weights: {temporal_warp: 10.0}   # 30 blurs the frames after such a short training" in changes
     mine = load(paths.PARAMS).entry("mine")
-    assert (mine.source.path, mine.clips.frames, mine.segmentation.weights_from) == (str(raw), 80, "mine")
+    assert (mine.source.path, mine.clips.frames, mine.segmentation.weights_from) == ("raw", 80, "mine")
 
 
 def test_own_entry_comes_before_the_example_of_the_same_name(raw):
@@ -44,7 +48,7 @@ def test_only_a_path_without_footage_is_replaced(raw):
         Path(folder, "drive.mp4").touch()
     new_dataset.add_missing("edges", raw)
     new_dataset.add_missing("edges", Path("right"))
-    assert load(paths.PARAMS).entry("edges").source.path == str(Path("right").resolve())
+    assert load(paths.PARAMS).entry("edges").source.path == "right"
     with pytest.raises(InputError, match="change it there"):
         new_dataset.add_missing("edges", Path("other"))
 
@@ -85,3 +89,26 @@ def test_file_does_not_change_after_an_error(raw, name, like, folder, sentence):
     with pytest.raises(InputError, match=sentence):
         new_dataset.run(name, raw.with_name(folder), like=like)
     assert paths.PARAMS.read_text() == before
+
+
+def test_paths_are_relative_inside_the_project_and_links_keep_their_names(tmp_path, monkeypatch):
+    for folder in ("project", "disk"):
+        (tmp_path / folder).mkdir()
+    monkeypatch.chdir(tmp_path / "project")
+    (tmp_path / "disk/3f9a").touch()
+    Path("raw").symlink_to(tmp_path / "disk")
+    Path("shot.mp4").symlink_to(tmp_path / "disk/3f9a")
+    Path("../other.mp4").symlink_to(tmp_path / "disk/3f9a")
+    given = [tmp_path / "project/raw", "shot.mp4", "../project/shot.mp4", "../other.mp4", "../disk"]
+    expected = ["raw", "shot.mp4", "shot.mp4", tmp_path / "other.mp4", tmp_path / "disk"]
+    assert [paths.as_setting(Path(path)) for path in given] == [*map(Path, expected)]
+
+
+@pytest.mark.parametrize("task", ["edit", "edges"])
+def test_a_video_may_be_a_link_into_a_cache(raw, task):
+    video.write_mp4(Path("shot.mp4"), map(frame, range(20)), "25", crf=18)
+    Path("shot.mp4").replace(raw / "3f9a")
+    (raw / "3f9a").chmod(0o444)
+    Path("shot.mp4").symlink_to(raw / "3f9a")
+    main(["new", "shot.mp4", "--task", task, "--name", "x", "--quick"])
+    assert "shot.mp4" in raw_files.read(paths.files_table("x"))

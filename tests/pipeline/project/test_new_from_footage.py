@@ -92,7 +92,7 @@ def test_other_settings_of_ordinary_footage_stay_the_same(raw):
     mine = yaml_file.read(paths.PARAMS)["datasets"]["mine"]
     assert {name: section for name, section in mine.items() if section} == {
         "source": {
-            **{"kind": "videos", "path": str(raw / "mine.mp4"), "frames_per_second": None, "scene_threshold": 3.0, "splits": None},
+            **{"kind": "videos", "path": "raw/mine.mp4", "frames_per_second": None, "scene_threshold": 3.0, "splits": None},
             **{"test_videos": [], "test_frames": 24, "accurate_colours": True, "ignore_flashes": True},
         },
         "clips": {"width": 128, "height": 72, "frames": 24},
@@ -228,7 +228,7 @@ def test_masks_do_not_show_the_palette(raw):
         ("cuts", "edges", "many_cuts: has 64 frames, and no room"),
         ("text", "face", r"there are no videos .*others\)$"),
         ("text", "street", "there are no videos .*, and no images in this folder, in images/ or in frames/"),
-        ("my street", "street", r"add the data set with `vid2vid new '.*/my street' --like camvid --name mine`"),
+        ("my street", "street", "too few classes to choose a palette.*name one with --palette"),
     ],
 )
 def test_footage_that_cannot_be_used_does_not_change_the_file(raw, path, task, sentence):
@@ -239,7 +239,7 @@ def test_footage_that_cannot_be_used_does_not_change_the_file(raw, path, task, s
     write_video(raw / "cuts" / "a.mp4", 60)
     noise = np.random.default_rng(0).integers(0, 255, (8, 72, 128, 3)).astype(np.uint8)
     video.write_mp4(raw / "cuts" / "many_cuts.mp4", noise.repeat(8, axis=0), "25/1", crf=18)
-    for folder, value in (("images", 90), ("labels", 200)):
+    for folder, value in (("images", 90), ("labels", 2)):
         (raw / "my street" / folder).mkdir(parents=True)
         Image.new("L", (64, 48), value).save(raw / "my street" / folder / "0.png")
     before = paths.PARAMS.read_text()

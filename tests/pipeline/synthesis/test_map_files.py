@@ -13,9 +13,11 @@ from pipeline.conditions.labels import Labels
 from pipeline.conditions.maps import MapKind, Maps
 from pipeline.errors import InputError
 from pipeline.extraction import face_sketch
+from pipeline.io import palettes
 from pipeline.synthesis import map_files
 from tests.pipeline.clips.sources.raw_folder import write_openpose
 from tests.pipeline.dataset.mapped_clips import CAR, PALETTE
+from tests.pipeline.project import streets
 
 SIZE = (32, 48)
 TRAINED_ON = MapKind(Labels(PALETTE), Instances())
@@ -134,3 +136,24 @@ def test_without_edges_the_borders_of_the_classes_are_used(tmp_path):
     (write(tmp_path, {"labels/0.png": label}) / "stored").mkdir()
     edge = map_files.store(tmp_path, tmp_path / "stored", STREET, size=None, min_pixels=2).read([0])["edge"]
     assert (edge[0, ..., 0] == np.where(np.arange(48) == 9, 255, 0)).all()
+
+
+@pytest.mark.parametrize(
+    ("given", "of_model"), [("cityscapes_train", "cityscapes"), ("cityscapes", "cityscapes_train"), ("carla", "cityscapes")]
+)
+def test_labels_get_the_ids_of_the_model(tmp_path, given, of_model):
+    write(tmp_path, {"labels/0.png": streets.label(0, given)})
+    maps = map_files.store(tmp_path, tmp_path, MapKind(Labels(palettes.load(of_model))), size=None, min_pixels=2)
+    np.testing.assert_array_equal(maps.read([0])["label"][0], streets.label(0, of_model))
+
+
+def test_the_palette_of_the_model_keeps_the_ids(tmp_path):
+    write(tmp_path, {"labels/0.png": (ids := streets.label(0, "cityscapes_train"))})
+    maps = map_files.store(tmp_path, tmp_path, MapKind(Labels(palettes.load("cityscapes"))), None, 2, palette="cityscapes")
+    np.testing.assert_array_equal(maps.read([0])["label"][0], ids)
+
+
+def test_files_with_other_numbers_are_not_one_frame(tmp_path):
+    write(tmp_path, {f"labels/a{t}.png": CARS for t in (0, 1, 3)} | {f"instances/b{t}.png": CARS for t in (1, 2, 3)})
+    with pytest.raises(InputError, match="a1.png and .*b2.png would be one frame"):
+        read(tmp_path)

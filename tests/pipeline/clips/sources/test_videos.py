@@ -10,7 +10,7 @@ import pytest
 from pipeline import params
 from pipeline.clips.sources import items_of, open_item
 from pipeline.clips.sources.videos import rate_to_use
-from pipeline.engine import check_data
+from pipeline.engine import preflight
 from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.params.file import load
@@ -173,7 +173,7 @@ def test_a_recording_behind_a_link_counts_once(tmp_path, test_videos, found):
 def test_videos_with_equal_clip_names_raise():
     found = items_of(source(), ["a b.mp4", "a_b.mp4"])
     with pytest.raises(InputError, match="2 sequences would be called a_b"):
-        check_data.check_items(found, "smoke", load(REPOSITORY / "params.yaml"))
+        preflight.check_items(found, "smoke", load(REPOSITORY / "params.yaml"))
 
 
 def test_names_that_fit_into_a_report_stay():

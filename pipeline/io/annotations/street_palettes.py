@@ -1,0 +1,60 @@
+"""Tells the built-in palettes of streets apart.
+
+They share their small ids: 0 is sky in CamVid, road among the training ids of Cityscapes, and unlabelled among its label ids. But only the
+right palette puts the road at the bottom of the picture, and sky, houses and trees at the top.
+"""
+
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
+
+import numpy as np
+from jaxtyping import UInt8
+
+from pipeline.errors import InputError
+from pipeline.io import palettes
+from pipeline.io.annotations.label_files import LabelImages, some
+from pipeline.io.palettes import Palette
+
+STREETS = ("camvid", "cityscapes_train", "cityscapes", "carla", "carla_old")
+
+BELOW = {"road", "road line", "sidewalk", "pavement", "parking", "terrain", "car"}
+ABOVE = {"sky", "building", "vegetation", "tree"}
+"""Classes that cover most of the lowest third of a street, and of the highest third."""
+
+
+def looks_like_street(labels: Sequence[UInt8[np.ndarray, "_ _"]], palette: Palette) -> bool:
+    below = [one.id for one in palette.classes if one.name in BELOW]
+    above = [one.id for one in palette.classes if one.name in ABOVE]
+    labelled = [label for label in labels if label.min() < label.max()]
+    if not labelled:
+        return False
+    at_bottom = np.mean([np.isin(label[2 * len(label) // 3 :], below).mean() for label in labelled])
+    at_top = np.mean([np.isin(label[: len(label) // 3 + 1], above).mean() for label in labelled])
+    return bool(min(at_bottom, at_top) > 0.5)
+
+
+def better_palette(files: Sequence[Path], name: str) -> str | None:
+    """Returns the palette in which the label images look like a street, if they do not in the palette `name`.
+
+    Raises InputError if there are several.
+    """
+    if name not in STREETS or _shows_street(files, name):
+        return None
+    return the_only([other for other in STREETS if other != name and _shows_street(files, other)], files[0].parent)
+
+
+def the_only(names: Sequence[str], folder: Path) -> str | None:
+    """Takes the palettes in which labels look like a street. Raises InputError if there are several."""
+    if len(names) > 1:
+        choices = " or ".join(f"--palette {name}" for name in names)
+        raise InputError(f"{folder}: the ids of the labels make a street in several palettes: choose one with {choices}")
+    return next(iter(names), None)
+
+
+def _shows_street(files: Sequence[Path], name: str) -> bool:
+    images = LabelImages(some(files), palettes.load(name))
+    with suppress(InputError):  # they have other ids or colours
+        labels = [images.read(path) for path in images.files]
+        return images.have_colours_of_classes or looks_like_street(labels, images.palette)
+    return False

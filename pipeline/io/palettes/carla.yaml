@@ -1,0 +1,32 @@
+# The semantic tags of the CARLA simulator since version 0.9.14, with the names of Cityscapes.
+classes:
+  - {id: 0, name: unlabeled, colour: [0, 0, 0], learned: false}
+  - {id: 1, name: road, colour: [128, 64, 128]}
+  - {id: 2, name: sidewalk, colour: [244, 35, 232]}
+  - {id: 3, name: building, colour: [70, 70, 70]}
+  - {id: 4, name: wall, colour: [102, 102, 156]}
+  - {id: 5, name: fence, colour: [190, 153, 153]}
+  - {id: 6, name: pole, colour: [153, 153, 153]}
+  - {id: 7, name: traffic light, colour: [250, 170, 30]}
+  - {id: 8, name: traffic sign, colour: [220, 220, 0]}
+  - {id: 9, name: vegetation, colour: [107, 142, 35]}
+  - {id: 10, name: terrain, colour: [152, 251, 152]}
+  - {id: 11, name: sky, colour: [70, 130, 180]}
+  - {id: 12, name: person, colour: [220, 20, 60], thing: true}
+  - {id: 13, name: rider, colour: [255, 0, 0], thing: true}
+  - {id: 14, name: car, colour: [0, 0, 142], thing: true, foreground: true}
+  - {id: 15, name: truck, colour: [0, 0, 70], thing: true}
+  - {id: 16, name: bus, colour: [0, 60, 100], thing: true}
+  - {id: 17, name: train, colour: [0, 80, 100], thing: true}
+  - {id: 18, name: motorcycle, colour: [0, 0, 230], thing: true}
+  - {id: 19, name: bicycle, colour: [119, 11, 32], thing: true}
+  - {id: 20, name: static, colour: [110, 190, 160]}
+  - {id: 21, name: dynamic, colour: [170, 120, 50]}
+  - {id: 22, name: other, colour: [55, 90, 80]}
+  - {id: 23, name: water, colour: [45, 60, 150]}
+  - {id: 24, name: road line, colour: [157, 234, 50]}
+  - {id: 25, name: ground, colour: [81, 0, 81]}
+  - {id: 26, name: bridge, colour: [150, 100, 100]}
+  - {id: 27, name: rail track, colour: [230, 150, 140]}
+  - {id: 28, name: guard rail, colour: [180, 165, 180]}
+void: [255]

@@ -1,0 +1,22 @@
+"""Writes maps as videos that keep every value."""
+
+from collections.abc import Iterable
+from fractions import Fraction
+from pathlib import Path
+from typing import Any
+
+import av
+import numpy as np
+
+
+def write(path: Path, frames: Iterable[np.ndarray], rate: Fraction) -> None:
+    """RGB frames become H.264 in RGB, for an .mp4 file. Frames `h w` of 8 or 16 bits become FFV1, for an .mkv file."""
+    with av.open(str(path), "w") as file:
+        stream: Any = None
+        for frame in frames:
+            pixels = "rgb24" if frame.ndim == 3 else "gray" if frame.dtype == np.uint8 else "gray16le"
+            if stream is None:
+                codec, options = ("libx264rgb", {"qp": "0"}) if frame.ndim == 3 else ("ffv1", {})
+                stream = file.add_stream(codec, rate, options, height=frame.shape[0], width=frame.shape[1], pix_fmt=pixels)
+            file.mux(stream.encode(av.VideoFrame.from_ndarray(np.ascontiguousarray(frame), format=pixels)))
+        file.mux(stream.encode())

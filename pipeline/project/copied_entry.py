@@ -1,0 +1,56 @@
+"""`vid2vid new FOLDER --like ENTRY`: finds the settings in which the files differ from what the copied entry expects."""
+
+from pathlib import Path
+from typing import Any
+
+from pipeline import params
+from pipeline.clips import raw_files
+from pipeline.clips.sources import paired
+from pipeline.errors import InputError
+from pipeline.io import palettes
+from pipeline.io.annotations.instance_files import background_of
+from pipeline.io.annotations.street_palettes import better_palette
+from pipeline.io.images.files import by_folder
+from pipeline.params import yaml_file
+from pipeline.progress import notice
+
+Changes = dict[str, dict[str, Any]]
+"""Section -> its new settings."""
+
+
+def changes(source: params.Frames | params.Paired, palette: str) -> Changes:
+    """`source`: that of the entry, with the new path. `palette`: the choice of the user, or empty."""
+    root = Path(source.path)
+    if isinstance(source, params.Paired) and (root / paired.SETTINGS).is_file() and not palette:
+        return _of_export(root)
+    files = raw_files.names(root)
+
+    def images(*folders: str) -> list[Path]:
+        return [root / file for folder in folders for group in by_folder(files, folder).values() for file in group]
+
+    labels = images("train_A", "test_A") if isinstance(source, params.Paired) else images(source.labels) if source.labels else []
+    found: Changes = {"source": {}}
+    if palette:
+        found["source"]["palette"] = palette
+        palettes.load(palette)  # raises InputError if there is none
+    elif labels and source.palette and (better := better_palette(labels, source.palette)):
+        notice(f"The label images have the ids of {better}, not of {source.palette}, so source.palette is {better}.")
+        found["source"]["palette"] = better
+    if isinstance(source, params.Paired) and labels and source.palette:
+        if not (instances := images("train_inst", "test_inst")):
+            found["instances"] = {"backend": "components"}
+        elif (background := background_of(instances, source.no_instance)) != source.no_instance:
+            found["source"]["no_instance"] = background
+    return found
+
+
+def _of_export(root: Path) -> Changes:
+    """Reads the settings that `vid2vid export-dataset` has written."""
+    file = root / paired.SETTINGS
+    found = yaml_file.read(file)
+    if not isinstance(found, dict) or not all(name in params.Entry.model_fields and isinstance(found[name], dict) for name in found):
+        raise InputError(f"{file} does not have sections of a data set, as `vid2vid export-dataset` writes them: remove or rename it")
+    if (palette := str(found.get("source", {}).get("palette"))).endswith(".yaml"):
+        found["source"]["palette"] = (root / palette).as_posix()
+    notice(f"The size of the clips and their maps are as {file} says.")
+    return found

@@ -1,0 +1,219 @@
+"""Finds out which folders of a data set have its frames, and which its label images.
+
+Label images are known by their pixels: they consist of flat areas. Their frames are in the nearest folder with the same names or numbers.
+"""
+
+import re
+import shlex
+from collections.abc import Collection, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from os.path import commonpath
+from pathlib import Path, PurePosixPath
+
+import numpy as np
+
+from pipeline.clips.sources import masks, pairing
+from pipeline.clips.sources.frames import by_name, masks_in
+from pipeline.errors import InputError
+from pipeline.io.annotations.label_files import MODES, MOST_OBJECTS, some
+from pipeline.io.images import read_exact
+from pipeline.io.images.files import IMAGES, subfolder
+from pipeline.progress import notice, track
+
+FRAMES = ("images", "frames", "jpegimages")
+LABELS = ("labels", "segmentationclasspng", "segmentationclass", "masks")
+"""Usual names of the folders, in small letters. They decide if there is a choice."""
+
+FLAT = 0.8
+"""In a label image, more than this share of the pixels equal both their right and their lower neighbour."""
+
+MOST_SEARCHES = 20
+"""The number of label folders for which all other folders are compared. The rest is expected to lie as one of these does."""
+
+Parts = tuple[str, ...]
+"""The path of a folder."""
+Folders = dict[Parts, list[str]]
+"""Folder -> its images."""
+
+
+@dataclass(frozen=True, order=True)
+class Layout:
+    """The settings `source.frames` and `source.labels`. An empty name stands for one that is missing."""
+
+    frames: str = ""
+    labels: str = ""
+
+
+def find(root: Path, files: list[str], chosen: Layout, *, needs_labels: bool, has_videos: bool) -> Layout:
+    """`chosen`: what the user has named. Raises InputError if there are several possibilities, or if labels would become footage."""
+    folders: Folders = {}
+    for file in (file for file in files if PurePosixPath(file).suffix.lower() in IMAGES):
+        folders.setdefault(PurePosixPath(file).parts[:-1], []).append(file)
+    for option, name in (("--frames", chosen.frames), ("--labels", chosen.labels)):
+        if name and not any(_is_in(folder, name) for folder in folders):
+            raise InputError(f"{option} {name}: there are no images in {root / name}; name a folder in {root}")
+    looked_at = track(folders.items(), "looking for labels" * (len(folders) > MOST_SEARCHES), len(folders))
+    labels = {folder: images for folder, images in looked_at if _has_labels(root, folder, images, chosen)}
+    footage = {folder: images for folder, images in folders.items() if folder not in labels}
+
+    named = _by_names(files)
+    layout = Layout(chosen.frames or named.frames, chosen.labels or named.labels)
+    if not (chosen.frames and chosen.labels) and not _is_paired(root, files, layout):
+        layout = _the_only(root, _layouts(labels, footage), chosen, needs_labels=needs_labels) or layout
+    if labels and has_videos and not layout.frames:
+        return Layout("", layout.labels or PurePosixPath(*next(iter(labels))).as_posix())
+    if footage and labels and not layout.frames and not layout.labels:
+        raise InputError(
+            f"{root.joinpath(*next(iter(labels)))} has label images, but no frames have their names or numbers: name each like its frame, "
+            "or name the folder of the footage with --frames"
+        )
+    _say_left_out(layout, labels, footage)
+    return layout
+
+
+def _has_labels(root: Path, folder: Parts, images: list[str], chosen: Layout) -> bool:
+    """Raises InputError if a folder has frames and label images, such as rgb_0001.png and seg_0001.png."""
+    if _is_in(folder, chosen.labels) or _is_in(folder, chosen.frames):
+        return _is_in(folder, chosen.labels)
+    kinds: dict[str, list[str]] = {}
+    for image in images:
+        kinds.setdefault(re.sub(r"\d+", "", PurePosixPath(image).name), []).append(image)
+    groups = [*kinds.values()] if 1 < len(kinds) <= 4 < min(map(len, kinds.values())) else [images]
+    are_flat = {group[0]: all(_is_flat(root / group[n]) for n in (len(group) // 2, 0, -1)) for group in groups}
+    if len({*are_flat.values()}) > 1:
+        frame, label = sorted(are_flat, key=are_flat.__getitem__)[:: len(are_flat) - 1]
+        raise InputError(f"{root / label} is a label image among frames such as {frame}: give each kind a folder, or use --frames")
+    return all(are_flat.values())
+
+
+def _is_flat(path: Path) -> bool:
+    with suppress(InputError):  # JPEG has no exact labels
+        image = read_exact(path, (*MODES, "RGBA"), "")
+        pixels = np.atleast_3d(np.asarray(image))
+        as_neighbours = (pixels[:-1, :-1] == pixels[:-1, 1:]) & (pixels[:-1, :-1] == pixels[1:, :-1])
+        return bool(as_neighbours.all(axis=-1).mean() > FLAT and image.convert("RGB").getcolors(MOST_OBJECTS))
+    return False
+
+
+def _by_names(files: list[str]) -> Layout:
+    """Returns the folders with usual names. They may be inside the folder that an archive unpacks to."""
+    images = [file for file in files if PurePosixPath(file).suffix.lower() in IMAGES]
+    tasks = {PurePosixPath(file).parent.as_posix() for file in images if masks.of_label_studio(file)}
+    parents = {PurePosixPath(file).parent for file in images if not masks.of_label_studio(file)}
+    top = PurePosixPath(commonpath(parents) if parents else "")
+    folders = {parent.parts[0] for parent in parents if parent.parts}
+    inside = {(top / parent.relative_to(top).parts[0]).as_posix() for parent in parents if parent != top}
+    if not named(folders, FRAMES + LABELS) and (tasks or named(inside, LABELS)):
+        folders = inside
+    frames, labels = named(folders, FRAMES), named(folders, LABELS)
+    if tasks:  # the masks of Label Studio are known by their own names
+        return Layout(frames or (top.as_posix() if parents else ""), commonpath(tasks) or ".")
+    return Layout(frames, labels)
+
+
+def named(folders: Collection[str], names: Sequence[str]) -> str:
+    """Returns the folder with the first of these names, or an empty string."""
+    return next((folder for name in names for folder in sorted(folders) if PurePosixPath(folder).name.lower() == name), "")
+
+
+def _is_paired(root: Path, files: list[str], layout: Layout) -> bool:
+    """Returns whether the label images have the names of frames, or are masks of single classes that belong to frames."""
+    if not (layout.frames and layout.labels):
+        return False
+    frames, labels = by_name(files, layout.frames), by_name(files, layout.labels)
+    if not frames.keys().isdisjoint(labels) or any(map(masks.of_label_studio, labels.values())):
+        return True
+    with suppress(InputError):
+        masks_in(root, files, layout.frames, layout.labels)
+        return all(map(masks.has_one_class, some([root / file for file in labels.values()])))
+    return False
+
+
+def _layouts(labels: Folders, footage: Folders) -> list[Layout]:
+    """Returns all ways in which label folders have frames."""
+    found: dict[Layout, set[Parts]] = {}  # -> its folders of frames that have labels
+    todo = dict(labels)
+    for _ in range(min(MOST_SEARCHES, len(todo))):
+        if todo:
+            folder = next(iter(todo))
+            for frames in _nearest(folder, todo.pop(folder), footage):
+                layout, pairs = _generalised(frames, folder, labels, footage)
+                found[layout] = {*pairs.values()}
+                todo = {other: images for other, images in todo.items() if other not in pairs}
+    # KITTI-STEP has the labels of one folder of frames in train/ and val/.
+    for frames_folder in {layout.frames for layout in found}:
+        same = {layout: paired for layout, paired in found.items() if layout.frames == frames_folder}
+        paths = [PurePosixPath(layout.labels).parts for layout in same]
+        if len({*map(len, paths)}) == 1 and sum(map(len, same.values())) == len(set().union(*same.values())):
+            found = {layout: paired for layout, paired in found.items() if layout not in same}
+            found[Layout(frames_folder, PurePosixPath(*_with_stars(paths)).as_posix())] = set()
+    return sorted(found)
+
+
+def _nearest(folder: Parts, labels: list[str], footage: Folders) -> list[Parts]:
+    """Returns the folders that may have the frames of these labels: their paths are most alike, and their files agree best."""
+    likeness = {other: sum(_shared(folder, other)) for other in footage}
+    most = max(likeness.values(), default=0)
+    counts = {other: len(pairing.partners(footage[other], labels)) for other in footage if likeness[other] == most}
+    overlaps = {other: count / len(footage[other]) for other, count in counts.items() if 2 * count > len(labels)}
+    return [other for other, overlap in overlaps.items() if overlap > 0.9 * max(overlaps.values())]
+
+
+def _shared(a: Parts, b: Parts) -> tuple[int, int]:
+    """Returns how many parts at the start of two paths are equal, and how many of the others at their end."""
+    start = _equal_start(a, b)
+    return start, _equal_start(a[start:][::-1], b[start:][::-1])
+
+
+def _equal_start(a: Parts, b: Parts) -> int:
+    return next((n for n, (one, other) in enumerate(zip(a, b, strict=False)) if one != other), min(len(a), len(b)))
+
+
+def _generalised(frames: Parts, folder: Parts, labels: Folders, footage: Folders) -> tuple[Layout, dict[Parts, Parts]]:
+    """Takes one folder of frames and that of its labels. Returns the layout of all that lie like them, and their pairs: labels -> frames.
+
+    data/a/origin with data/a/mask, and data/b/origin with data/b/mask, give data/*/origin with data/*/mask.
+    """
+    start, end = _shared(frames, folder)
+    of_frames, of_labels = frames[start : len(frames) - end], folder[start : len(folder) - end]
+    alike = [other for other in footage if len(other) >= start and other[start : start + len(of_frames)] == of_frames]
+    partners = {(*other[:start], *of_labels, *other[start + len(of_frames) :]): other for other in alike}
+    top = _with_stars([other[:start] for other in alike])
+    layout = Layout(PurePosixPath(*top, *of_frames).as_posix(), PurePosixPath(*top, *of_labels).as_posix())
+    return layout, {other: partner for other, partner in partners.items() if other in labels}
+
+
+def _with_stars(paths: list[Parts]) -> Parts:
+    return tuple(parts[0] if len({*parts}) == 1 else "*" for parts in zip(*paths, strict=True))
+
+
+def _the_only(root: Path, layouts: list[Layout], chosen: Layout, *, needs_labels: bool) -> Layout | None:
+    """Raises InputError if several layouts agree with the choice of the user, and no usual name decides."""
+    layouts = [one for one in layouts if not chosen.frames or _overlap(one.frames, chosen.frames)]
+    layouts = [one for one in layouts if not chosen.labels or _overlap(one.labels, chosen.labels)]
+    layouts = [one for one in layouts if named([one.frames], (*FRAMES, "rgb"))] or layouts
+    layouts = [one for one in layouts if named([one.labels], LABELS)] or layouts
+    if not needs_labels:
+        layouts = [*{one.frames: one for one in layouts}.values()]
+    if len(layouts) > 1:
+        choices = "; ".join(shlex.join(["--frames", one.frames, "--labels", one.labels]) for one in layouts[:8])
+        raise InputError(f"{root}: several folders can be the frames and their labels: add one of these: {choices}")
+    return next(iter(layouts), None)
+
+
+def _overlap(a: str, b: str) -> bool:
+    return subfolder(a, b) is not None or subfolder(b, a) is not None
+
+
+def _say_left_out(layout: Layout, labels: Folders, footage: Folders) -> None:
+    unused = [folder for folder in labels if not _is_in(folder, layout.labels) and not _is_in(folder, layout.frames)]
+    unseen = [folder for folder in footage if not _is_in(folder, layout.labels) and not _is_in(folder, layout.frames)]
+    for folders, what, option in ((unused, "label images", "--labels"), (unseen, "images", "--frames")):
+        if folders and layout.frames:
+            more = f" and {len(folders) - 1} more folders" * (len(folders) > 1)
+            notice(f"The {what} in {PurePosixPath(*folders[0])}{more} are not used; {option} chooses another folder.")
+
+
+def _is_in(folder: Parts, name: str) -> bool:
+    return bool(name) and subfolder("/".join(folder), name) is not None
