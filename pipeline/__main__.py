@@ -15,13 +15,15 @@ from pipeline.errors import InputError, storage_problem
 TASKS = ("edit", "portrait", "face", "person", "street", "edges")
 GROUPS = {
     "Edit a video": ("edit", "keys"),
-    "Train a model on your footage": ("new", "run", "label", "catalog", "check", "describe"),
+    "Train a model on your footage": ("new", "run", "label", "catalog", "check", "describe", "export-dataset"),
     "Use a model": ("synthesize", "play", "predict", "export", "import"),
     "Compare videos": ("score", "grid", "study"),
     "Try an example": ("demo", "demo-remove", "demo-edit", "demo-portrait", "demo-face", "demo-person"),
     "Manage a project": ("server", "update", "store", "weights", "scan", "stage"),
 }
 """How `--help` lists the commands."""
+
+PALETTE_HELP = "what the ids of the label images mean: cityscapes, cityscapes_train, carla, camvid, ..., or a file; default: look at them"
 
 
 def main(arguments: list[str] | None = None) -> None:
@@ -67,7 +69,7 @@ def _parser() -> argparse.ArgumentParser:
     _add_study(commands)
     _add_files(commands)
     groups = (
-        "\n".join([f"{title}:", *(f"  {name:15}{commands.choices[name].description}" for name in names)]) for title, names in GROUPS.items()
+        "\n".join([f"{title}:", *(f"  {name:16}{commands.choices[name].description}" for name in names)]) for title, names in GROUPS.items()
     )
     parser.epilog = "\n\n".join([*groups, "`vid2vid COMMAND --help` shows its options."])
     return parser
@@ -102,6 +104,11 @@ def _add_data_sets(commands: Any) -> None:
     scan.add_argument("datasets", nargs="*", metavar="DATASET", help="default: all data sets in params.yaml")
     check = _add(commands, "check", "pipeline.engine.check_data:run", "look for files and settings that the first stages would refuse")
     check.add_argument("dataset")
+    check.add_argument("--backends", action="store_true", help="also try each back-end on a few frames: maps, time and memory on a page")
+    export = _add(commands, "export-dataset", "pipeline.dataset.export:run", "write frames and maps as files, for other trainers")
+    export.add_argument("dataset")
+    export.add_argument("folder", type=Path, help="new folder")
+    export.add_argument("--videos", action="store_true", help="a video for each clip and map; default: the folders of NVIDIA/vid2vid")
     describe = _add(commands, "describe", "pipeline.commands:describe", "show the number of clips, frames and seconds of a data set")
     describe.add_argument("dataset")
     _add(commands, "catalog", "pipeline.commands:catalog", "list the data sets that `new --like` can add")
@@ -131,6 +138,9 @@ def _add_data_sets(commands: Any) -> None:
     for option, what_is_done in (("--remove", "remove"), ("--cut-out", "cut out"), ("--blur", "blur")):
         about = f"for an edit: {what_is_done} the thing in this mask, or folder of masks; may be repeated"
         new.add_argument(option, type=Path, action="append", default=[], metavar="MASK", help=about)
+    new.add_argument("--frames", default="", metavar="FOLDER", help="the folder of the frames in PATH, if there is a choice")
+    new.add_argument("--labels", default="", metavar="FOLDER", help="the folder of the label images in PATH, if there is a choice")
+    new.add_argument("--palette", default="", help=PALETTE_HELP)
     new.add_argument("--quick", action="store_true", help="train only briefly, for a first result")
     new.add_argument(
         "--weights-from",
@@ -149,6 +159,7 @@ def _add_videos(commands: Any) -> None:
     what.add_argument("--video", dest="seen", type=Path, help="a video, or a folder of its frames, to edit or to take the maps from")
     what.add_argument("--clip", help="name of a clip of the data set, to use its maps")
     what.add_argument("--maps", type=Path, help="a map that `play` has saved, or a folder of maps: see docs/reference/command-line.md")
+    video.add_argument("--palette", default="", help=f"for --maps: {PALETTE_HELP}")
     video.add_argument("--out", type=Path, required=True, help=".mp4 file to write, or .mov for ProRes")
     video.add_argument("--lossless", type=Path, metavar="FOLDER", help="also save the frames as PNG images in this new folder")
     first = video.add_mutually_exclusive_group()

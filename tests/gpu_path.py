@@ -34,6 +34,7 @@ from pipeline.conditions.instances import Instances
 from pipeline.conditions.labels import Labels
 from pipeline.conditions.maps import MapKind
 from pipeline.conditions.pose import Pose
+from pipeline.engine import check_backends
 from pipeline.extraction.segmenter.network import Segmenter
 from pipeline.io import palettes
 from pipeline.params.file import load
@@ -49,6 +50,7 @@ def stages(*datasets: str) -> Iterator[dict[str, Any]]:
     """Counts the operations on the GPU of each stage and command that a case names."""
     os.environ["V2V_STORE"] = "store"
     with TemporaryDirectory() as project, chdir(project), CpuAsGpu().installed() as gpu:
+        check_backends._in_own_process = lambda work: work()  # another process would not have this GPU
         gpu_cases.write_params()
         for dataset in datasets or gpu_cases.CASES:
             case = gpu_cases.CASES[dataset]

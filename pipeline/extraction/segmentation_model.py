@@ -5,6 +5,7 @@ Or a finished network, limited to the classes that occur.
 If the training is stopped, it resumes from the last saved state and gives the same result.
 """
 
+import time
 from pathlib import Path
 
 import torch
@@ -61,22 +62,41 @@ def _chosen(labelled: list[LabelledFrame], p: params.SegmentationModel, dataset_
 
 
 def _trained(seen: list[LabelledFrame], p: params.SegmentationModel, work: Path, device: str) -> Segmenter:
-    assert p.architecture
-    torch.manual_seed(p.seed)
-    segmenter = Segmenter.untrained(p.architecture, seen[0].palette(), p.enlarge, device)
-    if p.backbone_weights:
-        segmenter.start_from(path_of(p.backbone_weights))
+    segmenter = _untrained(seen, p, device)
     train(segmenter, seen, p, paths.training_state(work))
     update_norms(segmenter, seen, p)
     return segmenter
 
 
-def train(segmenter: Segmenter, seen: list[LabelledFrame], p: params.SegmentationModel, state: Path) -> None:
-    """Trains `segmenter` in place. Resumes from the file `state` if it exists."""
+def time_of_step(clips: Path, out: Path, p: params.SegmentationModel, device: str) -> float:
+    """Trains for two steps, and writes network.safetensors. Returns the seconds of the second step."""
+    seen, one_step = labelled_frames(clips, "train"), p.model_copy(update={"steps": 1})
+    if not seen:
+        raise InputError("no frame has a label to learn from")
+    segmenter = _untrained(seen, p, device)
+    train(segmenter, seen, one_step, None)
+    start = time.perf_counter()
+    train(segmenter, seen, one_step, None)
+    seconds = time.perf_counter() - start
+    segmenter.save(out / "network.safetensors")
+    return seconds
+
+
+def _untrained(seen: list[LabelledFrame], p: params.SegmentationModel, device: str) -> Segmenter:
+    assert p.architecture
+    torch.manual_seed(p.seed)
+    segmenter = Segmenter.untrained(p.architecture, seen[0].palette(), p.enlarge, device)
+    if p.backbone_weights:
+        segmenter.start_from(path_of(p.backbone_weights))
+    return segmenter
+
+
+def train(segmenter: Segmenter, seen: list[LabelledFrame], p: params.SegmentationModel, state: Path | None) -> None:
+    """Trains `segmenter` in place. Resumes from the file `state` if it exists. None: nothing is saved."""
     network = segmenter.network.train()
     optimizer = torch.optim.SGD(network.parameters(), lr=p.learning_rate, momentum=0.9, weight_decay=1e-4)
     done = 0
-    if state.is_file():
+    if state and state.is_file():
         saved = read_state(state)
         done = saved["step"]
         network.load_state_dict(saved["network"])
@@ -96,7 +116,7 @@ def train(segmenter: Segmenter, seen: list[LabelledFrame], p: params.Segmentatio
             optimizer.zero_grad()
             loss.backward()  # type: ignore[no-untyped-call]
             optimizer.step()
-            if step % p.save_every == 0 or step == p.steps:
+            if state and (step % p.save_every == 0 or step == p.steps):
                 save_state(state, {"step": step, "network": network.state_dict(), "optimizer": optimizer.state_dict()})
             shown.advance(f"loss {loss.item():.3f}")
 

@@ -79,5 +79,5 @@ def test_empty_or_missing_folder_raises(footage):
     with pytest.raises(InputError, match=r"raw is not a folder"):
         check_data.run("mine")
     footage.mkdir()
-    with pytest.raises(InputError, match=f"frames footage in {footage}"):
+    with pytest.raises(InputError, match="frames footage in raw"):
         check_data.run("mine")

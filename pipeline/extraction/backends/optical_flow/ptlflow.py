@@ -1,5 +1,6 @@
 """Networks of the ptlflow collection, such as FlowNet2."""
 
+import warnings
 from pathlib import Path
 from typing import Any, Literal
 
@@ -26,7 +27,8 @@ def build(model: str, device: str, weights: str, precision: Literal["float32", "
 
 
 def _load(file: Path, model: str, device: str) -> nn.Module:
-    import ptlflow  # here, because it takes seconds
+    with warnings.catch_warnings(action="ignore"):  # about the libraries of its other networks
+        import ptlflow  # here, because it takes seconds
 
     with unreadable(f"optical_flow.options.model: ptlflow has no {model}"):
         network: nn.Module = ptlflow.get_model(model)

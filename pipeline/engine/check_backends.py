@@ -1,0 +1,204 @@
+"""`vid2vid check DATASET --backends`: runs each back-end on a few frames, at their real size, before days are spent on all.
+
+Each runs in a process of its own, so that its memory can be measured, and a crash does not end the others.
+"""
+
+import resource
+import sys
+import time
+from collections.abc import Callable
+from concurrent.futures import ProcessPoolExecutor
+from concurrent.futures.process import BrokenProcessPool
+from dataclasses import dataclass, replace
+from functools import partial
+from itertools import islice
+from multiprocessing import get_context
+from pathlib import Path
+from typing import Any
+
+from pipeline import launch, params, paths
+from pipeline.clips import clip_files, raw_files
+from pipeline.clips.clips import fit_to_clip
+from pipeline.clips.sources import Item, open_item
+from pipeline.engine import preflight
+from pipeline.engine.plan import Job, job_maker
+from pipeline.engine.stages import STAGES, is_unused
+from pipeline.engine.worker import call
+from pipeline.errors import InputError, one_line
+from pipeline.io import arrays, manifest
+from pipeline.io.store import Store
+from pipeline.params.file import Params
+from pipeline.progress import notice
+from pipeline.report import backends_page
+from pipeline.report.backends_page import Cost, Trial
+
+FRAMES = 4
+"""One batch of the default size."""
+
+CLIP = "clip"
+IN_ORDER = ("segmentation_model", "segmentation", "optical_flow", "instances", "pose", "edges")
+STAND_IN_FLOW = params.OpticalFlow(backend="opencv_dis", options={"preset": "fast"}, strides=[1], scale=1.0)
+"""If the chosen optical flow fails, instances are tracked with this one."""
+
+
+def run(dataset: str, all_params: Params, items: list[Item], num_frames: int) -> int:
+    """Writes the page, and returns the exit status: 1 if a back-end has failed. `num_frames`: of all clips of the data set."""
+    if all_params.entry(dataset).task == "edit":
+        raise InputError(f"{dataset} is an edit, which has no back-ends: leave out --backends")
+    if all_params.machine.device == "cuda":
+        launch.require_gpus(1)
+    item = max(items, key=lambda item: bool(item.truth.get("label")))
+    trials = []
+    with arrays.temporary_folder() as folder:
+        sample = _Sample(dataset, all_params, folder)
+        sample.write_clip(item)
+        for stage in (stage for stage in IN_ORDER if not is_unused(stage, dataset, all_params)):
+            notice(f"{stage}: trying it on {FRAMES} frames of {item.name}")
+            trials.append(sample.trial(stage, num_frames))
+            print(trials[-1], flush=True)
+        about = {"name": dataset, "sequence": item.name, "num_frames": num_frames, "device": all_params.machine.device}
+        backends_page.write(paths.backends_page(dataset), sample.of_clip("clips"), trials, about)
+    print(f"Open this page in a browser: {(paths.backends_page(dataset) / 'index.html').absolute().as_uri()}")
+    return int(any(trial.problem for trial in trials))
+
+
+@dataclass(frozen=True)
+class _Sample:
+    """A data set of one short clip, with a folder for each stage."""
+
+    dataset: str
+    all_params: Params
+    folder: Path
+
+    @property
+    def entry(self) -> params.Entry:
+        return self.all_params.entry(self.dataset)
+
+    def of_clip(self, stage: str) -> Path:
+        return self.folder / stage / CLIP
+
+    def write_clip(self, item: Item) -> None:
+        """Takes the frames from the first one that has labels."""
+        footage = open_item(item, raw_files.root(params.raw_path(self.entry.source) or Path()))
+        start = max(0, min(min(item.truth.get("label") or [0]), footage.num_frames - FRAMES))
+        frames = range(start, min(start + FRAMES, footage.num_frames))
+        boxes = footage.crop(frames) if footage.crop else [None] * len(frames)
+        read = islice(footage.frames, frames.start, frames.stop)
+        self.of_clip("clips").parent.mkdir()
+        fitted = (fit_to_clip(frame, self.entry.clips, item.name, box) for frame, box in zip(read, boxes, strict=True))
+        labelled = clip_files.write(fitted, self.of_clip("clips"), footage, {})
+        if footage.write_more:
+            footage.write_more(self.of_clip("clips"), frames, False)
+        row = {"clip": CLIP, "key": "", "split": "train", "first_frame": 0, "num_frames": len(frames), "labelled": labelled}
+        manifest.write(self.folder / "clips", [row | {"height": self.entry.clips.height, "width": self.entry.clips.width}])
+
+    def trial(self, stage: str, num_frames: int) -> Trial:
+        section = getattr(self.entry, stage)
+        name = (section.pretrained_weights or section.architecture) if stage == "segmentation_model" else section.backend
+        trial = Trial(stage, " ".join([name, *filter(None, [getattr(section, "options", {}).get("model")])]))
+        try:
+            if missing := [*preflight.missing(self.dataset, self.entry, stage)]:
+                raise InputError(f"it still needs {'; '.join(missing)}")
+            return self._try_training(trial) if stage == "segmentation_model" else self._try_backend(trial, num_frames)
+        except InputError as error:
+            return replace(trial, problem=str(error))
+
+    def _try_training(self, trial: Trial) -> Trial:
+        p, out = self.entry.segmentation_model, self.folder / trial.stage
+        job = self._job(trial.stage, clips=self.folder / "clips", own_labels=None)
+        out.mkdir()
+        if p.pretrained_weights or p.architecture == "dinov2":  # they need no steps
+            return replace(trial, cost=_in_own_process(partial(_first_run, job, out)), unit="once")
+        cost = _in_own_process(partial(_training_step, job, out))
+        return replace(trial, cost=cost, unit="a step", total_seconds=cost.seconds * p.steps)
+
+    def _try_backend(self, trial: Trial, num_frames: int) -> Trial:
+        inputs, out = dict[str, Any](clips=self.of_clip("clips")), self.of_clip(trial.stage)
+        per_frame, note = 1 / FRAMES, ""
+        if trial.stage == "segmentation":
+            inputs["segmentation_model"], note = self._segmentation_model()
+        if trial.stage == "instances":
+            inputs |= {"segmentation": self._labels(), "optical_flow": self._optical_flow()}
+        job = self._job(trial.stage, **inputs)
+        if trial.stage == "optical_flow":  # other strides need more frames, and take as long
+            job = _with_section(job, self.entry.optical_flow.model_copy(update={"strides": [1]}))
+            per_frame = len({*self.entry.optical_flow.strides}) / (FRAMES - 1)
+        cost = _in_own_process(partial(_second_run, job, out))
+        cost = replace(cost, seconds=cost.seconds * per_frame)
+        return replace(trial, cost=cost, unit="a frame", total_seconds=cost.seconds * num_frames, folder=out, note=note)
+
+    def _segmentation_model(self) -> tuple[Path, str]:
+        """Returns the folder of the trained model, or else of the one that was tried. Also returns a note for the page."""
+        owner = self.entry.segmentation.weights_from
+        trained, tried = paths.stage(owner, "segmentation_model").absolute(), self.folder / "segmentation_model"
+        if self.entry.segmentation.backend == "given" or (trained / "network.safetensors").is_file():
+            return trained, ""
+        if not (tried / "network.safetensors").is_file():
+            raise InputError(f"it needs the model that `vid2vid run {owner} --stage segmentation_model` trains")
+        return tried, "The model is not trained yet, so only time and memory count. The trained one gives better labels."
+
+    def _labels(self) -> Path:
+        """Returns a folder with labels for the instances: true ones if there are any, because the model may be untrained."""
+        true = self.of_clip("clips") / "segmentation.zip"
+        if true.is_file() and (labelled := (file := arrays.reading(true)).attributes["labelled_frames"]):
+            nearest = [min(labelled, key=lambda other: abs(other - t)) for t in range(len(file["label"]))]
+            (folder := self.folder / "true_labels").mkdir()
+            arrays.write(folder / true.name, file.attributes, label=file["label"].take(nearest))
+            return folder
+        if not self.of_clip("segmentation").is_dir():
+            raise InputError("it needs labels, but segmentation has failed")
+        return self.of_clip("segmentation")
+
+    def _optical_flow(self) -> Path:
+        if self.of_clip("optical_flow").is_dir():
+            return self.of_clip("optical_flow")
+        (folder := self.folder / "other_flow").mkdir()
+        STAGES["optical_flow"].load()(self.of_clip("clips"), folder, STAND_IN_FLOW, {}, "cpu")
+        return folder
+
+    def _job(self, stage: str, **arguments: Any) -> Job:
+        return job_maker(STAGES[stage], self.dataset, self.all_params, Store(self.folder / "store"))(CLIP, {}, arguments)
+
+
+def _with_section(job: Job, section: params.Section) -> Job:
+    return replace(job, arguments={**job.arguments, "p": section})
+
+
+def _in_own_process(work: Callable[[], Cost]) -> Cost:
+    """Raises InputError with the message of any error."""
+    try:
+        with ProcessPoolExecutor(1, get_context("spawn")) as process:
+            return process.submit(work).result()
+    except BrokenProcessPool:
+        raise InputError("its process was killed (out of memory?)") from None
+    except Exception as error:
+        raise InputError(str(error) if isinstance(error, InputError) else f"{type(error).__name__}: {one_line(error)}") from None
+
+
+def _first_run(job: Job, out: Path) -> Cost:
+    start = time.perf_counter()
+    call(job, out)
+    return _cost(time.perf_counter() - start, job.device)
+
+
+def _second_run(job: Job, out: Path) -> Cost:
+    """The first run loads the network. `out` is only made if both succeed."""
+    for name in ("first", "second"):
+        (folder := out.with_name(name)).mkdir(parents=True)
+        cost = _first_run(job, folder)
+    folder.rename(out)
+    return cost
+
+
+def _training_step(job: Job, out: Path) -> Cost:
+    from pipeline.extraction import segmentation_model  # imports torch
+
+    with launch.reproducible_torch(job.device, job.threads):
+        return _cost(segmentation_model.time_of_step(job.arguments["clips"], out, job.arguments["p"], job.device), job.device)
+
+
+def _cost(seconds: float, device: str) -> Cost:
+    """Adds the most memory that this process has used."""
+    memory = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * (1 if sys.platform == "darwin" else 1024)
+    on_gpu = sys.modules["torch"].cuda.max_memory_allocated() if device == "cuda" and "torch" in sys.modules else 0
+    return Cost(seconds, memory, on_gpu)

@@ -1,0 +1,52 @@
+"""`vid2vid check --backends`"""
+
+import re
+
+import numpy as np
+import pytest
+from PIL import Image
+
+from pipeline import paths
+from pipeline.engine import check_backends, check_data
+from pipeline.errors import InputError
+from pipeline.io import palettes
+from pipeline.project import new_dataset
+from tests.conftest import PARAMS_TEXT, change_params
+from tests.pipeline.project.streets import frame, label, write
+
+
+def test_a_missing_back_end_does_not_stop_the_others(project, monkeypatch, capsys):
+    paths.PARAMS.write_text(PARAMS_TEXT)
+    monkeypatch.setattr(check_backends, "_in_own_process", lambda work: work())
+    write("raw/train_B/a/{}.png", frame, range(25))
+    write("raw/train_A/a/{}.png", label, range(25))
+    new_dataset.run("x", project / "raw", "paired")
+    flownet2 = {"backend": "ptlflow", "options": {"model": "flownet2", "weights": "<b>.ckpt"}}
+    settings = {"clips": {"width": 96, "height": 48, "frames": 12}, "segmentation_model": {"architecture": None}, "optical_flow": flownet2}
+    change_params(paths.PARAMS, {"datasets": {"x": settings}})
+    assert check_data.run("x", backends=True) == 1
+
+    printed, page = capsys.readouterr().out, paths.backends_page("x")
+    assert "optical_flow (ptlflow flownet2) failed: it still needs optical_flow.options.weights: <b>.ckpt does not exist" in printed
+    assert re.search(r"instances \(components\): [\d.]+ s a frame, \d+ s in all, [\d.]+ GB of memory", printed)
+    assert "The data set has 24 frames" in (html := (page / "index.html").read_text()) and "&lt;b&gt;.ckpt" in html
+    shown = np.asarray(Image.open(page / "media/segmentation.png"))[:, :96, :3]
+    np.testing.assert_array_equal(shown, palettes.load("cityscapes").paint(label(1)))
+    assert not paths.stage("x", "clips").exists()
+
+
+@pytest.mark.slow
+def test_a_crash_becomes_a_message():
+    import os
+
+    with pytest.raises(InputError, match="its process was killed"):
+        check_backends._in_own_process(os.abort)
+
+
+@pytest.mark.slow
+def test_a_training_is_timed_by_its_steps(project, capsys):
+    paths.PARAMS.write_text(PARAMS_TEXT)
+    change_params(paths.PARAMS, {"datasets": {"smoke": {"segmentation_model": {"steps": 1_000_000_000}}}})
+    assert check_data.run("smoke", backends=True) == 0
+    assert re.search(r"segmentation_model \(efficientnet_lite0\): [\d.]+ s a step, \d+ days in all", capsys.readouterr().out)
+    assert {file.stem for file in paths.backends_page("smoke").glob("media/*")} == {"frames", "segmentation", "optical_flow", "instances"}
