@@ -12,6 +12,7 @@ The n-th file of each folder belongs to the n-th frame. Maps that `vid2vid play`
 """
 
 from dataclasses import replace
+from itertools import pairwise
 from pathlib import Path
 
 import numpy as np
@@ -135,15 +136,19 @@ def _find(folder: Path, names: list[str]) -> dict[str, list[str]]:
     if len({len(found) for found in files.values()}) > 1:
         found = ", ".join(f"{len(found)} in {name}" for name, found in files.items())
         raise InputError(f"{folder}: the numbers of files differ: {found}")
-    first, *others = files.values()
-    for found in others:
-        pairs = pairing.partners(first, found)
-        wrong = [(frame, file) for frame, file in zip(first, found, strict=True) if pairs.get(frame, file) != file]
-        if wrong and not pairing.shift_problem(first, found, pairs):  # one folder may count from 0, and another from 1
-            raise InputError(f"{wrong[0][0]} and {wrong[0][1]} would be one frame: remove the files whose number is not in all folders")
+    for first, other in pairwise(files.values()):
+        _require_same_numbers(first, other)
     if "images" not in files and ("landmarks" in files or files.keys() == {"openpose"}):
         raise InputError(f"{folder}: the frames of the video are needed, too: put them into {folder / 'images'}")
     return files
+
+
+def _require_same_numbers(first: list[str], other: list[str]) -> None:
+    """Takes the files of two folders. One may count from 0, and the other from 1."""
+    pairs = pairing.partners(first, other)
+    wrong = [(one, file) for one, file in zip(first, other, strict=True) if pairs.get(one, file) != file]
+    if wrong and not pairing.shift_problem(first, other, pairs):
+        raise InputError(f"{wrong[0][0]} and {wrong[0][1]} would be one frame: remove the files whose number is not in all folders")
 
 
 def _palette_of(labels: list[str], of_model: Palette | None, chosen: str) -> Palette | None:
