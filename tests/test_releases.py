@@ -1,7 +1,7 @@
 """Opens small projects that earlier releases made, and computes their stages again.
 
 tests/first_release (commit 95e30d4) has rendered streets, without the segmentation model of 12 MB. tests/second_release (faacf5a3) has
-data sets from videos: see its README.
+data sets from videos, and tests/third_release (aa8d0967) an edit with paint, a grade and things: see their READMEs.
 """
 
 import json
@@ -25,6 +25,7 @@ from pipeline.engine.stages import STAGES
 from pipeline.io import arrays, manifest
 from pipeline.io.store import Store
 from pipeline.params.file import Params, load
+from pipeline.params.tasks import Task
 from tests.conftest import REPOSITORY
 
 PIXELS = 0.1
@@ -43,6 +44,7 @@ class Stored:
 
     release: str
     name: str
+    task: Task = "maps"
 
     @property
     def folder(self) -> Path:
@@ -58,7 +60,11 @@ class Stored:
     def unchanged_stages(self) -> list[str]:
         """Returns the stages that have results, and still have the version that made them."""
         used = [stage for stage in self.stages() if manifest.read(self.folder / paths.stage(self.name, stage))]
-        return [stage for stage in used if STAGES[stage].version == self.version(stage)]
+        return [stage for stage in used if STAGES[stage].version_for(self.task) == self.version(stage)]
+
+    def comparable_stages(self) -> list[str]:
+        """Also returns `synthesize` for edits: its version 2 has only changed strokes, which none of them has."""
+        return list(dict.fromkeys([*self.unchanged_stages(), "synthesize"]))
 
     def __str__(self) -> str:
         return f"{self.release}-{self.name}"
@@ -70,8 +76,13 @@ def versions_in(project: Path) -> dict[str, int]:
     return YAML(typ="safe").load(project / paths.PARAMS).get("versions", {})
 
 
-STREETS, EDIT = Stored("first_release", "small"), Stored("second_release", "edit")
-STORED = [STREETS, EDIT, *(Stored("second_release", name) for name in ("edges", "portrait", "person"))]
+STREETS, EDIT = Stored("first_release", "small"), Stored("second_release", "edit", "edit")
+STORED = [
+    STREETS,
+    EDIT,
+    Stored("third_release", "layers", "edit"),
+    *(Stored("second_release", name) for name in ("edges", "portrait", "person")),
+]
 
 
 @pytest.fixture(autouse=True)
@@ -101,7 +112,7 @@ def test_an_update_computes_nothing_again(project, stored):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("stored", "stage"), [(stored, stage) for stored in STORED for stage in stored.unchanged_stages()], ids=str)
+@pytest.mark.parametrize(("stored", "stage"), [(stored, stage) for stored in STORED for stage in stored.comparable_stages()], ids=str)
 def test_results_are_those_of_the_same_version(project, stored, stage):
     """If this fails, raise the version of the stage, or keep its results as they were.
 
@@ -149,7 +160,7 @@ def read_weights(path: Path) -> dict[str, np.ndarray]:
     """
     weights = {name: weight for name, weight in sorted(load_file(path).items()) if not name.endswith("bias")}
     layers = {name: weight for name, weight in weights.items() if "flow_head" not in name}
-    return {**layers, "all": np.concatenate([weight.ravel() for weight in weights.values()])}
+    return {**layers, "all": np.concatenate([weight.ravel() for weight in weights.values()])} if weights else {}
 
 
 READERS = {

@@ -61,6 +61,8 @@ class Place:
     """Strokes lie on top of other paint. They neither replace it nor fade into it."""
     frames: range = ALWAYS
     """Where it is drawn."""
+    alpha: UInt8[np.ndarray, "h w"] | None = None
+    """The opacity of a stroke. That of other paint is estimated."""
 
 
 def ramp(values: np.ndarray | float, zero: float, one: float) -> np.ndarray:
@@ -202,7 +204,10 @@ class Decal:
         self.mask = (place.mask[self.box] > 0).astype(np.float32)
         self.source, self.below, edited = (one[self.box].astype(np.float32) for one in (place.source, place.below, place.edited))
         self.change = (edited - self.below) * self.mask[..., None]
-        alpha = paint_alpha(self.below, self.below + self.change, self.mask)[..., None]
+        if place.alpha is None:
+            alpha = paint_alpha(self.below, self.below + self.change, self.mask)[..., None]
+        else:
+            alpha = (place.alpha[self.box] / np.float32(255) * self.mask)[..., None]
         self.premultiplied = np.concatenate([self.change + alpha * (self.below + BLACK), alpha], axis=-1)
 
     def at(self, name: str, t: int) -> np.ndarray:
@@ -244,6 +249,10 @@ class Decal:
         paint = self.taken(self.premultiplied, points, scale=scale)
         change = np.exp(self._light(t, points)) * paint[..., :3] - paint[..., 3:] * (frame.rgb[box].astype(np.float32) + BLACK)
         return change * (self.at("opacity", t) * self.visible(t, frame.scene[box], points, scale))[..., None]
+
+    def over(self, below: Picture) -> Colours:
+        """Returns the box of the paint's own frame: premultiplied paint + (1 - alpha) * below."""
+        return self.premultiplied[..., :3] + (1 - self.premultiplied[..., 3:]) * (below + np.float32(BLACK)) - BLACK
 
     def _light(self, t: int, points: Points) -> Colours:
         light, shade = (self.patch.at(self.at(name, t).astype(np.float32), points) for name in ("light", "shadow"))

@@ -91,7 +91,8 @@ class Edit:
                     below = as_levels(Grade(self.tables).table_at(t)(below))
                 edited = with_strokes(below, key.strokes)
                 for mask in places_in(key.strokes[..., 3] > 0):
-                    places.append(Place(_name(mask, t, shot, places), t, key.source, below, edited, mask, is_stroke=True))
+                    name = _name(mask, t, shot, places)
+                    places.append(Place(name, t, key.source, below, edited, mask, is_stroke=True, alpha=key.strokes[..., 3]))
         return replace(self, places=[_limited(place, keys[place.t].limits) if place.t in keys else place for place in places])
 
     @property

@@ -95,8 +95,8 @@ class ColourTable:
         return ColourTable((self.entries + share * (other.entries - self.entries)).astype(np.float32))
 
     def as_cube(self) -> str:
-        """Returns the text of a .cube file, in which red changes fastest."""
-        rows = self.entries.transpose(2, 1, 0, 3).reshape(-1, 3).clip(0, 255) / 255
+        """Returns the text of a .cube file, in which red changes fastest. Entries may lie beyond 0 and 1: only results are clipped."""
+        rows = self.entries.transpose(2, 1, 0, 3).reshape(-1, 3) / 255
         return f"LUT_3D_SIZE {SIZE}\n" + "".join(f"{red:.5f} {green:.5f} {blue:.5f}\n" for red, green, blue in rows.tolist())
 
     @cached_property
@@ -136,7 +136,8 @@ def at_full_depth(drawn: Drawn, colours: Float32[np.ndarray, "h w 3"]) -> np.nda
     in_range = colours.clip(0, 255)  # colours beyond it get the same change, and are not clipped
     exact_change = drawn.grade(in_range) - in_range
     rounded_change = as_levels(drawn.grade(drawn.filmed)).astype(np.float32) - drawn.filmed
-    return drawn.rgb + exact_change - rounded_change
+    exact = drawn.rgb + exact_change - rounded_change
+    return exact if drawn.hidden is None else np.where(drawn.hidden[..., None], drawn.rgb, exact)  # both changes have the footage's detail
 
 
 def _terms(colours: Float[np.ndarray, "n 3"]) -> Float32[np.ndarray, "n terms"]:

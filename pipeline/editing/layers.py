@@ -73,6 +73,8 @@ class Drawn:
     """The frame without the removed things, and the share of their hole that no frame shows."""
     alpha: np.ndarray | None = None
     """From 0 to 255, if something is cut out. `rgb` is not multiplied by it."""
+    hidden: np.ndarray | None = None
+    """True where the footage is blurred, removed or cut away. It is only set for frames that are written."""
 
     @property
     def scene(self) -> Picture:

@@ -142,7 +142,7 @@ def _add_stroke(frame: Drawn, t: int, decal: Decal) -> None:
     place = decal.place
     frame.coverage[place.name] = float(decal.at("coverage", t)) if t in place.frames else 1.0
     if t == place.t and t in place.frames:
-        np.copyto(frame.rgb, place.edited, where=place.mask[..., None] > 0)
+        frame.rgb[decal.box] = as_levels(decal.over(frame.rgb[decal.box]))
     elif t in place.frames:
         _add_paint(frame.rgb, frame, t, decal=decal, warp=decal.warp(t), weight=np.ones_like(decal.mask))
 

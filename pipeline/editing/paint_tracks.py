@@ -20,7 +20,7 @@ from pipeline.editing.decal import Arrays, Decal, Place, dilated, edges, log_gre
 from pipeline.editing.layers import CHUNK, Shot
 from pipeline.editing.mesh import grid, is_inside, sampled
 from pipeline.editing.surface import MATCH, Follower, Frame, correlation
-from pipeline.editing.tracks import pixel_hash, stored_tracks, track_key
+from pipeline.editing.tracks import code_of, pixel_hash, stored_tracks, track_key
 from pipeline.prefetch import ahead
 
 TRACK_VERSION = 1
@@ -73,7 +73,7 @@ def follow_outwards(place: Place, shot: Shot) -> Iterator[tuple[range, Arrays]]:
 
 
 def _described(place: Place, shot: Shot) -> dict[str, object]:
-    return {"paint": TRACK_VERSION, "key": place.t - shot.frames.start, "mask": pixel_hash(place.mask)}
+    return {"paint": TRACK_VERSION, "key": place.t - shot.frames.start, "mask": pixel_hash(place.mask), **code_of(__name__)}
 
 
 def is_surface(place: Place, track: Arrays, shot: Shot) -> bool:

@@ -6,6 +6,7 @@ from typing import Any, TypeVar
 
 import numpy as np
 
+from pipeline import fingerprint
 from pipeline.editing.layers import Shot, Track
 from pipeline.fingerprint import key_of
 from pipeline.io.images.pixels import Picture
@@ -35,6 +36,12 @@ class FrameHashes:
 
 def pixel_hash(image: np.ndarray) -> str:
     return hashlib.sha256(str(image.shape).encode() + image.tobytes()).hexdigest()
+
+
+def code_of(module: str) -> dict[str, Any]:
+    """Returns a part of a track's key if somebody has edited the code that this module reaches, as for the result of a stage."""
+    edited = fingerprint.edited(fingerprint.reached_modules(module))
+    return {"edited": edited} if edited else {}
 
 
 def track_key(shot: Shot, description: dict[str, Any]) -> str:

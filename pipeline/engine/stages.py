@@ -31,6 +31,7 @@ from pipeline.errors import InputError, did_you_mean
 from pipeline.fingerprint import syntax_tree
 from pipeline.io import manifest
 from pipeline.params.file import Params, load
+from pipeline.params.tasks import Task
 
 MAPS = ("segmentation", "instances", "edges", "pose")
 """The stages that make what a generator turns into frames. Many functions take their folders together, as Maps."""
@@ -49,6 +50,8 @@ class Stage:
     """What one call works on: a source item (a video or a folder of images), a clip, a split, a method, or the whole data set."""
     version: int = 1
     """Raise it when a change of the code changes results, so that they are computed again. It is part of their keys."""
+    version_of_maps: int | None = None
+    """The version that counts for all tasks except edits, if later ones have only changed edits."""
     only_test: bool = False
     """Whether only test clips are processed."""
     uses: Literal["all", "train", "labelled"] = "all"
@@ -57,6 +60,11 @@ class Stage:
     """Whether torchrun can compute one call in several processes, one per GPU."""
     files: tuple[str, ...] = ()
     """Files without which a result is incomplete, if it has several."""
+
+    def version_for(self, task: Task, version: int | None = None) -> int:
+        """Returns the version that counts in the keys of a data set. `version`: that of the project; None = the installed one."""
+        version = version or self.version
+        return version if task == "edit" else min(version, self.version_of_maps or version)
 
     @property
     def folders(self) -> bool:
@@ -117,9 +125,17 @@ STAGES = {
         Stage("dataset", "pipeline.dataset.dataset:run_split", per="split"),
         Stage("train", "pipeline.training.stage:run", per="dataset", uses="train", distributed=True, files=VIDEO_MODEL),
         Stage("train_image_generator", "pipeline.training.stage:run", per="dataset", uses="train", distributed=True, files=IMAGE_MODEL),
-        Stage("synthesize", "pipeline.synthesis.synthesize:run_clip", per="clip", only_test=True, files=("frames.zip",)),
+        Stage(
+            "synthesize",
+            "pipeline.synthesis.synthesize:run_clip",
+            per="clip",
+            version=2,
+            version_of_maps=1,
+            only_test=True,
+            files=("frames.zip",),
+        ),
         Stage("evaluate", "pipeline.evaluation.evaluate:run", per="dataset", version=3),
-        Stage("report", "pipeline.report.report:run", per="dataset", version=2, files=PAGE),
+        Stage("report", "pipeline.report.report:run", per="dataset", version=3, version_of_maps=2, files=PAGE),
         Stage("methods", "pipeline.tables.methods:run", per="method"),
         Stage("tables", "pipeline.tables.tables:run", per="dataset", version=3, files=PAGE),
     )

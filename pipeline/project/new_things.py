@@ -8,10 +8,12 @@ from pathlib import Path
 
 from pipeline.clips.sources import item_name
 from pipeline.clips.sources.edit import images_among
-from pipeline.editing.things.mask_files import read_masks
+from pipeline.editing.key_files import likeliest_numbers
+from pipeline.editing.things.mask_files import by_frame, read_masks, too_large
 from pipeline.errors import InputError
 from pipeline.io import folders, outputs
 from pipeline.io.recording import Recording
+from pipeline.progress import notice
 
 DONE = {"remove": "removed", "cut_out": "cut out", "blur": "blurred"}
 
@@ -38,18 +40,25 @@ def find(given: Mapping[str, Sequence[Path]], recording: Recording) -> dict[str,
             raise InputError(f"{option} {path}: another thing is called {name} already; begin its name with another word")
         things[name].files.extend(files)
     for name, thing in things.items():
-        if not any(mask.any() for mask in read_masks(thing.files, recording).values()):
+        masks = read_masks(by_frame(thing.files, recording, may_shift=True), recording.size)
+        for line in too_large(masks, name):
+            notice(line)
+        if not any(mask.any() for mask in masks.values()):
             raise InputError(f"{thing.files[0]} is empty: make {name} white and all else black, or all else transparent")
     return things
 
 
-def copy(things: Mapping[str, NewThing], folder: Path) -> str:
-    """Returns a sentence about them."""
+def copy(things: Mapping[str, NewThing], folder: Path, recording: Recording) -> str:
+    """Returns a sentence about them. A copy gets a new name if its number is not that of its frame."""
     with outputs.replacing(folder) as unfinished:
         for name, thing in things.items():
             (unfinished / name).mkdir(parents=True)
-            for file in thing.files:
-                shutil.copyfile(file, unfinished / name / file.name)
+            for t, file in by_frame(thing.files, recording, may_shift=True).items():
+                number, kept = recording.numbers[t], file.name
+                if likeliest_numbers(file.name)[0] != number:
+                    notice(f"The masks of {name} are counted from another number than the frames, so their copies are numbered anew.")
+                    kept = f"frame_{number:04d}{file.suffix}"
+                shutil.copyfile(file, unfinished / name / kept)
     listed = ", ".join(f"{name} is {DONE[thing.do]}" for name, thing in things.items())
     return f"{listed}; the masks are copied to {folder}/: add further ones there"
 

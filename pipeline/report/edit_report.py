@@ -1,7 +1,8 @@
 """The report of an edit: the whole result, a slider between before and after, and the frames that need a key most."""
 
 import shutil
-from collections.abc import Iterable, Iterator
+from contextlib import nullcontext
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -14,13 +15,14 @@ from pipeline.editing.keys import transfer_change
 from pipeline.editing.layers import LOST
 from pipeline.editing.parts import worst_covered
 from pipeline.editing.things import warnings
+from pipeline.editing.things.effects import hidden_by
 from pipeline.editing.things.pixels import as_rgba
 from pipeline.frame_lists import format_frames
-from pipeline.io import arrays
-from pipeline.io.images.pixels import Picture, fitting_size, resized
+from pipeline.io import arrays, manifest
+from pipeline.io.images.pixels import Picture, fitting_size, hiding, resized
 from pipeline.io.recording import Recording
 from pipeline.io.video import Video
-from pipeline.io.video.writing import writing_video
+from pipeline.io.video.writing import lost_in_picture, writing_video
 from pipeline.prefetch import ahead, behind
 from pipeline.progress import track
 from pipeline.report import thing_media
@@ -44,6 +46,8 @@ def write_media(clips: list[Path], synthesize: Path, root: Path, scores: dict[st
     worst = [] if attributes["is_pair"] else worst_covered(coverage, marked, WORST)
     worst = [t for t in worst if coverage[t] < (WELL_COVERED if attributes["keys"] else LOST)]
     _write_videos(recording, frames, parts, made, out, crf=crf, stills={frames[0], *worst})
+    if isinstance(recording, Video) and recording.display.curve:
+        of_things["warnings"].append(next(lost_in_picture(recording, is_prores=False)))
     if of_things["warnings"]:
         paths.warnings(out).write_text("".join(f"{line}\n" for line in of_things["warnings"]), encoding="utf-8")
 
@@ -83,40 +87,38 @@ def _write_videos(
     recording: Recording, frames: range, parts: list[StoredPart], made: list[arrays.Clip], out: Path, *, crf: int, stills: set[int]
 ) -> None:
     """Writes the result, the masks, a smaller copy of the footage with outlines, and pictures of both for the frames in `stills`."""
-    results: Iterable[Picture] = (rgb for file in made for rgb in file["rgb"])
-    if isinstance(recording, Video) and not recording.accurate:  # the stages have read the footage too dark
-        too_dark = recording.read(frames)
-        recording = recording.with_other_reader()
-        results = map(transfer_change, recording.read(frames), too_dark, results)
+    too_dark = recording.read(frames) if isinstance(recording, Video) and not recording.accurate else None  # as the stages have read it
+    recording = recording.with_other_reader() if isinstance(recording, Video) and too_dark else recording
     is_whole_video = isinstance(recording, Video) and len(frames) == len(recording)  # of a pair, only the end is edited
     timing: dict[str, Any] = {"like": recording} if is_whole_video else {"frames_per_second": parts[0].attributes["frames_per_second"]}
-    if "alpha" in made[0]:
-        alphas = (alpha for file in made for alpha in file["alpha"])
-        results = _cutting_out(map(as_rgba, results, alphas), out / "result.mov", {**timing, "like": recording, "crf": crf})
-    media, size = out / "media", fitting_size(recording.size, SHOWN_SIDE)
+    has_look = bool(manifest.clips(parts[0].folder.parent, "train"))
+    writing = partial(writing_video, **timing, crf=crf, generated=has_look, edited=True)
+    media, size, things = out / "media", fitting_size(recording.size, SHOWN_SIDE), parts[0].things()
     media.mkdir(exist_ok=True)
     with (
-        writing_video(out / "result.mp4", **timing, crf=crf) as append_result,
+        writing(out / "result.mp4") as append_result,
+        writing(out / "result.mov", like=recording) if "alpha" in made[0] else nullcontext() as append_cut_out,
         writing_video(media / "before.mp4", **timing, crf=crf + 4, generated=False, fast=True) as append_before,
         behind(append_before) as append_before_later,
     ):
+        results = ((file["rgb"][t], file["alpha"][t] if append_cut_out else None) for file in made for t in range(len(file["rgb"])))
         streams = ahead(results), ahead(recording.read(frames)), thing_media.mattes(parts, made)
-        for t, rgb, filmed, mattes in zip(track(frames, "result.mp4", len(frames)), *streams, strict=True):
+        for t, (rgb, alpha), filmed, mattes in zip(track(frames, "result.mp4", len(frames)), *streams, strict=True):
+            hidden = hidden_by(things, mattes, t)
+            if too_dark:
+                brighter = transfer_change(filmed, next(too_dark), rgb)
+                rgb = brighter if hidden is None else np.where(hidden[..., None], rgb, brighter)
+            if append_cut_out and alpha is not None:
+                rgba = as_rgba(rgb, alpha)
+                append_cut_out(hiding(rgba, hidden))
+                rgb = thing_media.on_chessboard(rgba)
             before = thing_media.outlined(resized(filmed, size), mattes)
-            append_result(rgb)
+            append_result(hiding(rgb, hidden))
             append_before_later(before)
             thing_media.save_masks(out / "masks", recording.numbers[t], mattes)
             if t in stills:
                 _save(media / f"{t}.before.jpg", before)
                 _save(media / f"{t}.after.jpg", resized(rgb, size))
-
-
-def _cutting_out(frames: Iterable[np.ndarray], path: Path, options: dict[str, Any]) -> Iterator[Picture]:
-    """Writes RGBA frames to a video, and yields them on a chessboard."""
-    with writing_video(path, **options) as append:
-        for rgba in frames:
-            append(rgba)
-            yield thing_media.on_chessboard(rgba)
 
 
 def _copy_grades(synthesize: Path, out: Path) -> list[str]:

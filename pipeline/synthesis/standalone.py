@@ -3,6 +3,7 @@
 from collections.abc import Iterable
 from contextlib import nullcontext
 from fractions import Fraction
+from functools import partial
 from itertools import islice
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -75,11 +76,12 @@ def run(
         for line in sound.notices(original.path, prores=out.suffix.lower() == ".mov"):
             notice(line)  # before the work
     is_edit = trained.task == "edit"
+    writing = partial(writing_video, like=original, crf=crf, shows_original=is_edit, edited=is_edit)
 
     def write(made: Iterable[np.ndarray], file: Path, images: Path | None) -> None:
         with (
             outputs.replacing(images) if images else nullcontext() as folder,
-            writing_video(file, like=original, frames_per_second=frames_per_second, crf=crf, shows_original=is_edit) as append,
+            writing(file, frames_per_second=frames_per_second, generated=trained.folder.is_trained()) as append,
         ):
             for rgb in saving_images(folder, made, original, is_edit=is_edit) if folder else made:
                 append(rgb)

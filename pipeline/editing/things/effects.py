@@ -3,18 +3,19 @@
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import reduce
-from itertools import tee
 from typing import ClassVar
 
 import cv2
 import numpy as np
+from jaxtyping import Bool
 
 from pipeline.editing.grade import ColourTable
 from pipeline.editing.layers import Drawn, Shot, Track
 from pipeline.editing.things.following.outlines import Mask
-from pipeline.editing.things.pixels import blurred_inside, blurred_outside, with_table
+from pipeline.editing.things.pixels import blur_margin, blurred_inside, blurred_outside, with_table
 from pipeline.editing.things.removal.background import Background, Hole
-from pipeline.editing.things.thing import Followed
+from pipeline.editing.things.removal.patches import Margins
+from pipeline.editing.things.thing import Followed, Thing, grown
 from pipeline.editing.things.warnings import title
 from pipeline.io.images.pixels import Picture
 
@@ -45,12 +46,10 @@ class Mattes(_OfThings):
         return {}
 
     def draw(self, track: Track, shot: Shot, frames: range, below: Iterable[Drawn]) -> Iterator[Drawn]:
-        below, *copies = tee(below, 1 + len(self.things))
-        streams = [thing.mattes(frames, (frame.filmed for frame in copy)) for thing, copy in zip(self.things, copies, strict=True)]
-        for t, frame, *found in zip(frames, below, *streams, strict=True):
+        for t, frame in zip(frames, below, strict=True):
             mattes, coverage = {}, {}
-            for thing, (matte, sure) in zip(self.things, found, strict=True):
-                mattes[thing.name] = matte
+            for thing in self.things:
+                mattes[thing.name], sure = thing.matte(t, frame.filmed)
                 coverage[title(thing.name)] = sure if thing.is_active(t) else 1.0
             yield replace(frame.with_layer(frame.rgb, coverage), mattes=mattes)
 
@@ -73,12 +72,12 @@ class Remove(_OfThings):
         return {"background": Background(hole, shot)}
 
     def draw(self, track: Track, shot: Shot, frames: range, below: Iterable[Drawn]) -> Iterator[Drawn]:
-        below, copy = tee(below)
-        for t, frame, filled in zip(frames, below, track["background"].fill(frames, (one.filmed for one in copy)), strict=True):
+        for t, frame in zip(frames, below, strict=True):
             active = self._active(t, invert=False)
             if not active:
                 yield frame
                 continue
+            (filled,) = track["background"].fill(range(t, t + 1), [frame.filmed])
             rgb = filled.rgb
             if len(active) < len(self.things):
                 rgb = np.where(self._is_nearest(active, t)[..., None], rgb, frame.rgb)
@@ -133,6 +132,25 @@ class CutOut(_OfThings):
             if holes:
                 alpha = cv2.min(alpha, ~_matte_of(holes, frame))
             yield replace(frame, alpha=alpha)
+
+
+def hidden_by(things: Sequence[Thing], mattes: Mapping[str, Mask], t: int) -> Bool[np.ndarray, "h w"] | None:
+    """Returns where frame t is blurred, removed or cut away, or None if no thing does that."""
+    active = [thing for thing in things if t in thing.frames]
+    areas = []
+    for spares in (("blur", True), ("cut_out", False)):
+        if spared := [mattes[thing.name] for thing in active if (thing.settings.do, thing.settings.invert) == spares]:
+            areas.append(reduce(cv2.add, spared) < 255)
+    for thing in active:
+        matte = mattes[thing.name]
+        match thing.settings.do, thing.settings.invert:
+            case "blur", False:
+                areas.append(grown(matte, blur_margin(cv2.countNonZero(matte) ** 0.5)) > 0)
+            case "remove", False:
+                areas.append(grown((matte > 127).view(np.uint8), Margins.of(matte.shape).solid) > 0)
+            case "cut_out", True:
+                areas.append(matte > 0)
+    return reduce(np.logical_or, areas) if areas else None
 
 
 def _matte_of(things: Sequence[Followed], frame: Drawn) -> Mask:

@@ -44,11 +44,16 @@ def blurred_inside(rgb: Picture, matte: Mask, least_area: float) -> Picture:
     """Hides a thing. The blur fades outside its outline, so nothing of it shows through. A half hidden thing counts as `least_area`."""
     result, size = rgb.copy(), max(cv2.countNonZero(matte), least_area) ** 0.5
     if matte.any():
-        sigma, margin = max(BLUR * size, LEAST_BLUR), max(BLUR_MARGIN * size, 2)
+        sigma, margin = max(BLUR * size, LEAST_BLUR), blur_margin(size)
         box = _box(matte, round(2 * margin + sigma))
         distance = cv2.distanceTransform((matte[box] == 0).astype(np.uint8), cv2.DIST_L2, 3)
         result[box] = mixed(rgb[box], _smooth(rgb[box].astype(np.float32), sigma), as_levels(255 * (2 - distance / margin)))
     return result
+
+
+def blur_margin(size: float) -> float:
+    """Returns how many pixels beyond its outline a thing of this size is wholly blurred."""
+    return max(BLUR_MARGIN * size, 2)
 
 
 def blurred_outside(rgb: Picture, matte: Mask) -> Picture:
@@ -59,9 +64,18 @@ def blurred_outside(rgb: Picture, matte: Mask) -> Picture:
 def as_rgba(rgb: np.ndarray, alpha: Mask) -> np.ndarray:
     """Returns a cut-out, whose colours are not multiplied by alpha. What has been cut away is black, so that nobody can bring it back."""
     rounded = as_levels(rgb)
-    is_near = cv2.dilate(alpha, np.ones((2 * BLEED + 1,) * 2, np.uint8))[..., None] > 0
-    colours = np.where((alpha == 255)[..., None], rgb, _with_own_colours(rounded, alpha) * is_near)
-    return np.dstack([colours, alpha])
+    edge = np.where((alpha > 0)[..., None], _with_own_colours(rounded, alpha), _bleeding(rounded, alpha))
+    return np.dstack([np.where((alpha == 255)[..., None], rgb, edge), alpha])
+
+
+def _bleeding(rgb: Picture, alpha: Mask) -> Picture:
+    """Returns the mean colours of the cut-out up to BLEED pixels around it, and black elsewhere."""
+    result, is_near = np.zeros_like(rgb), cv2.dilate(alpha, np.ones((2 * BLEED + 1,) * 2, np.uint8))
+    if is_near.any():
+        box = _box(is_near, 0)
+        share = cv2.merge([alpha[box].astype(np.float32)] * 3)
+        result[box] = as_levels(_smooth(rgb[box] * share, BLEED) / (_smooth(share, BLEED) + 1e-6)) * (is_near[box][..., None] > 0)
+    return result
 
 
 def _with_own_colours(rgb: Picture, alpha: Mask) -> Picture:

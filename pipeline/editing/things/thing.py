@@ -1,6 +1,6 @@
 """A thing is a name, masks of one or more frames, and what is done with it."""
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any
@@ -53,12 +53,12 @@ class Followed:
             return cv2.threshold(self.thing.masks[t], 127, 255, cv2.THRESH_BINARY)[1]
         return self.follow(range(t, t + 1)).mask(t) if self.thing.masks else self.nowhere
 
-    def mattes(self, frames: range, pictures: Iterable[Picture]) -> Iterator[tuple[Mask, float]]:
-        """Returns the soft mask of each frame, and how sure it is."""
+    def matte(self, t: int, rgb: Picture) -> tuple[Mask, float]:
+        """Returns the soft mask of a frame, and how sure it is."""
         if not self.thing.masks:
-            return ((self.nowhere, 1.0) for _ in pictures)
-        outlines = self.follow(frames)
-        return zip(outlines.mattes(frames, pictures), map(outlines.coverage, frames), strict=True)
+            return self.nowhere, 1.0
+        outlines = self.follow(range(t, t + 1))
+        return next(outlines.mattes(range(t, t + 1), [rgb])), outlines.coverage(t)
 
     @cached_property
     def largest_area(self) -> float:

@@ -2,7 +2,7 @@
 
 import cv2
 import numpy as np
-from jaxtyping import Float32, Real, UInt8
+from jaxtyping import Bool, Float32, Real, UInt8
 
 Picture = UInt8[np.ndarray, "_ _ 3"]
 Levels = Real[np.ndarray, "_ _ 3"]
@@ -10,6 +10,33 @@ Levels = Real[np.ndarray, "_ _ 3"]
 
 REPLACED = 32.0
 """In levels of 255. A pixel that changes this much has been painted over."""
+
+
+class HidingFrame(np.ndarray):
+    """An edited frame that says where the footage is blurred, removed or cut away.
+
+    A result is the footage plus its change, so it keeps detail that 8-bit RGB lacks, such as text in an over-exposed screen. Where a frame
+    is `hidden`, it is written without the footage. The attribute travels with the array, also through the programs of users.
+    """
+
+    hidden: Bool[np.ndarray, "_ _"] | None = None
+
+
+def hiding(rgb: np.ndarray, hidden: Bool[np.ndarray, "h w"] | None) -> np.ndarray:
+    if hidden is None:
+        return rgb
+    frame = rgb.view(HidingFrame)
+    frame.hidden = hidden
+    return frame
+
+
+def hidden_in(frame: np.ndarray) -> Bool[np.ndarray, "h w"] | None:
+    """Returns where nothing of the footage may stay. In RGBA, that includes all that is not opaque."""
+    hidden = getattr(frame, "hidden", None)
+    if frame.shape[2] == 4:
+        is_cut = np.asarray(frame[..., 3] < 255)
+        return is_cut if hidden is None else is_cut | hidden
+    return hidden
 
 
 def fitting_size(size: tuple[int, ...], longest: int) -> tuple[int, int]:

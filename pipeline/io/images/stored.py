@@ -7,7 +7,7 @@ from pathlib import Path
 
 import cv2
 import numpy as np
-from jaxtyping import Float32, UInt, UInt8
+from jaxtyping import Bool, Float32, UInt, UInt8
 
 from pipeline.io.images.colour_profiles import MatrixProfile
 from pipeline.io.images.pixels import Levels, Picture, as_levels
@@ -44,13 +44,20 @@ class StoredImage:
         opacity = self.opacity()
         return as_levels(self.colours()), None if opacity is None else as_levels(255 * opacity)
 
-    def with_change(self, before: Picture, after: Levels) -> "StoredImage":
-        """Adds the change of an edit. `before` is this image as it was read: in sRGB, and black where it is transparent."""
-        change = without_black(after, self.opacity()) - without_black(before, self.opacity())
-        colours = self.colours() + change
+    def with_change(self, before: Picture, after: Levels, hidden: Bool[np.ndarray, "h w"] | None = None) -> "StoredImage":
+        """Adds the change of an edit. `before` is this image as it was read: in sRGB, and black where it is transparent.
+
+        Where it is `hidden`, the image is replaced.
+        """
+        new = without_black(after, self.opacity())
+        change = new - without_black(before, self.opacity())
+        colours, is_changed = self.colours() + change, change.any(axis=-1)
+        if hidden is not None:
+            colours[hidden] = new[hidden]
+            is_changed |= hidden
         levels = 255 * self.profile.from_srgb(colours / 255) if self.profile else colours
         values = np.rint(levels * self.per_level).clip(0, np.iinfo(self.values.dtype).max).astype(self.values.dtype)
-        return replace(self, values=np.where(change.any(axis=-1, keepdims=True), values, self.values))
+        return replace(self, values=np.where(is_changed[..., None], values, self.values))
 
     def with_opacity(self, levels: np.ndarray) -> "StoredImage":
         """Multiplies the alpha channel by levels of 255."""

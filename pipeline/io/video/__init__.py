@@ -35,6 +35,12 @@ ALPHA_DECODERS = {"vp8": "libvpx", "vp9": "libvpx-vp9"}
 COMPARED = 8
 """The number of frames in which transparent pixels are looked for, when the key of a result is computed."""
 
+REORDERED = 17
+"""Fewer frames than this are shown before a keyframe, but stored after it (an open GOP). They need the keyframe before that one."""
+
+MOST_PAUSED = 3
+"""The number of decoders that wait for the next piece of a video that allows no jumps."""
+
 
 def find_videos(folder: Path, endings: tuple[str, ...]) -> dict[str, Path]:
     """Returns the videos in a folder by the name of their clip: CLIP.mp4, or CLIP/video.mp4 as the stages write it."""
@@ -109,6 +115,8 @@ class Video:
         """When each frame is shown."""
         self.numbers: Sequence[int] = range(len(self))
         """The number of each frame for people."""
+        self._paused: dict[int, Iterator[Any]] = {}
+        """Decoders that `read` has left, by their next frame."""
 
     def __len__(self) -> int:
         return len(self.seconds)
@@ -120,10 +128,25 @@ class Video:
         """Yields successive frames. Jumps to the first one if the file allows that, and otherwise decodes all before it."""
         if frames and frames.start and self._can_seek:
             with _open(self.path) as (container, stream):
-                if found := _from_time(container, stream, self.seconds[frames.start]):
-                    yield from map(self._rgb, _checked(self.path, next(found), islice(found, len(frames) - 1), len(frames)))
+                wanted, earlier = self.seconds[frames.start], self.seconds[max(frames.start - REORDERED, 0)]
+                if found := _from_time(container, stream, wanted, wanted) or _from_time(container, stream, wanted, earlier):
+                    yield from map(self._rgb, _checked(self.path, next(found), islice(found, len(frames) - 1), len(frames), frames.start))
                     return
-        yield from map(self._rgb, islice(self.decoded(), frames.start, frames.stop))
+        yield from self._without_jump(frames)
+
+    def _without_jump(self, frames: range) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
+        """Goes on where an earlier call has stopped, so that reading piece by piece decodes each frame once. Threads may share a video."""
+        position = max((t for t in [*self._paused] if t <= frames.start), default=0)
+        decoded = self._paused.pop(position, None)
+        if decoded is None:
+            position, decoded = 0, self.decoded()
+        for t, frame in enumerate(islice(decoded, frames.start - position, frames.stop - position), start=frames.start + 1):
+            rgb = self._rgb(frame)
+            if t == frames.stop < len(self):  # callers need not ask for more after the last frame
+                self._paused[t] = decoded
+                for oldest in [*self._paused][:-MOST_PAUSED]:
+                    self._paused.pop(oldest, None)
+            yield rgb
 
     def decoded(self) -> Iterator[Any]:
         """Yields the frames of PyAV, before they are converted to RGB."""
@@ -138,7 +161,7 @@ class Video:
     def with_other_reader(self) -> "Video":
         """Returns the same video with the opposite of `accurate`."""
         other = copy(self)
-        other.accurate = not self.accurate
+        other.accurate, other._paused = not self.accurate, {}
         return other
 
     def _rgb(self, frame: Any) -> UInt8[np.ndarray, "h w 3"]:
@@ -148,11 +171,11 @@ class Video:
         return f"<video {self.path}: {len(self)} frames of {self.width}x{self.height} at {float(self.frames_per_second):.4g} frames/s>"
 
 
-def _from_time(container: Any, stream: Any, seconds: float) -> Iterator[Any] | None:
-    """Returns the frames from the one that is shown at this time, or None if a jump does not reach it."""
+def _from_time(container: Any, stream: Any, seconds: float, jump: float) -> Iterator[Any] | None:
+    """Returns the frames from the one that is shown at this time, or None if they are not reached from a `jump` to that time."""
     if not any(name in container.format.name for name in ("mov", "matroska")):  # others have no index, or guess the times
         return None
-    container.seek(round(seconds / stream.time_base), stream=stream)
+    container.seek(round(jump / stream.time_base), stream=stream)
     decoded = _decode(container, stream)
     try:
         keyframe = next(decoded, None)
@@ -190,15 +213,15 @@ def _display(path: Path, first: Any, stream: Any) -> Display:
     return replace(display, has_alpha=False) if display.has_alpha and not _any_visible(path) else display
 
 
-def _checked(path: Path, first: Any, others: Iterator[Any], num_frames: int) -> Iterator[Any]:
-    """Yields all frames. Raises InputError if one is damaged, missing or has another size."""
+def _checked(path: Path, first: Any, others: Iterator[Any], num_frames: int, start: int = 0) -> Iterator[Any]:
+    """Yields all frames. Raises InputError if one is damaged, missing or has another size. `start`: the number of the first."""
     number = 0
     for number, frame in enumerate(chain([first], others), start=1):
         if frame.is_corrupt or number > num_frames:
-            raise InputError(f"{path}: frame {number - 1} is damaged")
+            raise InputError(f"{path}: frame {start + number - 1} is damaged")
         if (frame.width, frame.height) != (first.width, first.height):
             sizes = f"{frame.width}x{frame.height}, the first frame is {first.width}x{first.height}"
-            raise InputError(f"{path}: the frame size changes: frame {number - 1} is {sizes}; convert the video to one size")
+            raise InputError(f"{path}: the frame size changes: frame {start + number - 1} is {sizes}; convert the video to one size")
         yield frame
     if number < num_frames:
         raise InputError(f"{path}: only {number} of its {num_frames} frames can be decoded")

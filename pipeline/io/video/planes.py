@@ -11,7 +11,7 @@ import av
 import cv2
 import numpy as np
 from av.video.reformatter import ColorRange
-from jaxtyping import Float32
+from jaxtyping import Bool, Float32
 
 from pipeline.io.images.deep import in_16_bits
 from pipeline.io.images.pixels import Levels, Picture, painted_share, resized, with_change
@@ -19,6 +19,8 @@ from pipeline.io.images.stored import StoredImage, without_black
 from pipeline.io.video.display import BT709, UNKNOWN, Display, is_yuv
 
 Plane = Float32[np.ndarray, "_ _"]
+Hidden = Bool[np.ndarray, "_ _"] | None
+"""Where nothing of the footage may stay."""
 
 UNSPECIFIED, BT601 = 2, 6
 """Numbers of standards in video files (ITU-T H.273)."""
@@ -116,17 +118,18 @@ H264 = Format()
 PRORES = H264.as_prores()
 
 
-def edited_frame(frame: Any, before: Picture, after: Levels, source: Format, result: Format) -> Any:
+def edited_frame(frame: Any, before: Picture, after: Levels, source: Format, result: Format, hidden: Hidden = None) -> Any:
     """Returns a decoded frame plus the change from `before` to `after`, in the format `result`. `before` is the frame as it was read."""
     assert source.display
     before, after = source.display.as_stored(before), source.display.as_stored(after)
+    hidden = None if hidden is None else source.display.as_stored(hidden.view(np.uint8)) > 0
     is_same_format = (source.pixels, source.codes()) == (result.pixels, result.codes())
     if is_same_format and not result.has_alpha and frame.width % 2 == frame.height % 2 == 0:
-        return _edited_in_stripes(_planar(frame, source), before, after, result)
-    return _edited(_read_planes(frame, source), before, after, result)
+        return _edited_in_stripes(_planar(frame, source), before, after, result, hidden)
+    return _edited(_read_planes(frame, source), before, after, result, hidden)
 
 
-def _edited_in_stripes(frame: Any, before: Picture, after: Levels, format: Format) -> Any:
+def _edited_in_stripes(frame: Any, before: Picture, after: Levels, format: Format, hidden: Hidden = None) -> Any:
     """A faster `_edited` for a frame that keeps its format. It copies the frame, and converts only the stripes that have changed."""
     edited = av.VideoFrame(frame.width, frame.height, format.pixels)
     stored = [_numbers(plane, format) for plane in edited.planes]
@@ -134,18 +137,19 @@ def _edited_in_stripes(frame: Any, before: Picture, after: Levels, format: Forma
         numbers[:] = _numbers(plane, format)
     for top in range(0, frame.height, STRIPE):
         rows = slice(top, top + STRIPE)
-        if not np.array_equal(before[rows], after[rows]):
+        hidden_here = hidden[rows] if hidden is not None and hidden[rows].any() else None
+        if hidden_here is not None or not np.array_equal(before[rows], after[rows]):
             stripes = [numbers[rows.start * len(numbers) // frame.height : rows.stop * len(numbers) // frame.height] for numbers in stored]
-            _store_edited(stripes, _in_levels(stripes, format), before[rows], after[rows], format)
+            _store_edited(stripes, _in_levels(stripes, format), before[rows], after[rows], format, hidden_here)
     return edited
 
 
-def edited_image(image: StoredImage, before: Picture, after: Levels, result: Format) -> Any:
+def edited_image(image: StoredImage, before: Picture, after: Levels, result: Format, hidden: Hidden = None) -> Any:
     """Like `edited_frame`, for RGB footage."""
     planes = list(cv2.split(cv2.transform(image.colours(), result.from_rgb())))
     if (opacity := image.opacity()) is not None:
         planes.append(opacity)
-    return _edited(planes, before, after, result)
+    return _edited(planes, before, after, result, hidden)
 
 
 def with_opacity(frame: Any, levels: np.ndarray, format: Format) -> Any:
@@ -156,16 +160,16 @@ def with_opacity(frame: Any, levels: np.ndarray, format: Format) -> Any:
     return frame
 
 
-def _edited(planes: list[Plane], before: Picture, after: Levels, result: Format) -> Any:
+def _edited(planes: list[Plane], before: Picture, after: Levels, result: Format, hidden: Hidden = None) -> Any:
     height, width = before.shape[:2]
     if result.has_alpha and len(planes) == 3:
         planes = [*planes, np.ones((height, width), np.float32)]
     frame = av.VideoFrame(width + width % 2, height + height % 2, result.pixels)
-    _store_edited([_numbers(plane, result) for plane in frame.planes], planes, before, after, result)
+    _store_edited([_numbers(plane, result) for plane in frame.planes], planes, before, after, result, hidden)
     return frame
 
 
-def _store_edited(out: list[np.ndarray], planes: list[Plane], before: Picture, after: Levels, result: Format) -> None:
+def _store_edited(out: list[np.ndarray], planes: list[Plane], before: Picture, after: Levels, result: Format, hidden: Hidden) -> None:
     """Writes `planes` plus the change to `out`, which has the numbers of each plane in the format `result`."""
     alpha = planes[3] if result.has_alpha else None
     old, new = (with_even_size(without_black(rgb, alpha)) for rgb in (before, after))
@@ -176,9 +180,10 @@ def _store_edited(out: list[np.ndarray], planes: list[Plane], before: Picture, a
         size = stored.shape[::-1]
         plane = resized(with_even_size(planes[number]) if planes[number].shape == before.shape[:2] else planes[number], size)
         if number < 3:
-            plane = with_change(
-                plane, resized(old_planes[number], size), resized(new_planes[number], size), resized(painted, size), ROUNDING
-            )
+            new_plane = resized(new_planes[number], size)
+            plane = with_change(plane, resized(old_planes[number], size), new_plane, resized(painted, size), ROUNDING)
+            if hidden is not None:
+                np.copyto(plane, new_plane, where=resized(with_even_size(hidden.astype(np.float32)), size) > 0)
         stored[:] = np.rint(plane * step + zero).clip(0, 2**result.bits - 1)
 
 

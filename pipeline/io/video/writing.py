@@ -14,7 +14,7 @@ from jaxtyping import UInt8
 
 from pipeline.errors import InputError
 from pipeline.io import outputs
-from pipeline.io.images.pixels import Levels, as_levels
+from pipeline.io.images.pixels import HidingFrame, Levels, as_levels, hidden_in, hiding
 from pipeline.io.images.stored import StoredImage
 from pipeline.io.recording import FrameFolder, Recording, read_video
 from pipeline.io.video import Video, planes, sound
@@ -57,6 +57,7 @@ def writing_video(
     frames_per_second: SupportsFloat | str | None = None,
     crf: int,
     generated: bool = True,
+    edited: bool = False,
     shows_original: bool = True,
     fast: bool = False,
 ) -> Iterator[Callable[[np.ndarray], None]]:
@@ -79,9 +80,8 @@ def writing_video(
             nonlocal written, encode, convert
             if not written:  # the format depends on the size of the frames
                 format, convert = _conversion(path, original, rgb.shape, shows_original)
-                encode = stack.enter_context(
-                    encoding(unfinished, rate, crf, generated=generated, format=format, seconds=seconds, sound=tracks, fast=fast)
-                )
+                options: dict[str, Any] = {"generated": generated, "edited": edited, "fast": fast}
+                encode = stack.enter_context(encoding(unfinished, rate, crf, format=format, seconds=seconds, sound=tracks, **options))
             encode(convert(rgb))
             written += 1
 
@@ -118,7 +118,7 @@ def _conversion(
         return plain, as_levels
     source = original.format
     is_edit = shows_original and size == (original.height, original.width)
-    for line in _lost_in_picture(original, is_prores=is_prores) if is_edit else ():
+    for line in lost_in_picture(original, is_prores=is_prores) if is_edit else ():
         notice(line)
     has_planes_to_keep = source.subsampling and (is_prores or not source.has_alpha)
     has_more_than_rgb = is_prores and (source.bits > 8 or source.has_alpha)
@@ -134,10 +134,10 @@ def _conversion_with_alpha(path: Path, original: Recording | None, size: tuple[i
     if path.suffix.lower() != ".mov":
         notice(f"{path.name} shows what is cut out on black: a .mov file keeps the alpha channel")
         format, convert = _conversion(path, original, (*size, 3), True)
-        return format, lambda rgba: convert(rgba[..., :3] * (rgba[..., 3:] / np.float32(255)))
+        return format, lambda rgba: convert(hiding(rgba[..., :3] * (rgba[..., 3:] / np.float32(255)), hidden_in(rgba)))
     result = replace(original.format, has_alpha=True).as_prores()
     add_changes = _adding_changes(original, result)
-    return result, lambda rgba: planes.with_opacity(add_changes(rgba[..., :3]), rgba[..., 3], result)
+    return result, lambda rgba: planes.with_opacity(add_changes(hiding(rgba[..., :3], hidden_in(rgba))), rgba[..., 3], result)
 
 
 def _adding_changes(original: Recording, result: Format) -> Callable[[Levels], Any]:
@@ -146,14 +146,15 @@ def _adding_changes(original: Recording, result: Format) -> Callable[[Levels], A
     originals = original.decoded() if isinstance(original, Video) and has_planes else original.stored()
 
     def convert(after: Levels) -> Any:
-        frame = next(originals, None)
+        frame, hidden = next(originals, None), hidden_in(after)
+        after = np.asarray(after)
         if frame is None:  # the result is longer
             after = result.display.as_stored(after) if result.display else after
             return planes.edited_image(StoredImage.of(as_levels(after)), as_levels(after), after, result)
         if isinstance(original, Video) and has_planes:
-            return planes.edited_frame(frame, original.display.rgb(frame), after, original.format, result)
+            return planes.edited_frame(frame, original.display.rgb(frame), after, original.format, result, hidden)
         before, image = frame
-        return planes.edited_image(image, before, after, result)
+        return planes.edited_image(image, before, after, result, hidden)
 
     return convert
 
@@ -161,10 +162,10 @@ def _adding_changes(original: Recording, result: Format) -> Callable[[Levels], A
 def losses(original: Recording, *, is_prores: bool) -> list[str]:
     """Returns a sentence for each thing that a result cannot keep of this footage. Raises InputError if its sound is damaged."""
     of_sound = sound.notices(original.path, prores=is_prores) if isinstance(original, Video) else []
-    return [*_lost_in_picture(original, is_prores=is_prores), *of_sound]
+    return [*lost_in_picture(original, is_prores=is_prores), *of_sound]
 
 
-def _lost_in_picture(original: Recording, *, is_prores: bool) -> Iterator[str]:
+def lost_in_picture(original: Recording, *, is_prores: bool) -> Iterator[str]:
     name, source = original.path.name, original.format
     if isinstance(original, Video) and original.display.curve:
         yield f"{name} is HDR ({original.display.curve}), but results are SDR, with 8 bits a colour"
@@ -183,7 +184,7 @@ def saving_images(folder: Path, frames: Iterable[np.ndarray], original: Recordin
     for t, rgb in enumerate(frames):
         before, image = next(originals) if originals else (rgb, StoredImage.of(rgb))
         name = PurePosixPath(original.files[t]).with_suffix(".png") if isinstance(original, FrameFolder) else f"{t:06d}.png"
-        image = image.with_change(before, rgb[..., :3])
+        image = image.with_change(before, np.asarray(rgb[..., :3]), hidden_in(rgb) if originals else None)
         (image.with_opacity(rgb[..., 3]) if rgb.shape[2] == 4 else image).save(folder / name)
         yield rgb
 
@@ -213,6 +214,6 @@ def checked_frames(frames: Iterable[np.ndarray]) -> Iterator[UInt8[np.ndarray, "
         shape = shape or rgb.shape
         if rgb.dtype != np.uint8 or rgb.ndim != 3 or rgb.shape[2] != 3 or rgb.shape != shape:
             raise InputError(f"frame {t} is {rgb.dtype} {rgb.shape}, but frames must be uint8 arrays (height, width, 3) of one size")
-        yield rgb
+        yield given if isinstance(given, HidingFrame) else rgb
     if shape is None:
         raise InputError("there are no frames: those of `translate` and `generate` can only be read once")

@@ -2,6 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Sized
+from dataclasses import replace
 from itertools import islice
 from pathlib import Path
 from typing import Any
@@ -20,6 +21,7 @@ from pipeline.editing.layers import LOST, Drawn, Layer, Shot, render
 from pipeline.editing.look import Look
 from pipeline.editing.paint import Paint
 from pipeline.editing.recognition import KeySearch
+from pipeline.editing.things.effects import hidden_by
 from pipeline.editing.things.footage import MarkedFootage, keeping_thumbnails
 from pipeline.editing.things.pixels import as_rgba
 from pipeline.editing.things.thing import Followed, Thing
@@ -29,7 +31,7 @@ from pipeline.errors import InputError
 from pipeline.frame_lists import format_frames
 from pipeline.io import arrays
 from pipeline.io.images import on_black
-from pipeline.io.images.pixels import Picture
+from pipeline.io.images.pixels import Picture, hiding
 from pipeline.io.recording import Recording
 from pipeline.io.store import Store
 from pipeline.io.video.writing import checked_frames
@@ -74,15 +76,15 @@ class EditModel(Model):
     def translate_for_writing(self, recording: Recording, options: Options) -> Iterator[np.ndarray]:
         """Frames are RGBA if something is cut out."""
         if recording.bits <= 8 or recording.format.has_alpha:
-            results = ((drawn.rgb, drawn.alpha) for drawn in self._drawn(recording))
+            results = ((drawn.rgb, drawn) for drawn in self._drawn(recording))
         else:
             both = zip(self._drawn(recording), recording.stored(), strict=True)
-            results = ((at_full_depth(drawn, image.colours()), drawn.alpha) for drawn, (_, image) in both)
-        return (rgb if alpha is None else as_rgba(rgb, alpha) for rgb, alpha in results)
+            results = ((at_full_depth(drawn, image.colours()), drawn) for drawn, (_, image) in both)
+        return (hiding(rgb if drawn.alpha is None else as_rgba(rgb, drawn.alpha), drawn.hidden) for rgb, drawn in results)
 
     def _translate(self, frames: Iterable[Picture], options: Options) -> Iterator[Picture]:
         """What is cut out is shown on black."""
-        return (drawn.rgb if drawn.alpha is None else on_black(drawn.rgb, drawn.alpha) for drawn in self._drawn(frames))
+        return (hiding(one.rgb if one.alpha is None else on_black(one.rgb, one.alpha), one.hidden) for one in self._drawn(frames))
 
     def _drawn(self, frames: Iterable[Picture]) -> Iterator[Drawn]:
         """Yields each frame edited, at its own size."""
@@ -105,7 +107,8 @@ class EditModel(Model):
                 cut_off = [key for key in keys.values() if key.shot in original_shots and not any(key is one for one in found.values())]
                 followed = [Followed(thing, shot) for thing in things]
                 layers = for_other_footage or Edit.of(own_keys, shot, cut_off, followed).layers(network)
-                yield from _rendered(layers, shot, shot.frames, Warnings(followed))
+                for t, drawn in zip(shot.frames, _rendered(layers, shot, shot.frames, Warnings(followed)), strict=True):
+                    yield replace(drawn, hidden=hidden_by(things, drawn.mattes, t))
 
     def _survey(
         self, frames: Iterable[Picture], keys: Mapping[int, Key], settings: Preprocessing, marked: MarkedFootage | None

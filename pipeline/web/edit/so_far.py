@@ -58,11 +58,10 @@ class FollowedSoFar(Followed):
         outlines = self._outlines_at(t)
         return 1.0 if outlines is None or not self.is_active(t) else outlines.coverage(t)
 
-    def mattes(self, frames: range, pictures: Iterable[Picture]) -> Iterator[tuple[Mask, float]]:
+    def matte(self, t: int, rgb: Picture) -> tuple[Mask, float]:
         """Soft edges take time, so they are only computed where they are seen."""
-        for t, rgb in zip(frames, pictures, strict=True):
-            outlines = None if self.settings.do in ("remove", "mask", "blur") else self._outlines_at(t)
-            yield self.mask(t) if outlines is None else next(outlines.mattes(range(t, t + 1), [rgb])), self.coverage(t)
+        outlines = None if self.settings.do in ("remove", "mask", "blur") else self._outlines_at(t)
+        return self.mask(t) if outlines is None else next(outlines.mattes(range(t, t + 1), [rgb])), self.coverage(t)
 
     def _outlines_at(self, t: int) -> Outlines | None:
         outlines: Outlines | None = self.job.result if self.job else None

@@ -12,10 +12,11 @@ from typing import Any
 import numpy as np
 from jaxtyping import Bool
 
+from pipeline import weights
 from pipeline.editing.layers import CHUNK, LOST, Shot
 from pipeline.editing.things.following.matte import Mask, matte
 from pipeline.editing.things.following.sighting import Sighting, packed, unpacked
-from pipeline.editing.tracks import FILE, pixel_hash
+from pipeline.editing.tracks import FILE, code_of, pixel_hash
 from pipeline.fingerprint import key_of
 from pipeline.io.images.pixels import Picture
 
@@ -23,6 +24,8 @@ __all__ = ["Mask", "Outlines"]
 
 TRACK_VERSION = 1
 """Rises when following gives other results, so that stored tracks are not used any more."""
+
+TRACKER, WEIGHTS = "pipeline.editing.things.following.sam_tracker", "sam2.1-hiera-tiny"
 
 DROPPED = 0.25
 """The coverage of a frame in which something was seen, but left out because an empty mask is near."""
@@ -128,15 +131,28 @@ class Outlines:
     def _keys(self, run: Run) -> Iterator[str]:
         """Yields the key of this run, and then those of all longer runs from its mask."""
         shot = self._shot
-        start = {"footage": shot.content, "mask": pixel_hash(self._masks[run.marked]), "frame": run.marked - shot.frames.start}
+        start = {
+            "footage": shot.content,
+            "mask": pixel_hash(self._masks[run.marked]),
+            "frame": run.marked - shot.frames.start,
+            "weights": weights.named(WEIGHTS).sha256,
+            "code": [code_of(__name__), code_of(TRACKER)],
+        }
         for length in range(len(run.frames), len(shot.frames)):
             yield key_of({**start, "direction": run.frames.step, "length": length, "outlines": TRACK_VERSION})
 
     def _load(self, run: Run) -> None:
+        """Takes the start of a longer run only if following would give the same.
+
+        A thing that is found again is followed backwards, and is unsure there. A run that ends in these frames would not have found it.
+        """
         store = self._shot.store
         if store is not None and (key := next(filter(store.has, self._keys(run)), None)):
             with np.load(store.path(key) / FILE) as file:
-                self._add(run, unpacked(dict(file))[len(run.sightings) : len(run.frames)])
+                sightings = unpacked(dict(file))
+            last = sightings[len(run.frames) - 1]
+            if len(sightings) == len(run.frames) or not last.is_visible or last.coverage >= LOST:
+                self._add(run, sightings[len(run.sightings) : len(run.frames)])
 
     def _save(self, run: Run) -> None:
         if self._shot.store is not None:
@@ -146,7 +162,7 @@ class Outlines:
 
 def start_tracker(rgb: Picture, pixels: Bool[np.ndarray, "h w"], device: str) -> Any:
     """The module is imported by its name, like a back-end. So PyTorch and the device only count in the keys of data sets with things."""
-    return import_module("pipeline.editing.things.following.sam_tracker").Tracker(rgb, pixels, device)
+    return import_module(TRACKER).Tracker(rgb, pixels, device)
 
 
 def _inside(mask: Mask) -> Bool[np.ndarray, "h w"]:

@@ -14,6 +14,7 @@ from torch import Tensor
 from torch.nn import functional as F
 
 from pipeline import weights
+from pipeline.editing.things.following.outlines import WEIGHTS
 from pipeline.editing.things.following.sam_network import POINTERS, Features, Network
 from pipeline.io.images.pixels import Picture
 
@@ -34,7 +35,7 @@ def load(device: str = "cpu") -> Network:
 
 @cache
 def _load(device: str) -> Network:
-    return Network(load_file(weights.path_of("sam2.1-hiera-tiny")), device)
+    return Network(load_file(weights.path_of(WEIGHTS)), device)
 
 
 @dataclass(frozen=True)

@@ -12,8 +12,11 @@ from torch.nn import functional as F
 PERIOD = 10_000
 """The base of the wavelengths in all position encodings."""
 
-HAS_INT8 = torch.backends.mkldnn.is_available() and platform.machine() in ("x86_64", "AMD64")  # type: ignore[no-untyped-call]
-"""Whether oneDNN can multiply 8-bit integers on this CPU."""
+HAS_INT8 = platform.machine() in ("x86_64", "AMD64") and all(
+    hasattr(torch.ops.onednn, f"qlinear_{one}") for one in ("prepack", "pointwise")
+)
+HAS_INT8 &= torch.backends.mkldnn.is_available()  # type: ignore[no-untyped-call]
+"""Whether oneDNN can multiply 8-bit integers on this CPU. Its operators are private, so a later PyTorch may lack them."""
 
 FEWEST_INT8_CHANNELS = 192
 """With fewer input channels, rounding takes more time than the integers save."""

@@ -1,5 +1,8 @@
 """What is done with things, and how they mix with keys. Each frame has its true mask."""
 
+import weakref
+from dataclasses import replace
+
 import cv2
 import numpy as np
 import pytest
@@ -10,7 +13,8 @@ from pipeline import params
 from pipeline.editing.edit import Edit
 from pipeline.editing.keys import Key
 from pipeline.editing.layers import ALWAYS, Shot, render
-from pipeline.editing.things.mask_files import read_mask
+from pipeline.editing.strokes import with_strokes
+from pipeline.editing.things.mask_files import read_mask, read_masks
 from pipeline.editing.things.pixels import as_rgba
 from pipeline.editing.things.thing import Followed, Thing, grown
 from tests.pipeline.editing.things.square import EMPTY, FILMED, LENGTH, MASKS
@@ -34,6 +38,17 @@ def graded(rgb):
 
 def detail(rgb, where):
     return np.abs(cv2.Laplacian(rgb, cv2.CV_32F))[where].mean()
+
+
+PURPLE = (68, 1, 84)
+
+
+def in_colours(mask, *colours):
+    return Image.fromarray(np.array(colours, np.uint8)[np.unique(mask, return_inverse=True)[1]])
+
+
+def halves(mask):
+    return mask // np.uint8(1 + (np.arange(len(mask)) > 55))[:, None]
 
 
 def test_a_key_gives_its_colours_to_the_thing_alone():
@@ -120,6 +135,12 @@ def test_a_soft_edge_loses_the_colour_of_the_old_background():
         ("opaque.png", lambda mask: Image.fromarray(mask).convert("RGBA")),
         ("larger.tif", lambda mask: Image.fromarray(mask.repeat(2, 0).repeat(2, 1))),
         ("lossy.jpg", lambda mask: Image.fromarray(mask)),
+        ("grey.jpg", lambda mask: Image.fromarray(mask // 2)),
+        ("two levels.png", lambda mask: in_colours(mask, (16,) * 3, (235,) * 3)),
+        ("colour map.png", lambda mask: in_colours(mask, PURPLE, (253, 231, 36))),
+        ("red on white.png", lambda mask: in_colours(mask, (255,) * 3, (255, 0, 0))),
+        ("two objects.png", lambda mask: in_colours(halves(mask), (0,) * 3, (128, 0, 0), (255, 127, 14)).quantize(3)),
+        ("border.png", lambda mask: Image.fromarray(mask - 254 * (cv2.erode(mask, np.ones((5, 5))) // 255))),
     ],
 )
 def test_masks_are_read_however_they_are_saved(tmp_path, name, image):
@@ -133,3 +154,54 @@ def test_settings_have_short_forms_and_other_spellings():
     for wrong, problem in ((None, "a colour in quotes"), ({"do": "remove", "invert": True}, "use `do: cut_out`")):
         with pytest.raises(ValidationError, match=problem):
             params.Thing.model_validate(wrong)
+
+
+@pytest.mark.parametrize("colours", [[(0, 0, 0), (128, 0, 0)], [PURPLE, (253, 231, 36)], [(0, 0, 0), (128, 0, 0), (255, 127, 14)]])
+def test_coloured_jpeg_masks_are_opaque(tmp_path, colours):
+    in_colours(halves(MASKS[1]) if len(colours) == 3 else MASKS[1], *colours).save(tmp_path / "a.jpg")
+    mask = read_mask(tmp_path / "a.jpg", (160, 96))
+    assert mask[grown(~MASKS[1], 1) == 0].min() == 255 and not mask[grown(MASKS[1], 2) == 0].any()
+
+
+def test_a_soft_mask_stays_soft(tmp_path):
+    for soft in (cv2.GaussianBlur(MASKS[1], (0, 0), 2), cv2.blur(MASKS[1], (2, 2))):
+        Image.fromarray(soft).save(tmp_path / "a.png")
+        np.testing.assert_array_equal(read_mask(tmp_path / "a.png", (160, 96)), soft)
+
+
+def test_an_empty_mask_in_a_colour_map_is_empty(tmp_path):
+    files = {0: tmp_path / "0.png", 1: tmp_path / "1.png"}
+    in_colours(MASKS[0], PURPLE, (253, 231, 36)).save(files[0])
+    in_colours(0 * MASKS[0], PURPLE).save(files[1])
+    np.testing.assert_equal(read_masks(files, (160, 96)), {0: MASKS[0], 1: 0 * MASKS[0]})
+
+
+def test_nothing_of_the_footage_stays_beside_a_cut_out():
+    other = np.where(MASKS[3][..., None] > 0, FILMED[3], 255 - FILMED[3])
+    assert cv2.absdiff(as_rgba(other, MASKS[3]), as_rgba(FILMED[3], MASKS[3])).max() <= 2
+
+
+def test_a_translucent_stroke_lies_on_the_lower_layers_in_its_own_frame_too():
+    filmed, everywhere = [FILMED[0]] * 3, cv2.rectangle(0 * MASKS[0], (60, 5), (150, 90), 255, -1)
+    shot, strokes = Shot(range(3), lambda span: (filmed[t] for t in span)), np.zeros((*everywhere.shape, 4), np.uint8)
+    strokes[30:60, 90:120] = 255, 255, 255, 69
+    thing = Followed(Thing("wall", params.Thing(do="colour", colour="#2060ff", still=True), {0: everywhere}), shot)
+    below = next(render(Edit.of({}, shot, things=[thing]).layers(np.zeros_like), shot)).rgb
+    edit = Edit.of({1: replace(Key.unedited(filmed[1]), strokes=strokes)}, shot, things=[thing])
+    for drawn in render(edit.layers(np.zeros_like), shot):
+        assert cv2.absdiff(drawn.rgb, with_strokes(below, strokes))[33:57, 93:117].max() <= 3
+
+
+def test_few_frames_are_in_memory_at_once():
+    alive, most = weakref.WeakValueDictionary(), 0
+
+    def read(span):
+        for t in span:
+            alive[t] = frame = FILMED[0].copy()
+            yield frame
+
+    shot = Shot(range(70), read)
+    thing = Followed(Thing("square", params.Thing(do="blur", still=True), {0: MASKS[0]}), shot)
+    for _ in render(Edit.of({}, shot, things=[thing]).layers(np.zeros_like), shot):
+        most = max(most, len(alive))
+    assert most <= 5

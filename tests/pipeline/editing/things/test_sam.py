@@ -1,4 +1,6 @@
-"""The real SAM 2, on a made-up ball before a wall."""
+"""The real SAM 2, on a made-up ball before a wall, and on a real face."""
+
+from collections.abc import Iterator, Sequence
 
 import cv2
 import numpy as np
@@ -12,6 +14,7 @@ from pipeline.editing.things.following import sam, sam_layers
 from pipeline.editing.things.following.outlines import Outlines
 from pipeline.editing.things.following.sam_network import DEVIATION, MEAN
 from pipeline.editing.things.following.sam_selector import Selector
+from pipeline.io.video import Video
 from tests.pipeline.editing.scene import RED, wall
 
 pytestmark = pytest.mark.slow
@@ -30,27 +33,47 @@ def overlap(one: np.ndarray, other: np.ndarray) -> float:
 
 
 @torch.inference_mode()
-def test_the_network_computes_the_same_as_transformers(monkeypatch: pytest.MonkeyPatch) -> None:
+def published(frames: Sequence[np.ndarray], mask: np.ndarray) -> list[np.ndarray]:
+    """Returns the logits of SAM 2 in transformers for all frames but the first."""
     from transformers import Sam2VideoConfig, Sam2VideoInferenceSession, Sam2VideoModel
 
-    monkeypatch.setattr(sam_layers, "HAS_INT8", False)
     side = sam.SIDE
     config = Sam2VideoConfig()
     config.image_size = config.prompt_encoder_config.image_size = side
     config.vision_config.backbone_feature_sizes = [[side // stride] * 2 for stride in (4, 8, 16)]
     config.memory_attention_rope_feat_sizes = [side // 16] * 2
     model = Sam2VideoModel.from_pretrained(None, config=config, state_dict=load_file(weights.path_of("sam2.1-hiera-tiny"))).eval()
-    frames, masks = zip(*(ball_at(x, side) for x in (100, 120, 140)), strict=True)
     session = Sam2VideoInferenceSession(video_height=side, video_width=side, dtype=torch.float32)
-    session.add_mask_inputs(session.obj_id_to_idx(1), 0, torch.from_numpy(masks[0])[None, None].float())
+    session.add_mask_inputs(session.obj_id_to_idx(1), 0, torch.from_numpy(mask)[None, None].float())
     session.obj_with_new_inputs = [1]
     expected = [model(session, frame=torch.from_numpy((rgb - MEAN) / DEVIATION).movedim(-1, 0)).pred_masks[0, 0] for rgb in frames]
 
-    memory = sam.Memory(frames[0], masks[0], "cpu")
-    for rgb, logits in zip(frames[1:], expected[1:], strict=True):
+    return [logits.numpy() for logits in expected[1:]]
+
+
+def own(frames: Sequence[np.ndarray], mask: np.ndarray) -> Iterator[np.ndarray]:
+    memory = sam.Memory(frames[0], mask, "cpu")
+    for rgb in frames[1:]:
         guess = memory.guess(rgb)
         memory = memory.after(guess)
-        assert np.abs(guess.logits - logits.numpy()).max() < 0.3  # transformers keeps memories as bfloat16
+        yield guess.logits
+
+
+def test_the_network_computes_the_same_as_transformers(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sam_layers, "HAS_INT8", False)
+    frames, masks = zip(*(ball_at(x, sam.SIDE) for x in (100, 120, 140)), strict=True)
+    for found, expected in zip(own(frames, masks[0]), published(frames, masks[0]), strict=True):
+        assert np.abs(found - expected).max() < 0.3  # transformers keeps memories as bfloat16
+
+
+@pytest.mark.skipif(not sam_layers.HAS_INT8, reason="this processor computes in float32")
+def test_8_bits_follow_a_real_face_as_the_published_network_does() -> None:
+    video = Video(weights.path_of("demo-face"))
+    frames = [sam.resized_by_side(rgb, sam.SIDE, sam.SIDE) for rgb in video.read(range(260, 320))][::10]
+    mask = Selector(frames[0])(sam.SIDE / 2, sam.SIDE / 2) > 0
+    assert 0.01 < mask.mean() < 0.8
+    overlaps = [overlap(found > 0, expected > 0) for found, expected in zip(own(frames, mask), published(frames, mask), strict=True)]
+    assert min(overlaps) > 0.98
 
 
 def test_a_clicked_ball_is_followed_out_of_the_picture_and_back() -> None:

@@ -1,5 +1,6 @@
 from pathlib import Path
 
+import av
 import numpy as np
 import pytest
 
@@ -79,3 +80,44 @@ def test_names_that_look_like_an_address(tmp_path, monkeypatch, name):
     monkeypatch.chdir(tmp_path)
     video.write_mp4(Path(name), moving_ramp(2), "30/1", 10)
     assert len(list(video.frames(Path(name)))) == 2
+
+
+def numbered_video(path, codec: str, options: dict) -> None:
+    with av.open(str(path), "w") as file:
+        stream = file.add_stream(codec, 25, options, width=64, height=64)
+        for t in range(72):
+            file.mux(
+                stream.encode(av.VideoFrame.from_ndarray(np.roll(np.tile(np.arange(64, dtype=np.uint8)[:, None] * 4, (64, 1, 3)), t, 1)))
+            )
+        file.mux(stream.encode())
+
+
+@pytest.fixture
+def decoded(monkeypatch) -> list:
+    """Gets an entry for each frame that is decoded."""
+    seen, decode = [], video._decode
+    monkeypatch.setattr(video, "_decode", lambda *arguments: (seen.append(1) or frame for frame in decode(*arguments)))
+    return seen
+
+
+def test_a_file_without_an_index_is_decoded_once_if_it_is_read_piece_by_piece(tmp_path, decoded):
+    numbered_video(tmp_path / "a.ts", "mpeg2video", {})
+    opened = video.Video(tmp_path / "a.ts")
+    whole = list(opened)
+    decoded.clear()
+    np.testing.assert_array_equal([rgb for start in range(0, 72, 6) for rgb in opened.read(range(start, start + 6))], whole)
+    assert len(decoded) == 72
+
+
+@pytest.mark.parametrize(
+    ("codec", "options"), [("libx265", {"x265-params": "keyint=12:scenecut=0:log-level=0"}), ("mpeg2video", {"g": "12", "bf": "2"})]
+)
+@pytest.mark.parametrize("ending", ["mov", "mkv"])
+def test_a_jump_into_an_open_gop_does_not_decode_from_the_start(tmp_path, decoded, codec, options, ending):
+    numbered_video(tmp_path / f"a.{ending}", codec, options)
+    whole = list(video.Video(tmp_path / f"a.{ending}"))
+    for t in range(56, 69):
+        opened = video.Video(tmp_path / f"a.{ending}")
+        decoded.clear()
+        np.testing.assert_array_equal(next(opened.read(range(t, t + 1))), whole[t])
+        assert len(decoded) < 40, t
