@@ -21,7 +21,9 @@ from pipeline.io import arrays, manifest, outputs
 from pipeline.io.images.pixels import resized
 from pipeline.io.recording import FrameFolder
 from pipeline.io.store import Store
+from pipeline.io.video.writing import lost_in_picture
 from pipeline.params.file import load, parse
+from pipeline.progress import notice
 from pipeline.project import demos, edit_params, new_edit, recipes
 from pipeline.project.create import create_if_missing
 from pipeline.web import local_page
@@ -75,6 +77,8 @@ def application(dataset: str, folder: Path) -> Starlette:
     if not isinstance(source, params.Edit) or not source.keys:
         raise InputError(f"{dataset} is not an edit with keys: to edit its footage, run `vid2vid edit VIDEO`")
     recording = new_edit.open_footage(Path(source.path).expanduser(), accurate=source.accurate_colours)
+    for line in lost_in_picture(recording, is_prores=False):
+        notice(line)
     footage, train = Footage(recording, machine.device), all_params.entry(dataset).train
     about = {
         "name": dataset,

@@ -43,8 +43,11 @@ class KeyFile:
     notices: list[str]
 
 
-def find_keys(folder: Path, names: Sequence[str], recording: Recording) -> tuple[dict[int, Path], list[str]]:
-    """Returns the files of edited keys by their frame, and notices about the others and about doubtful ones."""
+def find_keys(folder: Path, names: Sequence[str], recording: Recording, reach: int | None = None) -> tuple[dict[int, Path], list[str]]:
+    """Returns the files of edited keys by their frame, and notices about the others and about doubtful ones.
+
+    `reach`: compare a doubtful key only with frames that are at most this far from its own; None = with all.
+    """
     numbers, drafts = recording.numbers, read_drafts(folder)
     found, notices, unchanged, doubtful = dict[int, Path](), list[str](), list[str](), list[_Doubtful]()
     names = [name for name in names if not are_strokes(name)]
@@ -62,7 +65,11 @@ def find_keys(folder: Path, names: Sequence[str], recording: Recording) -> tuple
         notices += file.notices
         if not _is_peak(file.path, recording, t, CLEAR_PEAK):
             doubtful.append(_Doubtful.of(file))
-    notices += _about_numbers(doubtful, recording)
+    if reach is None:
+        notices += _about_numbers(doubtful, recording, range(len(recording)))
+    else:
+        for key in doubtful:
+            notices += _about_numbers([key], recording, range(len(recording))[max(key.t - reach, 0) : key.t + reach + 1])
     return found, [*([f"{NOT_EDITED}: {', '.join(unchanged)}"] if unchanged else []), *notices]
 
 
@@ -190,18 +197,18 @@ class _Doubtful:
         return cls(file.path.name, file.t, _edges_of_key(file.path, file.key.source), aligned_fit)
 
 
-def _about_numbers(keys: list[_Doubtful], recording: Recording) -> Iterator[str]:
-    """Compares keys with all frames. Yields a notice for each key that fits another frame better, or none."""
+def _about_numbers(keys: list[_Doubtful], recording: Recording, frames: range) -> Iterator[str]:
+    """Compares keys with these frames. Yields a notice for each key that fits another frame better, or none."""
     if not keys:
         return
-    all_edges = map(edges, track(recording, "comparing the keys with all frames", len(recording)))
+    all_edges = map(edges, track(recording.read(frames), "comparing the keys with other frames", len(frames)))
     table = np.array([[likeness(key.edges, frame) for key in keys] for frame in all_edges])
     numbers = recording.numbers
     for key, fits in zip(keys, table.T, strict=True):
-        best, own = int(fits.argmax()), numbers[key.t]
-        if max(fits[best], key.aligned_fit) < UNLIKE:
+        best, own, own_fit = frames[int(fits.argmax())], numbers[key.t], fits[key.t - frames.start]
+        if max(fits.max(), key.aligned_fit) < UNLIKE:
             yield f"{key.name} does not look like frame {own}: if it shows another frame, give it that number"
-        elif fits[best] > max(fits[key.t] + _likeness_margin(fits[key.t]), key.aligned_fit - LEAST_GAIN):
+        elif fits.max() > max(own_fit + _likeness_margin(own_fit), key.aligned_fit - LEAST_GAIN):
             yield f"{key.name} fits frame {numbers[best]} better than {own}: rename it (the first frame is {numbers[0]})"
 
 

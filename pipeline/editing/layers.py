@@ -42,6 +42,8 @@ class Shot:
     """Where tracks are kept, and a hash of the frames: see tracks.py."""
     device: str = "cpu"
     """Where SAM 2 runs."""
+    checkpoint: Callable[[], None] = field(default=lambda: None, compare=False)
+    """Long loops that read no frames call it in each step. It may wait, or raise an exception to cancel them."""
 
     def frame(self, t: int) -> Picture:
         return next(iter(self.read(range(t, t + 1))))

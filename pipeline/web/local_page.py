@@ -1,37 +1,43 @@
-"""Serves a web page to this computer only, until Ctrl-C."""
+"""Serves a web page to this user only, until Ctrl-C."""
 
 import socket
 import webbrowser
+from collections.abc import Sequence
+from contextlib import AbstractContextManager
 from threading import Timer
+from typing import Any
 
 import uvicorn
+from pydantic import ValidationError
 from starlette.applications import Starlette
-from starlette.datastructures import Headers
 from starlette.middleware import Middleware
-from starlette.middleware.trustedhost import TrustedHostMiddleware
-from starlette.responses import PlainTextResponse
-from starlette.types import Receive, Scope, Send
+from starlette.requests import Request
+from starlette.responses import PlainTextResponse, Response
+from starlette.routing import BaseRoute
 
-from pipeline.errors import InputError
-
-HOST = "127.0.0.1"
+from pipeline.errors import InputError, storage_problem, unreadable
+from pipeline.web.guard import HOST, Guard
 
 PORT = 4210
 """If it is in use, another one is taken, unless --port names one."""
 
 
-class _SameOrigin(TrustedHostMiddleware):
-    """Also checks the header `Origin`, because browsers let any page send a POST request to any address."""
-
-    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        headers = Headers(raw=scope.get("headers", []))
-        if "origin" in headers and headers["origin"].partition("://")[2] != headers.get("host"):
-            return await PlainTextResponse("requests from other web sites are refused", 403)(scope, receive, send)
-        await super().__call__(scope, receive, send)
+def guarded(routes: Sequence[BaseRoute], **options: Any) -> Starlette:
+    """Returns an application that answers bad input with a sentence."""
+    handlers: dict[Any, Any] = dict.fromkeys([InputError, ValidationError, OSError], _refusal)
+    return Starlette(routes=routes, middleware=[Middleware(Guard)], exception_handlers=handlers, **options)
 
 
-GUARD = Middleware(_SameOrigin, allowed_hosts=[HOST, "localhost"])
-"""Refuses requests from pages of other web sites, also if they reach the server under a host name of their own."""
+def reading_request() -> AbstractContextManager[None]:
+    """Turns errors in the block into a sentence about the request."""
+    return unreadable("the request is malformed: reload the page")
+
+
+def _refusal(_request: Request, error: Exception) -> Response:
+    if isinstance(error, ValidationError):
+        first = error.errors()[0]
+        return PlainTextResponse(first["msg"].removeprefix("Value error, ") + "".join(f" ({part})" for part in first["loc"][:1]), 400)
+    return PlainTextResponse((storage_problem(error) if isinstance(error, OSError) else None) or str(error), 400)
 
 
 def listen(port: int | None) -> socket.socket:

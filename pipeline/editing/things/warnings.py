@@ -1,9 +1,10 @@
-"""What people must check before they rely on a thing being hidden. The terminal and the report say the same."""
+"""What people must check before they rely on a result. The terminal, the page and the report say the same."""
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
 from pipeline.editing.layers import LOST, Drawn
+from pipeline.editing.paint import Paint
 from pipeline.editing.things.thing import Followed
 from pipeline.frame_lists import format_frames
 
@@ -12,6 +13,7 @@ ORIGINALS = (
 )
 UNMARKED = "{name} is not followed in frames {frames}, because their shot has no mask: add one if it is there"
 UNSURE = "{name} is lost or unsure in frames {frames}: look at them, and add a mask of one that is wrong"
+PAINT_UNSURE = "the {name} is lost or unsure in frames {frames}: paint it in one of them, too"
 ABSENT = "{name} is not seen in frames {frames}, so nothing is blurred there: look whether it has really left the picture"
 
 
@@ -22,6 +24,9 @@ class Warnings:
         """By the name of the thing and the sentence."""
 
     def look_at(self, drawn: Drawn, t: int, number: int) -> None:
+        for name, coverage in drawn.coverage.items():
+            if coverage < LOST and name.startswith(Paint.kind):
+                self._frames[name, PAINT_UNSURE].append(number)
         for thing in (thing for thing in self._things if thing.is_active(t)):
             if not thing.thing.masks:
                 self._frames[thing.name, UNMARKED].append(number)

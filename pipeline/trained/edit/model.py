@@ -1,6 +1,5 @@
 """The model of an edit. It uses its keys where it recognizes their frames, and only the network and the grade in other videos."""
 
-from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Sized
 from dataclasses import replace
 from itertools import islice
@@ -17,9 +16,8 @@ from pipeline.editing.blending import Change
 from pipeline.editing.edit import Edit, table_for_other_footage
 from pipeline.editing.grade import Grade, at_full_depth
 from pipeline.editing.keys import Key, from_arrays
-from pipeline.editing.layers import LOST, Drawn, Layer, Shot, render
+from pipeline.editing.layers import Drawn, Layer, Shot, render
 from pipeline.editing.look import Look
-from pipeline.editing.paint import Paint
 from pipeline.editing.recognition import KeySearch
 from pipeline.editing.things.effects import hidden_by
 from pipeline.editing.things.footage import MarkedFootage, keeping_thumbnails
@@ -62,8 +60,9 @@ class EditModel(Model):
                 coverage.append({name: round(value, 3) for name, value in drawn.coverage.items()})
             attributes["coverage"] = [min(of_frame.values(), default=0.0) for of_frame in coverage]
             if edit.things.followed:
-                attributes |= {"invented": invented, "warnings": [*warnings]}
+                attributes["invented"] = invented
             if edit.places or edit.things.followed:
+                attributes["warnings"] = [*warnings]
                 attributes["coverage_of"] = {name: [one[name] for one in coverage] for name in coverage[0] if name != Grade.kind}
         for t, table in edit.tables.items():
             if not any(table is other for earlier, other in edit.tables.items() if earlier < t):
@@ -155,15 +154,10 @@ class EditModel(Model):
 def _rendered(layers: list[Layer], shot: Shot, frames: range, warnings: Warnings) -> Iterator[Drawn]:
     """Also shows the progress, unless the look does, and names the frames in which paint or a thing is lost."""
     title = "" if any(isinstance(layer, Look) for layer in layers) else "drawing"
-    numbers, lost = shot.numbers or range(frames.stop), defaultdict[str, list[int]](list)
+    numbers = shot.numbers or range(frames.stop)
     for t, drawn in zip(frames, track(render(layers, shot, frames), title, len(frames)), strict=True):
         warnings.look_at(drawn, t, numbers[t])
-        for name, value in drawn.coverage.items():
-            if value < LOST and name.startswith(Paint.kind):
-                lost[name].append(numbers[t])
         yield drawn
-    for name, unsure in lost.items():
-        notice(f"the {name} is lost or unsure in frames {format_frames(unsure, most=6)}: paint it in one of them, too")
     for line in warnings:
         notice(line)
 

@@ -3,10 +3,12 @@
 `t` is a frame, counted from 0. Ranges are in the numbers that people see, as in params.yaml.
 """
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import replace
 from itertools import count
 from pathlib import Path
-from tempfile import mkdtemp
+from tempfile import TemporaryDirectory
 from typing import Annotated, Any
 
 import cv2
@@ -45,7 +47,8 @@ class Changes:
         self._paint(t, drawing.in_colour(drawing.line(points, width, self._size), colour))
 
     def picture(self, t: int, png: Base64Bytes, corners: tuple[Point, Point, Point, Point]) -> None:
-        rgb, alpha = images.read_layer(self._temporary("picture.png", png))
+        with self._temporary("picture.png", png) as file:
+            rgb, alpha = images.read_layer(file)
         self._paint(
             t, drawing.placed(np.dstack([rgb, np.full(rgb.shape[:2], 255, np.uint8) if alpha is None else alpha]), corners, self._size)
         )
@@ -82,11 +85,13 @@ class Changes:
         return self._put_mask(thing, t, cv2.max(mask, line) if add else cv2.min(mask, ~line))
 
     def not_here(self, t: int, thing: str) -> dict[str, Any]:
+        self._require_thing(thing)
         return self._put_mask(thing, t, self._mask(None, t))
 
     def delete_mask(self, t: int, thing: str) -> None:
         """The frame then follows another mask. The last one stays."""
-        if sum(len(one.thing.masks) for layers in self._preview.shots for one in layers.things if one.name == thing) > 1:
+        self._require_thing(thing)
+        if any(one.name == thing and t in one.masks and len(one.masks) > 1 for one in self._files.read().things):
             with self._files.changing() as step:
                 step.files = dict.fromkeys(self._files.of_frame(self._files.things_folder / thing, t))
 
@@ -139,8 +144,9 @@ class Changes:
             raise InputError(f"{name} cannot be a key: save it as PNG, TIFF or JPEG")
         named = likeliest_numbers(name)[:1] if "frame" in name.lower() else []
         t = self._numbers.index(named[0]) if named and named[0] in self._numbers else t
-        if not read_key(self._temporary(Path(name).name, content), files.recording, t).key.changed.any():
-            raise InputError(f"{name} is the same as frame {self._numbers[t]}: edit it first")
+        with self._temporary(Path(name).name, content) as file:
+            if not read_key(file, files.recording, t).key.changed.any():
+                raise InputError(f"{name} is the same as frame {self._numbers[t]}: edit it first")
         with files.changing() as step:
             self._delete_key(step, t)
             step.files[files.new_file(files.keys_folder, t, ending)] = content
@@ -232,7 +238,8 @@ class Changes:
             one for one in self._setting("places") if (one["key"], one.get("strokes", False)) != own or not has_paint_at(place, *one["at"])
         ]
 
-    def _temporary(self, name: str, content: bytes) -> Path:
-        file = Path(mkdtemp(dir=self._preview.context.folder)) / name
-        file.write_bytes(content)
-        return file
+    @contextmanager
+    def _temporary(self, name: str, content: bytes) -> Iterator[Path]:
+        with TemporaryDirectory(dir=self._preview.context.folder) as folder:
+            (file := Path(folder) / name).write_bytes(content)
+            yield file

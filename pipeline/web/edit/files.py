@@ -123,6 +123,9 @@ class Files:
 
     def _apply(self, step: Step) -> Step:
         """Returns the step that undoes it. In this order, a kill never leaves the setting of a thing without its mask."""
+        own_folders = self.keys_folder.resolve(), self.things_folder.resolve()
+        if outside := [file for file in step.files if not any(map(file.parent.resolve().is_relative_to, own_folders))]:
+            raise InputError(f"{outside[0]} is not in the folders of {self.dataset}, so the page does not change it")
         files = {file: file.read_bytes() if file.is_file() else None for file in step.files}
         things = setting(self.source(), "things")
         before = Step(
@@ -135,6 +138,8 @@ class Files:
         for file, content in step.files.items():
             if content is not None:
                 self._own.add(hashlib.sha256(content).digest())
+                if file.is_symlink():  # it may lead to the footage
+                    file.unlink()
                 with outputs.replacing(file) as unfinished:
                     unfinished.write_bytes(content)
         if step.settings or step.things:

@@ -36,6 +36,8 @@ class Job:
         self.result: Any = None
         """The work may set it early, to what it has so far."""
         self.progress: float | None = None
+        self.reused = 0.0
+        """The part of the progress that took no time."""
         self.problem = ""
         self.notices: list[str] = []
         self.is_running, self.is_cancelled = True, False

@@ -1,5 +1,7 @@
 """The layers of one shot, as far as they have been followed. It asks for the jobs that they need, and never waits for one."""
 
+import shutil
+import weakref
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -131,12 +133,14 @@ class ShotLayers:
 
     def _cancellable_shot(self, job: Job) -> Shot:
         """Each frame that is read from it lets the job pause or end."""
-        return replace(self.shot, read=lambda frames: job.checking(self.shot.read(frames)))
+        return replace(self.shot, read=lambda frames: job.checking(self.shot.read(frames)), checkpoint=job.checkpoint)
 
     def _thing(self, thing: Thing) -> FollowedSoFar:
         def follow(job: Job) -> Outlines:
             outlines = job.result = Outlines(thing.masks, self._cancellable_shot(job), still=thing.settings.still)
             for done, _ in enumerate(job.checking(outlines.follow(), len(self.shot.frames))):
+                if not done:  # the stored frames come first
+                    job.reused = sum(t in outlines for t in self.shot.frames) / len(self.shot.frames)
                 if not self.shot.content and not thing.settings.still and done > 2 * BEFORE_CUTS * len(thing.masks):
                     break
             return outlines
@@ -183,6 +187,7 @@ class ShotLayers:
             if not (network := self._context.trained_look(self.edit.look_keys)):
                 return None
             folder = Path(mkdtemp(dir=self._context.folder))
+            weakref.finalize(job, shutil.rmtree, folder, ignore_errors=True)  # when no layers show it any more
             job.result, frames = folder, self.shot.frames
             layers: list[tuple[Layer, Track]] = [(self._remove, self._track_of_things())] if self._remove else []
             shot = self._cancellable_shot(job)

@@ -18,6 +18,7 @@ from pipeline.editing.keys import Key
 from pipeline.editing.layers import Drawn
 from pipeline.errors import InputError
 from pipeline.io.images.pixels import Picture, fitting_size, resized
+from pipeline.io.video.writing import lost_in_picture
 from pipeline.report.thing_media import on_chessboard
 from pipeline.web.edit.drawing import outline
 from pipeline.web.edit.files import Files, Saved, Versions
@@ -33,6 +34,8 @@ REST = 10
 """Looking at all frames of long footage takes time. The pause after it is this many times as long, so that the jobs can work."""
 MAX_BATCH = 6
 """So many successive frames are drawn at once."""
+KEY_REACH = 12
+"""A key that may show another frame is compared with this many on each side. Saving compares it with all."""
 
 
 class Preview:
@@ -56,6 +59,8 @@ class Preview:
         self._drawn: list[Hashable] = [None] * len(footage.recording)
         self._outlines: dict[int, str] = {}
         self.versions: Versions = {}
+        self._compared_until = 0.0
+        self._losses = [*lost_in_picture(footage.recording, is_prores=False)]
         self._problem, self._jobs_seen, self._last_stamp = "", -1, 0
         self._lock, self._stopped, self._changed = Lock(), Event(), Event()
         self._thread = Thread(target=self._work, daemon=True)
@@ -113,18 +118,18 @@ class Preview:
         self.jobs.cancel_others()
         self.key_files = files
         self.problems = [problem for problem in (self._problem, *(job.problem for job in self.jobs)) if problem]
-        self.notices = [*self.saved.notices, *(line for job in self.jobs for line in job.notices)]
+        self.notices = [*self._losses, *self.saved.notices, *(line for job in self.jobs for line in job.notices)]
         self._compare()
 
     def _read_key(self, file: Path, job: Job) -> dict[int, Key]:
         """Returns nothing for a frame that has not been edited yet."""
-        found, notices = find_keys(file.parent, [file.name], self.footage.recording)
+        found, notices = find_keys(file.parent, [file.name], self.footage.recording, KEY_REACH)
         job.notices = [line for line in notices if not line.startswith(NOT_EDITED)]
         return {t: read_key(file, self.footage.recording, t).key for t in found}
 
     def _compare(self) -> None:
         """Finds the frames that are outdated or unfinished."""
-        outdated, unfinished = [], []
+        outdated, unfinished, start = [], [], time.thread_time()
         for layers in self.shots:
             for t in layers.shot.frames:
                 version = layers.version(t)
@@ -135,6 +140,7 @@ class Preview:
                 if version != self._drawn[t] or not layers.is_final(t):
                     unfinished.append(t)
         self.outdated, self.unfinished = outdated, unfinished
+        self._compared_until = time.monotonic() + REST * (time.thread_time() - start)
 
     def _work(self) -> None:
         seen, watched = self.versions, 0.0
@@ -142,6 +148,7 @@ class Preview:
             try:
                 if time.monotonic() > watched + WATCH_SECONDS:
                     before, seen, watched = seen, self.files.versions(), time.monotonic()
+                    self.footage.require_same([min(self.playhead, len(self.stamps) - 1)])
                     has_settled, has_changed = seen == before, seen != self.versions
                     if has_settled and has_changed:
                         self.refresh()
@@ -149,6 +156,9 @@ class Preview:
                 if not self._draw_next():
                     self._changed.wait(max(0.03, REST * (time.thread_time() - start)))
                     self._changed.clear()
+            except InputError as error:
+                self.problems = [str(error)]
+                self._stopped.wait(WATCH_SECONDS)
             except Exception as error:  # the page must go on, so that the change can be undone
                 traceback.print_exc()
                 self.problems = [f"a frame cannot be drawn: {error}"]
@@ -159,7 +169,8 @@ class Preview:
         with self._lock:
             if self._jobs_seen != self.jobs.finished:
                 self._compose()
-            self._compare()
+            elif not self.outdated or time.monotonic() > self._compared_until:  # after each batch, this would take quadratic time
+                self._compare()
             outdated, shots = {*self.outdated}, self.shots
         if not outdated:
             return False
@@ -170,6 +181,9 @@ class Preview:
         for t, version, drawn in zip(frames, versions, layers.draw(frames), strict=True):
             self._keep(t, drawn)
             self._drawn[t] = version
+        with self._lock:
+            if shots is self.shots:  # otherwise, the files have changed meanwhile
+                self.outdated = [t for t in self.outdated if t not in frames]
         return True
 
     def _keep(self, t: int, drawn: Drawn) -> None:

@@ -6,7 +6,8 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable
-from threading import Thread
+from subprocess import PIPE, STDOUT
+from threading import Lock, Thread
 
 from pipeline import progress
 from pipeline.web.edit.jobs import Priority
@@ -29,38 +30,44 @@ class Run:
         """The files that it runs with."""
         self._preview, self._after = preview, after
         self._process: subprocess.Popen[str] | None = None
-        self._is_cancelled = False
+        self._is_cancelled, self._starting = False, Lock()
         self._thread = Thread(target=self._run, daemon=True)
         self._thread.start()
 
     def cancel(self) -> None:
-        self._is_cancelled = True
-        if self._process:
-            self._process.terminate()
+        with self._starting:
+            self._is_cancelled = True
+            if self._process:
+                self._process.terminate()
         self._thread.join()
 
     def _run(self) -> None:
+        status = 1
+        try:
+            status = self._status_of_pipeline()
+        except OSError as error:
+            self.lines.append(f"the pipeline cannot be started: {error}")
+        finally:
+            try:
+                self._after()
+            finally:
+                self.state = "cancelled" if self._is_cancelled else "failed" if status else "done"
+
+    def _status_of_pipeline(self) -> int:
         jobs = self._preview.jobs
         while not self._is_cancelled and any(job.is_running and job.priority <= Priority.THING for job in jobs):
             time.sleep(0.1)  # their tracks are stored when they end
         command = [sys.executable, "-m", "pipeline", "run", self._preview.files.dataset, "--stage", self.last_stage]
-        environment = os.environ | {progress.LOG_INTERVAL: "0.5", "PYTHONUNBUFFERED": "1"}
-        status = 1
-        if not self._is_cancelled:
+        variables = os.environ | {progress.LOG_INTERVAL: "0.5", "PYTHONUNBUFFERED": "1"}
+        with self._starting:
+            if self._is_cancelled:
+                return 1
             self.detail = "Starting"
-            with (
-                jobs.paused(),
-                subprocess.Popen(
-                    command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env=environment, text=True, errors="replace"
-                ) as self._process,
-            ):
-                for line in self._process.stdout or ():
-                    self._read(line.strip())
-                status = self._process.wait()
-        try:
-            self._after()
-        finally:
-            self.state = "cancelled" if self._is_cancelled else "failed" if status else "done"
+            self._process = subprocess.Popen(command, stdout=PIPE, stderr=STDOUT, env=variables, text=True, errors="replace")
+        with jobs.paused(), self._process:
+            for line in self._process.stdout or ():
+                self._read(line.strip())
+            return self._process.wait()
 
     def _read(self, line: str) -> None:
         bar = BAR.match(line)

@@ -4,16 +4,14 @@ from threading import Lock, Thread
 from typing import TYPE_CHECKING
 
 from pipeline import launch, params, weights
-from pipeline.editing.things.following.outlines import Mask
-from pipeline.errors import InputError
+from pipeline.editing.things.following.outlines import WEIGHTS, Mask
+from pipeline.errors import InputError, one_line
 from pipeline.web.edit.drawing import Point
 from pipeline.web.edit.footage import Footage
 from pipeline.weights import downloads
 
 if TYPE_CHECKING:
     from pipeline.editing.things.following.sam_selector import Selector
-
-WEIGHTS = "sam2.1-hiera-tiny"
 
 
 class Selection:
@@ -85,5 +83,5 @@ class Selection:
             from pipeline.editing.things.following import sam  # imports torch, which takes seconds
 
             sam.load(self._machine.device)
-        except InputError as error:
-            self.problem = f"things cannot be selected: {error}"
+        except Exception as error:  # such as a GPU without free memory
+            self.problem = f"things cannot be selected: {error if isinstance(error, InputError) else one_line(error)}"

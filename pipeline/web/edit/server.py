@@ -1,28 +1,28 @@
 """The local web server of `vid2vid edit`."""
 
 import time
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from threading import Lock
 from typing import Any
 
-from pydantic import ValidationError, validate_call
+from pydantic import validate_call
 from starlette.applications import Starlette
 from starlette.concurrency import run_in_threadpool
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
-from starlette.responses import JSONResponse, PlainTextResponse, Response
+from starlette.responses import JSONResponse, Response
 from starlette.routing import Mount, Route
 from starlette.staticfiles import StaticFiles
 
 from pipeline import paths
-from pipeline.errors import InputError, storage_problem
+from pipeline.errors import InputError
 from pipeline.web.edit import state
 from pipeline.web.edit.changes import Changes
 from pipeline.web.edit.preview import REST, Preview
 from pipeline.web.edit.runs import Run
 from pipeline.web.edit.selection import Selection
-from pipeline.web.local_page import GUARD
+from pipeline.web.local_page import guarded, reading_request
 
 QUIET_SECONDS = {"click": 1.5, "mend": 1.5}
 """After these changes, following waits for the next one."""
@@ -51,8 +51,7 @@ class Page:
             Mount("/results", results),
             Mount("/", StaticFiles(packages=[("pipeline.web.edit", "static"), ("pipeline.web", "static")], html=True)),
         ]
-        handlers: dict[Any, Callable[..., Response]] = dict.fromkeys([InputError, ValidationError, OSError], _refusal)
-        return Starlette(routes=routes, middleware=[GUARD], exception_handlers=handlers, lifespan=self._lifespan)
+        return guarded(routes, lifespan=self._lifespan)
 
     @asynccontextmanager
     async def _lifespan(self, _application: Starlette) -> AsyncIterator[None]:
@@ -93,7 +92,9 @@ class Page:
 
     async def _change(self, request: Request) -> Response:
         """Calls a method of `Changes`. The answer has the revision of the state that shows the change."""
-        name, arguments = request.path_params["name"], await request.json()
+        name = request.path_params["name"]
+        with reading_request():
+            arguments = {**await request.json()}
         if name.startswith("_") or not hasattr(Changes, name):
             raise HTTPException(404)
         self._checked(arguments.get("t", 0))
@@ -128,9 +129,3 @@ class Page:
         if not isinstance(t, int) or not 0 <= t < len(self._preview.stamps):
             raise HTTPException(404, "the footage has no such frame")
         return t
-
-
-def _refusal(_request: Request, error: Exception) -> Response:
-    if isinstance(error, ValidationError):
-        return PlainTextResponse(error.errors()[0]["msg"].removeprefix("Value error, "), 400)
-    return PlainTextResponse((storage_problem(error) if isinstance(error, OSError) else None) or str(error), 400)

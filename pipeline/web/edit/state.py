@@ -16,7 +16,7 @@ from pipeline.web.edit.preview import Preview
 from pipeline.web.edit.runs import STAGES, Run
 from pipeline.web.edit.selection import Selection
 
-RESULTS = {"result.mov": "ProRes 4444, with alpha", "result.mp4": "H.264", "grade.cube": "the grade, for other programs"}
+RESULTS = {"result.mov": "ProRes 4444, with alpha", "result.mp4": "H.264", "grade*.cube": "the grade, for other programs"}
 SHOWN_LINES = 4
 """The page shows this many of the last lines of a failed run."""
 
@@ -48,11 +48,12 @@ def describe(preview: Preview, selection: Selection, run: Run | None) -> dict[st
 def _things(preview: Preview, shots: list[ShotLayers]) -> Iterator[dict[str, Any]]:
     for followed in zip(*(layers.things for layers in shots), strict=True):
         thing = followed[0].thing
+        marks = [t for one in preview.saved.things if one.name == thing.name for t in one.masks]  # shots have copies of a still mask
         yield {
             "kind": "thing",
             "name": thing.name,
             "settings": thing.settings.model_dump(),
-            "marks": [t for one in followed for t in one.thing.masks],
+            "marks": marks,
             "shown": _ranges(t for one in followed if one.thing.masks for t in one.shot.frames if one.is_active(t)),
             "followed": _ranges(t for one in followed if one.thing.masks for t in one.shot.frames if one.is_active(t) and one.is_known(t)),
             "unsure": _ranges(t for one in followed for t in one.shot.frames if one.coverage(t) < LOST),
@@ -96,7 +97,7 @@ def _run(run: Run, preview: Preview) -> dict[str, Any]:
         "detail": run.detail,
         "progress": (stages.index(run.stage) + run.progress) / len(stages) if run.stage in stages else 0.0,
         "lines": run.lines[-SHOWN_LINES:] if run.state == "failed" else [],
-        "files": [{"name": name, "about": about} for name, about in RESULTS.items() if is_saved and (report / name).is_file()],
+        "files": [{"name": file.name, "about": about} for name, about in RESULTS.items() if is_saved for file in sorted(report.glob(name))],
         "folder": str(report.absolute()),
         "warnings": warnings.read_text(encoding="utf-8").splitlines() if is_saved and warnings.is_file() else [],
         "isOutdated": run.versions != preview.versions,
@@ -104,10 +105,11 @@ def _run(run: Run, preview: Preview) -> dict[str, Any]:
 
 
 def _time_left(job: Job) -> str:
-    """Returns a rounded estimate, or an empty string during the first tenth of the job."""
-    if not job.progress or not 0.1 < job.progress < 1:
+    """Returns a rounded estimate, or an empty string during the first tenth of the work."""
+    done, left = (job.progress or 0) - job.reused, 1 - (job.progress or 0)
+    if left <= 0 or done < 0.1 * (done + left):
         return ""
-    seconds = job.seconds * (1 - job.progress) / job.progress
+    seconds = job.seconds * left / done
     return f"{math.ceil(seconds / 60)} min" if seconds > 90 else f"{5 * math.ceil(seconds / 5)} s"
 
 

@@ -21,7 +21,7 @@ from pipeline.io.palettes import VOID, Class, colours, of_tools
 from pipeline.web.label.follow import Follower
 from pipeline.web.label.footage import Frames
 from pipeline.web.label.pictures import Pictures
-from pipeline.web.local_page import GUARD
+from pipeline.web.local_page import guarded, reading_request
 
 MOST_CLASSES = 60
 
@@ -60,7 +60,9 @@ def application(name: str, pictures: Pictures, after: str, save: Callable[[Pictu
         )
         if request.method == "GET":
             return _png(rgb)
-        label = await run_in_threadpool(follower.add, rgb, np.frombuffer(await request.body(), np.uint8).reshape(pictures.label.shape))
+        with reading_request():
+            ids = np.frombuffer(await request.body(), np.uint8).reshape(pictures.label.shape)
+        label = await run_in_threadpool(follower.add, rgb, ids)
         known_label = np.where(np.isin(label, [one.id for one in pictures.classes]), label, np.uint8(VOID))  # if the page is loaded again
         pictures = replace(pictures, rgb=np.concatenate([pictures.rgb, [rgb]]), label=np.concatenate([pictures.label, [known_label]]))
         return Response(label.tobytes())
@@ -69,13 +71,15 @@ def application(name: str, pictures: Pictures, after: str, save: Callable[[Pictu
         """Takes the found ids, then the drawn ids, then where somebody has drawn. Returns the labels that follow."""
         if request.method == "GET":
             return Response(pictures.label.tobytes())
-        found, drawn, is_drawn = np.frombuffer(await request.body(), np.uint8).reshape(3, *pictures.label.shape)
+        with reading_request():
+            found, drawn, is_drawn = np.frombuffer(await request.body(), np.uint8).reshape(3, *pictures.label.shape)
         return Response((await run_in_threadpool(follower.labels, found, drawn, is_drawn.astype(bool))).tobytes())
 
     async def store(request: Request) -> Response:
-        given = await request.json()
-        label = np.array(given["ids"], np.uint8).reshape(pictures.label.shape)
-        classes = tuple(Class(**one, thing=one["name"].lower() in things) for one in given["classes"] if one["id"] in label)
+        with reading_request():
+            given = await request.json()
+            label = np.array(given["ids"], np.uint8).reshape(pictures.label.shape)
+            classes = tuple(Class(**one, thing=one["name"].lower() in things) for one in given["classes"] if one["id"] in label)
         return Response(await run_in_threadpool(save, replace(pictures, label=label, classes=classes)))
 
     routes = [
@@ -86,7 +90,7 @@ def application(name: str, pictures: Pictures, after: str, save: Callable[[Pictu
         Route("/save", store, methods=["POST"]),
         Mount("/", StaticFiles(packages=[("pipeline.web.label", "static"), ("pipeline.web", "static")], html=True)),
     ]
-    return Starlette(routes=routes, middleware=[GUARD])
+    return guarded(routes)
 
 
 def _png(rgb: UInt8[np.ndarray, "h w 3"]) -> Response:

@@ -16,7 +16,7 @@ from pipeline.conditions.condition import Camera
 from pipeline.errors import InputError
 from pipeline.trained.onnx.run_model import Model
 from pipeline.trained.onnx.step_module import StepByStep
-from pipeline.web.local_page import GUARD
+from pipeline.web.local_page import guarded, reading_request
 from pipeline.web.play.portrait import LivePortrait
 
 KEPT_VIDEOS = 8
@@ -62,18 +62,19 @@ def application(folder: Path, camera: Camera | None, player: Player | None = Non
         except ValueError:
             return Response("The page and the model do not fit together: reload the page, or export the model again.", 400)
         given = {name: maps[name] for name in described}
-        return Response(await run_in_threadpool(player.frame, request.query_params["video"], given))
+        return Response(await run_in_threadpool(player.frame, request.query_params.get("video", ""), given))
 
     async def picture(request: Request) -> Response:
         """Takes an RGBA picture of a camera. Returns the frame, then a drawing of the maps that were found in the picture."""
         assert camera is not None
-        rgba = np.frombuffer(await request.body(), np.uint8).reshape(int(request.query_params["height"]), -1, 4)
+        with reading_request():
+            rgba = np.frombuffer(await request.body(), np.uint8).reshape(int(request.query_params["height"]), -1, 4)
         try:
             maps, drawing = await run_in_threadpool(camera, np.ascontiguousarray(rgba[..., :3]))
         except InputError as problem:
             return Response(str(problem), 422)
-        return Response(await run_in_threadpool(player.frame, request.query_params["video"], maps) + drawing.tobytes())
+        return Response(await run_in_threadpool(player.frame, request.query_params.get("video", ""), maps) + drawing.tobytes())
 
     answers = [Route("/model.json", about), Route("/frame", frame, methods=["POST"]), Route("/picture", picture, methods=["POST"])]
     files = StaticFiles(directory=folder, packages=[("pipeline.web.play", "static"), ("pipeline.web", "static")], html=True)
-    return Starlette(routes=[*answers, Mount("/", files)], middleware=[GUARD])
+    return guarded([*answers, Mount("/", files)])

@@ -91,7 +91,9 @@ def _whole_window(hole: Hole, t: int, rgb: Picture) -> Window:
 
 
 def _tracked(items: Iterable[T], shot: Shot, title: str) -> Iterator[T]:
-    return track(items, title if shot.progress else "", len(shot.frames))
+    for item in track(items, title if shot.progress else "", len(shot.frames)):
+        shot.checkpoint()
+        yield item
 
 
 def _read(hole: Hole, shot: Shot, title: str) -> Iterator[tuple[int, Window]]:

@@ -30,10 +30,11 @@ function texts(run) {
 function links({ files, warnings }) {
   const link = (text, properties) => element('a', { className: 'file', ...properties }, text);
   const downloads = files.map(({ name, about: kind }) => {
-    const download = name.replace('result', about.name);
+    const download = name.replace('result', `${about.name}-edited`);
     return link(`Download ${download} (${kind})`, { href: `results/${name}?${Date.now()}`, download });
   });
-  return [...downloads, link('Open the report', { href: 'results/index.html', target: '_blank' }), ...warnings.map(line => element('p', {}, line))];
+  const toCheck = warnings.length ? [element('h3', {}, 'Please check'), ...warnings.map(line => element('p', {}, line))] : [];
+  return [...toCheck, ...downloads, link('Open the report', { href: 'results/index.html', target: '_blank' })];
 }
 
 function show() {

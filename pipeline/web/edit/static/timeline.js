@@ -19,6 +19,7 @@ function draw() {
   bars([[0, last]], 0, height, COLOURS.back);
   drawRuler(x, width);
   bars(layers.length ? [[0, last]] : [], RULER - 3, 3, COLOURS.finished);
+  bars(layers.flatMap(layer => layer.unsure), RULER - 3, 3, COLOURS.unsure);
   bars(unfinished, RULER - 3, 3, COLOURS.unfinished);
   const lane = Math.min(LANE, (height - RULER - 4) / Math.max(layers.length, 1));
   layers.forEach((layer, n) => {

@@ -185,7 +185,7 @@ def test_a_clicked_thing_is_removed_corrected_and_saved(editor):
     tracks = {*paths.store().glob("*/*/track.npz")}
     page.keyboard.press("Control+s")
     with page.expect_download(timeout=180_000) as download:
-        page.get_by_text("Download shot.mov").click(timeout=180_000)
+        page.get_by_text("Download shot-edited.mov").click(timeout=180_000)
     assert video.Video(download.value.path()).format.has_alpha
     assert tracks and {*paths.store().glob("*/*/track.npz")} == tracks
 

@@ -30,3 +30,11 @@ def test_pages_of_other_sites_cannot_save_labels(monkeypatch, headers, status):
     body = json.dumps({"ids": pictures.label.tolist(), "classes": [{"id": 0, "name": "sky", "colour": [1, 2, 3]}]})
     answer = client.post("/save", content=body, headers={"content-type": "text/plain", **headers})
     assert (answer.status_code, len(saved)) == (status, int(status == 200))
+
+
+@pytest.mark.parametrize("address", ["/save", "/labels"])
+def test_a_malformed_request_gets_a_sentence(monkeypatch, address):
+    monkeypatch.setattr(server, "Follower", lambda _: None)
+    pictures = Pictures(np.zeros((1, 32, 32, 3), np.uint8), np.zeros((1, 32, 32), np.uint8), (Class(0, "road", (1, 2, 3)),))
+    answer = TestClient(server.application("mine", pictures, "trains", str), base_url="http://localhost").post(address, content="[]")
+    assert answer.status_code == 400 and "the request is malformed" in answer.text
