@@ -2,7 +2,6 @@
 
 import shutil
 from contextlib import nullcontext
-from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -92,12 +91,12 @@ def _write_videos(
     is_whole_video = isinstance(recording, Video) and len(frames) == len(recording)  # of a pair, only the end is edited
     timing: dict[str, Any] = {"like": recording} if is_whole_video else {"frames_per_second": parts[0].attributes["frames_per_second"]}
     has_look = bool(manifest.clips(parts[0].folder.parent, "train"))
-    writing = partial(writing_video, **timing, crf=crf, generated=has_look, edited=True)
+    options = {**timing, "crf": crf, "generated": has_look, "edited": True}
     media, size, things = out / "media", fitting_size(recording.size, SHOWN_SIDE), parts[0].things()
     media.mkdir(exist_ok=True)
     with (
-        writing(out / "result.mp4") as append_result,
-        writing(out / "result.mov", like=recording) if "alpha" in made[0] else nullcontext() as append_cut_out,
+        writing_video(out / "result.mp4", **options) as append_result,
+        writing_video(out / "result.mov", **options | {"like": recording}) if "alpha" in made[0] else nullcontext() as append_cut_out,
         writing_video(media / "before.mp4", **timing, crf=crf + 4, generated=False, fast=True) as append_before,
         behind(append_before) as append_before_later,
     ):

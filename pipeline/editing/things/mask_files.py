@@ -117,7 +117,7 @@ def read_mask(path: Path, size: tuple[int, int], background: Colour | None = Non
     if alpha is not None and alpha.min() < 128:
         difference = alpha[..., None]
     else:
-        difference = cv2.absdiff(rgb, (*(background or _background(rgb, is_lossy=is_lossy)), 0))
+        difference = cv2.absdiff(rgb, np.full_like(rgb, background or _background(rgb, is_lossy=is_lossy)))
     mask = _without_noise(difference) if is_lossy else difference.max(axis=-1)
     if _has_labels(mask):
         mask = (mask > 0) * np.uint8(255)
@@ -138,7 +138,8 @@ def _background(rgb: Picture, *, is_lossy: bool) -> Colour:
     usual = np.median(border, axis=0)
     if (np.abs(border - usual).max(axis=-1) <= NOISE * is_lossy).mean() > NEARLY_ALL:
         return tuple(usual.round().astype(int).tolist())
-    areas = [colour for count, colour in Image.fromarray(rgb).getcolors(brightest.size) or [] if count > AREA * brightest.size]
+    colours: list[tuple[int, Any]] = Image.fromarray(rgb).getcolors(brightest.size) or []
+    areas = [colour for count, colour in colours if count > AREA * brightest.size]
     return min(areas, key=lambda colour: np.dot(colour, LUMA), default=BLACK)
 
 
