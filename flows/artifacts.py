@@ -1,6 +1,7 @@
 """Tables, links to web pages, and training previews that the Prefect UI shows beside a run."""
 
 import base64
+import json
 import os
 import re
 from collections.abc import Iterator
@@ -31,6 +32,14 @@ PAGES = {"quality_page": "Data quality", "report": "Report", "tables": "Comparis
 def show_table(*name: str, rows: list[dict[str, object]], description: str) -> None:
     """Each of `rows` has the same keys, the columns. A table with the same `name` becomes a new version of the earlier one."""
     create_table_artifact(table=rows, key=_key(*name), description=description)
+
+
+def show_label_scores(dataset: str) -> None:
+    """Shows the IoU of the predicted labels, if test frames have true ones."""
+    scores = json.loads((paths.stage(dataset, "segmentation_scores") / "metrics.json").read_text())
+    if scores.get("iou"):
+        rows: list[dict[str, object]] = [{"class": name, "IoU": round(iou, 3)} for name, iou in scores["iou"].items()]
+        show_table("labels", dataset, rows=rows, description=f"Predicted labels of the test frames: mIoU {scores['miou']:.3f}")
 
 
 def show_page(stage: str, dataset: str) -> None:

@@ -20,10 +20,11 @@ from prefect.states import Completed, Failed
 from prefect.task_runners import TaskRunner, ThreadPoolTaskRunner
 
 from flows import dvc_commands
-from flows.artifacts import PAGES, show_page, show_table
+from flows.artifacts import PAGES, show_label_scores, show_page, show_table
 from flows.dvc_commands import Repro
 from pipeline import paths
 from pipeline.engine import store_admin
+from pipeline.engine.stages import has_own_model, is_unused
 from pipeline.errors import InputError
 from pipeline.params.file import load
 from pipeline.project import new_dataset
@@ -48,9 +49,14 @@ def preprocess(dataset: str, path: str | None = None) -> State[Any]:
     """
     try:
         new_dataset.add_missing(dataset, Path(path) if path else None)
+        all_params = load(paths.PARAMS)
+        is_scored = not is_unused("segmentation_scores", dataset, all_params) and has_own_model(dataset, all_params)
     except InputError as error:
         return Failed(message=str(error))
-    return run_up_to(["dataset", "quality_page"], dataset)
+    state = run_up_to(["dataset", "quality_page", *["segmentation_scores"] * is_scored], dataset)
+    if is_scored and state.is_completed():
+        show_label_scores(dataset)
+    return state
 
 
 @flow(flow_run_name="train {dataset}", task_runner=IN_PARALLEL)

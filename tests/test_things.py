@@ -12,6 +12,7 @@ import pytest
 from PIL import Image
 
 import vid2vid
+from flows.run import run as flows_run
 from pipeline import paths, visualize
 from pipeline.__main__ import main
 from pipeline.editing.things.following import outlines
@@ -21,6 +22,7 @@ from tests.conftest import change_params
 from tests.gpu_cases import run
 from tests.pipeline.editing.scene import passing, save, wall
 from tests.pipeline.editing.things.square import EMPTY, FILMED, LENGTH, MASKS
+from tests.pipeline.io.video import test_hdr
 from tests.test_edits import result
 
 OTHER_SHOT = passing(wall(1, 4) // np.uint8([4, 4, 1]), 4)
@@ -182,3 +184,26 @@ def test_masks_of_nearly_all_get_a_notice_and_those_of_all_are_refused(project, 
         main(["new", "shot.mp4", "--task", "edit", "--name", "shot", "--remove", "all_0.png"])
     main(["new", "shot.mp4", "--task", "edit", "--name", "shot", "--quick", "--blur", "most_0.png"])
     assert "a mask of most covers 94% of the frame" in capsys.readouterr().err
+
+
+def test_a_blur_of_an_older_release_gets_a_warning_until_the_update(project, monkeypatch, capsys):
+    new("--blur")
+    monkeypatch.setattr("flows.run.run_to_end", lambda command: 0)
+    paths.stage("shot", "report").mkdir(parents=True)
+    (paths.stage("shot", "report") / "index.html").touch()
+    change_params(paths.PARAMS, {"versions": {"report": 2}})
+    flows_run("shot")
+    assert "over-exposed detail can stay readable" in capsys.readouterr().out
+    main(["update"])
+    flows_run("shot")
+    assert "can stay readable" not in capsys.readouterr().out
+
+
+def test_the_terminal_and_the_report_say_that_hdr_becomes_sdr(project, capsys):
+    test_hdr.write(Path("shot.mkv"), np.full((*MASKS[0].shape, 3), 0.5), curve=16)
+    visualize.save(Path("square_0.png"), MASKS[0])
+    main(["new", "shot.mkv", "--task", "edit", "--name", "shot", "--quick", "--blur", "square_0.png"])
+    assert "but results are SDR" in capsys.readouterr().err
+    change_params(paths.PARAMS, {"machine": {"workers": 1, "threads": 1}})
+    result()
+    assert "but results are SDR" in (paths.stage("shot", "report") / "index.html").read_text()

@@ -20,6 +20,7 @@ from pipeline.web.edit.jobs import Job, Jobs, Priority
 from tests.conftest import change_params
 from tests.pipeline.editing.scene import RED, painted, save
 from tests.pipeline.editing.things.square import EMPTY, MASKS
+from tests.pipeline.io.video import test_hdr
 
 STAMP = paths.things("shot") / "stamp"
 STROKE = {"t": 2, "points": [[20, 20], [60, 20]], "width": 8, "colour": "#00ff00"}
@@ -135,3 +136,11 @@ def test_the_estimate_leaves_out_frames_that_are_reused(monkeypatch):
     monkeypatch.setattr(Job, "seconds", 10.0)
     job.reused, job.progress = 0.5, 0.625
     assert state._time_left(job) == "30 s"
+
+
+def test_the_page_says_that_hdr_becomes_sdr(project):
+    test_hdr.write(Path("phone.mkv"), np.full((64, 96, 3), 0.5), curve=18)
+    edit.find_or_add("phone.mkv")
+    Path("temporary").mkdir()
+    with TestClient(edit.application("phone", Path("temporary")), base_url="http://localhost:4210") as client:
+        assert "but results are SDR" in state_when(client, lambda found: found["notices"])["notices"][0]
