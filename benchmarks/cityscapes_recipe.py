@@ -139,7 +139,7 @@ def run(flow: str, api_url: str) -> list[str]:
             printed.append(line)
     if process.returncode:
         sys.exit(f"error: {flow}/{NAME} failed")
-    return [f"{time.monotonic() - start:.0f} s", "".join(re.findall(r"\d+ stages ran, \d+ were up to date", "".join(printed))[-1:])]
+    return [f"{time.monotonic() - start:.0f} s", "".join(re.findall(r"\d+ stages? ran, .* up to date", "".join(printed))[-1:])]
 
 
 def print_scores(camvid: Path) -> None:

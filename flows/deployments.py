@@ -92,8 +92,8 @@ def run_up_to(targets: list[str], dataset: str) -> State[Any]:
             show_page(stage, dataset)
     if failed := [f"{row['stage']}: {row['why']}" for row in rows if row["result"] == "failed"]:
         return Failed(message="\n".join(failed))
-    results = [row["result"] for row in rows]
-    return Completed(message=f"{results.count('ran')} stages ran, {results.count('unchanged')} were up to date")
+    ran, unchanged = (sum(row["result"] == result for row in rows) for result in ("ran", "unchanged"))
+    return Completed(message=f"{ran} stage{'s' * (ran != 1)} ran, {unchanged} {'was' if unchanged == 1 else 'were'} up to date")
 
 
 def _end_at_once(*_: object) -> None:
