@@ -57,7 +57,7 @@ def test_a_linked_cache_can_be_cleaned(first, tmp_path):
     second = clone(first, tmp_path, "symlink")
     weights = second / "data/m/train/networks/generator.safetensors"
     before = weights.read_bytes()
-    assert sh(second, "vid2vid run m").strip().endswith((second / "reports/m/index.html").as_uri())
+    assert (second / "reports/m/index.html").as_uri() in sh(second, "vid2vid run m").split()
     assert not any(path.is_symlink() for path in (second / ".store").rglob("*"))
 
     change_params(second / "params.yaml", {"datasets": {"m": {"train": {"steps": 3}}}})

@@ -1,6 +1,9 @@
 """Networks of the ptlflow collection, such as FlowNet2."""
 
+import logging
 import warnings
+from contextlib import redirect_stdout
+from io import StringIO
 from pathlib import Path
 from typing import Any, Literal
 
@@ -27,7 +30,8 @@ def build(model: str, device: str, weights: str, precision: Literal["float32", "
 
 
 def _load(file: Path, model: str, device: str) -> nn.Module:
-    with warnings.catch_warnings(action="ignore"):  # about the libraries of its other networks
+    logging.getLogger("dinov2").setLevel(logging.ERROR)  # its other networks warn in three ways about libraries that they lack
+    with warnings.catch_warnings(action="ignore"), redirect_stdout(StringIO()):
         import ptlflow  # here, because it takes seconds
 
     with unreadable(f"optical_flow.options.model: ptlflow has no {model}"):
