@@ -13,6 +13,7 @@ from flows import environment
 from pipeline import paths
 from pipeline.engine import store_admin
 from pipeline.errors import InputError, one_line
+from pipeline.progress import notice
 
 DVC = [sys.executable, "-m", "dvc"]
 QUIET_DVC = [sys.executable, "-m", "flows.quiet_dvc"]
@@ -75,9 +76,11 @@ def _has_locks(path: Path) -> bool:
 
 
 def options_to_heal(datasets: Iterable[str]) -> list[str]:
-    """Marks incomplete outputs as out of date. Returns the options with which `dvc repro` then computes them again."""
-    marked = [dataset for dataset in datasets if store_admin.mark_incomplete(dataset)]
-    return ["--no-run-cache"] if marked else []
+    """Returns `--force` if an output is incomplete, because DVC may have recorded it as finished. Complete results are reused."""
+    folders = [folder for dataset in datasets for folder in store_admin.incomplete(dataset)]
+    for folder in folders:
+        notice(f"{folder} is incomplete, so its stage runs again")
+    return ["--force"] if folders else []
 
 
 def upstream_stages(target: str) -> dict[str, set[str]]:

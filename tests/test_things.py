@@ -163,7 +163,7 @@ def test_over_exposed_text_is_gone_from_what_is_hidden(project, option, pixels):
     change_params(paths.PARAMS, {"machine": {"workers": 1, "threads": 1}})
     result()
     main(["synthesize", "--model", "shot", "--video", "shot.mkv", "--out", "again.mov", "--lossless", "again"])
-    vid2vid.write_video("python.mp4", vid2vid.load("shot").translate("shot.mkv"), like="shot.mkv")
+    vid2vid.write_video("python.mp4", (frame.copy() for frame in vid2vid.load("shot").translate("shot.mkv")), like="shot.mkv")
     assert contrast_of_text("shot.mkv") >= 16
     written = [*map(str, Path("reports/shot").glob("result.m*")), "again.mov", "again", "python.mp4"]
     assert [path for path in written if contrast_of_text(path) > 1 and not (option == "--cut-out" and path.endswith("result.mp4"))] == []

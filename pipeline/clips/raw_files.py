@@ -29,7 +29,8 @@ def run(dataset: str, path: Path | None, others: Mapping[str, Path] | None = Non
     """
     if path == Path() or (path and not path.exists()):
         has_clips = paths.manifest(paths.stage(dataset, "clips")).is_file()
-        advice = f"; to continue with the clips that are there, run `dvc repro report@{dataset}`" if has_clips else ""
+        advice = f": get it with `dvc pull {path}.dvc`" if Path(f"{path}.dvc").is_file() else ""
+        advice += f"; to continue with the clips that are there, run `dvc repro STAGE@{dataset}`, as in report@{dataset}" * has_clips
         raise InputError(f"datasets.{dataset}.source.path: {path} is not a folder or file with footage{advice}")
     cache = paths.store() / "scans" / f"{dataset}.json"
     known: dict[str, list[Any]] = {}

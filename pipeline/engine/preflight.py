@@ -119,7 +119,8 @@ def missing(dataset: str, entry: params.Entry, name: str) -> Iterator[str]:
     if isinstance(section, params.Clips):
         path = params.raw_path(entry.source)
         if path and not items_of(entry.source, raw_files.names(path)):
-            yield f"{entry.source.kind} footage in {path}: docs/guide/own-data.md shows the layout"
+            guide = "paper" if entry.source.kind in ("cityscapes", "apolloscape", "faceforensics") else "own-data"
+            yield f"{entry.source.kind} footage in {path}: docs/guide/{guide}.md shows the layout"
     if isinstance(section, params.Backend) and section.backend:
         if libraries := backends.missing_libraries(section):
             yield from libraries

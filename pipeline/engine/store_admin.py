@@ -15,7 +15,7 @@ from pipeline.io.outputs import link_or_copy
 from pipeline.io.store import ALL_RESULTS, Store, files_in, is_complete
 from pipeline.params import yaml_file
 from pipeline.params.file import load
-from pipeline.progress import notice, track
+from pipeline.progress import track
 
 
 def scan(dataset: str) -> list[dict[str, Any]]:
@@ -84,18 +84,6 @@ def incomplete(dataset: str, stages: Iterable[str] = STAGES) -> list[Path]:
 def require_complete(stages: Iterable[str], dataset: str) -> None:
     if folders := incomplete(dataset, stages):
         raise InputError(f"{folders[0]} is incomplete: get it with `dvc pull`, or compute it again with `vid2vid run {dataset}`")
-
-
-def mark_incomplete(dataset: str) -> bool:
-    """Removes the manifests of incomplete outputs, so that DVC runs their stages. Returns whether there were any.
-
-    DVC may have recorded such an output as finished. Then it must not restore it from its run cache.
-    """
-    folders = incomplete(dataset)
-    for folder in folders:
-        notice(f"{folder} is incomplete, so its stage runs again")
-        paths.manifest(folder).unlink()
-    return bool(folders)
 
 
 def _results(stage: Stage, dataset: str) -> dict[str, Path]:

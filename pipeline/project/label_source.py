@@ -136,8 +136,8 @@ def _say_guessed(images: LabelImages, labels: Labels, others: Sequence[str]) -> 
     choices = f" They fit {', '.join(others)} as well, which --palette chooses." if others else ""
     notice(
         f"The names of the classes are guessed, because their ids fit the palette {images.palette.name}: {guessed}.{choices} "
-        f"To give others, put {of_tools.CLASS_NAMES} beside the folder of the labels, with a name on each line from id 0, "
-        "and add the data set again."
+        f"If that is right, there is nothing to do. To give others, put {of_tools.CLASS_NAMES} beside the folder of the labels, "
+        "with a name on each line from id 0, and add the data set again."
     )
 
 

@@ -63,12 +63,24 @@ def write(out: Path, clip: Path, trials: list[Trial], about: dict[str, Any]) -> 
     rows = {"frames": [frames[t] for t in shown]}
     rows |= {trial.stage: [_picture(trial.stage, trial.folder, t, frames[t]) for t in shown] for trial in trials if trial.folder}
     height, width = frames.shape[1:3]
+    classes = [one for trial in trials if trial.stage == "segmentation" and trial.folder for one in _classes(trial.folder)]
     size = (min(width, PICTURE_WIDTH), max(1, round(height * min(1, PICTURE_WIDTH / width))))
     with outputs.replacing(out) as folder:
         for name, pictures in rows.items():
             smaller = [cv2.resize(picture, size, interpolation=cv2.INTER_AREA) for picture in pictures]
             visualize.save(folder / "media" / f"{name}.png", visualize.side_by_side(smaller))
-        page.write(folder, "backends_page.html.j2", {**about, "trials": trials, "size": f"{width}x{height}", "tried": len(frames)})
+        page.write(
+            folder,
+            "backends_page.html.j2",
+            {**about, "trials": trials, "classes": classes, "size": f"{width}x{height}", "tried": len(frames)},
+        )
+
+
+def _classes(folder: Path) -> list[dict[str, Any]]:
+    """Returns the name and the colour of each class that occurs in the labels."""
+    file = arrays.reading(folder / "segmentation.zip")
+    found = np.unique(file["label"][:])
+    return [{"name": one["name"], "colour": tuple(one["colour"])} for one in file.attributes["palette"]["classes"] if one["id"] in found]
 
 
 def _picture(stage: str, folder: Path, t: int, rgb: Picture) -> Picture:

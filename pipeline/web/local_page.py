@@ -56,4 +56,5 @@ def serve(application: Starlette, listener: socket.socket, does: str, browser: b
     print(f"{address} {does}. Stop with Ctrl-C.", flush=True)
     if browser:
         Timer(0.5, webbrowser.open, [address]).start()
-    uvicorn.Server(uvicorn.Config(application, log_level="error", timeout_graceful_shutdown=1)).run(sockets=[listener])
+    # With proxy headers, a request could name the connection of another user as its own.
+    uvicorn.Server(uvicorn.Config(application, log_level="error", timeout_graceful_shutdown=1, proxy_headers=False)).run(sockets=[listener])

@@ -97,7 +97,8 @@ def _write_params(path: Path) -> None:
     sections = next(iter(values["datasets"].values()))
     source = {"kind": "videos", "path": "raw", "test_videos": [], "test_frames": 0}
     source |= {"frames_per_second": None, "scene_threshold": None, "splits": None}
-    entry = {name: {} for name in sections} | {"source": source, "segmentation": {"backend": "given", "weights_from": DATASET}}
+    entry = {name: {} for name in sections} | {"source": source, "segmentation": {"weights_from": DATASET}}
+    entry["segmentation_model"] = {"architecture": None}
     values |= {"datasets": {DATASET: entry}, "catalog": {IN_CATALOG: deepcopy(entry)}}
     values["machine"]["workers"] = 2
     yaml.dump(values, path)

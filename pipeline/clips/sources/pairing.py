@@ -37,7 +37,7 @@ def shift_problem(frames: list[str], others: list[str], found: dict[str, str]) -
 
 def say_unpaired(files: Sequence[str]) -> None:
     if files:
-        notice(f"{len(files)} files are left out, because each frame needs all of its files with the same number; the first is {files[0]}")
+        notice(f"{len(files)} files are left out, because another folder has no file with their number; the first is {files[0]}")
 
 
 def say_gaps(sequences: Sequence[Sequence[str]], *, use_numbers: bool) -> None:

@@ -27,6 +27,8 @@ MOST_LABELS = 32
 MOST_GREY = 0.3
 """A file is refused if more than this share of its pixels is neither black nor white."""
 NEARLY_ALL = 0.9
+SUSPICIOUS = 0.75
+"""A mask that covers more of the frame gets a notice. Bars may take the rest."""
 AREA = 0.01
 """A colour that has more than this share of the pixels is that of an area, not of an outline."""
 
@@ -78,7 +80,7 @@ def too_large(masks: Mapping[int, Mask], name: str) -> list[str]:
     """Returns a notice if black and white may be swapped."""
     share = max(float((mask > 127).mean()) for mask in masks.values())
     advice = "the thing must be white on black; if it is black, invert the file"
-    return [f"a mask of {name} covers {share:.0%} of the frame: {advice}"] if share > NEARLY_ALL else []
+    return [f"a mask of {name} covers {share:.0%} of the frame: {advice}"] if share > SUSPICIOUS else []
 
 
 def by_frame(files: Sequence[Path], recording: Recording, *, may_shift: bool = False) -> dict[int, Path]:
@@ -115,11 +117,13 @@ def read_mask(path: Path, size: tuple[int, int], background: Colour | None = Non
         raise InputError(f"{path} is {width}x{height}, but the frames are {size[0]}x{size[1]}: save the mask without cropping it")
     is_lossy = images.is_lossy(path)
     if alpha is not None and alpha.min() < 128:
-        difference = alpha[..., None]
+        mask = _without_noise(alpha[..., None]) if is_lossy else alpha
+        has_labels = mask.max() < 255 and _has_labels(mask)
     else:
         difference = cv2.absdiff(rgb, np.full_like(rgb, background or _background(rgb, is_lossy=is_lossy)))
-    mask = _without_noise(difference) if is_lossy else difference.max(axis=-1)
-    if _has_labels(mask):
+        mask = _without_noise(difference) if is_lossy else difference.max(axis=-1)
+        has_labels = _has_labels(mask)
+    if has_labels:
         mask = (mask > 0) * np.uint8(255)
     elif mask.any():
         mask = as_levels(mask * np.float32(255 / mask.max()))
@@ -129,27 +133,35 @@ def read_mask(path: Path, size: tuple[int, int], background: Colour | None = Non
 
 
 def _background(rgb: Picture, *, is_lossy: bool) -> Colour:
-    """Returns black if the picture has it, or has only one colour. Otherwise, the colour of its border, or else its darkest area."""
+    """Returns black if the picture has it, or has only one colour. Otherwise, the colour of its border, or else its darkest area.
+
+    In a grey picture, the border does not count: the lighter area is the thing, as in white on black.
+    """
     brightest = rgb.max(axis=-1)
-    has_black = (brightest <= NOISE).mean() > AREA / 10 if is_lossy else not brightest.all()
+    has_black = (brightest <= NOISE * is_lossy).mean() > AREA / 10
     if has_black or np.ptp(rgb, axis=(0, 1)).max() <= NOISE * is_lossy:
         return BLACK
     border = np.concatenate([rgb[0], rgb[-1], rgb[:, 0], rgb[:, -1]])
     usual = np.median(border, axis=0)
-    if (np.abs(border - usual).max(axis=-1) <= NOISE * is_lossy).mean() > NEARLY_ALL:
+    is_grey = np.ptp(rgb, axis=-1).max() <= NOISE * is_lossy
+    if not is_grey and (np.abs(border - usual).max(axis=-1) <= NOISE * is_lossy).mean() > NEARLY_ALL:
         return tuple(usual.round().astype(int).tolist())
     colours: list[tuple[int, Any]] = Image.fromarray(rgb).getcolors(brightest.size) or []
     areas = [colour for count, colour in colours if count > AREA * brightest.size]
-    return min(areas, key=lambda colour: np.dot(colour, LUMA), default=BLACK)
+    is_one_grey = is_grey and len(areas) == 1 and max(areas[0]) > 127  # with a tiny darker spot
+    return BLACK if is_one_grey else min(areas, key=lambda colour: np.dot(colour, LUMA), default=BLACK)
 
 
 def _without_noise(difference: UInt8[np.ndarray, "h w c"]) -> Mask:
-    """Takes how much a compressed mask differs from its background. Only white on black keeps its soft edges."""
+    """Takes how much a compressed mask differs from its background. Only a full colour keeps its soft edges."""
     mask = difference.max(axis=-1)
+    flat = cv2.morphologyEx(mask, cv2.MORPH_GRADIENT, np.ones((3, 3), np.uint8)) <= NOISE / 4
+    levels = mask[flat & (mask > NOISE)]
+    is_full = len(levels) > 0 and np.quantile(levels, 0.05) >= 255 - NOISE
     areas = mask[cv2.erode(mask, np.ones((5, 5), np.uint8)) > NOISE]
     is_white = difference.min(axis=-1).max() >= 255 - NOISE and np.ptp(difference, axis=-1).max() <= NOISE
-    is_flat = len(areas) > 0 and (cv2.morphologyEx(mask, cv2.MORPH_GRADIENT, np.ones((3, 3), np.uint8)) <= NOISE / 4).mean() > 1 - MOST_GREY
-    if is_white or not is_flat:
+    is_flat = len(areas) > 0 and flat.mean() > 1 - MOST_GREY
+    if is_white or is_full or not is_flat:
         return as_levels((mask - np.float32(NOISE)) * 255 / (255 - 2 * NOISE))
     return (mask > max(np.quantile(areas, 0.05) / 2, NOISE)) * np.uint8(255)
 
@@ -160,4 +172,6 @@ def _has_labels(mask: Mask) -> bool:
         return False
     square = np.ones((3, 3), np.uint8)
     in_areas = mask[cv2.erode(mask, square) == cv2.dilate(mask, square)]
-    return bool(mask.max() < 255 or ((in_areas > 0) & (in_areas < 255)).any())
+    white = mask // np.uint8(255)
+    is_border = cv2.erode(white, np.ones((7, 7), np.uint8)).sum() < white.sum() / 4  # beside a white thing, faint areas are residue
+    return bool(not white.any() or ((in_areas > (0 if is_border else NOISE)) & (in_areas < 255)).any())

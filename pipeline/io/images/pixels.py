@@ -1,5 +1,7 @@
 """Scales and rounds pictures."""
 
+from typing import Any
+
 import cv2
 import numpy as np
 from jaxtyping import Bool, Float32, Real, UInt8
@@ -20,6 +22,15 @@ class HidingFrame(np.ndarray):
     """
 
     hidden: Bool[np.ndarray, "_ _"] | None = None
+
+    def __array_finalize__(self, source: Any) -> None:
+        """Copies, and results of arithmetic, hide the same."""
+        if isinstance(source, HidingFrame) and self.shape[:2] == source.shape[:2]:
+            self.hidden = source.hidden
+
+    def __array_wrap__(self, array: np.ndarray, context: Any = None, return_scalar: bool = False) -> Any:
+        """A mean or a sum is a number, as for other arrays."""
+        return super().__array_wrap__(array, context) if array.ndim else array[()]
 
 
 def hiding(rgb: np.ndarray, hidden: Bool[np.ndarray, "h w"] | None) -> np.ndarray:

@@ -161,8 +161,12 @@ class Video:
     def with_other_reader(self) -> "Video":
         """Returns the same video with the opposite of `accurate`."""
         other = copy(self)
-        other.accurate, other._paused = not self.accurate, {}
+        other.accurate = not self.accurate
         return other
+
+    def __getstate__(self) -> dict[str, Any]:
+        """A copy, also in another process, has decoders of its own."""
+        return {**self.__dict__, "_paused": {}}
 
     def _rgb(self, frame: Any) -> UInt8[np.ndarray, "h w 3"]:
         return self.display.rgb(frame, accurate=self.accurate)

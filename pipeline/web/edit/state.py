@@ -90,7 +90,8 @@ def _keys(layers: ShotLayers) -> Iterator[dict[str, Any]]:
 def _run(run: Run, preview: Preview) -> dict[str, Any]:
     report, stages = paths.stage(preview.files.dataset, "report"), STAGES[: STAGES.index(run.last_stage) + 1]
     is_saved = run.state == "done" and run.last_stage == "report"
-    warnings = paths.warnings(report)
+    file = paths.warnings(report)
+    warnings = file.read_text(encoding="utf-8").splitlines() if is_saved and file.is_file() else []
     return {
         "state": run.state,
         "isSaving": run.last_stage == "report",
@@ -99,7 +100,7 @@ def _run(run: Run, preview: Preview) -> dict[str, Any]:
         "lines": run.lines[-SHOWN_LINES:] if run.state == "failed" else [],
         "files": [{"name": file.name, "about": about} for name, about in RESULTS.items() if is_saved for file in sorted(report.glob(name))],
         "folder": str(report.absolute()),
-        "warnings": warnings.read_text(encoding="utf-8").splitlines() if is_saved and warnings.is_file() else [],
+        "warnings": [line for line in run.lines if line.startswith("warning: ")] + warnings,
         "isOutdated": run.versions != preview.versions,
     }
 

@@ -205,3 +205,23 @@ def test_few_frames_are_in_memory_at_once():
     for _ in render(Edit.of({}, shot, things=[thing]).layers(np.zeros_like), shot):
         most = max(most, len(alive))
     assert most <= 5
+
+
+def test_faint_residue_beside_a_white_thing_is_not_a_thing(tmp_path):
+    faint = np.maximum(MASKS[1], np.uint8(3) * (np.arange(160) > 120).astype(np.uint8))
+    for pixels in (faint, np.dstack([FILMED[0], faint])):
+        Image.fromarray(pixels).save(tmp_path / "a.png")
+        np.testing.assert_array_equal(read_mask(tmp_path / "a.png", (160, 96)), faint)
+
+
+def test_the_lighter_of_two_greys_is_the_thing(tmp_path):
+    for mask in (MASKS[1], ~MASKS[1]):
+        pixels = np.where(mask, 255, 40).astype(np.uint8)
+        Image.fromarray(pixels).save(tmp_path / "a.png")
+        np.testing.assert_array_equal(read_mask(tmp_path / "a.png", (160, 96)), mask)
+
+
+def test_a_soft_red_jpeg_keeps_its_size(tmp_path):
+    soft = cv2.GaussianBlur(cv2.resize(MASKS[1], (640, 384)), (0, 0), 6)
+    Image.fromarray(np.dstack([soft, 0 * soft, 0 * soft])).save(tmp_path / "a.jpg", quality=90)
+    assert np.abs(read_mask(tmp_path / "a.jpg", (640, 384)) - soft.astype(int)).mean() < 1

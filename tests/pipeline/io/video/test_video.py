@@ -1,3 +1,5 @@
+import json
+import pickle
 from pathlib import Path
 
 import av
@@ -6,6 +8,7 @@ import pytest
 
 from pipeline.errors import InputError
 from pipeline.io import video
+from pipeline.io.images.pixels import hidden_in, hiding
 
 HEIGHT, WIDTH = 33, 47
 
@@ -121,3 +124,16 @@ def test_a_jump_into_an_open_gop_does_not_decode_from_the_start(tmp_path, decode
         decoded.clear()
         np.testing.assert_array_equal(next(opened.read(range(t, t + 1))), whole[t])
         assert len(decoded) < 40, t
+
+
+def test_a_video_can_be_pickled_while_it_is_read(tmp_path):
+    video.write_mp4(tmp_path / "a.mp4", [np.full((32, 32, 3), 20 * t, np.uint8) for t in range(8)], "25/1", 4)
+    opened = video.Video(tmp_path / "a.mp4")
+    first = list(opened.read(range(3)))
+    np.testing.assert_array_equal(list(pickle.loads(pickle.dumps(opened)).read(range(3))), first)
+
+
+def test_a_frame_that_hides_something_computes_like_any_array():
+    hidden = np.eye(4, dtype=bool)
+    frame = hiding(np.full((4, 4, 3), 7, np.uint8), hidden)
+    assert json.dumps(frame.mean()) == "7.0" and hidden_in(frame // 2) is hidden and hidden_in(frame[:2]) is None
