@@ -157,13 +157,13 @@ def _without_noise(difference: UInt8[np.ndarray, "h w c"]) -> Mask:
     mask = difference.max(axis=-1)
     flat = cv2.morphologyEx(mask, cv2.MORPH_GRADIENT, np.ones((3, 3), np.uint8)) <= NOISE / 4
     levels = mask[flat & (mask > NOISE)]
-    is_full = len(levels) > 0 and np.quantile(levels, 0.05) >= 255 - NOISE
     areas = mask[cv2.erode(mask, np.ones((5, 5), np.uint8)) > NOISE]
+    faintest = np.quantile(levels if len(levels) else areas, 0.05) if len(areas) else 0
     is_white = difference.min(axis=-1).max() >= 255 - NOISE and np.ptp(difference, axis=-1).max() <= NOISE
     is_flat = len(areas) > 0 and flat.mean() > 1 - MOST_GREY
-    if is_white or is_full or not is_flat:
+    if is_white or faintest >= 255 - NOISE or not is_flat:
         return as_levels((mask - np.float32(NOISE)) * 255 / (255 - 2 * NOISE))
-    return (mask > max(np.quantile(areas, 0.05) / 2, NOISE)) * np.uint8(255)
+    return (mask > max(faintest / 2, NOISE)) * np.uint8(255)
 
 
 def _has_labels(mask: Mask) -> bool:
