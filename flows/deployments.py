@@ -81,10 +81,9 @@ def run_up_to(targets: list[str], dataset: str) -> State[Any]:
         datasets = sorted({stage.split("@")[1] for stage in stages})  # the segmentation model may come from another data set
         for name in datasets:
             get_run_logger().info("%s: %d raw files", name, len(store_admin.scan(name)))
-        options = dvc_commands.options_to_heal(datasets)
     except InputError as error:
         return Failed(message=str(error))
-    states = _run_all(stages, options)
+    states = _run_all(stages)
     rows = [_row(stage, state) for stage, state in states.items()]
     show_table(targets[0], dataset, "stages", rows=rows, description=f"Stages up to {targets[0]}@{dataset}")
     for stage in PAGES:
@@ -103,13 +102,13 @@ def _end_at_once(*_: object) -> None:
     os._exit(0)
 
 
-def _run_all(stages: dict[str, set[str]], options: list[str]) -> dict[str, State[Any]]:
+def _run_all(stages: dict[str, set[str]]) -> dict[str, State[Any]]:
     """Runs each stage as a task, after the stages that it depends on: `stages` maps to these. Returns the final state of each."""
     signal.signal(signal.SIGTERM, _end_at_once)
     futures: dict[str, PrefectFuture[Any]] = {}
     for stage in TopologicalSorter(stages).static_order():
         upstream = [futures[name] for name in stages[stage]]
-        futures[stage] = repro.submit(stage=stage, options=options, wait_for=upstream, return_state=False)
+        futures[stage] = repro.submit(stage=stage, wait_for=upstream, return_state=False)
     for future in futures.values():
         future.wait()
     return {stage: future.state for stage, future in futures.items()}
@@ -123,8 +122,10 @@ def _run_all(stages: dict[str, set[str]], options: list[str]) -> dict[str, State
     cache_policy=NO_CACHE,
     persist_result=False,
 )
-def repro(stage: str, options: list[str]) -> State[Repro]:
+def repro(stage: str) -> State[Repro]:
     """Runs `dvc repro` for one stage."""
+    name, dataset = stage.split("@")
+    options = dvc_commands.options_to_heal([dataset], [name])
     done = dvc_commands.repro(stage, parent_flow_run=str(flow_run.id), log=get_run_logger().info, options=options)
     if done.result in ("ran", "unchanged"):
         return Completed(message=done.result, data=done)

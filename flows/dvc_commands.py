@@ -12,6 +12,7 @@ from typing import Literal
 from flows import environment
 from pipeline import paths
 from pipeline.engine import store_admin
+from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError, one_line
 from pipeline.progress import notice
 
@@ -75,9 +76,9 @@ def _has_locks(path: Path) -> bool:
     return True
 
 
-def options_to_heal(datasets: Iterable[str]) -> list[str]:
+def options_to_heal(datasets: Iterable[str], stages: Iterable[str] = STAGES) -> list[str]:
     """Returns `--force` if an output is incomplete, because DVC may have recorded it as finished. Complete results are reused."""
-    folders = [folder for dataset in datasets for folder in store_admin.incomplete(dataset)]
+    folders = [folder for dataset in datasets for folder in store_admin.incomplete(dataset, stages)]
     for folder in folders:
         notice(f"{folder} is incomplete, so its stage runs again")
     return ["--force"] if folders else []

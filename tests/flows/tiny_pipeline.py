@@ -54,6 +54,7 @@ def dataset(segmentation: Path, optical_flow: Path, out: Path) -> None:
 
 def quality_page(clips: Path, out: Path) -> None:
     _write(out, "all is well")
+    (out / "index.html").write_text("all is well")  # the flows take a page without it for incomplete
 
 
 def train(dataset: Path, out: Path, device: str) -> None:
