@@ -18,6 +18,7 @@ stages:
         - pipeline/io
         - pipeline/params
         - pipeline/sample_world
+        - pipeline/vision
         - pipeline/weights
       params: [clips, "datasets.${key}.clips", "datasets.${key}.source"]
       outs:
@@ -82,6 +83,7 @@ stages:
         - pipeline/extraction
         - pipeline/io
         - pipeline/params
+        - pipeline/vision
         - pipeline/weights
       params: [machine.device, optical_flow, "datasets.${key}.optical_flow"]
       outs: ["data/${key}/optical_flow"]
@@ -96,6 +98,7 @@ stages:
         - pipeline/extraction
         - pipeline/io
         - pipeline/params
+        - pipeline/vision
         - pipeline/weights
       params: [machine.device, pose, "datasets.${key}.pose"]
       outs: ["data/${key}/pose"]
@@ -110,6 +113,7 @@ stages:
         - pipeline/extraction
         - pipeline/io
         - pipeline/params
+        - pipeline/vision
         - pipeline/weights
       params: [machine.device, edges, "datasets.${key}.edges"]
       outs: ["data/${key}/edges"]
@@ -125,6 +129,7 @@ stages:
         - pipeline/extraction
         - pipeline/io
         - pipeline/params
+        - pipeline/vision
         - pipeline/weights
       params: [machine.device, instances, "datasets.${key}.instances"]
       outs: ["data/${key}/instances"]
@@ -141,8 +146,8 @@ stages:
         - data/${key}/pose/manifest.csv
         - data/${key}/segmentation/manifest.csv
         - pipeline/dataset
-        - pipeline/extraction
         - pipeline/io
+        - pipeline/vision
       outs: ["data/${key}/quality"]
 
   quality_page:
@@ -165,6 +170,7 @@ stages:
         - pipeline/io
         - pipeline/params
         - pipeline/report
+        - pipeline/vision
         - pipeline/weights
       params: [quality_page, "datasets.${key}.quality_page"]
       outs: ["reports/${key}.quality"]
@@ -187,6 +193,7 @@ stages:
         - pipeline/extraction
         - pipeline/io
         - pipeline/params
+        - pipeline/vision
         - pipeline/weights
       params: [dataset, "datasets.${key}.dataset"]
       outs: ["data/${key}/dataset"]
@@ -212,6 +219,7 @@ stages:
         - pipeline/params
         - pipeline/trained
         - pipeline/training
+        - pipeline/vision
         - pipeline/weights
       params: [machine.device, machine.threads, train, "datasets.${key}.train"]
       outs:
@@ -257,6 +265,7 @@ stages:
         - pipeline/params
         - pipeline/synthesis
         - pipeline/trained
+        - pipeline/vision
         - pipeline/weights
       params: [machine.device, synthesize, "datasets.${key}.synthesize"]
       outs: ["data/${key}/synthesize"]
@@ -279,6 +288,8 @@ stages:
         - pipeline/extraction
         - pipeline/io
         - pipeline/params
+        - pipeline/synthesis
+        - pipeline/vision
         - pipeline/weights
       params:
         - machine.device
@@ -310,6 +321,8 @@ stages:
         - pipeline/io
         - pipeline/params
         - pipeline/report
+        - pipeline/synthesis
+        - pipeline/vision
         - pipeline/weights
       params:
         - report

@@ -18,16 +18,17 @@ import numpy as np
 from benchmarks.measure import print_table
 from pipeline import paths, visualize
 from pipeline.__main__ import main as vid2vid
-from pipeline.editing.blending import Change
-from pipeline.editing.keys import Key
-from pipeline.editing.layers import Shot, render
-from pipeline.editing.look import Look
-from pipeline.editing.look_network import LookNetwork
+from pipeline.editing.keyframes.keyframe import Key
+from pipeline.editing.layers import render
+from pipeline.editing.look.blending import Change
+from pipeline.editing.look.layer import Look
+from pipeline.editing.look.network import LookNetwork
 from pipeline.evaluation.edit_scores import NEAR_KEY, flicker
 from pipeline.evaluation.metric_names import REAL, UNEDITED
 from pipeline.io.images.pixels import resized
 from pipeline.io.video import Video
 from pipeline.trained.generator import TrainedGenerator
+from pipeline.vision.shots import Shot
 
 SIZE, FRAMES, KEYS = (960, 540), 100, (0, 50, 99)
 
@@ -62,11 +63,11 @@ def trained(filmed: Sequence[np.ndarray], keys: Mapping[int, np.ndarray]) -> Loo
 
 def compared(grey: list[np.ndarray], true: list[np.ndarray], network: LookNetwork) -> list[list[str]]:
     keys, rows, seconds = {t: Key.of(grey[t], true[t]) for t in KEYS}, [], []
-    methods = {"flow alone": Look(no_network, keys), "network alone": Look(network, {}), "both": Look(network, keys)}
     shot = Shot(range(FRAMES), lambda span: grey[span.start : span.stop])
+    methods = {"flow alone": Look(no_network, keys, shot), "network alone": Look(network, {}, shot), "both": Look(network, keys, shot)}
     for name, look in methods.items():
         start = process_time()
-        made = [drawn.rgb for drawn in render([look], shot)]
+        made = [drawn.rgb for drawn in render([look], shot, shot.frames)]
         seconds.append(process_time() - start)
         far = [t for t in range(FRAMES) if min(abs(t - key) for key in KEYS) > NEAR_KEY]
         psnr = cv2.PSNR(np.concatenate([made[t] for t in far]), np.concatenate([true[t] for t in far]))

@@ -19,12 +19,13 @@ import numpy as np
 from benchmarks.edits import no_network, trained
 from benchmarks.measure import print_table
 from pipeline.editing.edit import Edit
-from pipeline.editing.keys import Key
-from pipeline.editing.layers import Drawn, Shot, render
-from pipeline.editing.look import Look
+from pipeline.editing.keyframes.keyframe import Key
+from pipeline.editing.layers import Drawn, render
+from pipeline.editing.look.layer import Look
 from pipeline.io.store import Store
 from pipeline.io.video import Video
-from pipeline.warping import pixel_grid
+from pipeline.vision.shots import Shot
+from pipeline.vision.warping import pixel_grid
 
 FRAMES = 40
 YELLOW = np.array([250, 210, 20], np.float32)
@@ -139,12 +140,13 @@ def painted_result(case: Case) -> list[Drawn]:
     """Takes the keys apart, as a run does."""
     with TemporaryDirectory() as folder:
         shot = shot_of(case, Store(Path(folder)))
-        return list(render(Edit.of(keys_of(case), shot).layers(no_network), shot))
+        return list(Edit.of(keys_of(case), shot).render(no_network, shot.frames))
 
 
 def look_alone(case: Case) -> list[str]:
     network = trained(list(case.filmed), {t: case.right[t] for t in case.keys})
-    result = [frame.rgb for frame in render([Look(network, keys_of(case))], shot_of(case))]
+    shot = shot_of(case)
+    result = [frame.rgb for frame in render([Look(network, keys_of(case), shot)], shot, shot.frames)]
     return [psnr(result, case, case.near), psnr(result, case, ~case.near)]
 
 

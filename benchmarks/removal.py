@@ -14,12 +14,12 @@ import cv2
 import numpy as np
 
 from benchmarks.measure import print_table
-from pipeline.editing.layers import Shot
-from pipeline.editing.things.following.outlines import Outlines
-from pipeline.editing.things.removal.background import Background, Filled, Hole
 from pipeline.io.images.pixels import as_levels
 from pipeline.io.video import Video
-from pipeline.warping import warped
+from pipeline.vision.removal.background import Background, Hole
+from pipeline.vision.shots import Shot
+from pipeline.vision.tracking.mask_track import MaskTrack
+from pipeline.vision.warping import warped
 
 FRAMES = 40
 SIZE = 0.45
@@ -81,15 +81,15 @@ def disturbed_masks(case: Case) -> np.ndarray:
 
 def followed_masks(case: Case) -> np.ndarray:
     """From the mask of the first frame, as the pipeline gets them."""
-    outlines = Outlines({0: case.masks[0]}, case.shot)
+    outlines = MaskTrack({0: case.masks[0]}, case.shot)
     return np.stack([outlines.mask(t) for t in sorted(outlines.follow())])
 
 
 MASKS: dict[str, Callable[[Case], np.ndarray]] = {"followed": followed_masks, "true": true_masks, "disturbed": disturbed_masks}
 
 
-def removed(case: Case, masks: np.ndarray) -> list[Filled]:
-    return list(Background(Hole(lambda t: masks[t]), case.shot).fill(case.shot.frames, case.filmed))
+def removed(case: Case, masks: np.ndarray) -> list[tuple[np.ndarray, float]]:
+    return list(map(Background(Hole(lambda t: masks[t]), case.shot).fill, case.shot.frames, case.filmed))
 
 
 def psnr(result: np.ndarray, case: Case) -> str:
@@ -101,8 +101,8 @@ def scores(case: Case, masks: np.ndarray) -> list[str]:
     start = process_time()
     filled = removed(case, masks)
     seconds = (process_time() - start) / FRAMES
-    result = np.stack([frame.rgb for frame in filled])
-    invented = np.mean([frame.invented for frame in filled])
+    result = np.stack([rgb for rgb, _ in filled])
+    invented = np.mean([share for _, share in filled])
     return [psnr(case.filmed, case), psnr(result, case), f"{invented:.1%}", f"{seconds:.3f}"]
 
 

@@ -19,11 +19,11 @@ from safetensors.torch import load_file
 
 from benchmarks.measure import print_table
 from pipeline import weights
-from pipeline.editing.layers import LOST, Shot
-from pipeline.editing.things.following import sam
-from pipeline.editing.things.following.outlines import Outlines
-from pipeline.editing.things.following.sam_network import DEVIATION, MEAN
 from pipeline.io.video import Video
+from pipeline.vision.sam2.model import MEAN, STD
+from pipeline.vision.shots import LOST, Shot
+from pipeline.vision.tracking import memory_bank
+from pipeline.vision.tracking.mask_track import MaskTrack
 
 TOLERANCE = 0.008
 """Boundaries match within this share of the frame's diagonal, as in DAVIS."""
@@ -109,10 +109,10 @@ def boundary_score(found: np.ndarray, true: np.ndarray) -> float:
     return float(2 * precision * recall / max(precision + recall, 1e-9))
 
 
-def followed(case: Case) -> tuple[Outlines, float]:
+def followed(case: Case) -> tuple[MaskTrack, float]:
     """Also returns the seconds for each frame."""
     shot = Shot(range(len(case.frames)), lambda frames: case.frames[frames.start : frames.stop])
-    outlines = Outlines({case.marked: case.masks[case.marked] * np.uint8(255)}, shot)
+    outlines = MaskTrack({case.marked: case.masks[case.marked] * np.uint8(255)}, shot)
     start = process_time()
     count = len(list(outlines.follow()))
     return outlines, (process_time() - start) / count
@@ -132,9 +132,9 @@ def recoloured(case: Case, mattes: list[np.ndarray]) -> list[str]:
     return [f"{10 * np.log10(255**2 / max(error, 1e-6)):.1f}" for error in errors / counts]
 
 
-def scores(case: Case, outlines: Outlines, seconds: float) -> list[str]:
+def scores(case: Case, outlines: MaskTrack, seconds: float) -> list[str]:
     start = process_time()
-    mattes = list(outlines.mattes(range(len(case.frames)), case.frames))
+    mattes = [outlines.matte(t, rgb) for t, rgb in enumerate(case.frames)]
     matte_seconds = (process_time() - start) / len(mattes)
     others = [t for t in range(len(mattes)) if t != case.marked]
     overlaps = np.array([overlap(outlines.mask(t) > 0, case.masks[t]) for t in others])
@@ -161,7 +161,7 @@ def published(case: Case) -> tuple[list[np.ndarray], float]:
     session.obj_with_new_inputs = [1]
     masks = []
     for rgb in case.frames:
-        frame = torch.from_numpy((cv2.resize(rgb, (1024, 1024)) - MEAN) / DEVIATION).movedim(-1, 0)
+        frame = torch.from_numpy((cv2.resize(rgb, (1024, 1024)) - MEAN) / STD).movedim(-1, 0)
         masks.append(cv2.resize(model(session, frame=frame).pred_masks[0, 0].numpy(), (width, height)) > 0)
     return masks, (process_time() - start) / len(masks)
 
@@ -181,7 +181,7 @@ def main() -> None:
     parser.add_argument("--published", action="store_true", help="compare the first frames with SAM 2 as published, in minutes")
     arguments = parser.parse_args()
     cv2.setNumThreads(1)
-    sam.load()
+    memory_bank.load()
     makers = cases(arguments.folder)
     chosen = ((name, makers[name]()) for name in arguments.names or makers)
     if arguments.published:

@@ -115,7 +115,9 @@ def _add_data_sets(commands: Any) -> None:
     label = _add(commands, "label", "flows.label:run", "open a web page to name and correct the labels that were found in your footage")
     label.add_argument("dataset")
     _add_page_options(label)
-    edit = _add(commands, "edit", "flows.edit:run", "open a web page to paint, and to remove, cut out, blur or colour things")
+    edit = _add(
+        commands, "edit", "pipeline.project.edit_page:run", "open a web page to paint, and to remove, cut out, blur or colour things"
+    )
     edit.add_argument("footage", metavar="VIDEO", help="a video, a folder of its frames, or the name of an edit to go on with")
     _add_page_options(edit)
     keys = _add(commands, "keys", "pipeline.project.new_edit:keys", "list the keys of an edit, or write more frames to edit")

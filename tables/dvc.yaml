@@ -28,6 +28,7 @@ stages:
         - pipeline/tables
         - pipeline/trained
         - pipeline/training
+        - pipeline/vision
         - pipeline/weights
       params:
         - machine.device
@@ -68,6 +69,7 @@ stages:
         - pipeline/tables
         - pipeline/trained
         - pipeline/training
+        - pipeline/vision
         - pipeline/weights
       params:
         - machine.device

@@ -15,9 +15,9 @@ import vid2vid
 from flows.run import run as flows_run
 from pipeline import paths, visualize
 from pipeline.__main__ import main
-from pipeline.editing.things.following import outlines
 from pipeline.errors import InputError
 from pipeline.io import video
+from pipeline.vision.tracking import mask_track
 from tests.conftest import change_params
 from tests.gpu_cases import run
 from tests.pipeline.editing.scene import passing, save, wall
@@ -92,7 +92,7 @@ def test_a_blur_names_what_it_does_not_hide_and_refuses_other_footage(project, c
 def test_one_mask_is_followed_once_whatever_is_done_with_it(project, monkeypatch):
     new("--remove", marked=[4])
     assert min(map(cv2.PSNR, result(), EMPTY)) > 32
-    monkeypatch.setattr(outlines, "start_tracker", None)
+    monkeypatch.setattr(mask_track, "start_tracker", None)
     change_params(paths.PARAMS, {"datasets": {"shot": {"source": {"things": {"square": "#2060ff"}}}}})
     save(paths.keys("shot"), {1: cv2.circle(list(video.Video("shot.mp4"))[1], (140, 12), 6, (250, 250, 0), -1)})
     made = result()

@@ -3,7 +3,7 @@ import pytest
 from beartype.roar import BeartypeCallHintViolation
 
 from pipeline import fingerprint
-from pipeline.editing.grade import ColourTable
+from pipeline.editing.grade import LUT
 from pipeline.evaluation.frame_metrics import squared_error
 
 
@@ -14,4 +14,4 @@ def test_wrong_types_and_shapes_are_refused():
     with pytest.raises(BeartypeCallHintViolation):
         squared_error(frame, frame[:1])
     with pytest.raises(TypeError, match="entries"):
-        ColourTable(frame)
+        LUT(frame)

@@ -10,7 +10,7 @@ import cv2
 import numpy as np
 from jaxtyping import Float32, UInt8
 
-Grey = UInt8[np.ndarray, "side side"]
+from pipeline.vision.warping import Grey, optical_flow, warped
 
 LONGEST = 4
 """A picture is held for at most this many frames. A flash has ended after as many."""
@@ -38,7 +38,7 @@ WORSE = 1.5
 MANY = 3
 
 
-class Changes:
+class SuddenChanges:
     """Keeps three numbers for each frame, and the last few frames."""
 
     def __init__(self) -> None:
@@ -95,10 +95,7 @@ def mismatch(one: Grey, other: Grey) -> float:
     """Returns the share of the detail that neither movement nor lighting explains: 0 for the same picture, about 1 for unrelated ones."""
     dull, clear = sorted((one, other), key=np.std)
     lit_alike = np.sort(dull, axis=None)[np.searchsorted(np.sort(clear, axis=None), clear)]  # histogram matching
-    dis = cv2.DISOpticalFlow.create(cv2.DISOPTICAL_FLOW_PRESET_MEDIUM)
-    flow = dis.calc(dull, lit_alike, None)  # type: ignore[call-overload]
-    places = flow + np.dstack(np.meshgrid(np.arange(SIDE), np.arange(SIDE))).astype(np.float32)
-    moved = cv2.remap(lit_alike, places, None, cv2.INTER_LINEAR, borderMode=cv2.BORDER_REPLICATE)  # type: ignore[call-overload]
+    moved = warped(lit_alike, optical_flow(dull, lit_alike))
     wanted, found = _detail(dull), _detail(moved)
     return float(np.mean((wanted - found) ** 2) / (wanted.var() + found.var() + NOISE**2))
 

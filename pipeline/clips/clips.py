@@ -1,7 +1,6 @@
 """Cuts source videos into clips. All have the same frame size; training clips also have the same length."""
 
 from collections.abc import Iterator
-from dataclasses import astuple
 from itertools import chain, islice, pairwise
 from pathlib import Path
 from typing import Any
@@ -9,11 +8,12 @@ from typing import Any
 from pipeline import params, paths
 from pipeline.clips import clip_files
 from pipeline.clips.fit import fit
-from pipeline.clips.sources import Box, Footage, Item, SourceFrame, module_of, open_item
+from pipeline.clips.sources import Footage, Item, SourceFrame, module_of, open_item
 from pipeline.clips.splits import TestFrames
 from pipeline.errors import InputError
 from pipeline.io import arrays, manifest
 from pipeline.progress import notice
+from pipeline.vision.boxes import Box
 
 COLUMNS = ["clip", "split", "sequence", "first_frame", "frames_per_second", "num_frames", "labelled", "height", "width"]
 """`sequence` is the name of the source item, and `first_frame` the number of the clip's first frame in it. `labelled` is the number of
@@ -46,7 +46,7 @@ def run_item(item: Item, root: Path, out: Path, p: params.Clips, made_by: dict[s
         next_frame = frames.stop
         if footage.box:
             whole = next(clip)
-            clip, about["box"] = chain([whole], clip), astuple(footage.box)
+            clip, about["box"] = chain([whole], clip), tuple(footage.box)
         fitted = (fit_to_clip(frame, p, item.name, boxes[t] if boxes else None) for t, frame in enumerate(clip))
         labelled = clip_files.write(fitted, out / about["clip"], footage, {**made_by, **about, "source_kind": item.kind})
         if footage.box:

@@ -8,13 +8,13 @@ from typing import Any
 import numpy as np
 
 from pipeline import paths
-from pipeline.editing.keys import ARRAYS, Key, paint_arrays, with_paint_arrays
-from pipeline.editing.layers import Shot
+from pipeline.editing.keyframes.keyframe import ARRAYS, Key, paint_arrays, with_paint_arrays
 from pipeline.editing.things.footage import MarkedFootage
 from pipeline.editing.things.thing import Thing, from_json, masks_of, to_json
 from pipeline.io import arrays, manifest
 from pipeline.io.recording import Recording, open_recording
 from pipeline.io.store import Store
+from pipeline.vision.shots import Shot
 
 FILE = "part.zip"
 
@@ -84,7 +84,7 @@ class StoredPart:
 
 def shot_of(recording: Recording, frames: range, content: str, device: str = "cpu") -> Shot:
     """`content`: the hash of these frames."""
-    return Shot(frames, recording.read, "following paint", recording.numbers, Store(paths.store()), content, device)
+    return Shot(frames, recording.read, True, recording.numbers, Store(paths.store()), content, device)
 
 
 def all_keys(clips: Path) -> dict[int, Key]:

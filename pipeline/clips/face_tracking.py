@@ -10,8 +10,8 @@ from jaxtyping import Float, Float32, UInt8
 
 from pipeline.clips import tracking
 from pipeline.clips.frame_gaps import fill_gaps, present, smoothed
-from pipeline.clips.sources import Box
 from pipeline.errors import InputError
+from pipeline.vision.boxes import Box
 from pipeline.weights.mediapipe import Detector
 
 DETECTOR = Detector("face_detector", layers=((48, 1),), min_score=0.6)

@@ -4,7 +4,8 @@ import cv2
 import numpy as np
 from jaxtyping import Bool, Float, Float32, UInt8
 
-from pipeline.clips.sources import Bars, Box, SourceFrame
+from pipeline.clips.sources import Bars, SourceFrame
+from pipeline.vision.boxes import Box
 
 
 def fit(frame: SourceFrame, box: Box, width: int, height: int) -> SourceFrame:
@@ -15,7 +16,7 @@ def fit(frame: SourceFrame, box: Box, width: int, height: int) -> SourceFrame:
     left, top = (size[0] - width) // 2, (size[1] - height) // 2
 
     def image(pixels: np.ndarray, interpolation: int = cv2.INTER_NEAREST_EXACT) -> np.ndarray:
-        part = pixels[box.top : box.top + box.height, box.left : box.left + box.width]
+        part = pixels[box.slices]
         if size != (box.width, box.height):
             part = cv2.resize(part, size, interpolation=interpolation)
         return np.ascontiguousarray(part[top : top + height, left : left + width])

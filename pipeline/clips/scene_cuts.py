@@ -8,7 +8,7 @@ import cv2
 import numpy as np
 from jaxtyping import UInt8
 
-from pipeline.clips.changes import Changes
+from pipeline.clips.changes import SuddenChanges
 from pipeline.clips.sources import Footage, Item
 from pipeline.io import arrays
 
@@ -34,7 +34,7 @@ def shots(frames: Iterable[UInt8[np.ndarray, "h w 3"]], threshold: float, *, ign
 
     detector = AdaptiveDetector(adaptive_threshold=threshold, min_scene_len=1, window_width=NEIGHBOURS)
     found: set[int] = set()
-    changes, smaller = Changes(), map(_small, frames)
+    changes, smaller = SuddenChanges(), map(_small, frames)
     for t, small in enumerate(_padded(changes.watch(smaller) if ignore_flashes else smaller)):
         # `_padded` adds NEIGHBOURS frames at the start. The frame rate does not matter.
         found.update(cut.frame_num - NEIGHBOURS for cut in detector.process_frame(FrameTimecode(t, fps=25.0), small))

@@ -10,10 +10,11 @@ from jaxtyping import Bool, Float, Integer, UInt8
 
 from pipeline import params
 from pipeline.clips.fit import fit
-from pipeline.clips.sources import Bars, Box, Footage, Item
+from pipeline.clips.sources import Bars, Footage, Item
 from pipeline.errors import InputError
 from pipeline.frame_lists import format_frames
 from pipeline.progress import notice, track
+from pipeline.vision.boxes import Box
 
 BLACK, LIT = 20, 8
 """A bar has a grey value of at most BLACK. Pixels that are LIT brighter belong to the picture, or to a subtitle."""
@@ -217,4 +218,4 @@ def trimmed(footage: Footage, item: Item) -> Footage:
 
 
 def cropped(frames: Iterable[UInt8[np.ndarray, "h w 3"]], box: Box) -> Iterator[UInt8[np.ndarray, "height width 3"]]:
-    return (np.ascontiguousarray(rgb[box.top : box.top + box.height, box.left : box.left + box.width]) for rgb in frames)
+    return (np.ascontiguousarray(rgb[box.slices]) for rgb in frames)

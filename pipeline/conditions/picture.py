@@ -31,7 +31,7 @@ class InputVideo(condition.Condition):
     def training_statistics(self, dataset: str, source: params.Source) -> condition.TrainingStatistics:
         """The keys that somebody has edited, at the size of the footage, and the things. A pair of videos has none."""
         from pipeline.clips import edit_parts  # slow to import
-        from pipeline.editing.keys import as_arrays
+        from pipeline.editing.keyframes.keyframe import as_arrays
 
         clips = paths.stage(dataset, "clips")
         marked = edit_parts.marked_footage(clips)

@@ -4,9 +4,9 @@ import numpy as np
 from jaxtyping import Bool, Float, Integer, UInt8
 from skimage.measure import regionprops
 
-from pipeline.extraction.warp_labels import warp_ids
 from pipeline.io.arrays import CONFIDENT
 from pipeline.io.palettes import VOID
+from pipeline.vision.warping import warped_ids
 
 BORDER = 0.03
 """Objects that are closer to the border of the frame may enter and leave. Relative to the smaller side of the frame."""
@@ -25,7 +25,7 @@ def changed_labels(
 
     `optical_flow` leads from the later frame (`label`) to the earlier one (`before`).
     """
-    before = warp_ids(before, optical_flow)
+    before = warped_ids(before, optical_flow)
     known: np.ndarray = (confidence >= CONFIDENT) & (label != VOID) & (before != VOID)
     return known & (label != before), known
 

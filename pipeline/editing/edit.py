@@ -3,25 +3,29 @@
 A grade is a table of colours. A local change is paint if it can be followed as a surface. Only the rest needs the look's network.
 """
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 import cv2
 import numpy as np
 
-from pipeline.editing.blending import Change
-from pipeline.editing.decal import Place
-from pipeline.editing.grade import ColourTable, Grade
-from pipeline.editing.keys import GLOBAL_EDIT_SHARE, Key, Limit, with_margin
-from pipeline.editing.layers import Drawn, Layer, Shot, Track
-from pipeline.editing.look import Look
-from pipeline.editing.paint import Paint
-from pipeline.editing.paint_tracks import is_surface
-from pipeline.editing.splitting import Mask, SplitKey, fit_table, outside, places_in, split
-from pipeline.editing.strokes import with_strokes
+from pipeline.editing.grade import LUT, Grade
+from pipeline.editing.keyframes.keyframe import GLOBAL_EDIT_SHARE, Key, Limit, with_margin
+from pipeline.editing.keyframes.splitting import SplitKey, fit_table, outside, places_in, split
+from pipeline.editing.keyframes.strokes import with_strokes
+from pipeline.editing.layers import Drawn, Layer, render
+from pipeline.editing.look.layer import Look, Network
+from pipeline.editing.paint.decal import Place
+from pipeline.editing.paint.layer import Paint
+from pipeline.editing.paint.tracks import follow_places, is_surface
+from pipeline.editing.things.effects import Blur, Colour, CutOut, Mattes, Remove
 from pipeline.editing.things.in_keys import Things
-from pipeline.editing.things.thing import Followed
+from pipeline.editing.things.thing import FollowedThing
 from pipeline.io.images.pixels import Picture, as_levels
+from pipeline.vision.boxes import Box
+from pipeline.vision.masks import Mask
+from pipeline.vision.removal.background import Background, Fill
+from pipeline.vision.shots import Shot, Track
 
 SAME_GRADE = 0.5
 """In levels of 255. Keys share one table if its mean error on each key is at most this much above that of the key's own table."""
@@ -43,7 +47,8 @@ LIMIT_REACH = 2
 class Edit:
     """The keys of a shot, taken apart, and its things."""
 
-    tables: dict[int, ColourTable] = field(default_factory=dict)
+    shot: Shot
+    tables: dict[int, LUT] = field(default_factory=dict)
     places: list[Place] = field(default_factory=list)
     look_keys: dict[int, Key] = field(default_factory=dict)
     """The rest. The network is trained on these keys, and on nothing else."""
@@ -54,34 +59,34 @@ class Edit:
     things: Things = field(default_factory=Things)
 
     @classmethod
-    def of(cls, keys: Mapping[int, Key], shot: Shot, cut_off: Sequence[Key] = (), things: Sequence[Followed] = ()) -> "Edit":
+    def of(cls, keys: Mapping[int, Key], shot: Shot, cut_off: Sequence[Key] = (), things: Sequence[FollowedThing] = ()) -> "Edit":
         """Follows the local changes through the shot, to see which are paint.
 
         `cut_off`: keys of this shot whose frames are missing in a trimmed copy. Their grade and their look still apply.
         """
         edited = {t: key for t, key in keys.items() if key.strokes is None or key.changed.any()}
-        return cls._without_strokes(edited, shot, cut_off, Things(things)).with_strokes(keys, shot)
+        return cls._without_strokes(edited, shot, cut_off, Things(things)).with_strokes(keys)
 
     @classmethod
     def _without_strokes(cls, keys: Mapping[int, Key], shot: Shot, cut_off: Sequence[Key], things: Things) -> "Edit":
         keys = things.taken_from(keys)
         splits, looks = _split_all({**{-1 - n: key for n, key in enumerate(cut_off) if key.changed.any()}, **keys})
         own = {t: one for t, one in splits.items() if t in keys}
-        edit = cls(_tables(own) or _tables(splits), look_keys={t: key for t, key in looks.items() if t in keys}, things=things)
+        edit = cls(shot, _tables(own) or _tables(splits), look_keys={t: key for t, key in looks.items() if t in keys}, things=things)
         edit.incomplete = {t for t, one in own.items() if not one.is_explained or (one.places and one.key.carry == "grade")}
-        candidates = [place for t, one in own.items() for place in edit._candidates(t, one, shot)]
-        tracks = Paint(candidates).follow(shot)
+        candidates = [place for t, one in own.items() for place in edit._candidates(t, one)]
+        tracks = follow_places(candidates, shot)
         for place in candidates:
             ungraded = edit._ungraded(place)
             if keys[place.t].carry == "paint" or ungraded is None or is_surface(place, tracks[place.name], shot):
                 edit.places.append(place)
             else:
                 edit._add_to_look(place, ungraded)
-        edit.look_keys = {t: edit._without_paint(t, key, shot, tracks) for t, key in sorted(edit.look_keys.items())}
+        edit.look_keys = {t: edit._without_paint(t, key, tracks) for t, key in sorted(edit.look_keys.items())}
         edit.has_look = bool(looks or edit.look_keys)
         return edit
 
-    def with_strokes(self, keys: Mapping[int, Key], shot: Shot) -> "Edit":
+    def with_strokes(self, keys: Mapping[int, Key]) -> "Edit":
         """Adds the strokes of the keys as places, and applies their limits. It follows nothing."""
         places = [*self.places]
         for t, key in keys.items():
@@ -91,7 +96,7 @@ class Edit:
                     below = as_levels(Grade(self.tables).table_at(t)(below))
                 edited = with_strokes(below, key.strokes)
                 for mask in places_in(key.strokes[..., 3] > 0):
-                    name = _name(mask, t, shot, places)
+                    name = _name(mask, t, self.shot, places)
                     places.append(Place(name, t, key.source, below, edited, mask, is_stroke=True, alpha=key.strokes[..., 3]))
         return replace(self, places=[_limited(place, keys[place.t].limits) if place.t in keys else place for place in places])
 
@@ -99,14 +104,31 @@ class Edit:
     def is_only_look(self) -> bool:
         return not self.tables and not self.places and not self.things.followed
 
-    def layers(self, network: Callable[[Picture], Change]) -> list[Layer]:
-        """`network` is only called if there is a look."""
-        layers: list[Layer] = [Look(network, self.look_keys)] if self.has_look else []
-        if self.tables:
-            layers.append(Grade(self.tables))
-        if self.places:
-            layers.append(Paint(self.places))
-        return [*layers, *self.things.layers()]
+    def render(self, network: Network, frames: range) -> Iterator[Drawn]:
+        """Does the slow steps, or finds their results in the store, and yields these frames. `network` is only called for a look."""
+        layers = self.layers(
+            fill=Background(self.things.hole(), self.shot).fill if self.things.removed else None,
+            look=Look(network, self.look_keys, self.shot) if self.has_look else None,
+            tracks=follow_places(self.places, self.shot),
+        )
+        return render(layers, self.shot, frames)
+
+    def layers(self, *, fill: Fill | None, look: Layer | None, tracks: Mapping[str, Track]) -> list[Layer]:
+        """Returns the layers from the bottom to the top. The arguments come from slow steps; the page passes what it has so far.
+
+        `fill` puts in the background behind removed things. `tracks` are those of the paint. Paint without one is left out.
+        """
+        layers: list[Layer | None] = [
+            Mattes(self.things.followed),
+            Remove(self.things.removed, fill) if fill else None,
+            look,
+            Grade(self.tables) if self.tables else None,
+            Colour(self.things.tables),
+            Paint([place for place in self.places if place.name in tracks], tracks, self.shot),
+            Blur(self.things.doing("blur")),
+            CutOut(self.things.doing("cut_out")),
+        ]
+        return [layer for layer in layers if layer]
 
     def described(self, t: int) -> str:
         """Says what was found in the key at frame t."""
@@ -125,10 +147,10 @@ class Edit:
         return f"{sentence}, which keeps its own colours and does not get the look" if is_painted_without_look else sentence
 
     def is_on_removed(self, place: Place) -> bool:
-        removed = (thing for thing in self.things.followed if thing.settings.do == "remove")
-        return any(cv2.countNonZero(thing.mask(place.t) & place.mask) > OVERLAP * cv2.countNonZero(place.mask) for thing in removed)
+        overlaps = (cv2.countNonZero(thing.mask(place.t) & place.mask) for thing in self.things.removed)
+        return max(overlaps, default=0) > OVERLAP * cv2.countNonZero(place.mask)
 
-    def _candidates(self, t: int, one: SplitKey, shot: Shot) -> list[Place]:
+    def _candidates(self, t: int, one: SplitKey) -> list[Place]:
         if one.key.carry == "grade":
             return []
         source, edited, below = one.key.source, one.key.edited, one.graded
@@ -139,16 +161,17 @@ class Edit:
                 edited = as_levels(table(edited))
         places = list[Place]()
         for mask in one.places:
-            places.append(Place(_name(mask, t, shot, places), t, source, below, edited, mask))
+            places.append(Place(_name(mask, t, self.shot, places), t, source, below, edited, mask))
         return places
 
-    def _without_paint(self, t: int, key: Key, shot: Shot, tracks: Track) -> Key:
+    def _without_paint(self, t: int, key: Key, tracks: Mapping[str, Track]) -> Key:
         """A corrected draft shows the paint of other keys. The look must not learn it, so the look around it is continued there."""
         others = [place for place in self.places if place.t != t]
         if not others or not _is_global(key):
             return key
-        (drawn,) = Paint(others).draw(tracks, shot, range(t, t + 1), [Drawn(key.source, key.edited)])
-        (alone,) = Paint(others).draw(tracks, shot, range(t, t + 1), [Drawn.of(key.source)])
+        paint = Paint(others, tracks, self.shot)
+        drawn = paint.draw(t, Drawn(key.source, rgb=key.edited))
+        alone = paint.draw(t, Drawn(key.source, rgb=key.source))
         is_paint = (alone.rgb != key.source).any(axis=-1)
         if not is_paint.any() or cv2.absdiff(drawn.rgb, key.edited)[is_paint].mean() > SAME_PAINT:
             return key
@@ -159,8 +182,7 @@ class Edit:
         if not self.tables:
             return place.edited
         table, inside = Grade(self.tables).table_at(place.t), place.mask > 0
-        left, top, width, height = cv2.boundingRect(place.mask)
-        box = slice(top, top + height), slice(left, left + width)
+        box = Box.of(place.mask).slices
         ungraded = place.source.copy()
         ungraded[box] = table.inverse(place.edited[box], start=place.source[box])
         error = np.abs(table(ungraded[box]) - place.edited[box])[inside[box]].mean()
@@ -172,7 +194,7 @@ class Edit:
         self.look_keys[place.t] = Key(place.source, edited, with_margin((edited != place.source).any(axis=-1)))
 
 
-def table_for_other_footage(keys: Mapping[int, Key]) -> ColourTable | None:
+def table_for_other_footage(keys: Mapping[int, Key]) -> LUT | None:
     """Returns the first grade of these keys. Unlike paint, it needs no frame of theirs."""
     return next(iter(_tables(_split_all({t: key for t, key in keys.items() if key.changed.any()})[0]).values()), None)
 
@@ -191,7 +213,7 @@ def _is_global(key: Key) -> bool:
     return bool((key.changed > 0).mean() > GLOBAL_EDIT_SHARE)
 
 
-def _tables(splits: Mapping[int, SplitKey]) -> dict[int, ColourTable]:
+def _tables(splits: Mapping[int, SplitKey]) -> dict[int, LUT]:
     """Keys with the same grade get one table, which has seen the colours of all of them."""
     graded = {t: one for t, one in splits.items() if one.table or one.key.carry == "grade"}
     unpainted = {t: (one.key, outside(one.places if one.table and one.is_explained else [], one.key)) for t, one in graded.items()}
@@ -200,7 +222,7 @@ def _tables(splits: Mapping[int, SplitKey]) -> dict[int, ColourTable]:
         return tables
     shared = fit_table([*unpainted.values()])
 
-    def error(table: ColourTable, t: int) -> float:
+    def error(table: LUT, t: int) -> float:
         key, where = unpainted[t]
         return float(np.abs(table(key.source) - key.edited)[where].mean())
 

@@ -1,16 +1,15 @@
 """A grade: one change of colours for the whole frame, as a table (a 3D LUT). It needs no training, and cannot flicker."""
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from functools import cached_property
 from itertools import product
-from typing import ClassVar
 
 import cv2
 import numpy as np
 from jaxtyping import Float, Float32, Int
 
-from pipeline.editing.layers import Drawn, Shot, Track
+from pipeline.editing.layers import Drawn
 from pipeline.io.images.pixels import Picture, as_levels
 
 SIZE = 33
@@ -35,12 +34,12 @@ LUMA = np.array([0.2126, 0.7152, 0.0722])
 
 
 @dataclass(frozen=True)
-class ColourTable:
+class LUT:
     entries: Float32[np.ndarray, "red green blue 3"]
     """The new colour of evenly spaced colours, in levels of 255. It is not clipped."""
 
     @classmethod
-    def fit(cls, before: Float[np.ndarray, "n 3"], after: Float[np.ndarray, "n 3"]) -> "ColourTable":
+    def fit(cls, before: Float[np.ndarray, "n 3"], after: Float[np.ndarray, "n 3"]) -> "LUT":
         """Fits a table to pairs of colours, by robust least squares.
 
             after = before + matrix(before) + curves(red, green, blue, luma) + grid(before)
@@ -58,7 +57,7 @@ class ColourTable:
             weight = 1 / (1 + (np.abs(target - predicted).max(axis=1) / tolerance) ** 2) ** 2
         return cls(_tabulated(solution))
 
-    def refined(self, before: Float[np.ndarray, "n 3"], after: Float[np.ndarray, "n 3"]) -> "ColourTable":
+    def refined(self, before: Float[np.ndarray, "n 3"], after: Float[np.ndarray, "n 3"]) -> "LUT":
         """Moves each entry by the mean error of the samples around it. This adds sharp turns, as when only one hue is changed."""
         error = after - self(before[:, None])[:, 0]
         position = np.minimum(before * ((SIZE - 1) / 255), SIZE - 1.001)
@@ -69,7 +68,7 @@ class ColourTable:
             entry = np.ravel_multi_index((lower + corner).T, (SIZE,) * 3)
             count += np.bincount(entry, weight, SIZE**3)
             total += np.column_stack([np.bincount(entry, weight * channel, SIZE**3) for channel in error.T])
-        return ColourTable(self.entries + (total / (count[:, None] + FEW_SAMPLES)).reshape(self.entries.shape).astype(np.float32))
+        return LUT(self.entries + (total / (count[:, None] + FEW_SAMPLES)).reshape(self.entries.shape).astype(np.float32))
 
     def __call__(self, colours: np.ndarray) -> Float32[np.ndarray, "h w 3"]:
         """Returns an image with the new colours, not rounded. It takes levels of 255, which may be floats."""
@@ -91,8 +90,8 @@ class ColourTable:
             colours = np.clip(colours + 0.7 * (graded - self(colours)), 0, 255)
         return as_levels(colours)
 
-    def mixed_with(self, other: "ColourTable", share: float) -> "ColourTable":
-        return ColourTable((self.entries + share * (other.entries - self.entries)).astype(np.float32))
+    def mixed_with(self, other: "LUT", share: float) -> "LUT":
+        return LUT((self.entries + share * (other.entries - self.entries)).astype(np.float32))
 
     def as_cube(self) -> str:
         """Returns the text of a .cube file, in which red changes fastest. Entries may lie beyond 0 and 1: only results are clipped."""
@@ -107,21 +106,14 @@ class ColourTable:
 
 @dataclass(frozen=True)
 class Grade:
-    tables: Mapping[int, ColourTable]
+    tables: Mapping[int, LUT]
     """By the frame of their key. Between two keys, one table fades into the other."""
 
-    kind: ClassVar[str] = "grade"
+    def draw(self, t: int, frame: Drawn) -> Drawn:
+        table = self.table_at(t)
+        return replace(frame.with_layer(as_levels(table(frame.rgb)), {"grade": 1.0}), grade=table)
 
-    def follow(self, shot: Shot) -> Track:
-        """A grade does not move."""
-        return {}
-
-    def draw(self, track: Track, shot: Shot, frames: range, below: Iterable[Drawn]) -> Iterator[Drawn]:
-        for t, frame in zip(frames, below, strict=True):
-            table = self.table_at(t)
-            yield replace(frame.with_layer(as_levels(table(frame.rgb)), {self.kind: 1.0}), grade=table)
-
-    def table_at(self, t: int) -> ColourTable:
+    def table_at(self, t: int) -> LUT:
         before = max((key for key in self.tables if key <= t), default=min(self.tables))
         after = min((key for key in self.tables if key >= t), default=max(self.tables))
         if self.tables[before] is self.tables[after]:

@@ -26,6 +26,7 @@ from pipeline.io import manifest
 from pipeline.io.store import Store
 from pipeline.params.file import Params
 from pipeline.params.section import MOST_THREADS
+from pipeline.vision.tracking.mask_track import TRACKER
 
 
 @dataclass(frozen=True)
@@ -141,9 +142,7 @@ def job_maker(stage: Stage, dataset: str, all_params: Params, store: Store) -> M
     sections = _sections(stage, entry)
     chosen = _chosen_modules(stage, entry, sections)
     follows_things = params.has_things(entry.source) and stage.name in ("clips", "synthesize")
-    modules = fingerprint.reached_modules(
-        stage.module, *chosen, *(["pipeline.editing.things.following.sam_tracker"] if follows_things else [])
-    )
+    modules = fingerprint.reached_modules(stage.module, *chosen, *([TRACKER] if follows_things else []))
     edited, libraries = fingerprint.edited(modules), fingerprint.library_versions(modules)
     installed, of_project = (  # parts of the key
         version_in_key(stage.name, chosen[0].split(".")[-1] if chosen else "", stage.version_for(entry.task, number))

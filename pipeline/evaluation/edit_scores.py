@@ -2,20 +2,21 @@
 
 from collections import defaultdict
 from collections.abc import Iterator
+from itertools import zip_longest
 from pathlib import Path
 from typing import Any
 
 import cv2
 import numpy as np
 
-from pipeline import warping
-from pipeline.clips.edit_parts import StoredPart
 from pipeline.evaluation.frame_metrics import psnr, rounded
 from pipeline.evaluation.metric_names import REAL, UNEDITED
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture, fitting_size, resized
 from pipeline.prefetch import ahead
 from pipeline.progress import track
+from pipeline.synthesis.edit_result import EditResult
+from pipeline.vision import warping
 
 NEAR_KEY = 3
 """Frames up to this distance from a key are not compared with the truth: they would be too easy."""
@@ -23,12 +24,13 @@ NEAR_KEY = 3
 
 def score(clips: list[Path], synthesize: Path, root: Path) -> dict[str, Any]:
     """Returns the content of metrics.json. `clips` are the folders of the parts, and `root` that of the raw files."""
-    parts = list(map(StoredPart, clips))
+    result = EditResult(clips, synthesize, root)
+    parts = result.parts
     keys = parts[0].attributes["keys"]
-    coverage = {t: value for part in parts for t, value in zip(part.frames, _made(part, synthesize).attributes["coverage"], strict=True)}
+    coverage = dict(zip(result.frames, (value for file in result.files for value in file.attributes["coverage"]), strict=True))
     measured = defaultdict[tuple[str, str], list[float]](list)  # by method and name
     before: dict[str, Picture] = {}
-    for t, videos in track(ahead(_frames(parts, synthesize, root)), "scores", len(coverage)):
+    for t, videos in track(ahead(_frames(result)), "scores", len(coverage)):
         if REAL in videos and all(abs(t - key) > NEAR_KEY for key in keys):
             for method, rgb in videos.items():
                 measured[method, "squared_error"].append(cv2.norm(rgb, videos[REAL], cv2.NORM_L2SQR) / rgb.size / 255**2)
@@ -46,28 +48,20 @@ def score(clips: list[Path], synthesize: Path, root: Path) -> dict[str, Any]:
     if not parts[0].attributes["is_pair"]:
         scores["vid2vid"]["coverage"] = float(np.mean([*coverage.values()]))
     test = {"clips": len(clips), "frames": len(coverage), "given_frames": sum(t in coverage for t in keys)}
-    places = defaultdict[str, list[tuple[int, float]]](list)
-    for part in parts:
-        for name, values in _made(part, synthesize).attributes.get("coverage_of", {}).items():
-            places[name] += zip(part.frames, values, strict=True)
-    by_frame = {"coverage": [*coverage.items()], **({"coverage_of": places} if places else {})}
+    of_layers = defaultdict[str, list[tuple[int, float]]](list)
+    for part, file in zip(parts, result.files, strict=True):
+        for name, values in file.attributes.get("coverage_of", {}).items():
+            of_layers[name] += zip(part.frames, values, strict=True)
+    by_frame = {"coverage": [*coverage.items()], **({"coverage_of": of_layers} if of_layers else {})}
     return {**{method: rounded(values) for method, values in scores.items()}, "test": test, **by_frame}
 
 
-def _made(part: StoredPart, synthesize: Path) -> arrays.Clip:
-    return arrays.reading(synthesize / part.folder.name / "frames.zip")
-
-
-def _frames(parts: list[StoredPart], synthesize: Path, root: Path) -> Iterator[tuple[int, dict[str, Picture]]]:
+def _frames(result: EditResult) -> Iterator[tuple[int, dict[str, Picture]]]:
     """Yields the number of each frame, and its picture in the result, the footage and the truth, if there is one."""
-    recording = parts[0].recording(root)
-    for part in parts:
-        made, truth = _made(part, synthesize)["rgb"], part.folder / "frames.zip"
-        for n, filmed in enumerate(recording.read(part.frames)):
-            videos = {"vid2vid": made[n], UNEDITED: filmed}
-            if truth.is_file():
-                videos[REAL] = arrays.reading(truth)["rgb"][n]
-            yield part.frames[n], videos
+    files = [part.folder / "frames.zip" for part in result.parts]
+    truth = (rgb for file in files if file.is_file() for rgb in arrays.reading(file)["rgb"])
+    for t, frame, real in zip_longest(result.frames, result, truth):
+        yield t, {"vid2vid": frame.rgb, UNEDITED: frame.filmed, **({} if real is None else {REAL: real})}
 
 
 def flicker(now: dict[str, Picture], before: dict[str, Picture]) -> dict[tuple[str, str], float]:

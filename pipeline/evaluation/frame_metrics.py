@@ -6,9 +6,9 @@ import cv2
 import numpy as np
 from jaxtyping import Float16, UInt8
 
-from pipeline import warping
 from pipeline.io.arrays import CONFIDENT
 from pipeline.io.images.pixels import fitting_size, resized
+from pipeline.vision import warping
 
 
 def squared_error(real: UInt8[np.ndarray, "h w 3"], fake: UInt8[np.ndarray, "h w 3"]) -> float:

@@ -17,10 +17,10 @@ from pipeline import params
 from pipeline.errors import InputError
 from pipeline.extraction import backends
 from pipeline.extraction.backends.instances import Find, Objects, Thing
-from pipeline.extraction.warp_labels import warp_ids
 from pipeline.io import arrays, palettes
 from pipeline.prefetch import ahead, behind
 from pipeline.progress import track
+from pipeline.vision.warping import warped_ids
 
 MIN_OVERLAP = 0.3
 """Minimum intersection over union of the same object in two frames."""
@@ -114,7 +114,7 @@ class Tracker:
         """Returns (-overlap, id, number) of all pairs that can be the same object, so that the largest overlap is sorted first."""
         if self._previous is None:
             return []
-        warped, size = warp_ids(self._previous, flow_to_previous), np.bincount(objects.instance.ravel())
+        warped, size = warped_ids(self._previous, flow_to_previous), np.bincount(objects.instance.ravel())
         # Id -> y and x of the pixels where the object should be now.
         expected = {id_: np.nonzero(warped == id_) for id_ in np.unique(warped).tolist() if id_}
         expected |= {id_: lost.expected(*warped.shape) for id_, lost in self._lost.items()}

@@ -19,6 +19,7 @@ from pipeline.extraction.backends.optical_flow import KnownMotion, Measure, Moti
 from pipeline.io import arrays
 from pipeline.prefetch import ahead, behind
 from pipeline.progress import track
+from pipeline.vision.warping import pixel_grid, warped
 
 ROUNDING = 1 / 16
 """Flow is rounded to multiples of this many pixels, so that files are smaller."""
@@ -91,20 +92,12 @@ def confidence(
     d: distance in pixels between a point and the point where `forward` and then `backward` lead.
     """
     height, width = forward.shape[:2]
-    # Where each pixel was in the earlier frame.
-    x, y = forward[..., 0] + np.arange(width, dtype=np.float32), forward[..., 1] + np.arange(height, dtype=np.float32)[:, None]
-    difference = (frame - sampled(earlier.astype(np.float32), x, y)) / np.float32(127.5)
+    x, y = cv2.split(forward + pixel_grid(height, width))  # where each pixel was in the earlier frame
+    difference = (frame - warped(earlier.astype(np.float32), forward)) / np.float32(127.5)
     error = np.einsum("hwc,hwc->hw", difference, difference)
-    round_trip = forward + sampled(backward, x, y)
+    round_trip = forward + warped(backward, forward)
     distance = np.hypot(round_trip[..., 0], round_trip[..., 1])
     trust = 1 / (1 + np.maximum(error / np.float32(ERROR), distance))
     inside = (x >= 0) & (x <= width - 1) & (y >= 0) & (y <= height - 1)
     levels: np.ndarray = np.minimum(256 * trust, 255) * inside
     return levels.astype(np.uint8)
-
-
-def sampled(
-    image: Float32[np.ndarray, "h w c"], x: Float32[np.ndarray, "h w"], y: Float32[np.ndarray, "h w"]
-) -> Float32[np.ndarray, "h w c"]:
-    """Returns the colours at (x, y), interpolated bilinearly. Outside the image, its border is repeated, as in models/warp.py."""
-    return cv2.remap(image, x, y, cv2.INTER_LINEAR, borderMode=cv2.BORDER_REPLICATE)

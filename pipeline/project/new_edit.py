@@ -9,12 +9,14 @@ from typing import Any
 from pipeline import params, paths, visualize
 from pipeline.clips import raw_files, trimming
 from pipeline.clips.edit_parts import StoredPart
-from pipeline.clips.sources.edit import images_among, require_same_frames, shots_of
-from pipeline.editing.key_files import find_keys, likeliest_numbers, note_draft, read_key
-from pipeline.editing.parts import worst_covered
-from pipeline.editing.strokes import are_strokes
+from pipeline.clips.edit_shots import stored_survey
+from pipeline.clips.sources.edit import require_same_frames
+from pipeline.editing.keyframes.files import find_keys, likeliest_numbers, note_draft, read_key
+from pipeline.editing.keyframes.strokes import are_strokes
+from pipeline.editing.look.parts import worst_covered
 from pipeline.errors import InputError
 from pipeline.io import arrays, manifest, outputs
+from pipeline.io.images.files import images_among
 from pipeline.io.images.pixels import Picture, fitting_size
 from pipeline.io.recording import USUAL_RATE, FrameFolder, Recording, files_of, frame_at, open_recording
 from pipeline.io.video.writing import losses
@@ -141,8 +143,7 @@ def _choose_keys(folder: Path, recording: Recording) -> str:
     is_clear = trimming.find(track(recording, "finding fades", len(recording))).kept
     if not is_clear.any():
         is_clear = ~is_clear
-    frames = track(recording, "finding cuts", len(recording))
-    shots = [[t for t in shot if is_clear[t]] for shot in shots_of(recording, frames, SCENE_THRESHOLD, ignore_flashes=True)]
+    shots = [[t for t in shot if is_clear[t]] for shot in stored_survey(recording, SCENE_THRESHOLD, ignore_flashes=True).shots]
     shots = [shot for shot in shots if shot]
     chosen = [shot[round(place * (len(shot) - 1))] for shot in shots for place in (PLACES if len(shot) >= SHORT_SHOT else [0.5])]
     names = [_write_frame(folder, recording, t).name for t in chosen]

@@ -7,11 +7,11 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from pipeline.clips.sources import item_name
-from pipeline.clips.sources.edit import images_among
-from pipeline.editing.key_files import likeliest_numbers
+from pipeline.editing.keyframes.files import likeliest_numbers
 from pipeline.editing.things.mask_files import by_frame, read_masks, too_large
 from pipeline.errors import InputError
 from pipeline.io import folders, outputs
+from pipeline.io.images.files import images_among
 from pipeline.io.recording import Recording
 from pipeline.progress import notice
 

@@ -1,35 +1,33 @@
 """The report of an edit: the whole result, a slider between before and after, and the frames that need a key most."""
 
 import shutil
-from contextlib import nullcontext
+from collections.abc import Mapping
+from itertools import cycle
 from pathlib import Path
 from typing import Any
 
+import cv2
 import numpy as np
 from PIL import Image
 
 from pipeline import paths
-from pipeline.clips.edit_parts import StoredPart
-from pipeline.editing.keys import transfer_change
-from pipeline.editing.layers import LOST
-from pipeline.editing.parts import worst_covered
+from pipeline.editing.layers import Drawn
+from pipeline.editing.look.parts import worst_covered
 from pipeline.editing.things import warnings
-from pipeline.editing.things.effects import hidden_by
-from pipeline.editing.things.pixels import as_rgba
 from pipeline.frame_lists import format_frames
-from pipeline.io import arrays, manifest
-from pipeline.io.images.pixels import Picture, fitting_size, hiding, resized
-from pipeline.io.recording import Recording
+from pipeline.io.images.pixels import Picture, fitting_size, resized
 from pipeline.io.video import Video
 from pipeline.io.video.writing import lost_in_picture, writing_video
-from pipeline.prefetch import ahead, behind
-from pipeline.progress import track
-from pipeline.report import thing_media
+from pipeline.prefetch import behind
+from pipeline.synthesis.edit_result import EditResult
+from pipeline.vision.masks import Mask
+from pipeline.vision.shots import LOST
 
 SHOWN_SIDE = 1280
 """The footage before the edit and the single frames are shrunk to this size. The result keeps its own."""
 WORST, WELL_COVERED = 4, 0.99
 """The page shows this many frames that need a key most, unless they are covered this well."""
+OUTLINE_COLOURS = (255, 214, 10), (10, 214, 255), (255, 90, 200), (120, 255, 90)
 
 
 def write_media(clips: list[Path], synthesize: Path, root: Path, scores: dict[str, Any], out: Path, crf: int, name: str) -> dict[str, Any]:
@@ -37,14 +35,14 @@ def write_media(clips: list[Path], synthesize: Path, root: Path, scores: dict[st
 
     `clips` are the folders of the parts, and `name` is that of the data set.
     """
-    parts, made = list(map(StoredPart, clips)), [arrays.reading(synthesize / clip.name / "frames.zip") for clip in clips]
-    attributes, recording, coverage = parts[0].attributes, parts[0].recording(root), dict(scores["coverage"])
-    frames, numbers = range(min(coverage), max(coverage) + 1), recording.numbers
-    of_things = thing_media.summary(parts, made, numbers, name)
+    result = EditResult(clips, synthesize, root)
+    parts, recording, frames = result.parts, result.recording, result.frames
+    attributes, numbers, coverage = parts[0].attributes, recording.numbers, dict(scores["coverage"])
+    of_things = _about_things(result, name)
     marked = {*attributes["keys"], *(t for thing in of_things["things"] for t in thing["marked"])}
     worst = [] if attributes["is_pair"] else worst_covered(coverage, marked, WORST)
     worst = [t for t in worst if coverage[t] < (WELL_COVERED if attributes["keys"] else LOST)]
-    _write_videos(recording, frames, parts, made, out, crf=crf, stills={frames[0], *worst})
+    _write_videos(result, out, crf=crf, stills={frames[0], *worst})
     if isinstance(recording, Video) and recording.display.curve:
         of_things["warnings"].append(next(lost_in_picture(recording, is_prores=False)))
     if of_things["warnings"]:
@@ -66,7 +64,7 @@ def write_media(clips: list[Path], synthesize: Path, root: Path, scores: dict[st
     unedited = [part.frames for part in parts if part.attributes["stays"]]
     return {
         **of_things,
-        "has_alpha": "alpha" in made[0],
+        "has_alpha": result.has_alpha,
         "size": recording.size,
         "first": frames[0],
         "ends": [numbers[frames[0]], numbers[frames[-1]]],
@@ -82,42 +80,46 @@ def write_media(clips: list[Path], synthesize: Path, root: Path, scores: dict[st
     }
 
 
-def _write_videos(
-    recording: Recording, frames: range, parts: list[StoredPart], made: list[arrays.Clip], out: Path, *, crf: int, stills: set[int]
-) -> None:
-    """Writes the result, the masks, a smaller copy of the footage with outlines, and pictures of both for the frames in `stills`."""
-    too_dark = recording.read(frames) if isinstance(recording, Video) and not recording.accurate else None  # as the stages have read it
-    recording = recording.with_other_reader() if isinstance(recording, Video) and too_dark else recording
-    is_whole_video = isinstance(recording, Video) and len(frames) == len(recording)  # of a pair, only the end is edited
-    timing: dict[str, Any] = {"like": recording} if is_whole_video else {"frames_per_second": parts[0].attributes["frames_per_second"]}
-    has_look = bool(manifest.clips(parts[0].folder.parent, "train"))
-    options = {**timing, "crf": crf, "generated": has_look, "edited": True}
-    media, size, things = out / "media", fitting_size(recording.size, SHOWN_SIDE), parts[0].things()
+def _write_videos(result: EditResult, out: Path, *, crf: int, stills: set[int]) -> None:
+    """Writes the result, a smaller copy of the footage with outlines, and pictures of both for the frames in `stills`."""
+    media, size = out / "media", fitting_size(result.recording.size, SHOWN_SIDE)
     media.mkdir(exist_ok=True)
+
+    def write_before(t: int, frame: Drawn) -> None:
+        before = _outlined(resized(frame.filmed, size), frame.mattes)
+        append(before)
+        if t in stills:
+            Image.fromarray(before).save(media / f"{t}.before.jpg", quality=90)
+            Image.fromarray(resized(frame.rgb, size)).save(media / f"{t}.after.jpg", quality=90)
+
     with (
-        writing_video(out / "result.mp4", **options) as append_result,
-        writing_video(out / "result.mov", **options | {"like": recording}) if "alpha" in made[0] else nullcontext() as append_cut_out,
-        writing_video(media / "before.mp4", **timing, crf=crf + 4, generated=False, fast=True) as append_before,
-        behind(append_before) as append_before_later,
+        writing_video(media / "before.mp4", **result.timing(), crf=crf + 4, generated=False, fast=True) as append,
+        behind(write_before) as on_frame,
     ):
-        results = ((file["rgb"][t], file["alpha"][t] if append_cut_out else None) for file in made for t in range(len(file["rgb"])))
-        streams = ahead(results), ahead(recording.read(frames)), thing_media.mattes(parts, made)
-        for t, (rgb, alpha), filmed, mattes in zip(track(frames, "result.mp4", len(frames)), *streams, strict=True):
-            hidden = hidden_by(things, mattes, t)
-            if too_dark:
-                brighter = transfer_change(filmed, next(too_dark), rgb)
-                rgb = brighter if hidden is None else np.where(hidden[..., None], rgb, brighter)
-            if append_cut_out and alpha is not None:
-                rgba = as_rgba(rgb, alpha)
-                append_cut_out(hiding(rgba, hidden))
-                rgb = thing_media.on_chessboard(rgba)
-            before = thing_media.outlined(resized(filmed, size), mattes)
-            append_result(hiding(rgb, hidden))
-            append_before_later(before)
-            thing_media.save_masks(out / "masks", recording.numbers[t], mattes)
-            if t in stills:
-                _save(media / f"{t}.before.jpg", before)
-                _save(media / f"{t}.after.jpg", resized(rgb, size))
+        result.write(out, crf, on_frame)
+
+
+def _outlined(rgb: Picture, found: Mapping[str, Mask]) -> Picture:
+    """The picture may be smaller than the mattes."""
+    rgb = rgb.copy() if found else rgb
+    for matte, colour in zip(found.values(), cycle(OUTLINE_COLOURS), strict=False):
+        inside = (resized(matte, rgb.shape[1::-1]) > 127).astype(np.uint8)
+        cv2.drawContours(rgb, cv2.findContours(inside, cv2.RETR_LIST, cv2.CHAIN_APPROX_SIMPLE)[0], -1, colour, 2, cv2.LINE_AA)
+    return rgb
+
+
+def _about_things(result: EditResult, dataset: str) -> dict[str, Any]:
+    things, numbers = [], result.recording.numbers
+    for n, of_parts in enumerate(zip(*(part.attributes.get("things", []) for part in result.parts), strict=True)):
+        colour = "#{:02x}{:02x}{:02x}".format(*OUTLINE_COLOURS[n % len(OUTLINE_COLOURS)])
+        marked = [t for one in of_parts for t in one["masks"]]
+        things.append({"name": of_parts[0]["name"], **of_parts[0]["settings"], "colour": colour, "marked": marked})
+    lines = [line for file in result.files for line in file.attributes.get("warnings", [])]
+    if any(thing["do"] == "blur" for thing in things):
+        lines.append(warnings.ORIGINALS.format(dataset=dataset))
+    shares = np.array([share for file in result.files for share in file.attributes.get("invented", [])])
+    invented = {"mean": shares.mean(), "most": shares.max(), "number": numbers[int(shares.argmax())]} if shares.any() else None
+    return {"things": things, "warnings": lines, "invented": invented}
 
 
 def _copy_grades(synthesize: Path, out: Path) -> list[str]:
@@ -127,7 +129,3 @@ def _copy_grades(synthesize: Path, out: Path) -> list[str]:
     for file, name in zip(files, names, strict=True):
         shutil.copyfile(file, out / name)
     return names
-
-
-def _save(path: Path, rgb: Picture) -> None:
-    Image.fromarray(rgb).save(path, quality=90)

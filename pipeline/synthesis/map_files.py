@@ -20,7 +20,7 @@ import numpy as np
 from pipeline import params
 from pipeline.clips import clip_files
 from pipeline.clips.fit import fit, scaled
-from pipeline.clips.sources import Box, Footage, Item, SourceFrame, image_files, pairing
+from pipeline.clips.sources import Footage, Item, SourceFrame, image_files, pairing
 from pipeline.conditions.edges import Edges
 from pipeline.conditions.instances import Instances
 from pipeline.conditions.maps import MapKind, Maps
@@ -38,6 +38,7 @@ from pipeline.io.palettes import VOID, Palette
 from pipeline.progress import notice
 from pipeline.synthesis import saved_maps
 from pipeline.training.augmentation import borders
+from pipeline.vision.boxes import Box
 
 IMAGE_FOLDERS = ("images", "labels", "instances", "edges", "densepose")
 ENDINGS = {**dict.fromkeys(IMAGE_FOLDERS, IMAGES), "landmarks": (".txt",), "openpose": (".json",)}

@@ -6,13 +6,13 @@ import numpy as np
 
 from pipeline.clips import face_tracking, scene_cuts, tracking
 from pipeline.clips.face_tracking import Track
-from pipeline.clips.sources import Box
 from pipeline.clips.sources.faceforensics import crop_boxes
 from pipeline.conditions.preprocessing import FaceCrop
 from pipeline.errors import InputError
 from pipeline.io.images.pixels import Picture
 from pipeline.io.video.writing import checked_frames
 from pipeline.progress import notice, track
+from pipeline.vision.boxes import Box
 
 TOGETHER = 0.3
 """Another face counts if it is seen in this share of the frames of the largest one."""

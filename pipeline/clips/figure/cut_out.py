@@ -13,18 +13,19 @@ from jaxtyping import Float32
 from pipeline.clips.body_tracking import People
 from pipeline.clips.figure import boxes, screen
 from pipeline.clips.figure.background import background
-from pipeline.clips.figure.steady import Homography, Steady, moved, shown, steadied
 from pipeline.clips.sources import Bars
 from pipeline.errors import InputError
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.io.keypoints import BODY, POINTS
 from pipeline.prefetch import ahead
 from pipeline.progress import track
+from pipeline.vision.camera import Stabilizer, shown, stabilized
+from pipeline.vision.warping import Homography, transformed
 from pipeline.weights.mediapipe import Square, network
 
 EVERY = 2
 """The sway is measured in every second frame."""
-STEADIED = 0.9
+STABILIZED = 0.9
 """The share of frames in which the sway must be found. It is below 1 because a video may begin with black frames."""
 BACKGROUND_FRAMES = 40
 LARGEST = 720
@@ -39,7 +40,7 @@ class Seen:
 
     homography: Homography
     keypoints: Float32[np.ndarray, "137 3"]
-    """In the steadied frame; 0 = not found."""
+    """In the stabilized frame; 0 = not found."""
 
 
 class CutOut:
@@ -49,16 +50,20 @@ class CutOut:
         self.bars = bars
 
     @cached_property
-    def _steady(self) -> Steady:
-        return Steady(next(islice(self.read(), self.train_frames // 2, None)))
+    def _stabilizer(self) -> Stabilizer:
+        return Stabilizer(next(islice(self.read(), self.train_frames // 2, None)))
 
     def only_sways(self) -> bool:
         """Looks at a few frames."""
         some = islice(self.read(), 0, None, max(1, self.num_frames // 20))
-        return np.mean([self._sway(rgb, _main_person(People().find(rgb), None)) is not None for rgb in some]).item() >= STEADIED
+        return np.mean([self._sway(rgb, _main_person(People().find(rgb), None)) is not None for rgb in some]).item() >= STABILIZED
 
     def _sway(self, rgb: Picture, keypoints: np.ndarray) -> Homography | None:
-        return self._steady.find(rgb, boxes.following(keypoints[None])[0] if keypoints.any() else None)
+        if not keypoints.any():
+            return self._stabilizer.find(rgb)
+        box = boxes.following(keypoints[None])[0]
+        centre, reach = box[:2], box[2] * np.array([boxes.ASPECT, 1]) / 2
+        return self._stabilizer.find(rgb, ignored=np.array([centre - reach, centre + reach]))
 
     @cached_property
     def seen(self) -> list[Seen]:
@@ -67,7 +72,7 @@ class CutOut:
             people.append(_main_person(poses.find(rgb), next((one for one in reversed(people[-30:]) if one.any()), None)))
             if t % EVERY == 0 and (homography := self._sway(rgb, people[t])) is not None:
                 found[t] = homography
-        if len(found) < (STEADIED - 0.1) * self.num_frames / EVERY:
+        if len(found) < (STABILIZED - 0.1) * self.num_frames / EVERY:
             raise InputError(f"{self.name}: the camera moves too much: set source.cut_out to false, and pose.backend to mediapipe")
         if not any(one.any() for one in people[: self.train_frames]):
             raise InputError(f"{self.name}: no person was found: use footage that shows one from head to feet")
@@ -76,7 +81,7 @@ class CutOut:
         entries = np.reshape([one / one[2, 2] for one in found.values()], (-1, 9)).T
         homographies = np.stack([np.interp(range(len(people)), list(found), entry) for entry in entries], axis=1).reshape(-1, 3, 3)
         for keypoints, homography in zip(people, homographies, strict=True):
-            keypoints[:, :2] = np.where(keypoints[:, 2:] > 0, moved(keypoints[:, :2], homography), 0)
+            keypoints[:, :2] = np.where(keypoints[:, 2:] > 0, transformed(keypoints[:, :2], homography), 0)
         return list(map(Seen, homographies, people))
 
     @cached_property
@@ -88,12 +93,12 @@ class CutOut:
         def frames() -> Iterator[tuple[Picture, np.ndarray]]:
             for t, rgb in enumerate(track(islice(self.read(), self.train_frames), "finding the background", self.train_frames)):
                 if t in chosen:
-                    homography, size = self.seen[t].homography, self._steady.size
+                    homography, size = self.seen[t].homography, self._stabilizer.size
                     square, probability, matrix = _square(rgb, homography, around[t], 256)
                     colours.append(square[probability > 0.9][::20])
                     free = cv2.warpAffine(probability, matrix, size, flags=cv2.INTER_LINEAR | cv2.WARP_INVERSE_MAP) < 0.1
                     distance = cv2.distanceTransform(free.astype(np.uint8), cv2.DIST_L2, 3).clip(0, 1e4) / np.float32(around[t, 2])
-                    yield steadied(rgb, homography, rgb), distance * shown(homography, size)
+                    yield stabilized(rgb, homography, rgb), distance * shown(homography, size)
 
         return screen.Scene(background(frames()), screen.screen_for(np.concatenate(colours)), around, self.bars)
 
@@ -111,11 +116,11 @@ class CutOut:
 
     def write(self, clip: Path, frames: range, is_test: bool) -> None:
         """Writes the file of the clip's `Scene`. A test clip also gets its whole frames."""
-        self.scene.write(clip, frames, self._steadied(frames) if is_test else ())
+        self.scene.write(clip, frames, self._stabilized(frames) if is_test else ())
 
-    def _steadied(self, frames: range) -> Iterator[Picture]:
+    def _stabilized(self, frames: range) -> Iterator[Picture]:
         for t, rgb in zip(frames, islice(self.read(), frames.start, None), strict=False):
-            yield steadied(rgb, self.seen[t].homography, self.scene.background)
+            yield stabilized(rgb, self.seen[t].homography, self.scene.background)
 
 
 def _main_person(found: list[tuple[np.ndarray, float]], before: np.ndarray | None) -> np.ndarray:
@@ -131,7 +136,7 @@ def _main_person(found: list[tuple[np.ndarray, float]], before: np.ndarray | Non
 
 
 def _square(rgb: Picture, homography: Homography, box: boxes.PersonBox, height: int) -> tuple[Picture, np.ndarray, np.ndarray]:
-    """Returns a steadied square around the box, the probability of the person in each pixel, and the affine map to the square.
+    """Returns a stabilized square around the box, the probability of the person in each pixel, and the affine map to the square.
 
     `height` is the height of the box in the square. The probability comes from MediaPipe's network for the points of a body.
     """

@@ -116,5 +116,5 @@ def scene_statistics(clips: list[Path]) -> dict[str, np.ndarray]:
 
 
 def real_frames(clip: Path) -> arrays.ArrayView:
-    """Returns the frames of a test clip. Those of a cut-out person are whole and steadied, but have no bars."""
+    """Returns the frames of a test clip. Those of a cut-out person are whole and stabilized, but have no bars."""
     return arrays.reading(clip / (FILE if (clip / FILE).is_file() else "frames.zip"))["rgb"]

@@ -25,6 +25,7 @@ from pipeline.errors import InputError
 from pipeline.io import folders
 from pipeline.io.palettes import Palette
 from pipeline.io.video.files import VIDEOS as VIDEOS
+from pipeline.vision.boxes import Box
 
 LONGEST_NAME = 232
 """In bytes. File systems allow 255, and names in a report are longer, such as NAME_000000.real.mp4."""
@@ -73,16 +74,6 @@ class SourceFrame:
     """x, y and score, in the order of pipeline/io/keypoints.py; score 0 = not found."""
     iuv: UInt8[np.ndarray, "h w 3"] | None = None
     """DensePose: part 0..24 (0 = background), U, V."""
-
-
-@dataclass(frozen=True)
-class Box:
-    """Part of a source frame, in pixels."""
-
-    left: int
-    top: int
-    width: int
-    height: int
 
 
 @dataclass(frozen=True)

@@ -6,36 +6,35 @@ of the clips. need.zip says where to train most. Paint and grades need no traini
 Test clips are shots, or the parts between the keys of a look (edit_parts.py). They have no frames of their own, unless there is a truth.
 """
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from dataclasses import KW_ONLY, dataclass, field, replace
-from pathlib import Path, PurePosixPath
+from pathlib import Path
 from typing import Any
 
 import numpy as np
 
 from pipeline import params
-from pipeline.clips import edit_parts, scene_cuts
+from pipeline.clips import edit_parts
+from pipeline.clips.edit_shots import stored_survey
 from pipeline.clips.sources import Item, item_name, rate
 from pipeline.editing.edit import Edit
-from pipeline.editing.key_files import DRAFTS, find_keys, read_key
-from pipeline.editing.keys import Key, Limit, Saved, equal_share
-from pipeline.editing.layers import Shot
-from pipeline.editing.parts import parts_of
-from pipeline.editing.strokes import are_strokes, find_strokes, read_strokes
-from pipeline.editing.things.footage import MarkedFootage, keeping_thumbnails
+from pipeline.editing.keyframes.files import DRAFTS, find_keys, read_key
+from pipeline.editing.keyframes.keyframe import Key, Limit, SavedAs, equal_share
+from pipeline.editing.keyframes.strokes import are_strokes, find_strokes, read_strokes
+from pipeline.editing.look.parts import parts_of
+from pipeline.editing.look.training_need import NEIGHBOURS, training_need
+from pipeline.editing.things.footage import MarkedFootage
 from pipeline.editing.things.mask_files import between, read_things
-from pipeline.editing.things.thing import Followed, Thing
-from pipeline.editing.tracks import FrameHashes, pixel_hash
-from pipeline.editing.training_need import NEIGHBOURS, training_need
+from pipeline.editing.things.thing import FollowedThing, Thing
 from pipeline.errors import InputError
 from pipeline.fingerprint import key_of
 from pipeline.io import arrays, folders
-from pipeline.io.images.files import DPX, IMAGES
+from pipeline.io.images.files import images_among
 from pipeline.io.images.pixels import Picture, resized
-from pipeline.io.recording import FrameFolder, Recording, files_of, frame_at, open_recording
+from pipeline.io.recording import Recording, files_of, frame_at, open_recording
 from pipeline.io.video import Video
-from pipeline.prefetch import ahead
 from pipeline.progress import notice, track
+from pipeline.vision.shots import Shot, pixel_hash
 
 
 def items(source: params.Edit, files: list[str]) -> list[Item]:
@@ -68,11 +67,7 @@ def write_clips(item: Item, root: Path, out: Path, p: params.Clips, made_by: dic
     numbers = [recording.numbers[t] for t in key_frames]
     if unknown := sorted(settings.get("carry_at", {}).keys() - {*numbers}):
         raise InputError(f"source.carry_at names frame {unknown[0]}, which has no key: the keys are at {', '.join(map(str, numbers))}")
-    hashes, thumbnails = FrameHashes(), list[Picture]()
-    frames = track(
-        ahead(hashes.hashing(keeping_thumbnails(recording, thumbnails) if things else recording)), "finding cuts", len(recording)
-    )
-    shots = shots_of(recording, frames, settings["scene_threshold"], ignore_flashes=settings.get("ignore_flashes", False))
+    survey = stored_survey(recording, settings["scene_threshold"], settings.get("ignore_flashes", False))
 
     shared = {
         "files": item.files,
@@ -83,8 +78,8 @@ def write_clips(item: Item, root: Path, out: Path, p: params.Clips, made_by: dic
     }
     shared |= {"accurate_colours": True} if accurate else {}
     clips = _Clips(item, out, p, made_by, recording=recording, truth=truth, shared=shared)
-    clips.marked = MarkedFootage(things, np.stack(thumbnails), shots) if things else None
-    for shot in shots:
+    clips.marked = MarkedFootage(things, survey.thumbnails, survey.shots) if things else None
+    for shot in survey.shots:
         own = [t for t in key_frames if t in shot]
         if is_pair:  # only the end is edited: by the network alone, as it will edit other footage
             clips.write_keys(own, read_key_at, shot)
@@ -92,7 +87,7 @@ def write_clips(item: Item, root: Path, out: Path, p: params.Clips, made_by: dic
                 clips.write_part(held_out, {})
         elif things or (own and _has_layers(settings)):
             keys = {t: with_settings(read_key_at(t), t, settings, recording) for t in own}
-            clips.write_layers(keys, edit_parts.shot_of(recording, shot, hashes.of(shot), made_by.get("device", "cpu")))
+            clips.write_layers(keys, edit_parts.shot_of(recording, shot, survey.content(shot), made_by.get("device", "cpu")))
         else:
             clips.write_look(own, read_key_at, shot)
     return sorted(clips.rows, key=lambda row: row["split"] == "test")
@@ -132,7 +127,7 @@ class _Clips:
 
     def write_layers(self, keys: dict[int, Key], shot: Shot) -> None:
         """Takes the keys of a shot apart. Only the rest is trained on."""
-        edit = Edit.of(keys, shot, things=[Followed(thing, shot) for thing in self.marked.things] if self.marked else ())
+        edit = Edit.of(keys, shot, things=[FollowedThing(thing, shot) for thing in self.marked.things] if self.marked else ())
         edit.things.require_colours()
         found = [f"the key at frame {shot.numbers[t]} has {edit.described(t)}" for t in keys]
         for line in found:
@@ -188,20 +183,6 @@ def _neighbours(recording: Recording, shot: range, t: int) -> list[Picture]:
     return [rgb for other, rgb in zip(around, recording.read(around), strict=True) if other - t in NEIGHBOURS]
 
 
-def images_among(names: list[str]) -> list[str]:
-    return [name for name in names if PurePosixPath(name).suffix.lower() in (*IMAGES, DPX)]
-
-
-def shots_of(recording: Recording, frames: Iterable[Picture], threshold: float | None, *, ignore_flashes: bool) -> list[range]:
-    """Returns the frames between cuts. Each subfolder of a folder of frames begins a shot. Reads all `frames` of the recording."""
-    cuts = set[int]()
-    if isinstance(recording, FrameFolder):
-        parents = [PurePosixPath(file).parent for file in recording.files]
-        cuts |= {t for t in range(1, len(parents)) if parents[t] != parents[t - 1]}
-    cuts |= {*scene_cuts.shots(frames, threshold or np.inf, ignore_flashes=ignore_flashes)}
-    return scene_cuts.between(sorted(cuts), len(recording))
-
-
 def require_same_frames(truth: Recording, recording: Recording) -> Recording:
     (width, height), name = recording.size, truth.path
     if len(truth) != len(recording) or abs(truth.size[0] * height / (truth.size[1] * width) - 1) > 0.01:
@@ -249,4 +230,4 @@ def _things(item: Item, recording: Recording) -> tuple[list[Thing], list[str]]:
 def _key_of_pair(recording: Recording, truth: Recording, t: int) -> Key:
     source, saved = frame_at(recording, t), resized(frame_at(truth, t), recording.size)
     is_compressed = isinstance(truth, Video) and equal_share(source, saved) <= 0.5
-    return Key.of(source, saved, Saved.COMPRESSED if is_compressed else Saved.LOSSLESS)
+    return Key.of(source, saved, SavedAs.COMPRESSED if is_compressed else SavedAs.LOSSLESS)

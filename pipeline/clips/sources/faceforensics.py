@@ -17,10 +17,11 @@ import numpy as np
 
 from pipeline import params, paths
 from pipeline.clips import face_tracking, scene_cuts, splits
-from pipeline.clips.sources import Box, Footage, Item, item_name, videos
+from pipeline.clips.sources import Footage, Item, item_name, videos
 from pipeline.errors import InputError
 from pipeline.io import folders
 from pipeline.progress import notice
+from pipeline.vision.boxes import Box
 
 MANIPULATED = {"manipulated_sequences", "altered", "mask", "masks"}
 """Names of folders with manipulated videos."""
@@ -67,7 +68,7 @@ def _longest_shot(footage: Footage, faces: face_tracking.Faces, item: Item, heig
         first, last = (footage.numbers[t] if footage.numbers else t for t in (shot.start, shot[-1]))
         notice(f"{item.files[0]} has {len(shots)} shots; a portrait uses the longest with a face, frames {first} to {last}")
     box = crop_boxes(tracks[shot], shot, None, item.parameters["face_enlarge"], height, width)[0]
-    box = replace(box, width=box.width // 2 * 2, height=box.height // 2 * 2)  # video needs even sizes
+    box = box._replace(width=box.width // 2 * 2, height=box.height // 2 * 2)  # video needs even sizes
     frames, numbers = islice(footage.frames, shot.start, shot.stop), footage.numbers[shot.start : shot.stop]
     only_shot = Footage(frames, len(shot), footage.frames_per_second, numbers=numbers, bars=footage.bars)
     return replace(only_shot, crop=lambda clip: [box] * len(clip), box=box)

@@ -1,29 +1,21 @@
 """The footage that things were marked in. A model recognizes each of its frames, because a skipped thing could be a face."""
 
 import json
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 import numpy as np
 from jaxtyping import UInt8
 
-from pipeline.editing.keys import READER_ERROR
+from pipeline.editing.keyframes.keyframe import READER_ERROR
 from pipeline.editing.things.thing import Thing, from_json, masks_of, to_json
 from pipeline.errors import InputError
-from pipeline.io.images.pixels import Picture, resized
 
 THUMBNAIL = 32, 32
 MEAN_DIFFERENCE, LARGEST_DIFFERENCE = 2.5, 12.0
 """In levels of 255. Thumbnails of one frame differ by less in brightness, also after it has been compressed or scaled."""
 
 Thumbnails = UInt8[np.ndarray, "_ 32 32 3"]
-
-
-def keeping_thumbnails(frames: Iterable[Picture], thumbnails: list[Picture]) -> Iterator[Picture]:
-    """Yields the frames, and appends a thumbnail of each to the list."""
-    for rgb in frames:
-        thumbnails.append(resized(rgb, THUMBNAIL))
-        yield rgb
 
 
 @dataclass(frozen=True)

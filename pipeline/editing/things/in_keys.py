@@ -5,23 +5,20 @@ A key may also be a corrected draft, which shows the things as they are in the r
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cached_property, partial
 
 import cv2
 import numpy as np
-from jaxtyping import Bool
 
-from pipeline.editing.grade import LUMA, ColourTable
-from pipeline.editing.keys import GLOBAL_EDIT_SHARE, NOISE, Key, with_margin
-from pipeline.editing.layers import Layer
-from pipeline.editing.splitting import fit_table
-from pipeline.editing.things.effects import Blur, Colour, CutOut, Mattes, Remove
-from pipeline.editing.things.following.outlines import Mask
+from pipeline.editing.grade import LUMA, LUT
+from pipeline.editing.keyframes.keyframe import GLOBAL_EDIT_SHARE, NOISE, Key, with_margin
+from pipeline.editing.keyframes.splitting import fit_table
 from pipeline.editing.things.pixels import blurred_inside, blurred_outside, tint, with_table
-from pipeline.editing.things.thing import Followed, grown
+from pipeline.editing.things.thing import FollowedThing, union
 from pipeline.errors import InputError
 from pipeline.io.images.pixels import Picture, as_levels
-
-Where = Bool[np.ndarray, "_ _"]
+from pipeline.vision.masks import Area, Mask, within_distance
+from pipeline.vision.removal.background import Hole
 
 REACH = 0.02
 """As a share of the longer side. Changes this near to a thing belong to it, because nobody paints exactly within an outline."""
@@ -39,38 +36,41 @@ STILL_THERE = 0.5
 class Things:
     """The things of a shot, with what its keys say about them."""
 
-    followed: Sequence[Followed] = ()
+    followed: Sequence[FollowedThing] = ()
     plates: dict[int, tuple[Picture, Mask]] = field(default_factory=dict)
     found: dict[int, list[str]] = field(default_factory=dict)
     """For each key, the phrases that tell the user what was found in it."""
-    _coloured: dict[str, list[tuple[Key, Where]]] = field(default_factory=dict)
+    _coloured: dict[str, list[tuple[Key, Area]]] = field(default_factory=dict)
 
-    def layers(self) -> list[Layer]:
-        def doing(action: str) -> list[Followed]:
-            return [thing for thing in self.followed if thing.settings.do == action]
+    def doing(self, action: str) -> list[FollowedThing]:
+        return [thing for thing in self.followed if thing.settings.do == action]
 
-        removed = [thing for thing in doing("remove") if thing.thing.masks]
-        staying = [thing for thing in self.followed if thing.settings.do != "remove" and thing.thing.masks]
-        tables = {thing.name: table for thing in doing("colour") if (table := self.table(thing))}
-        coloured = [thing for thing in self.followed if thing.name in tables]
-        layers = (
-            Mattes(self.followed),
-            Remove(removed, staying, self.plates),
-            Colour(coloured, tables),
-            Blur(doing("blur")),
-            CutOut(doing("cut_out")),
-        )
-        return [layer for layer in layers if layer.things]
+    @property
+    def removed(self) -> list[FollowedThing]:
+        return [thing for thing in self.doing("remove") if thing.masks]
 
-    def table(self, thing: Followed) -> ColourTable | None:
+    @property
+    def staying(self) -> list[FollowedThing]:
+        return [thing for thing in self.followed if thing.settings.do != "remove" and thing.masks]
+
+    def hole(self) -> Hole:
+        """Frames outside the range of a removed thing have a hole, too, because it hides the background there."""
+        return Hole(partial(union, self.removed), partial(union, self.staying) if self.staying else None, self.plates)
+
+    @cached_property
+    def tables(self) -> dict[FollowedThing, LUT]:
+        """Of the things that get other colours."""
+        return {thing: table for thing in self.doing("colour") if (table := self._table(thing))}
+
+    def _table(self, thing: FollowedThing) -> LUT | None:
         """Returns None if the colours should come from a key, but no key of this shot gives any."""
         if thing.settings.colour:
             return tint(thing.settings.colour, _usual_brightness(thing))
         return fit_table(self._coloured[thing.name]) if thing.name in self._coloured else None
 
     def require_colours(self) -> None:
-        for thing in self.followed:
-            if thing.settings.do == "colour" and thing.thing.masks and not thing.settings.colour and thing.name not in self._coloured:
+        for thing in self.doing("colour"):
+            if thing.masks and not thing.settings.colour and thing.name not in self._coloured:
                 first, last = (thing.shot.numbers[thing.shot.frames[end]] for end in (0, -1))
                 problem = f"no key of frames {first} to {last} changes the colours of {thing.name}"
                 raise InputError(f'{problem}: colour it in one, or name a colour in source.things, as in {thing.name}: "#2060ff"')
@@ -81,11 +81,11 @@ class Things:
         return {t: key for t, key in rest.items() if key is keys[t] or key.changed.any()}
 
     def _without_things(self, t: int, key: Key) -> Key:
-        things = [thing for thing in self.followed if thing.is_active(t) and thing.settings.do in ("remove", "colour", "blur")]
+        things = [thing for thing in self.followed if t in thing.frames and thing.settings.do in ("remove", "colour", "blur")]
         areas = {thing: area for thing in things if (area := ~thing.mask(t) if thing.settings.invert else thing.mask(t)).any()}
         if not areas:
             return key
-        near = {thing: grown(area, REACH * max(area.shape)) > 0 for thing, area in areas.items()}
+        near = {thing: within_distance(area, REACH * max(area.shape)) > 0 for thing, area in areas.items()}
         grade = _grade_outside(key, np.any([*near.values()], axis=0))
         graded_key = replace(key, source=as_levels(grade(key.source))) if grade else key
         explained = np.zeros(key.changed.shape, bool)
@@ -103,10 +103,10 @@ class Things:
         edited = np.where(explained[..., None], graded_key.source, key.edited)
         return replace(key, edited=edited, changed=key.changed if grade else with_margin((edited != key.source).any(axis=-1)))
 
-    def _record_plate(self, t: int, key: Key, *, thing: Followed, near: Where, grade: ColourTable | None) -> bool:
+    def _record_plate(self, t: int, key: Key, *, thing: FollowedThing, near: Area, grade: LUT | None) -> bool:
         """Returns whether somebody has painted the thing out."""
         gap = REACH * max(near.shape) / 2
-        painted = ~grown(~grown(255 * (_changed(key) & near).astype(np.uint8), gap), gap - 1)  # closes the gaps in it
+        painted = ~within_distance(~within_distance(255 * (_changed(key) & near).astype(np.uint8), gap), gap - 1)  # closes the gaps in it
         on_thing = (painted > 0) & (thing.mask(t) > 0)
         if not on_thing.any() or _same_detail(key, on_thing) > STILL_THERE:
             return False
@@ -118,7 +118,7 @@ class Things:
         self.found.setdefault(t, []).append(f"what is behind {thing.name}")
         return True
 
-    def _record_colours(self, t: int, key: Key, *, thing: Followed, area: Mask) -> bool:
+    def _record_colours(self, t: int, key: Key, *, thing: FollowedThing, area: Mask) -> bool:
         """Returns whether somebody has coloured the thing."""
         inside = _core(area, EDGE)
         if _changed(key)[inside].mean() < COLOURED_SHARE:
@@ -127,9 +127,9 @@ class Things:
         self.found.setdefault(t, []).append(f"the colours of {'everything but ' * thing.settings.invert}{thing.name}")
         return True
 
-    def _drafted(self, t: int, key: Key, *, thing: Followed, area: Mask) -> Where:
+    def _drafted(self, t: int, key: Key, *, thing: FollowedThing, area: Mask) -> Area:
         """Returns the pixels that show the blur or the colour of the settings."""
-        if thing.settings.do == "colour" and (table := self.table(thing)):
+        if thing.settings.do == "colour" and (table := self._table(thing)):
             expected = with_table(key.source, table, area)
         else:
             expected = blurred_outside(key.source, ~area) if thing.settings.invert else blurred_inside(key.source, area, thing.largest_area)
@@ -137,37 +137,37 @@ class Things:
         if np.median(to_expected[area > 0]) >= np.median(to_source[area > 0]):
             return np.zeros(area.shape, bool)
         reach = REACH * max(area.shape)
-        is_near = grown(area | cv2.absdiff(expected, key.source).max(axis=-1), reach) > 0
+        is_near = within_distance(area | cv2.absdiff(expected, key.source).max(axis=-1), reach) > 0
         return is_near & ~(_core(area, reach / 2) & (to_expected > PAINTED))
 
 
-def _grade_outside(key: Key, near_things: Where) -> ColourTable | None:
+def _grade_outside(key: Key, near_things: Area) -> LUT | None:
     """Returns the table that comes nearest to a key that changes the whole picture."""
     if near_things.all() or (key.changed[~near_things] > 0).mean() <= GLOBAL_EDIT_SHARE:
         return None
     return fit_table([(key, ~near_things)])
 
 
-def _changed(key: Key) -> Where:
+def _changed(key: Key) -> Area:
     return cv2.absdiff(key.edited, key.source).max(axis=-1) > NOISE
 
 
-def _core(area: Mask, pixels: float) -> Where:
+def _core(area: Mask, pixels: float) -> Area:
     """Returns the area without its edge, or all of it if it is too thin."""
-    core = grown(~area, pixels) == 0
+    core = within_distance(~area, pixels) == 0
     return core if core.any() else area > 0
 
 
-def _same_detail(key: Key, where: Where) -> float:
+def _same_detail(key: Key, where: Area) -> float:
     """Returns the correlation of the fine detail before and after the edit."""
     greys = (cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY).astype(np.float32) for rgb in (key.source, key.edited))
     before, after = ((grey - cv2.GaussianBlur(grey, (0, 0), 3))[where] for grey in greys)
     return float(before @ after / (np.linalg.norm(before) * np.linalg.norm(after) + 1))
 
 
-def _usual_brightness(thing: Followed) -> float:
+def _usual_brightness(thing: FollowedThing) -> float:
     """Returns the median brightness of the coloured area in the first marked frame. One value for all frames avoids flicker."""
-    t = next((t for t, mask in thing.thing.masks.items() if mask.any()), None)
+    t = next((t for t, mask in thing.masks.items() if mask.any()), None)
     if t is None:
         return 128.0
     where = (thing.mask(t) > 0) != thing.settings.invert

@@ -11,14 +11,14 @@ from PIL import Image
 
 from pipeline import params
 from pipeline.editing.grade import LUMA
-from pipeline.editing.key_files import MOST_STRETCHED, likeliest_numbers
+from pipeline.editing.keyframes.files import MOST_STRETCHED, likeliest_numbers
 from pipeline.editing.layers import ALWAYS
-from pipeline.editing.things.following.outlines import Mask
 from pipeline.editing.things.thing import Thing
 from pipeline.errors import InputError
 from pipeline.io import images
 from pipeline.io.images.pixels import Picture, as_levels, resized
 from pipeline.io.recording import Recording
+from pipeline.vision.masks import Mask
 
 NOISE = 24
 """In levels of 255. Compression changes black and white by less."""

@@ -4,9 +4,10 @@ import cv2
 import numpy as np
 from jaxtyping import Float32
 
-from pipeline.editing.grade import LUMA, NODES, ColourTable
-from pipeline.editing.things.following.outlines import Mask
+from pipeline.editing.grade import LUMA, LUT, NODES
 from pipeline.io.images.pixels import Picture, as_levels, resized
+from pipeline.vision.boxes import Box
+from pipeline.vision.masks import Mask, composited
 
 BLUR, BLUR_MARGIN = 1 / 6, 1 / 16
 """As shares of a thing's size, the root of its area: the Gaussian that hides it, and how far that reaches beyond its outline."""
@@ -22,22 +23,24 @@ DARKEST = 12.0
 """In levels of 255. It is added to the brightness of a thing, so that the noise of a black one is not magnified."""
 HIGHLIGHTS = 0.7
 """The brightest parts of a coloured thing go this far towards white."""
+SQUARES, SQUARE_GREYS = 48, (200, 150)
+"""What is transparent shows a chessboard with this many squares along the longer side."""
 
 
-def with_table(rgb: Picture, table: ColourTable, matte: Mask) -> Picture:
+def with_table(rgb: Picture, table: LUT, matte: Mask) -> Picture:
     result = rgb.copy()
     if matte.any():
-        box = _box(matte, 0)
-        result[box] = mixed(rgb[box], table(rgb[box]), matte[box])
+        box = Box.of(matte).slices
+        result[box] = composited(rgb[box], table(rgb[box]), matte[box])
     return result
 
 
-def tint(colour: str, usual: float) -> ColourTable:
+def tint(colour: str, usual: float) -> LUT:
     """Returns a table that gives a colour, #rrggbb, to pixels of the `usual` brightness, and keeps shadows and highlights."""
     target, brightness = np.frombuffer(bytes.fromhex(colour[1:]), np.uint8).astype(np.float32), (NODES @ LUMA)[..., None]
     shade = np.minimum((brightness + DARKEST) / (usual + DARKEST), 1)
     highlight = HIGHLIGHTS * np.maximum(brightness - usual, 0) / max(255 - usual, 1)
-    return ColourTable((target * shade + (255 - target) * highlight).astype(np.float32))
+    return LUT((target * shade + (255 - target) * highlight).astype(np.float32))
 
 
 def blurred_inside(rgb: Picture, matte: Mask, least_area: float) -> Picture:
@@ -45,9 +48,9 @@ def blurred_inside(rgb: Picture, matte: Mask, least_area: float) -> Picture:
     result, size = rgb.copy(), max(cv2.countNonZero(matte), least_area) ** 0.5
     if matte.any():
         sigma, margin = max(BLUR * size, LEAST_BLUR), blur_margin(size)
-        box = _box(matte, round(2 * margin + sigma))
+        box = Box.of(matte, round(2 * margin + sigma)).slices
         distance = cv2.distanceTransform((matte[box] == 0).astype(np.uint8), cv2.DIST_L2, 3)
-        result[box] = mixed(rgb[box], _smooth(rgb[box].astype(np.float32), sigma), as_levels(255 * (2 - distance / margin)))
+        result[box] = composited(rgb[box], _smooth(rgb[box].astype(np.float32), sigma), as_levels(255 * (2 - distance / margin)))
     return result
 
 
@@ -58,7 +61,7 @@ def blur_margin(size: float) -> float:
 
 def blurred_outside(rgb: Picture, matte: Mask) -> Picture:
     """The colours of the thing do not bleed into the background."""
-    return mixed(rgb, _mean_around(rgb, ~matte, BACKGROUND_BLUR * max(matte.shape)), ~matte)
+    return composited(rgb, _mean_around(rgb, ~matte, BACKGROUND_BLUR * max(matte.shape)), ~matte)
 
 
 def as_rgba(rgb: np.ndarray, alpha: Mask) -> np.ndarray:
@@ -72,7 +75,7 @@ def _bleeding(rgb: Picture, alpha: Mask) -> Picture:
     """Returns the mean colours of the cut-out up to BLEED pixels around it, and black elsewhere."""
     result, is_near = np.zeros_like(rgb), cv2.dilate(alpha, np.ones((2 * BLEED + 1,) * 2, np.uint8))
     if is_near.any():
-        box = _box(is_near, 0)
+        box = Box.of(is_near).slices
         share = cv2.merge([alpha[box].astype(np.float32)] * 3)
         result[box] = as_levels(_smooth(rgb[box] * share, BLEED) / (_smooth(share, BLEED) + 1e-6)) * (is_near[box][..., None] > 0)
     return result
@@ -86,23 +89,12 @@ def _with_own_colours(rgb: Picture, alpha: Mask) -> Picture:
     result, is_soft = rgb.copy(), cv2.inRange(alpha, np.array(1), np.array(254))
     if is_soft.any():
         sigma = max(EDGE_REACH * max(alpha.shape), 1)
-        box = _box(is_soft, round(2 * sigma))
+        box = Box.of(is_soft, round(2 * sigma)).slices
         where = is_soft[box] > 0
         inside, outside = (_mean_around(rgb[box], weight, sigma)[where] for weight in (alpha[box], ~alpha[box]))
         share = alpha[box][where][:, None] / np.float32(255)
         result[box][where] = as_levels(inside + share * (rgb[box][where] - share * inside - (1 - share) * outside))
     return result
-
-
-def deepest_point(mask: Mask) -> tuple[int, int]:
-    """Returns x and y of the pixel that is furthest inside."""
-    _, _, _, (x, y) = cv2.minMaxLoc(cv2.distanceTransform(np.pad(mask, 1), cv2.DIST_L2, 3))
-    return x - 1, y - 1
-
-
-def mixed(below: Picture, above: np.ndarray, matte: Mask) -> Picture:
-    weight = matte / np.float32(255)
-    return as_levels(cv2.blendLinear(below.astype(np.float32), above.astype(np.float32), 1 - weight, weight))
 
 
 def _mean_around(rgb: Picture, weight: Mask, sigma: float) -> Float32[np.ndarray, "h w 3"]:
@@ -117,6 +109,8 @@ def _smooth(image: Float32[np.ndarray, "h w 3"], sigma: float) -> Float32[np.nda
     return resized(cv2.GaussianBlur(small, (0, 0), sigma / scale), size)
 
 
-def _box(mask: Mask, margin: int) -> tuple[slice, slice]:
-    left, top, width, height = cv2.boundingRect(mask)
-    return slice(max(top - margin, 0), top + height + margin), slice(max(left - margin, 0), left + width + margin)
+def on_chessboard(rgba: np.ndarray) -> Picture:
+    height, width = rgba.shape[:2]
+    side = max(max(height, width) // SQUARES, 4)
+    squares = np.array(SQUARE_GREYS, np.uint8)[(np.arange(height)[:, None] // side + np.arange(width) // side) % 2]
+    return composited(cv2.merge([squares] * 3), rgba[..., :3], rgba[..., 3])

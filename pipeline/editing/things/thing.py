@@ -2,17 +2,19 @@
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from functools import cached_property
+from functools import cached_property, reduce
 from typing import Any
 
 import cv2
 import numpy as np
 
 from pipeline import params
-from pipeline.editing.layers import ALWAYS, Shot
-from pipeline.editing.things.following.outlines import Mask, Outlines
+from pipeline.editing.layers import ALWAYS
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.progress import track
+from pipeline.vision.masks import Mask
+from pipeline.vision.shots import Shot
+from pipeline.vision.tracking.mask_track import MaskTrack
 
 
 @dataclass(frozen=True)
@@ -37,55 +39,54 @@ class Thing:
         return replace(self, masks=masks, frames=range(self.frames.start + offset, self.frames.stop + offset))
 
 
-class Followed:
-    """A thing in one shot. It is followed when a frame without a mask is first asked for."""
+class FollowedThing:
+    """A thing in one shot, with its mask in each frame."""
 
     def __init__(self, thing: Thing, shot: Shot) -> None:
-        self.thing, self.shot = thing.within(shot.frames), shot
-        self.name, self.settings = thing.name, thing.settings
-
-    def is_active(self, t: int) -> bool:
-        return t in self.thing.frames
+        self.name, self.settings, self.frames, self.shot = thing.name, thing.settings, thing.frames, shot
+        self.masks = thing.within(shot.frames).masks
+        """Those that were given. Without any, it is not in this shot."""
 
     def mask(self, t: int) -> Mask:
         """Returns 255 inside the thing, and 0 outside."""
-        if t in self.thing.masks:
-            return cv2.threshold(self.thing.masks[t], 127, 255, cv2.THRESH_BINARY)[1]
-        return self.follow(range(t, t + 1)).mask(t) if self.thing.masks else self.nowhere
+        if t in self.masks:
+            return cv2.threshold(self.masks[t], 127, 255, cv2.THRESH_BINARY)[1]
+        found = self._track_at(t)
+        return self._nowhere if found is None else found.mask(t)
 
-    def matte(self, t: int, rgb: Picture) -> tuple[Mask, float]:
-        """Returns the soft mask of a frame, and how sure it is."""
-        if not self.thing.masks:
-            return self.nowhere, 1.0
-        outlines = self.follow(range(t, t + 1))
-        return next(outlines.mattes(range(t, t + 1), [rgb])), outlines.coverage(t)
+    def matte(self, t: int, rgb: Picture) -> Mask:
+        """Returns the mask with soft edges. `rgb` is frame t."""
+        found = self._track_at(t)
+        return self.mask(t) if found is None else found.matte(t, rgb)
+
+    def coverage(self, t: int) -> float:
+        found = self._track_at(t)
+        return 1.0 if found is None or t not in self.frames else found.coverage(t)
 
     @cached_property
     def largest_area(self) -> float:
         """Of its masks, in pixels."""
-        return float(max(map(cv2.countNonZero, self.thing.masks.values()), default=0))
+        return float(max(map(cv2.countNonZero, self.masks.values()), default=0))
 
-    def follow(self, frames: range) -> Outlines:
-        """Follows the thing through its shot, unless these frames are known. It must have a mask there."""
-        if not all(t in self._outlines for t in frames):
-            for _ in track(self._outlines.follow(), self.shot.progress and f"following {self.name}", len(self.shot.frames)):
-                pass
-        return self._outlines
+    def _track_at(self, t: int) -> MaskTrack | None:
+        """Returns a track that has frame t, if there is one. The first call follows the thing through the whole shot."""
+        return self._track if self.masks else None
 
     @cached_property
-    def _outlines(self) -> Outlines:
-        return Outlines(self.thing.masks, self.shot, still=self.settings.still)
+    def _track(self) -> MaskTrack:
+        found = MaskTrack(self.masks, self.shot, still=self.settings.still)
+        for _ in track(found.follow(), self.shot.title(f"following {self.name}"), len(self.shot.frames)):
+            pass
+        return found
 
     @cached_property
-    def nowhere(self) -> Mask:
-        some = next(iter(self.thing.masks.values())) if self.thing.masks else self.shot.frame(self.shot.frames.start)
+    def _nowhere(self) -> Mask:
+        some = next(iter(self.masks.values())) if self.masks else self.shot.frame(self.shot.frames.start)
         return np.zeros(some.shape[:2], np.uint8)
 
 
-def grown(mask: Mask, pixels: float) -> Mask:
-    """Adds all pixels within this distance."""
-    distance = cv2.distanceTransform((mask == 0).astype(np.uint8), cv2.DIST_L2, 3)
-    return (distance <= pixels) * np.uint8(255)
+def union(things: Sequence[FollowedThing], t: int) -> Mask:
+    return reduce(cv2.max, (thing.mask(t) for thing in things))
 
 
 def to_json(things: Sequence[Thing]) -> list[dict[str, Any]]:

@@ -3,10 +3,10 @@
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
-from pipeline.editing.layers import LOST, Drawn
-from pipeline.editing.paint import Paint
-from pipeline.editing.things.thing import Followed
+from pipeline.editing.layers import Drawn
+from pipeline.editing.things.thing import FollowedThing
 from pipeline.frame_lists import format_frames
+from pipeline.vision.shots import LOST
 
 ORIGINALS = (
     "only the result is blurred: the report, the keys, data/{dataset}/ and an exported model hold original frames, so do not share them"
@@ -18,17 +18,17 @@ ABSENT = "{name} is not seen in frames {frames}, so nothing is blurred there: lo
 
 
 class Warnings:
-    def __init__(self, things: Sequence[Followed]) -> None:
+    def __init__(self, things: Sequence[FollowedThing]) -> None:
         self._things = things
         self._frames = defaultdict[tuple[str, str], list[int]](list)
         """By the name of the thing and the sentence."""
 
-    def look_at(self, drawn: Drawn, t: int, number: int) -> None:
+    def check(self, drawn: Drawn, t: int, number: int) -> None:
         for name, coverage in drawn.coverage.items():
-            if coverage < LOST and name.startswith(Paint.kind):
+            if coverage < LOST and name.startswith("paint"):
                 self._frames[name, PAINT_UNSURE].append(number)
-        for thing in (thing for thing in self._things if thing.is_active(t)):
-            if not thing.thing.masks:
+        for thing in (thing for thing in self._things if t in thing.frames):
+            if not thing.masks:
                 self._frames[thing.name, UNMARKED].append(number)
             elif drawn.coverage[title(thing.name)] < LOST:
                 self._frames[thing.name, UNSURE].append(number)

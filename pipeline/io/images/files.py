@@ -56,3 +56,7 @@ def subfolder(path: str, below: str, stars: int | None = None) -> str | None:
         return None
     matched = [part for wanted, part in zip(pattern, parts, strict=False) if wanted == "*"]
     return PurePosixPath(*matched[:stars], *parts[len(pattern) :]).as_posix()
+
+
+def images_among(names: list[str]) -> list[str]:
+    return [name for name in names if PurePosixPath(name).suffix.lower() in (*IMAGES, DPX)]

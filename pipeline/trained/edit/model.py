@@ -9,22 +9,21 @@ from typing import Any
 import numpy as np
 
 from pipeline import params, paths
-from pipeline.clips import scene_cuts
 from pipeline.clips.edit_parts import StoredPart
+from pipeline.clips.edit_shots import Survey
 from pipeline.conditions.preprocessing import Preprocessing
-from pipeline.editing.blending import Change
 from pipeline.editing.edit import Edit, table_for_other_footage
-from pipeline.editing.grade import Grade, at_full_depth
-from pipeline.editing.keys import Key, from_arrays
-from pipeline.editing.layers import Drawn, Layer, Shot, render
-from pipeline.editing.look import Look
-from pipeline.editing.recognition import KeySearch
+from pipeline.editing.grade import at_full_depth
+from pipeline.editing.keyframes.keyframe import Key, from_arrays
+from pipeline.editing.keyframes.recognition import KeySearch
+from pipeline.editing.layers import Drawn
+from pipeline.editing.look.blending import Change
+from pipeline.editing.look.layer import Network
 from pipeline.editing.things.effects import hidden_by
-from pipeline.editing.things.footage import MarkedFootage, keeping_thumbnails
+from pipeline.editing.things.footage import MarkedFootage
 from pipeline.editing.things.pixels import as_rgba
-from pipeline.editing.things.thing import Followed, Thing
+from pipeline.editing.things.thing import FollowedThing, Thing
 from pipeline.editing.things.warnings import Warnings
-from pipeline.editing.tracks import FrameHashes
 from pipeline.errors import InputError
 from pipeline.frame_lists import format_frames
 from pipeline.io import arrays
@@ -38,6 +37,7 @@ from pipeline.progress import notice, track
 from pipeline.trained.folder import PREPROCESSING_FILE
 from pipeline.trained.model import GivenMaps, Model, Options, StoredClip
 from pipeline.trained.video_maps import rereadable
+from pipeline.vision.shots import Shot
 
 
 class EditModel(Model):
@@ -45,12 +45,12 @@ class EditModel(Model):
         """Writes `frames.zip` at the size of the footage, with coverages and mattes, and a .cube file for each grade."""
         part = StoredPart(clip.folder)
         shot, network = part.shot(clip.root, self.device), self.network(part.attributes["side"])
-        edit = Edit.of(part.keys(), shot, things=[Followed(thing, shot) for thing in part.things()])
-        layers: list[Layer] = [Look(network, {})] if part.attributes["is_pair"] else edit.layers(network)
+        edit = Edit.of(part.keys(), shot, things=[FollowedThing(thing, shot) for thing in part.things()])
+        edit.has_look |= part.attributes["is_pair"]  # it has no keys: the network works alone
         coverage, invented, attributes = list[dict[str, float]](), list[float](), dict(made_by)
         warnings = Warnings(edit.things.followed)
         with arrays.writing(out / "frames.zip", attributes, fast=True) as writer, behind(writer.append) as save:
-            for drawn in _rendered(layers, shot, part.frames, warnings):
+            for drawn in _rendered(edit, network, part.frames, warnings):
                 save("rgb", drawn.rgb)
                 for n, matte in enumerate(drawn.mattes.values()):
                     save(f"matte_{n}", matte)
@@ -63,7 +63,7 @@ class EditModel(Model):
                 attributes["invented"] = invented
             if edit.places or edit.things.followed:
                 attributes["warnings"] = [*warnings]
-                attributes["coverage_of"] = {name: [one[name] for one in coverage] for name in coverage[0] if name != Grade.kind}
+                attributes["coverage_of"] = {name: [one[name] for one in coverage] for name in coverage[0] if name != "grade"}
         for t, table in edit.tables.items():
             if not any(table is other for earlier, other in edit.tables.items() if earlier < t):
                 (out / f"grade_{shot.numbers[t]:04d}.cube").write_text(table.as_cube())
@@ -97,66 +97,61 @@ class EditModel(Model):
             shots, found, things = self._survey(rereadable(frames, temporary), keys, settings, marked)
             if found:
                 notice(f"keys that are used: {len(found)} of {len(keys)}, in frames {format_frames(found)}")
-            for_other_footage = [] if found or things else self._layers_for_other_footage(keys, network)
+            elsewhere = None if found or things else self._for_other_footage(keys, shots[0])
             for shot in shots:
                 own_keys = {t: key.transferred_to(shot.frame(t)) for t, key in found.items() if t in shot.frames}
                 if found and not own_keys and not things:
                     notice(f"frames {shot.frames[0]} to {shot.frames[-1]} stay as they are, because their shot has no key")
                 original_shots = {key.shot for key in own_keys.values() if key.shot >= 0}
                 cut_off = [key for key in keys.values() if key.shot in original_shots and not any(key is one for one in found.values())]
-                followed = [Followed(thing, shot) for thing in things]
-                layers = for_other_footage or Edit.of(own_keys, shot, cut_off, followed).layers(network)
-                for t, drawn in zip(shot.frames, _rendered(layers, shot, shot.frames, Warnings(followed)), strict=True):
+                followed = [FollowedThing(thing, shot) for thing in things]
+                edit = replace(elsewhere, shot=shot) if elsewhere else Edit.of(own_keys, shot, cut_off, followed)
+                for t, drawn in zip(shot.frames, _rendered(edit, network, shot.frames, Warnings(followed)), strict=True):
                     yield replace(drawn, hidden=hidden_by(things, drawn.mattes, t))
 
     def _survey(
         self, frames: Iterable[Picture], keys: Mapping[int, Key], settings: Preprocessing, marked: MarkedFootage | None
     ) -> tuple[list[Shot], dict[int, Key], Sequence[Thing]]:
         """Reads a video once. Returns its shots, and the keys and things in its frames. Tracks are only stored in a project."""
-        search, hashes, thumbnails = KeySearch(keys), FrameHashes(), list[Picture]()
+        search = KeySearch(keys)
         shown = track(frames, "finding keys and cuts", len(frames) if isinstance(frames, Sized) else None)
-        looked_at = hashes.hashing(search.comparing(checked_frames(shown)))
-        looked_at = keeping_thumbnails(looked_at, thumbnails) if marked else looked_at
-        cuts = scene_cuts.shots(looked_at, settings.scene_threshold or np.inf, ignore_flashes=settings.ignore_flashes)
-        spans: Sequence[range] = scene_cuts.between(cuts, len(hashes))
-        read, things = _reader(frames), marked.things if marked else ()
+        survey = Survey.of(search.comparing(checked_frames(shown)), settings.scene_threshold, settings.ignore_flashes)
+        read = _reader(frames)
         if marked:
-            marked = marked.found_in(np.stack(thumbnails), next(iter(read(range(1)))).shape[1::-1], self.name)
-            spans, things = marked.shots, marked.things
+            marked = marked.found_in(survey.thumbnails, next(iter(read(range(1)))).shape[1::-1], self.name)
         store = Store(paths.store()) if paths.store().is_dir() else None
         numbers = frames.numbers if isinstance(frames, Recording) else ()
-        return [Shot(span, read, "following paint", numbers, store, hashes.of(span), self.device) for span in spans], search.found(), things
+        shots = [Shot(span, read, True, numbers, store, survey.content(span), self.device) for span in (marked or survey).shots]
+        return shots, search.found(), marked.things if marked else ()
 
-    def _layers_for_other_footage(self, keys: Mapping[int, Key], network: Callable[[Picture], Change]) -> list[Layer]:
-        layers, applied = list[Layer](), []
-        if self.folder.is_trained():
-            layers.append(Look(network, {}))
+    def _for_other_footage(self, keys: Mapping[int, Key], shot: Shot) -> Edit:
+        edit, applied = Edit(shot, has_look=self.folder.is_trained()), []
+        if edit.has_look:
             applied.append("the network alone applies the look")
         if table := table_for_other_footage(keys):
-            layers.append(Grade({0: table}))
+            edit.tables = {0: table}
             applied.append("the grade is applied, but no paint")
-        if not layers:
+        if not applied:
             raise InputError(f"{self.name} has only paint, which needs the frames of its keys, but the video has none of them")
         notice(f"the video has none of the frames of the keys, so {' and '.join(applied)}")
-        return layers
+        return edit
 
-    def network(self, side: int) -> Callable[[Picture], Change]:
+    def network(self, side: int) -> Network:
         """Returns the network of the look. It is loaded at its first call. `side`: the longer side of the frames of the training."""
 
         def change(rgb: Picture) -> Change:
-            from pipeline.editing.look_network import LookNetwork  # imports torch
+            from pipeline.editing.look.network import LookNetwork  # imports torch
 
             return LookNetwork(self.generator.network, side)(rgb)
 
         return change
 
 
-def _rendered(layers: list[Layer], shot: Shot, frames: range, warnings: Warnings) -> Iterator[Drawn]:
-    """Also shows the progress, unless the look does, and names the frames in which paint or a thing is lost."""
-    title = "" if any(isinstance(layer, Look) for layer in layers) else "drawing"
-    numbers = shot.numbers or range(frames.stop)
-    for t, drawn in zip(frames, track(render(layers, shot, frames), title, len(frames)), strict=True):
-        warnings.look_at(drawn, t, numbers[t])
+def _rendered(edit: Edit, network: Network, frames: range, warnings: Warnings) -> Iterator[Drawn]:
+    """Also shows the progress, and names the frames in which paint or a thing is lost."""
+    numbers = edit.shot.numbers or range(frames.stop)
+    for t, drawn in zip(frames, track(edit.render(network, frames), "drawing", len(frames)), strict=True):
+        warnings.check(drawn, t, numbers[t])
         yield drawn
     for line in warnings:
         notice(line)

@@ -13,7 +13,7 @@ from pipeline.extraction import face_shape
 from pipeline.io.images.pixels import Picture, as_levels, resized
 from pipeline.prefetch import ahead
 from pipeline.trained.portrait.references import References
-from pipeline.warping import pixel_grid
+from pipeline.vision.warping import pixel_grid, sampled
 
 Choice = Float[np.ndarray, "3 3"]
 """For each region: the old reference, the new one, and the share of the new one."""
@@ -70,7 +70,7 @@ class Animation:
         for number, flow, small in zip(numbers, flows, weights, strict=False):
             if (part := self._shown(small)) is not None:
                 weight, places = resized(small, size)[part], self._pixels(flow)[part]
-                moved = cv2.remap(self.references.rgb[number], places, None, cv2.INTER_CUBIC, borderMode=cv2.BORDER_REPLICATE)  # type: ignore[call-overload]
+                moved = sampled(self.references.rgb[number], places, cv2.INTER_CUBIC)
                 frame[part] = cv2.blendLinear(frame[part], moved.astype(np.float32), 1000 * covered[part], 1000 * weight)
                 covered[part] += weight
         return as_levels(frame + resized(127.5 * added, size))

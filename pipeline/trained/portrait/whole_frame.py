@@ -5,11 +5,11 @@ from collections.abc import Iterable, Iterator
 import cv2
 import numpy as np
 
-from pipeline import warping
 from pipeline.clips.fit import with_bars
 from pipeline.extraction import face_shape
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.trained.portrait.references import References
+from pipeline.vision import warping
 
 BAND = 0.16
 """In this share of the side, the crop turns into the whole frame."""

@@ -16,19 +16,18 @@ import numpy as np
 from pydantic import Base64Bytes, Field
 
 from pipeline import params
-from pipeline.clips.sources.edit import images_among
-from pipeline.editing.decal import Decal, Place
 from pipeline.editing.edit import has_paint_at
-from pipeline.editing.key_files import likeliest_numbers, note_draft, read_key
-from pipeline.editing.splitting import places_in
-from pipeline.editing.strokes import ENDING, Strokes
-from pipeline.editing.things.following.outlines import Mask
-from pipeline.editing.things.pixels import deepest_point
+from pipeline.editing.keyframes.files import likeliest_numbers, note_draft, read_key
+from pipeline.editing.keyframes.splitting import places_in
+from pipeline.editing.keyframes.strokes import ENDING, Strokes
+from pipeline.editing.paint.decal import Decal, Place
 from pipeline.errors import InputError
 from pipeline.io import images
+from pipeline.io.images.files import images_among
+from pipeline.vision.masks import Mask, deepest_point
 from pipeline.web.edit import drawing
 from pipeline.web.edit.drawing import Point
-from pipeline.web.edit.files import Step, setting
+from pipeline.web.edit.files import UndoStep, setting
 from pipeline.web.edit.preview import Preview
 from pipeline.web.edit.selection import Selection
 from pipeline.web.edit.so_far import FollowedSoFar
@@ -167,7 +166,7 @@ class Changes:
     def _setting(self, name: str) -> Any:
         return setting(self._files.source(), name)
 
-    def _delete_key(self, step: Step, t: int) -> None:
+    def _delete_key(self, step: UndoStep, t: int) -> None:
         """Also deletes the limits of its places."""
         found = [self._preview.key_files[t]] if t in self._preview.key_files else []
         step.files = dict.fromkeys([*found, *self._files.of_frame(self._files.keys_folder, t)])
@@ -175,7 +174,7 @@ class Changes:
         if limits != self._setting("places"):
             step.settings["places"] = limits
 
-    def _move_limits(self, step: Step, erasers: dict[int, Mask]) -> None:
+    def _move_limits(self, step: UndoStep, erasers: dict[int, Mask]) -> None:
         """A limit names a painted pixel. If that is erased, each remaining piece of the place gets the limit."""
         for place in (place for layers in self._preview.shots for place in layers.edit.places):
             limits = step.settings.get("places", self._setting("places"))
@@ -193,7 +192,7 @@ class Changes:
             if new[..., 3].any():
                 self._put_strokes(step, t, drawing.over(new, self._strokes(t)))
 
-    def _put_strokes(self, step: Step, t: int, strokes: Strokes) -> None:
+    def _put_strokes(self, step: UndoStep, t: int, strokes: Strokes) -> None:
         file = self._files.stroke_files().get(t) or self._files.new_file(self._files.keys_folder, t, ENDING)
         step.files[file] = drawing.png(strokes) if strokes[..., 3].any() else None
 
@@ -210,7 +209,7 @@ class Changes:
         if thing is None:
             return np.zeros(self._size[::-1], np.uint8)
         followed = self._followed(thing, t)
-        return followed.thing.masks[t] if t in followed.thing.masks else followed.mask(t)
+        return followed.masks[t] if t in followed.masks else followed.mask(t)
 
     def _put_mask(self, thing: str | None, t: int, mask: Mask) -> dict[str, Any]:
         files = self._files

@@ -6,10 +6,10 @@ import cv2
 import numpy as np
 from jaxtyping import Float32
 
-from pipeline.editing.strokes import Strokes
-from pipeline.editing.things.following.outlines import Mask
+from pipeline.editing.keyframes.strokes import Strokes
 from pipeline.errors import InputError
 from pipeline.io.images.pixels import as_levels, resized
+from pipeline.vision.masks import Mask
 
 Point = tuple[float, float]
 

@@ -9,13 +9,13 @@ from threading import RLock
 from typing import Any
 
 from pipeline import params, paths
-from pipeline.clips.sources.edit import images_among
-from pipeline.editing.key_files import likeliest_numbers
-from pipeline.editing.strokes import Strokes, are_strokes, find_strokes, read_strokes
+from pipeline.editing.keyframes.files import likeliest_numbers
+from pipeline.editing.keyframes.strokes import Strokes, are_strokes, find_strokes, read_strokes
 from pipeline.editing.things.mask_files import read_things
 from pipeline.editing.things.thing import Thing
 from pipeline.errors import InputError
 from pipeline.io import folders, outputs
+from pipeline.io.images.files import images_among
 from pipeline.io.recording import Recording
 from pipeline.params.file import load
 
@@ -29,7 +29,7 @@ Versions = dict[Path, tuple[int, int]]
 
 
 @dataclass(frozen=True)
-class Saved:
+class EditFiles:
     source: params.Edit
     things: list[Thing]
     strokes: dict[int, Strokes]
@@ -39,7 +39,7 @@ class Saved:
 
 
 @dataclass
-class Step:
+class UndoStep:
     """The content of files, or None for a missing one, and values of settings. `things` has only those that change; None deletes one."""
 
     files: dict[Path, bytes | None] = field(default_factory=dict)
@@ -52,7 +52,7 @@ class Files:
         """`set_source` writes some settings of the data set's source to params.yaml."""
         self.dataset, self.recording, self._set_source = dataset, recording, set_source
         self.lock = RLock()
-        self.undoable, self.redoable = list[Step](), list[Step]()
+        self.undoable, self.redoable = list[UndoStep](), list[UndoStep]()
         self._own = set[bytes]()
         """The hashes of what this page has written."""
         self._cache: dict[str, tuple[Any, Any]] = {}
@@ -72,7 +72,7 @@ class Files:
                 found[file] = _version(file)
         return found
 
-    def read(self) -> Saved:
+    def read(self) -> EditFiles:
         with self.lock:
             source, versions = self.source(), self.versions()
             masks = {file: version for file, version in versions.items() if file.is_relative_to(self.things_folder)}
@@ -82,7 +82,7 @@ class Files:
             )
             strokes = {t: self.strokes(file) for t, file in self.stroke_files().items()}
             keys = {file: one for file, one in versions.items() if file.is_relative_to(self.keys_folder) and not are_strokes(file.name)}
-            return Saved(source, things, strokes, keys, notices)
+            return EditFiles(source, things, strokes, keys, notices)
 
     def stroke_files(self) -> dict[int, Path]:
         names = [file.relative_to(self.keys_folder).as_posix() for file in _images_in(self.keys_folder)]
@@ -101,11 +101,11 @@ class Files:
         return folder / f"frame_{self.recording.numbers[t]:04d}{ending}"
 
     @contextmanager
-    def changing(self) -> Iterator[Step]:
+    def changing(self) -> Iterator[UndoStep]:
         """Yields a step to fill. It is applied at the end of the block."""
         with self.lock:
-            yield (step := Step())
-            if step != Step():
+            yield (step := UndoStep())
+            if step != UndoStep():
                 self.undoable = [*self.undoable[1 - MOST_STEPS :], self._apply(step)]
                 self.redoable = []
 
@@ -115,20 +115,20 @@ class Files:
     def redo(self) -> None:
         self._go(self.redoable, self.undoable)
 
-    def _go(self, steps: list[Step], back: list[Step]) -> None:
+    def _go(self, steps: list[UndoStep], back: list[UndoStep]) -> None:
         with self.lock:
             if steps:
                 back.append(self._apply(steps[-1]))
                 steps.pop()
 
-    def _apply(self, step: Step) -> Step:
+    def _apply(self, step: UndoStep) -> UndoStep:
         """Returns the step that undoes it. In this order, a kill never leaves the setting of a thing without its mask."""
         own_folders = self.keys_folder.resolve(), self.things_folder.resolve()
         if outside := [file for file in step.files if not any(map(file.parent.resolve().is_relative_to, own_folders))]:
             raise InputError(f"{outside[0]} is not in the folders of {self.dataset}, so the page does not change it")
         files = {file: file.read_bytes() if file.is_file() else None for file in step.files}
         things = setting(self.source(), "things")
-        before = Step(
+        before = UndoStep(
             files, {name: setting(self.source(), name) for name in step.settings}, {name: things.get(name) for name in step.things}
         )
         things = {name: values for name, values in (things | step.things).items() if values}

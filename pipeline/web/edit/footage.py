@@ -1,21 +1,18 @@
 """The frames of the footage in any order, and its shots."""
 
-import json
 from collections import OrderedDict
 from collections.abc import Iterable, Iterator
-from importlib.metadata import version
+from dataclasses import replace
 from pathlib import Path
 from threading import Lock
 
 from pipeline import params, paths
-from pipeline.clips.sources.edit import shots_of
-from pipeline.editing.layers import Shot
-from pipeline.editing.tracks import FrameHashes, code_of
+from pipeline.clips.edit_shots import files_in, stored_survey
 from pipeline.errors import InputError
-from pipeline.fingerprint import key_of
 from pipeline.io.images.pixels import Picture
-from pipeline.io.recording import FrameFolder, Recording
+from pipeline.io.recording import Recording
 from pipeline.io.store import Store
+from pipeline.vision.shots import Shot
 from pipeline.web.edit.jobs import Job
 
 CACHE_BYTES = 500_000_000
@@ -23,7 +20,7 @@ READERS, NEAR = 4, 30
 """So many readers stay open. One goes on to a frame that is at most NEAR ahead of it, because a jump takes longer."""
 
 
-class Footage:
+class CachedFootage:
     def __init__(self, recording: Recording, device: str) -> None:
         self.recording, self._device = recording, device
         self._cache = OrderedDict[int, Picture]()
@@ -31,7 +28,7 @@ class Footage:
         self._readers: dict[int, Iterator[Picture]] = {}
         """By the frame that comes next."""
         self._lock = Lock()
-        self._files = [recording.path / name for name in recording.files] if isinstance(recording, FrameFolder) else [recording.path]
+        self._files = files_in(recording)
         self._versions = [*map(_version, self._files)]
 
     def require_same(self, frames: Iterable[int]) -> None:
@@ -65,21 +62,9 @@ class Footage:
         return Shot(range(len(self.recording)), self.read, numbers=self.recording.numbers, device=self._device)
 
     def shots(self, source: params.Edit, job: Job) -> list[Shot]:
-        """Returns the same shots as the stage `clips` finds, so that both use the same tracks. They are kept in the store."""
-        recording, store = self.recording, Store(paths.store())
-        self.require_same(range(len(recording)))
-        files = [(str(file.absolute()), file.stat().st_size, file.stat().st_ctime_ns) for file in self._files]
-        settings = source.model_dump(include={"scene_threshold", "ignore_flashes", "accurate_colours"})
-        key = key_of({"shots of": files, "release": version("vid2vid-pipeline"), **settings, **code_of(shots_of.__module__)})
-        if not store.has(key):
-            hashes = FrameHashes()
-            frames = job.checking(hashes.hashing(recording), len(recording))
-            spans = shots_of(recording, frames, source.scene_threshold, ignore_flashes=source.ignore_flashes)
-            self.require_same(range(len(recording)))
-            with store.writing(key) as folder:
-                (folder / "shots.json").write_text(json.dumps([(span.start, span.stop, hashes.of(span)) for span in spans]))
-        found = json.loads((store.path(key) / "shots.json").read_text())
-        return [Shot(range(start, stop), self.read, "", recording.numbers, store, content, self._device) for start, stop, content in found]
+        self.require_same(range(len(self.recording)))
+        survey = stored_survey(self.recording, source.scene_threshold, source.ignore_flashes, job.checking)
+        return [replace(self.whole(), frames=shot, store=Store(paths.store()), content=survey.content(shot)) for shot in survey.shots]
 
 
 def _version(file: Path) -> tuple[int, int] | None:

@@ -4,37 +4,30 @@ import shutil
 import weakref
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from tempfile import mkdtemp
 from typing import Any
 
-import cv2
-import numpy as np
-
 from pipeline.clips.sources.edit import with_settings
-from pipeline.editing.blending import Change
-from pipeline.editing.decal import Arrays, Place
 from pipeline.editing.edit import Edit
-from pipeline.editing.grade import Grade
-from pipeline.editing.keys import Key
-from pipeline.editing.layers import Drawn, Layer, Shot, Track, draw_layers
-from pipeline.editing.look import Look
-from pipeline.editing.paint import Paint
-from pipeline.editing.paint_tracks import follow_outwards
-from pipeline.editing.things.effects import Remove
-from pipeline.editing.things.following.outlines import Outlines
-from pipeline.editing.things.thing import Followed, Thing
-from pipeline.editing.tracks import pixel_hash
-from pipeline.io.images.pixels import Picture
+from pipeline.editing.keyframes.keyframe import Key
+from pipeline.editing.layers import Drawn, render
+from pipeline.editing.look.layer import Look, Network
+from pipeline.editing.paint.decal import Place
+from pipeline.editing.paint.tracks import follow_outwards
+from pipeline.editing.things.thing import FollowedThing, Thing
 from pipeline.io.recording import Recording
-from pipeline.web.edit.files import Saved
+from pipeline.vision.removal.background import Background, Fill
+from pipeline.vision.shots import Shot, Track, pixel_hash
+from pipeline.vision.tracking.mask_track import MaskTrack
+from pipeline.web.edit.drawing import png
+from pipeline.web.edit.files import EditFiles
 from pipeline.web.edit.jobs import Job, Jobs, Priority
-from pipeline.web.edit.so_far import FollowedSoFar, LookSoFar, RoughBackground, padded
+from pipeline.web.edit.so_far import FollowedSoFar, LookSoFar, padded, rough_fill
 
 BEFORE_CUTS = 12
 """Until the cuts are known, layers are followed this many frames in each direction."""
-
-Network = Callable[[Picture], Change]
 
 
 @dataclass(frozen=True)
@@ -48,11 +41,11 @@ class Context:
     trained_look: Callable[[Mapping[int, Key]], Network | None]
     """Returns the network that has been trained on these keys, if there is one."""
     trainings: int = 0
-    """Counts the runs of the pipeline, each of which may have trained it."""
+    """Rises when there may be a new network."""
 
 
 class ShotLayers:
-    def __init__(self, shot: Shot, saved: Saved, keys: Mapping[int, Job], context: Context, earlier: "ShotLayers | None") -> None:
+    def __init__(self, shot: Shot, saved: EditFiles, keys: Mapping[int, Job], context: Context, earlier: "ShotLayers | None") -> None:
         """`keys`: the jobs that have read them. The split of the keys and the background of `earlier` stay until new ones are ready."""
         self.shot, self._context, self._want = shot, context, context.jobs.want
         self._id = shot.content, shot.frames
@@ -65,18 +58,17 @@ class ShotLayers:
         self.is_split = not own or self._split is not None
         if not self.is_split and earlier:
             self._split = earlier._split
-        self.of_keys: Edit = self._split.result if self._split else Edit()
+        self.of_keys: Edit = self._split.result if self._split else Edit(shot)
         self._version_of_keys = _key_of(self._split), tuple(job.key for job in own.values()), self.is_split
 
         self.edit = self._with_strokes(saved, settings)
         self.paint = {place.name: self._paint(place) for place in self.edit.places}
         self._painted = {place.name: (pixel_hash(place.edited[place.mask > 0]), place.frames) for place in self.edit.places}
 
-        self._of_things = self.edit.things.layers()
-        self._remove = next((layer for layer in self._of_things if isinstance(layer, Remove)), None)
-        self._holes = self._masks_of(self._remove.things if self._remove else ())
-        self._background: Job | None = _if_done(self._find_background(self._remove)) if self._remove else None
-        if self._background is None and earlier and earlier._holes == self._holes:
+        self._holes = self._masks_of(self.edit.things.removed)
+        self._background: Job | None = _if_done(self._find_background()) if self._holes else None
+        self._has_background = not self._holes or self._background is not None
+        if not self._has_background and earlier and earlier._holes == self._holes:
             self._background = earlier._background
         self._look = self._draw_look()
 
@@ -95,40 +87,34 @@ class ShotLayers:
         paint = tuple((job.key, self._painted[name], _state_at(job, t)) for name, job in self.paint.items())
         if not (things or paint or self.keys):
             return None
-        return things, paint, self._version_of_keys, _key_of(self._background), self._look_file(t)
+        return things, paint, self._version_of_keys, _key_of(self._background), self._look_so_far().file(t)
 
     def is_final(self, t: int) -> bool:
         is_followed = all(thing.is_known(t) for thing in self.things) and all(_state_at(job, t) for job in self.paint.values())
-        has_background = self._remove is None or self._background is not None
-        has_look = not self.edit.has_look or self.is_trained is False or self._look_file(t) is not None
-        return is_followed and self.is_split and has_background and has_look
+        has_look = not self.edit.has_look or self.is_trained is False or self._look_so_far().file(t) is not None
+        return is_followed and self.is_split and self._has_background and has_look
 
     def draw(self, frames: range, *, as_draft: bool = False) -> Iterator[Drawn]:
         """A draft has no strokes, or they would come back as paint of its key."""
-        followed = {name: job.result for name, job in self.paint.items() if job.result}
-        places = [place for place in self.edit.places if place.name in followed and not (as_draft and place.is_stroke)]
-        layers: list[tuple[Layer, Track]] = [(layer, self._track_of_things()) for layer in self._of_things]
-        layers.append((LookSoFar(self._look_at), {}))
-        if self.edit.tables:
-            layers.append((Grade(self.edit.tables), {}))
-        if places:
-            layers.append((Paint(places), {place.name: padded(followed[place.name], self.shot.frames) for place in places}))
-        return draw_layers(layers, self.shot, frames, self.shot.read(frames))
+        places = [place for place in self.edit.places if not (as_draft and place.is_stroke)]
+        tracks = {place.name: padded(so_far, self.shot.frames) for place in places if (so_far := self.paint[place.name].result)}
+        return render(self.edit.layers(fill=self._fill(), look=self._look_so_far(), tracks=tracks), self.shot, frames)
 
-    def _with_strokes(self, saved: Saved, settings: dict[str, Any]) -> Edit:
+    def _fill(self) -> Fill:
+        return self._background.result.fill if self._background else partial(rough_fill, self.edit.things.removed)
+
+    def _look_so_far(self) -> LookSoFar:
+        return LookSoFar(self._look.result if self._look else None, self.edit.look_keys if self.is_split else self.keys)
+
+    def _with_strokes(self, saved: EditFiles, settings: dict[str, Any]) -> Edit:
         keys = dict(self.keys)
         for t in saved.strokes.keys() & self.shot.frames:
             key = keys.get(t) or with_settings(Key.unedited(self.shot.frame(t)), t, settings, self._context.recording)
             keys[t] = replace(key, strokes=saved.strokes[t])
         edit = replace(self.of_keys, things=replace(self.of_keys.things, followed=self.things))
-        return edit.with_strokes(dict(sorted(keys.items())), self.shot)
+        return edit.with_strokes(dict(sorted(keys.items())))
 
-    def _track_of_things(self) -> Track:
-        if self._background:
-            return self._background.result
-        return {"background": RoughBackground(self._remove.things)} if self._remove else {}
-
-    def _masks_of(self, some: Sequence[Followed]) -> Hashable:
+    def _masks_of(self, some: Sequence[FollowedThing]) -> Hashable:
         return tuple(_key_of(thing.job) for thing in self.things if thing in some)
 
     def _cancellable_shot(self, job: Job) -> Shot:
@@ -136,8 +122,8 @@ class ShotLayers:
         return replace(self.shot, read=lambda frames: job.checking(self.shot.read(frames)), checkpoint=job.checkpoint)
 
     def _thing(self, thing: Thing) -> FollowedSoFar:
-        def follow(job: Job) -> Outlines:
-            outlines = job.result = Outlines(thing.masks, self._cancellable_shot(job), still=thing.settings.still)
+        def follow(job: Job) -> MaskTrack:
+            outlines = job.result = MaskTrack(thing.masks, self._cancellable_shot(job), still=thing.settings.still)
             for done, _ in enumerate(job.checking(outlines.follow(), len(self.shot.frames))):
                 if not done:  # the stored frames come first
                     job.reused = sum(t in outlines for t in self.shot.frames) / len(self.shot.frames)
@@ -150,7 +136,7 @@ class ShotLayers:
         return FollowedSoFar(thing, self.shot, self._want(key, f"Following {thing.name}", priority, follow) if thing.masks else None)
 
     def _paint(self, place: Place) -> Job:
-        def follow(job: Job) -> tuple[range, Arrays]:
+        def follow(job: Job) -> tuple[range, Track]:
             for frames, track in follow_outwards(place, self._cancellable_shot(job)):
                 job.result, job.progress = (frames, track), len(frames) / len(self.shot.frames)
                 if not self.shot.content and len(frames) > BEFORE_CUTS:
@@ -171,13 +157,13 @@ class ShotLayers:
         key = "keys", keys, tuple(thing.version for thing in self.things)
         return self._after_things(key, "Looking at the keys", Priority.READING, split) if keys else None
 
-    def _find_background(self, remove: Remove) -> Job | None:
-        def find(job: Job) -> Track:
-            removed = [thing.cancellable_by(job) for thing in self.things if thing in remove.things]
-            return replace(remove, things=removed).follow(self._cancellable_shot(job))
+    def _find_background(self) -> Job | None:
+        def find(job: Job) -> Background:
+            return Background(things.hole(), self._cancellable_shot(job))
 
-        plates = tuple((t, *map(pixel_hash, plate)) for t, plate in remove.plates.items())
-        key = "background", self._holes, self._masks_of(remove.others), plates
+        things = self.edit.things
+        plates = tuple((t, *map(pixel_hash, plate)) for t, plate in things.plates.items())
+        key = "background", self._holes, self._masks_of(things.staying), plates
         return self._after_things(key, "Finding what is behind it", Priority.BACKGROUND, find) if self.is_split else None
 
     def _draw_look(self) -> Job | None:
@@ -188,31 +174,20 @@ class ShotLayers:
                 return None
             folder = Path(mkdtemp(dir=self._context.folder))
             weakref.finalize(job, shutil.rmtree, folder, ignore_errors=True)  # when no layers show it any more
-            job.result, frames = folder, self.shot.frames
-            layers: list[tuple[Layer, Track]] = [(self._remove, self._track_of_things())] if self._remove else []
-            shot = self._cancellable_shot(job)
-            drawn = draw_layers([*layers, (Look(network, self.edit.look_keys), {})], shot, frames, shot.read(frames))
-            for t, frame in zip(frames, job.checking(drawn, len(frames)), strict=True):
-                cv2.imwrite(str(folder / "next.jpg"), frame.rgb[..., ::-1])
-                (folder / "next.jpg").rename(folder / f"{t}.jpg")
+            job.result, shot = folder, self._cancellable_shot(job)
+            look = Look(network, self.edit.look_keys, shot)
+            layers = self.edit.layers(fill=self._fill(), look=look, tracks={})
+            drawn = render(layers[: layers.index(look) + 1], shot, shot.frames)
+            for t, frame in zip(shot.frames, job.checking(drawn, len(shot.frames)), strict=True):
+                (folder / "next.png").write_bytes(png(frame.rgb))  # without a loss, because drafts are made of it
+                (folder / "next.png").rename(folder / f"{t}.png")
             return folder
 
-        if not self.edit.has_look or (self._remove and not self._background):
+        if not self.edit.has_look or (self._holes and not self._background):
             return None
         keys = tuple((t, pixel_hash(key.edited)) for t, key in self.edit.look_keys.items())
         key = "look", keys, _key_of(self._background), self._context.trainings
         return self._want((self._id, key), "Drawing the look", Priority.LOOK, draw)
-
-    def _look_file(self, t: int) -> Path | None:
-        file = self._look.result / f"{t}.jpg" if self._look and self._look.result else None
-        return file if file and file.is_file() else None
-
-    def _look_at(self, t: int) -> Picture | None:
-        """Without a trained look, only its keys show it."""
-        if file := self._look_file(t):
-            return np.ascontiguousarray(np.asarray(cv2.imread(str(file)))[..., ::-1])
-        key = (self.edit.look_keys if self.is_split else self.keys).get(t)
-        return key.edited if key else None
 
 
 def _if_done(job: Job | None) -> Job | None:

@@ -4,6 +4,7 @@ import json
 import time
 import traceback
 from collections.abc import Hashable
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from itertools import takewhile
@@ -13,16 +14,18 @@ from threading import Event, Lock, Thread
 import cv2
 import numpy as np
 
-from pipeline.editing.key_files import NOT_EDITED, find_keys, read_key
-from pipeline.editing.keys import Key
+from pipeline import paths
+from pipeline.editing.keyframes.files import NOT_EDITED, find_keys, read_key
+from pipeline.editing.keyframes.keyframe import Key
 from pipeline.editing.layers import Drawn
+from pipeline.editing.things.pixels import on_chessboard
 from pipeline.errors import InputError
+from pipeline.io import manifest
 from pipeline.io.images.pixels import Picture, fitting_size, resized
 from pipeline.io.video.writing import lost_in_picture
-from pipeline.report.thing_media import on_chessboard
 from pipeline.web.edit.drawing import outline
-from pipeline.web.edit.files import Files, Saved, Versions
-from pipeline.web.edit.footage import Footage
+from pipeline.web.edit.files import EditFiles, Files, Versions
+from pipeline.web.edit.footage import CachedFootage
 from pipeline.web.edit.jobs import Job, Priority
 from pipeline.web.edit.layers import Context, ShotLayers
 
@@ -39,11 +42,11 @@ KEY_REACH = 12
 
 
 class Preview:
-    def __init__(self, files: Files, footage: Footage, context: Context) -> None:
+    def __init__(self, files: Files, footage: CachedFootage, context: Context) -> None:
         self.files, self.footage, self.context, self.jobs = files, footage, context, context.jobs
         self.playhead = 0
         """Frames near it are drawn first."""
-        self.saved: Saved = files.read()
+        self.saved: EditFiles = files.read()
         self.shots: list[ShotLayers] = []
         self.key_files: dict[int, Path] = {}
         """The edited keys, by their frame."""
@@ -60,13 +63,14 @@ class Preview:
         self._outlines: dict[int, str] = {}
         self.versions: Versions = {}
         self._compared_until = 0.0
+        self._training = ""
         self._losses = [*lost_in_picture(footage.recording, is_prores=False)]
         self._problem, self._jobs_seen, self._last_stamp = "", -1, 0
         self._lock, self._stopped, self._changed = Lock(), Event(), Event()
         self._thread = Thread(target=self._work, daemon=True)
 
     def start(self) -> None:
-        self.refresh()
+        self.after_run()
         self._thread.start()
 
     def stop(self) -> None:
@@ -88,8 +92,19 @@ class Preview:
         self._changed.set()
 
     def after_run(self) -> None:
-        self.context = replace(self.context, trainings=self.context.trainings + 1)
+        """The look is only drawn again if there is a new network, or if one was missing."""
+        training = self._training_key()
+        if training != self._training or any(layers.is_trained is False for layers in self.shots):
+            self.context = replace(self.context, trainings=self.context.trainings + 1)
+        self._training = training
         self.refresh()
+
+    def is_preparing(self) -> bool:
+        """Returns whether jobs still compute what the pipeline will find in the store: cuts, tracks and backgrounds."""
+        with self._lock:
+            if self._jobs_seen != self.jobs.finished:
+                self._compose()
+            return any(job.is_running and job.priority <= Priority.BACKGROUND for job in self.jobs)
 
     def layers_at(self, t: int) -> ShotLayers:
         return next(layers for layers in self.shots if t in layers.shot.frames)
@@ -100,6 +115,12 @@ class Preview:
 
     def original(self, t: int) -> bytes:
         return _jpeg(self.footage.frame(t))
+
+    def _training_key(self) -> str:
+        """Returns the key of the last finished training. Its manifest is gone while the stage runs."""
+        with suppress(InputError, OSError, KeyError):
+            return manifest.keys(paths.stage(self.files.dataset, "train"))[manifest.WHOLE]
+        return self._training
 
     def _compose(self) -> None:
         self._jobs_seen, source = self.jobs.finished, self.saved.source
@@ -150,7 +171,9 @@ class Preview:
                     before, seen, watched = seen, self.files.versions(), time.monotonic()
                     self.footage.require_same([min(self.playhead, len(self.stamps) - 1)])
                     has_settled, has_changed = seen == before, seen != self.versions
-                    if has_settled and has_changed:
+                    if self._training_key() != self._training:  # also that of a run in a terminal
+                        self.after_run()
+                    elif has_settled and has_changed:
                         self.refresh()
                 start = time.thread_time()
                 if not self._draw_next():

@@ -10,7 +10,6 @@ from subprocess import PIPE, STDOUT
 from threading import Lock, Thread
 
 from pipeline import progress
-from pipeline.web.edit.jobs import Priority
 from pipeline.web.edit.preview import Preview
 
 STAGES = ("clips", "train", "synthesize", "evaluate", "report")
@@ -18,7 +17,7 @@ STAGES = ("clips", "train", "synthesize", "evaluate", "report")
 BAR = re.compile(r"(?P<name>[^:]+): (?P<done>\d+)/(?P<total>\d+),.* left")
 
 
-class Run:
+class PipelineRun:
     def __init__(self, preview: Preview, last_stage: str, after: Callable[[], None]) -> None:
         """`last_stage`: train or report. `after` is called when the process has ended."""
         self.last_stage, self.state = last_stage, "running"
@@ -54,9 +53,8 @@ class Run:
                 self.state = "cancelled" if self._is_cancelled else "failed" if status else "done"
 
     def _status_of_pipeline(self) -> int:
-        jobs = self._preview.jobs
-        while not self._is_cancelled and any(job.is_running and job.priority <= Priority.THING for job in jobs):
-            time.sleep(0.1)  # their tracks are stored when they end
+        while not self._is_cancelled and self._preview.is_preparing():
+            time.sleep(0.1)
         command = [sys.executable, "-m", "pipeline", "run", self._preview.files.dataset, "--stage", self.last_stage]
         variables = os.environ | {progress.LOG_INTERVAL: "0.5", "PYTHONUNBUFFERED": "1"}
         with self._starting:
@@ -64,7 +62,7 @@ class Run:
                 return 1
             self.detail = "Starting"
             self._process = subprocess.Popen(command, stdout=PIPE, stderr=STDOUT, env=variables, text=True, errors="replace")
-        with jobs.paused(), self._process:
+        with self._preview.jobs.paused(), self._process:
             for line in self._process.stdout or ():
                 self._read(line.strip())
             return self._process.wait()

@@ -4,18 +4,19 @@ from threading import Lock, Thread
 from typing import TYPE_CHECKING
 
 from pipeline import launch, params, weights
-from pipeline.editing.things.following.outlines import WEIGHTS, Mask
 from pipeline.errors import InputError, one_line
+from pipeline.vision.masks import Mask
+from pipeline.vision.tracking.mask_track import WEIGHTS
 from pipeline.web.edit.drawing import Point
-from pipeline.web.edit.footage import Footage
+from pipeline.web.edit.footage import CachedFootage
 from pipeline.weights import downloads
 
 if TYPE_CHECKING:
-    from pipeline.editing.things.following.sam_selector import Selector
+    from pipeline.vision.tracking.selector import Selector
 
 
 class Selection:
-    def __init__(self, footage: Footage, machine: params.Machine) -> None:
+    def __init__(self, footage: CachedFootage, machine: params.Machine) -> None:
         self._footage, self._machine = footage, machine
         self._loading = Thread(target=self._load, daemon=True)
         self._starting, self._lock = Lock(), Lock()
@@ -68,7 +69,7 @@ class Selection:
             return self._at(t).corrected(mask, *point)
 
     def _at(self, t: int) -> "Selector":
-        from pipeline.editing.things.following.sam_selector import Selector
+        from pipeline.vision.tracking.selector import Selector
 
         if not self._selector or self._selector[0] != t:
             self._selector = t, Selector(self._footage.frame(t), self._machine.device)
@@ -80,8 +81,8 @@ class Selection:
             if self._machine.device == "cuda":
                 launch.require_gpus(1)
             launch.make_reproducible(self._machine.device, self._machine.threads)
-            from pipeline.editing.things.following import sam  # imports torch, which takes seconds
+            from pipeline.vision.tracking import memory_bank  # imports torch, which takes seconds
 
-            sam.load(self._machine.device)
+            memory_bank.load(self._machine.device)
         except Exception as error:  # such as a GPU without free memory
             self.problem = f"things cannot be selected: {error if isinstance(error, InputError) else one_line(error)}"

@@ -20,7 +20,7 @@ from pipeline.errors import InputError
 from pipeline.web.edit import state
 from pipeline.web.edit.changes import Changes
 from pipeline.web.edit.preview import REST, Preview
-from pipeline.web.edit.runs import Run
+from pipeline.web.edit.runs import PipelineRun
 from pipeline.web.edit.selection import Selection
 from pipeline.web.local_page import guarded, reading_request
 
@@ -33,7 +33,7 @@ class Page:
     def __init__(self, preview: Preview, selection: Selection, about: dict[str, Any]) -> None:
         self._preview, self._selection, self._about = preview, selection, about
         self._changes, self._changing = Changes(preview, selection), Lock()
-        self._run: Run | None = None
+        self._run: PipelineRun | None = None
         self._described: tuple[dict[str, Any], float] = {}, 0.0
         """The last state, and until when it is used again."""
 
@@ -117,7 +117,7 @@ class Page:
                 self._run.cancel()
             elif action in ("train", "report"):
                 self._require_no_run()
-                self._run = Run(self._preview, action, self._preview.after_run)
+                self._run = PipelineRun(self._preview, action, self._preview.after_run)
             self._described = {}, 0.0
         return JSONResponse({})
 

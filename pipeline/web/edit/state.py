@@ -4,16 +4,16 @@ import math
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-import cv2
-
 from pipeline import paths
 from pipeline.editing.edit import ON_REMOVED
-from pipeline.editing.layers import ALWAYS, LOST
+from pipeline.editing.layers import ALWAYS
 from pipeline.frame_lists import runs
+from pipeline.vision.boxes import Box
+from pipeline.vision.shots import LOST
 from pipeline.web.edit.jobs import Job
 from pipeline.web.edit.layers import ShotLayers
 from pipeline.web.edit.preview import Preview
-from pipeline.web.edit.runs import STAGES, Run
+from pipeline.web.edit.runs import STAGES, PipelineRun
 from pipeline.web.edit.selection import Selection
 
 RESULTS = {"result.mov": "ProRes 4444, with alpha", "result.mp4": "H.264", "grade*.cube": "the grade, for other programs"}
@@ -21,7 +21,7 @@ SHOWN_LINES = 4
 """The page shows this many of the last lines of a failed run."""
 
 
-def describe(preview: Preview, selection: Selection, run: Run | None) -> dict[str, Any]:
+def describe(preview: Preview, selection: Selection, run: PipelineRun | None) -> dict[str, Any]:
     revision, shots = preview.revision, preview.shots  # the revision first: the rest is at least as new
     activities = {job.title: {"progress": job.progress, "left": _time_left(job)} for job in preview.jobs if job.is_running}
     if loading := selection.activity():
@@ -47,15 +47,15 @@ def describe(preview: Preview, selection: Selection, run: Run | None) -> dict[st
 
 def _things(preview: Preview, shots: list[ShotLayers]) -> Iterator[dict[str, Any]]:
     for followed in zip(*(layers.things for layers in shots), strict=True):
-        thing = followed[0].thing
+        thing = followed[0]
         marks = [t for one in preview.saved.things if one.name == thing.name for t in one.masks]  # shots have copies of a still mask
         yield {
             "kind": "thing",
             "name": thing.name,
             "settings": thing.settings.model_dump(),
             "marks": marks,
-            "shown": _ranges(t for one in followed if one.thing.masks for t in one.shot.frames if one.is_active(t)),
-            "followed": _ranges(t for one in followed if one.thing.masks for t in one.shot.frames if one.is_active(t) and one.is_known(t)),
+            "shown": _ranges(t for one in followed if one.masks for t in one.shot.frames if t in one.frames),
+            "followed": _ranges(t for one in followed if one.masks for t in one.shot.frames if t in one.frames and one.is_known(t)),
             "unsure": _ranges(t for one in followed for t in one.shot.frames if one.coverage(t) < LOST),
             "range": _limits(thing.frames, len(preview.stamps)),
         }
@@ -64,8 +64,8 @@ def _things(preview: Preview, shots: list[ShotLayers]) -> Iterator[dict[str, Any
 def _places(layers: ShotLayers) -> Iterator[dict[str, Any]]:
     for place in (place for place in layers.edit.places if place.frames):
         known, track = layers.paint[place.name].result or (range(0), {"coverage": []})
-        left, top, width, height = box = cv2.boundingRect(place.mask)
-        painted = place.edited[top : top + height, left : left + width][place.mask[top : top + height, left : left + width] > 0]
+        box = Box.of(place.mask)
+        painted = place.edited[box.slices][place.mask[box.slices] > 0]
         yield {
             "kind": "paint",
             "name": place.name,
@@ -87,7 +87,7 @@ def _keys(layers: ShotLayers) -> Iterator[dict[str, Any]]:
         yield {"kind": "key", "name": f"key {t}", "found": found, "marks": [t], "shown": shot, "followed": shot, "unsure": []}
 
 
-def _run(run: Run, preview: Preview) -> dict[str, Any]:
+def _run(run: PipelineRun, preview: Preview) -> dict[str, Any]:
     report, stages = paths.stage(preview.files.dataset, "report"), STAGES[: STAGES.index(run.last_stage) + 1]
     is_saved = run.state == "done" and run.last_stage == "report"
     file = paths.warnings(report)

@@ -9,8 +9,9 @@ from jaxtyping import UInt8
 from pipeline import params, paths
 from pipeline.clips import raw_files, trimming
 from pipeline.clips.clips import fit_to_clip
-from pipeline.clips.sources import Box, Item, SourceFrame, image_files, items_of
+from pipeline.clips.sources import Item, SourceFrame, image_files, items_of
 from pipeline.io.video import Video
+from pipeline.vision.boxes import Box
 
 
 class Frames:

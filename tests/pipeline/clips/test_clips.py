@@ -7,10 +7,11 @@ from pipeline import params, paths, progress, sample_world
 from pipeline.clips import clip_files
 from pipeline.clips.clips import plan_cuts, run_item
 from pipeline.clips.fit import fit
-from pipeline.clips.sources import Box, Footage, Item, SourceFrame, items_of
+from pipeline.clips.sources import Footage, Item, SourceFrame, items_of
 from pipeline.errors import InputError
 from pipeline.extraction.backends import _source_maps
 from pipeline.io import arrays, manifest
+from pipeline.vision.boxes import Box
 from tests.pipeline.clips.sources.test_sample_street import source
 
 

@@ -1,8 +1,8 @@
 import numpy as np
 import pytest
 
-from pipeline.clips.sources import Box
 from pipeline.clips.sources.faceforensics import crop_boxes
+from pipeline.vision.boxes import Box
 from tests.pipeline.clips.test_face_tracking import face
 
 

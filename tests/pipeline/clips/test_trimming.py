@@ -10,7 +10,7 @@ from PIL import Image
 from pipeline import paths
 from pipeline.clips import raw_files, trimming
 from pipeline.clips.clips import run_item
-from pipeline.clips.sources import Box, items_of, open_item
+from pipeline.clips.sources import items_of, open_item
 from pipeline.conditions.edges import Edges
 from pipeline.conditions.maps import MapKind
 from pipeline.conditions.preprocessing import Preprocessing
@@ -19,6 +19,7 @@ from pipeline.io import arrays, manifest, video
 from pipeline.params.file import load
 from pipeline.project import new_edit, new_from_footage
 from pipeline.trained import video_maps
+from pipeline.vision.boxes import Box
 from tests.conftest import REPOSITORY
 
 

@@ -6,12 +6,12 @@ import cv2
 import numpy as np
 import pytest
 
-from pipeline.editing import paint_tracks
 from pipeline.editing.edit import Edit
-from pipeline.editing.keys import Key
-from pipeline.editing.layers import Shot, render
+from pipeline.editing.keyframes.keyframe import Key
+from pipeline.editing.paint import tracks
 from pipeline.io.images.pixels import as_levels
 from pipeline.io.store import Store
+from pipeline.vision.shots import Shot
 from tests.pipeline.editing.scene import painted, passing, wall
 
 LENGTH = 6
@@ -58,7 +58,7 @@ def no_network(rgb: np.ndarray) -> np.ndarray:
 )
 def test_paint_and_grades_need_no_network(keys, true, found):
     edit = edit_of(keys)
-    made = [drawn.rgb for drawn in render(edit.layers(no_network), SHOT)]
+    made = [drawn.rgb for drawn in edit.render(no_network, SHOT.frames)]
     assert edit.described(1) == found and min(map(cv2.PSNR, made, passing(true, LENGTH))) > 38
 
 
@@ -88,7 +88,7 @@ def test_a_faint_spot_on_a_grade_is_kept():
     retouched = graded(WALL)
     retouched[40:45, 60:65] -= 20
     edit = edit_of({1: retouched})
-    (drawn,) = render(edit.layers(no_network), SHOT, range(1, 2))
+    (drawn,) = edit.render(no_network, range(1, 2))
     key = passing(retouched, 2)[1]
     assert (drawn.rgb[40:45, 58:63] == key[40:45, 58:63]).all() and cv2.PSNR(drawn.rgb, key) > 50
 
@@ -100,14 +100,14 @@ def test_the_look_does_not_learn_the_paint_of_a_draft():
 
 def test_a_trimmed_copy_keeps_the_grade_of_a_key_that_is_cut_off():
     grade, word = (replace(Key.of(FILMED[0], passing(one, 1)[0]), carry="auto") for one in (graded(WALL), painted(WALL)))
-    (drawn,) = render(Edit.of({0: word}, SHOT, cut_off=[grade]).layers(no_network), SHOT, range(3, 4))
+    (drawn,) = Edit.of({0: word}, SHOT, cut_off=[grade]).render(no_network, range(3, 4))
     assert cv2.PSNR(drawn.rgb, passing(graded(painted(WALL)), 4)[3]) > 38
 
 
 def test_a_place_is_followed_once_whatever_its_colour(tmp_path, monkeypatch):
-    followed, follow = [], paint_tracks.follow_places
-    monkeypatch.setattr(paint_tracks, "follow_places", lambda places, shot: followed.append(len(places)) or follow(places, shot))
+    followed, save = [], tracks.save_track
+    monkeypatch.setattr(tracks, "save_track", lambda *arguments: followed.append(1) or save(*arguments))
     shot, blue = replace(SHOT, store=Store(tmp_path), content="wall"), cv2.rectangle(WALL.copy(), (80, 30), (100, 50), (9, 9, 250), -1)
     for picture in (painted(WALL), blue, with_dot(blue)):
-        list(render(edit_of({1: picture}, shot=shot).layers(no_network), shot))
+        list(edit_of({1: picture}, shot=shot).render(no_network, shot.frames))
     assert sum(followed) == 2

@@ -4,9 +4,10 @@ import cv2
 import numpy as np
 import pytest
 
-from pipeline.editing.grade import NODES, SIZE, ColourTable, Grade, at_full_depth
-from pipeline.editing.layers import Shot, render
+from pipeline.editing.grade import LUT, NODES, SIZE, Grade, at_full_depth
+from pipeline.editing.layers import render
 from pipeline.io.images.pixels import as_levels
+from pipeline.vision.shots import Shot
 
 SEEN = np.random.default_rng(0).uniform(40, 200, (1500, 3)).round()
 ALL = np.random.default_rng(1).uniform(20, 230, (30, 30, 3)).astype(np.float32)
@@ -17,13 +18,13 @@ GRADES = {
 }
 
 
-def fitted(grade) -> ColourTable:
-    return ColourTable.fit(SEEN, grade(SEEN).clip(0, 255).round())
+def fitted(grade) -> LUT:
+    return LUT.fit(SEEN, grade(SEEN).clip(0, 255).round())
 
 
 @pytest.fixture(scope="module")
-def gamma() -> ColourTable:
-    return ColourTable(GRADES["gamma"](NODES).astype(np.float32))
+def gamma() -> LUT:
+    return LUT(GRADES["gamma"](NODES).astype(np.float32))
 
 
 @pytest.mark.parametrize("name", GRADES)
@@ -42,11 +43,11 @@ def test_a_cube_file_lists_the_entries_with_red_changing_fastest(gamma):
 def test_a_grade_of_deep_footage_has_no_steps(gamma):
     ramp = np.broadcast_to(np.linspace(60, 70, 200, dtype=np.float32)[:, None], (2, 200, 3))
     filmed = as_levels(ramp)
-    (drawn,) = render([Grade({0: gamma})], Shot(range(1), lambda _: [filmed]))
+    (drawn,) = render([Grade({0: gamma})], Shot(range(1), lambda _: [filmed]), range(1))
     written = ramp + at_full_depth(drawn, ramp.copy()) - filmed  # the footage plus the change
     assert np.abs(written - GRADES["gamma"](ramp)).max() < 0.2 and np.abs(drawn.rgb - GRADES["gamma"](ramp)).max() > 0.6
 
 
 def test_one_grade_fades_into_the_next(gamma):
-    grade = Grade({2: gamma, 6: ColourTable(gamma.entries + 8)})
+    grade = Grade({2: gamma, 6: LUT(gamma.entries + 8)})
     np.testing.assert_allclose([(grade.table_at(t).entries - gamma.entries).mean() for t in (0, 3, 9)], [0, 2, 8], atol=1e-3)

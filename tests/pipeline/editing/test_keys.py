@@ -7,9 +7,9 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from pipeline.editing.key_files import find_keys, read_key
-from pipeline.editing.keys import TO_709, Key
-from pipeline.editing.parts import parts_of, worst_covered
+from pipeline.editing.keyframes.files import find_keys, read_key
+from pipeline.editing.keyframes.keyframe import TO_709, Key
+from pipeline.editing.look.parts import parts_of, worst_covered
 from pipeline.errors import InputError
 from pipeline.io import folders, video
 from pipeline.io.images.pixels import as_levels

@@ -6,19 +6,21 @@ import pytest
 import torch
 
 from models.edit_network import EditNetwork
-from pipeline.editing.keys import Key
-from pipeline.editing.layers import Shot, render
-from pipeline.editing.look import Look
-from pipeline.editing.look_network import LookNetwork
+from pipeline.editing.keyframes.keyframe import Key
+from pipeline.editing.layers import render
+from pipeline.editing.look.layer import Look
+from pipeline.editing.look.network import LookNetwork
+from pipeline.vision.shots import Shot
 from tests.pipeline.editing.scene import painted, passing, wall
 
 LENGTH = 12
 FILMED, TRUE = (passing(picture, LENGTH) for picture in (wall(0, LENGTH), painted(wall(0, LENGTH))))
 
 
-def rendered(keys: list[int], network: EditNetwork, side: int = 160, frames: range | None = None) -> list[np.ndarray]:
-    look = Look(LookNetwork(network, side), {t: Key.of(FILMED[t], TRUE[t]) for t in keys})
-    return [drawn.rgb for drawn in render([look], Shot(range(LENGTH), lambda span: FILMED[span.start : span.stop]), frames)]
+def rendered(keys: list[int], network: EditNetwork, side: int = 160, frames: range = range(LENGTH)) -> list[np.ndarray]:
+    shot = Shot(range(LENGTH), lambda span: FILMED[span.start : span.stop])
+    look = Look(LookNetwork(network, side), {t: Key.of(FILMED[t], TRUE[t]) for t in keys}, shot)
+    return [drawn.rgb for drawn in render([look], shot, frames)]
 
 
 def network(tint: float = 0.0) -> EditNetwork:

@@ -7,11 +7,12 @@ import cv2
 import numpy as np
 import pytest
 
-from pipeline.editing import layers
-from pipeline.editing.decal import hidden_area
-from pipeline.editing.layers import Drawn, Shot, render
-from pipeline.editing.paint import Paint, Place
-from pipeline.editing.paint_tracks import follow_places, is_surface
+from pipeline.editing.layers import Drawn, render
+from pipeline.editing.paint.decal import hidden_area
+from pipeline.editing.paint.layer import Paint, Place
+from pipeline.editing.paint.tracks import follow_places, is_surface
+from pipeline.vision import shots
+from pipeline.vision.shots import Shot
 
 HEIGHT, WIDTH = 96, 160
 RED, BLUE = (230, 20, 20), (20, 20, 230)
@@ -42,7 +43,8 @@ def place_of(filmed: Frames, right: Frames, t: int = 0) -> Place:
 
 
 def drawn(filmed: Frames, *places: Place) -> list[Drawn]:
-    return list(render([Paint(places)], shot_of(filmed)))
+    shot = shot_of(filmed)
+    return list(render([Paint(places, follow_places(places, shot), shot)], shot, shot.frames))
 
 
 def worst_error(result: list[Drawn], right: Frames) -> float:
@@ -67,9 +69,9 @@ def test_paint_follows_both_ways_equals_its_key_and_touches_nothing_else() -> No
 def test_a_track_depends_only_on_footage_frame_and_mask(monkeypatch: pytest.MonkeyPatch) -> None:
     filmed = panned(wall(), SLOW[:4])
     place, other = place_of(filmed, panned(with_dot(wall())), 2), place_of(filmed, panned(with_dot(wall(), 120)), 3)
-    (alone,) = follow_places([place], shot_of(filmed))
-    monkeypatch.setattr(layers, "CHUNK", 2)
-    _, together = follow_places([replace(other, t=13), replace(place, t=12, edited=filmed[0])], shot_of(filmed, first=10))
+    alone = follow_places([place], shot_of(filmed))[place.name]
+    monkeypatch.setattr(shots, "CHUNK", 2)
+    _, together = follow_places([replace(other, t=13), replace(place, t=12, edited=filmed[0])], shot_of(filmed, first=10)).values()
     assert all(alone[name].tobytes() == together[name].tobytes() for name in alone)
 
 
@@ -79,9 +81,9 @@ def test_paint_on_a_grade_takes_the_light_in_any_range_of_frames() -> None:
 
     graded = wall()[..., ::-1].copy()
     filmed, below, right = (dimmed(panned(one)) for one in (wall(), graded, with_dot(graded)))
-    layer, shot = Paint([replace(place_of(below, right), source=filmed[0])]), shot_of(filmed)
-    result = layer.draw(layer.follow(shot), shot, range(4, 7), (Drawn(filmed[t], below[t]) for t in range(4, 7)))
-    assert worst_error(list(result), right[4:]) < 6
+    places, shot = [replace(place_of(below, right), source=filmed[0])], shot_of(filmed)
+    layer = Paint(places, follow_places(places, shot), shot)
+    assert worst_error([layer.draw(t, Drawn(filmed[t], below[t])) for t in range(4, 7)], right[4:]) < 6
 
 
 def test_a_thing_hides_paint_without_lowering_its_coverage() -> None:
@@ -182,7 +184,7 @@ def test_a_tinted_thing_is_a_surface_only_if_it_keeps_its_shape(is_rigid: bool) 
     tinted = filmed[0].copy()
     tinted[35:60, 60:90, 0] //= 2
     place = place_of(filmed, [tinted])
-    assert is_surface(place, follow_places([place], shot_of(filmed))[0], shot_of(filmed)) == is_rigid
+    assert is_surface(place, follow_places([place], shot_of(filmed))[place.name], shot_of(filmed)) == is_rigid
 
 
 @pytest.mark.parametrize(("in_the_hole", "is_hidden"), [(0.03, True), (0.0, False)], ids=["of the surface's colour", "a real gap"])

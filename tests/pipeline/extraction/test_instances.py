@@ -5,9 +5,9 @@ from pipeline import params
 from pipeline.extraction.backends.instances import Objects, Thing
 from pipeline.extraction.backends.instances.given import main_label
 from pipeline.extraction.instances import Tracker, run_clip
-from pipeline.extraction.warp_labels import warp_ids
 from pipeline.io import arrays, palettes
 from pipeline.io.palettes import Class, Palette
+from pipeline.vision.warping import warped_ids
 
 ROAD, CAR, PERSON = 0, 1, 2
 PALETTE = Palette(
@@ -94,4 +94,4 @@ def test_an_object_has_the_class_car_even_if_it_shows_more_pixels_of_wheels():
 def test_warped_ids_are_0_where_the_flow_leaves_the_frame():
     flow = np.zeros((4, 6, 2), np.float32)
     flow[..., 0] = -2
-    np.testing.assert_array_equal(warp_ids(np.ones((4, 6), np.uint16), flow), np.tile([0, 0, 1, 1, 1, 1], (4, 1)))
+    np.testing.assert_array_equal(warped_ids(np.ones((4, 6), np.uint16), flow), np.tile([0, 0, 1, 1, 1, 1], (4, 1)))

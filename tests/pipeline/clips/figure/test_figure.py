@@ -3,17 +3,19 @@ import numpy as np
 import pytest
 
 from pipeline.clips.figure import background, boxes, screen
-from pipeline.clips.figure.steady import Steady, moved
 from pipeline.io.keypoints import POINTS
+from pipeline.vision.camera import Stabilizer
+from pipeline.vision.inpainting import tiled_fill
+from pipeline.vision.warping import transformed
 
 WALL = cv2.resize(np.random.default_rng(0).integers(0, 256, (45, 80, 3), np.uint8), (640, 360), interpolation=cv2.INTER_CUBIC)
 
 
 def test_a_sway_is_found_but_a_pan_and_an_empty_wall_are_not():
-    sway, steady = cv2.getRotationMatrix2D((300, 200), 1.5, 1.01), Steady(WALL)
+    sway, steady = cv2.getRotationMatrix2D((300, 200), 1.5, 1.01), Stabilizer(WALL)
     places = np.array([[100.0, 100], [500, 300]])
     found = steady.find(cv2.warpAffine(WALL, sway, (640, 360)))
-    np.testing.assert_allclose(moved(places @ sway[:, :2].T + sway[:, 2], found), places, atol=0.7)
+    np.testing.assert_allclose(transformed(places @ sway[:, :2].T + sway[:, 2], found), places, atol=0.7)
     assert steady.find(np.roll(WALL, 200, axis=1)) is None and steady.find(0 * WALL) is None
 
 
@@ -23,7 +25,7 @@ def test_somebody_who_walks_before_a_plain_wall_is_no_sway():
         rgb[60:300, left : left + 100] = WALL[:240, :100]
         return rgb
 
-    np.testing.assert_array_equal(Steady(frame(200)).find(frame(240), np.array([290.0, 180, 280])), np.eye(3))
+    np.testing.assert_array_equal(Stabilizer(frame(200)).find(frame(240), np.array([[185.0, 40], [395, 320]])), np.eye(3))
 
 
 def test_the_background_has_no_rest_of_somebody_who_mostly_stands_still():
@@ -38,7 +40,7 @@ def test_the_background_has_no_rest_of_somebody_who_mostly_stands_still():
 def test_what_is_never_seen_gets_the_pattern_around_it():
     tiles, hidden = np.tile(WALL[:20, :20], (12, 16, 1)), np.zeros((240, 320), bool)
     hidden[80:160, 140:170] = True
-    filled = background.filled(tiles * ~hidden[..., None], hidden)
+    filled = tiled_fill(tiles * ~hidden[..., None], hidden)
     assert np.abs(filled.astype(int) - tiles)[83:157, 143:167].mean() < 2
 
 

@@ -11,12 +11,14 @@ from pydantic import ValidationError
 
 from pipeline import params
 from pipeline.editing.edit import Edit
-from pipeline.editing.keys import Key
-from pipeline.editing.layers import ALWAYS, Shot, render
-from pipeline.editing.strokes import with_strokes
+from pipeline.editing.keyframes.keyframe import Key
+from pipeline.editing.keyframes.strokes import with_strokes
+from pipeline.editing.layers import ALWAYS
 from pipeline.editing.things.mask_files import read_mask, read_masks
 from pipeline.editing.things.pixels import as_rgba
-from pipeline.editing.things.thing import Followed, Thing, grown
+from pipeline.editing.things.thing import FollowedThing, Thing
+from pipeline.vision.masks import within_distance
+from pipeline.vision.shots import Shot
 from tests.pipeline.editing.things.square import EMPTY, FILMED, LENGTH, MASKS
 
 
@@ -24,8 +26,8 @@ def edited(settings, keys=None, frames=ALWAYS, masks=None, filmed=FILMED):
     shot = Shot(range(LENGTH), lambda span: (filmed[t] for t in span))
     thing = Thing("square", params.Thing.model_validate(settings), dict(enumerate(MASKS)) if masks is None else masks, frames)
     keys = {t: Key(filmed[t], rgb, Key.of(filmed[t], rgb).changed, "auto") for t, rgb in (keys or {}).items()}
-    edit = Edit.of(keys, shot, things=[Followed(thing, shot)])
-    return edit, [drawn.rgb for drawn in render(edit.layers(lambda rgb: np.zeros(rgb.shape, np.float32)), shot)]
+    edit = Edit.of(keys, shot, things=[FollowedThing(thing, shot)])
+    return edit, [drawn.rgb for drawn in edit.render(lambda rgb: np.zeros(rgb.shape, np.float32), shot.frames)]
 
 
 def blue(t):
@@ -74,7 +76,7 @@ def test_a_named_colour_keeps_the_shading():
 def test_a_blur_hides_all_of_the_thing_in_its_range_of_frames():
     made, inside = edited("blur", frames=range(2, 5))[1], MASKS[3] > 0
     assert detail(made[3], inside) < 0.1 * detail(FILMED[3], inside)
-    np.testing.assert_array_equal(made[3][grown(MASKS[3], 5) == 0], FILMED[3][grown(MASKS[3], 5) == 0])
+    np.testing.assert_array_equal(made[3][within_distance(MASKS[3], 5) == 0], FILMED[3][within_distance(MASKS[3], 5) == 0])
     np.testing.assert_array_equal(made[5], FILMED[5])
 
 
@@ -160,7 +162,7 @@ def test_settings_have_short_forms_and_other_spellings():
 def test_coloured_jpeg_masks_are_opaque(tmp_path, colours):
     in_colours(halves(MASKS[1]) if len(colours) == 3 else MASKS[1], *colours).save(tmp_path / "a.jpg")
     mask = read_mask(tmp_path / "a.jpg", (160, 96))
-    assert mask[grown(~MASKS[1], 1) == 0].min() == 255 and not mask[grown(MASKS[1], 2) == 0].any()
+    assert mask[within_distance(~MASKS[1], 1) == 0].min() == 255 and not mask[within_distance(MASKS[1], 2) == 0].any()
 
 
 def test_a_soft_mask_stays_soft(tmp_path):
@@ -185,10 +187,10 @@ def test_a_translucent_stroke_lies_on_the_lower_layers_in_its_own_frame_too():
     filmed, everywhere = [FILMED[0]] * 3, cv2.rectangle(0 * MASKS[0], (60, 5), (150, 90), 255, -1)
     shot, strokes = Shot(range(3), lambda span: (filmed[t] for t in span)), np.zeros((*everywhere.shape, 4), np.uint8)
     strokes[30:60, 90:120] = 255, 255, 255, 69
-    thing = Followed(Thing("wall", params.Thing(do="colour", colour="#2060ff", still=True), {0: everywhere}), shot)
-    below = next(render(Edit.of({}, shot, things=[thing]).layers(np.zeros_like), shot)).rgb
+    thing = FollowedThing(Thing("wall", params.Thing(do="colour", colour="#2060ff", still=True), {0: everywhere}), shot)
+    below = next(Edit.of({}, shot, things=[thing]).render(np.zeros_like, shot.frames)).rgb
     edit = Edit.of({1: replace(Key.unedited(filmed[1]), strokes=strokes)}, shot, things=[thing])
-    for drawn in render(edit.layers(np.zeros_like), shot):
+    for drawn in edit.render(np.zeros_like, shot.frames):
         assert cv2.absdiff(drawn.rgb, with_strokes(below, strokes))[33:57, 93:117].max() <= 3
 
 
@@ -201,8 +203,8 @@ def test_few_frames_are_in_memory_at_once():
             yield frame
 
     shot = Shot(range(70), read)
-    thing = Followed(Thing("square", params.Thing(do="blur", still=True), {0: MASKS[0]}), shot)
-    for _ in render(Edit.of({}, shot, things=[thing]).layers(np.zeros_like), shot):
+    thing = FollowedThing(Thing("square", params.Thing(do="blur", still=True), {0: MASKS[0]}), shot)
+    for _ in Edit.of({}, shot, things=[thing]).render(np.zeros_like, shot.frames):
         most = max(most, len(alive))
     assert most <= 5
 

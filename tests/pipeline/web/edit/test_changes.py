@@ -11,9 +11,9 @@ import pytest
 from PIL import Image
 from starlette.testclient import TestClient
 
-from flows import edit
 from pipeline import paths, visualize
 from pipeline.params.file import load
+from pipeline.project import edit_page
 from pipeline.web import guard
 from pipeline.web.edit import drawing, state
 from pipeline.web.edit.jobs import Job, Jobs, Priority
@@ -31,11 +31,11 @@ def client(project):
     """The footage has two shots of three frames, and a still thing with one mask."""
     save(Path("shot/a"), EMPTY[:3])
     save(Path("shot/b"), EMPTY[3:6], first=3)
-    edit.find_or_add("shot")
+    edit_page.find_or_add("shot")
     visualize.save(STAMP / "frame_0001.png", MASKS[0])
     change_params(paths.PARAMS, {"datasets": {"shot": {"source": {"things": {"stamp": {"do": "blur", "still": True}}}}}})
     Path("temporary").mkdir()
-    with TestClient(edit.application("shot", Path("temporary")), base_url="http://localhost:4210") as client:
+    with TestClient(edit_page.application("shot", Path("temporary")), base_url="http://localhost:4210") as client:
         state_when(client, lambda found: found["cuts"] == [3])
         yield client
 
@@ -140,7 +140,7 @@ def test_the_estimate_leaves_out_frames_that_are_reused(monkeypatch):
 
 def test_the_page_says_that_hdr_becomes_sdr(project):
     test_hdr.write(Path("phone.mkv"), np.full((64, 96, 3), 0.5), curve=18)
-    edit.find_or_add("phone.mkv")
+    edit_page.find_or_add("phone.mkv")
     Path("temporary").mkdir()
-    with TestClient(edit.application("phone", Path("temporary")), base_url="http://localhost:4210") as client:
+    with TestClient(edit_page.application("phone", Path("temporary")), base_url="http://localhost:4210") as client:
         assert "but results are SDR" in state_when(client, lambda found: found["notices"])["notices"][0]

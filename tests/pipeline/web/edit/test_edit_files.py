@@ -8,16 +8,16 @@ import numpy as np
 import pytest
 
 import vid2vid
-from flows import edit
 from pipeline import paths
 from pipeline.__main__ import main
-from pipeline.editing.decal import Place
-from pipeline.editing.layers import Shot
-from pipeline.editing.paint_tracks import follow_outwards, follow_places
+from pipeline.editing.paint.decal import Place
+from pipeline.editing.paint.tracks import follow_outwards, follow_places
 from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.params import yaml_file
+from pipeline.project import edit_page
 from pipeline.project.edit_params import put_nested
+from pipeline.vision.shots import Shot
 from pipeline.web.edit import drawing
 from pipeline.web.edit.files import Files
 from pipeline.web.edit.jobs import Jobs, Priority
@@ -30,14 +30,14 @@ from tests.test_edits import result
 @pytest.fixture
 def files(project):
     video.write_mp4(Path("My Shot.mp4"), EMPTY, "25/1", 4)
-    name = edit.find_or_add("My Shot.mp4")
-    return Files(name, video.Video("My Shot.mp4"), partial(edit._set_source, name))
+    name = edit_page.find_or_add("My Shot.mp4")
+    return Files(name, video.Video("My Shot.mp4"), partial(edit_page._set_source, name))
 
 
 def test_a_video_keeps_its_data_set(files):
-    assert files.dataset == edit.find_or_add("My Shot.mp4") == edit.find_or_add("my-shot") == "my-shot"
+    assert files.dataset == edit_page.find_or_add("My Shot.mp4") == edit_page.find_or_add("my-shot") == "my-shot"
     with pytest.raises(InputError, match="neither a video nor a data set of this project; did you mean my-shot"):
-        edit.find_or_add("my-shoot")
+        edit_page.find_or_add("my-shoot")
 
 
 def test_undo_keeps_a_copy_of_what_another_program_has_saved_since(files):
@@ -69,7 +69,7 @@ def test_one_setting_changes_and_the_comments_around_it_stay(source):
 
 
 def test_strokes_over_a_key_reach_the_result_and_the_model_in_their_frames(project):
-    name = edit.find_or_add(str(save(Path("shot"), EMPTY[:5])))
+    name = edit_page.find_or_add(str(save(Path("shot"), EMPTY[:5])))
     save(paths.keys(name), {2: painted(EMPTY[2])})
     strokes = drawing.in_colour(drawing.line([(90.0, 40.0), (130.0, 40.0)], 8.0, (160, 96)), "#00ff00")
     (paths.keys(name) / "frame_0002.strokes.png").write_bytes(drawing.png(strokes))
@@ -87,7 +87,7 @@ def test_paint_is_followed_outwards_to_the_track_of_the_pipeline():
     steps = list(follow_outwards(place, shot))
     assert [frames for frames, _ in steps[:2]] == [range(1, 4), range(6)]
     assert all(len(track["mesh"]) == len(frames) for frames, track in steps)
-    np.testing.assert_equal(steps[-1][1], follow_places([place], shot)[0])
+    np.testing.assert_equal(steps[-1][1], follow_places([place], shot)[place.name])
 
 
 def test_only_work_that_is_no_longer_wanted_is_cancelled():

@@ -9,11 +9,11 @@ import pytest
 from PIL import Image
 from playwright.sync_api import expect
 
-from flows import edit
 from pipeline import paths, visualize
-from pipeline.editing.key_files import read_drafts
+from pipeline.editing.keyframes.files import read_drafts
 from pipeline.io import video
 from pipeline.params.file import load
+from pipeline.project import edit_page
 from tests.conftest import change_params
 from tests.pipeline.editing.scene import HEIGHT, WIDTH
 from tests.pipeline.editing.things.square import EMPTY, FILMED, LENGTH, MASKS
@@ -74,11 +74,11 @@ class Editor:
 @pytest.fixture
 def editor(project, serve, chromium, tmp_path):
     video.write_mp4(Path("shot.mp4"), FILMED, "10/1", 4)
-    dataset = edit.find_or_add("shot.mp4")
+    dataset = edit_page.find_or_add("shot.mp4")
     (tmp_path / "previews").mkdir()
     page, errors = chromium.new_page(), []
     page.on("pageerror", lambda error: errors.append(error))
-    address = serve(edit.application(dataset, tmp_path / "previews"))
+    address = serve(edit_page.application(dataset, tmp_path / "previews"))
     page.on("request", lambda request: request.url.startswith((address, "blob:")) or errors.append(request.url))
     page.goto(address)
     expect(page.locator("#picture")).to_have_attribute("data-frame", "0")

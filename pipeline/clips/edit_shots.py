@@ -1,0 +1,78 @@
+"""Reads the footage of an edit once, to find its shots. The page, the stage and the model get the same, and so share their tracks."""
+
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass
+from pathlib import Path, PurePosixPath
+
+import numpy as np
+
+from pipeline import fingerprint, paths
+from pipeline.clips import scene_cuts
+from pipeline.editing.things.footage import THUMBNAIL, Thumbnails
+from pipeline.errors import InputError
+from pipeline.io.images.pixels import Picture, resized
+from pipeline.io.recording import FrameFolder, Recording
+from pipeline.io.store import Store
+from pipeline.prefetch import ahead
+from pipeline.progress import track
+from pipeline.vision.shots import code_of, load_track, pixel_hash, save_track
+
+VERSION = 1
+"""Raise it when a change of the code changes cuts or decoded pixels, so that stored surveys are not used."""
+
+Progress = Callable[[Iterable[Picture], int], Iterable[Picture]]
+"""Takes the frames and their number, and yields the frames."""
+
+
+@dataclass(frozen=True)
+class Survey:
+    cuts: np.ndarray
+    hashes: np.ndarray
+    thumbnails: Thumbnails
+    """One hash and one thumbnail for each frame."""
+
+    @classmethod
+    def of(cls, frames: Iterable[Picture], threshold: float | None, ignore_flashes: bool, known_cuts: Iterable[int] = ()) -> "Survey":
+        hashes, thumbnails = [], []
+
+        def noted() -> Iterator[Picture]:
+            for rgb in frames:
+                hashes.append(pixel_hash(rgb))
+                thumbnails.append(resized(rgb, THUMBNAIL))
+                yield rgb
+
+        found = scene_cuts.shots(ahead(noted()), threshold or np.inf, ignore_flashes=ignore_flashes)
+        return cls(np.array(sorted({*found, *known_cuts}), int), np.array(hashes), np.stack(thumbnails))
+
+    @property
+    def shots(self) -> list[range]:
+        return scene_cuts.between(self.cuts.tolist(), len(self.hashes))
+
+    def content(self, frames: range) -> str:
+        """Identifies these frames by their pixels, whatever file they come from."""
+        return fingerprint.key_of({"frames": self.hashes[frames.start : frames.stop].tolist()})
+
+
+def stored_survey(recording: Recording, threshold: float | None, ignore_flashes: bool, progress: Progress | None = None) -> Survey:
+    """Reads the footage, unless the store has a survey of the same files. Each subfolder of a folder of frames begins a shot."""
+    store, files = Store(paths.store()), _file_versions(recording)
+    parts = {"survey": VERSION, "files": files, "settings": [threshold, ignore_flashes, recording.accurate], **code_of(__name__)}
+    key = fingerprint.key_of(parts | fingerprint.library_versions(fingerprint.reached_modules(__name__)))
+    if stored := load_track(store, key):
+        return Survey(**stored)
+    folders = [PurePosixPath(file).parent for file in recording.files] if isinstance(recording, FrameFolder) else []
+    new_folders = [t for t in range(1, len(folders)) if folders[t] != folders[t - 1]]
+    frames = progress(recording, len(recording)) if progress else track(recording, "finding cuts", len(recording))
+    survey = Survey.of(frames, threshold, ignore_flashes, new_folders)
+    if _file_versions(recording) != files:
+        raise InputError(f"{recording.path} has changed while it was read: start again")
+    save_track(store, key, vars(survey))
+    return survey
+
+
+def files_in(recording: Recording) -> list[Path]:
+    return [recording.path / name for name in recording.files] if isinstance(recording, FrameFolder) else [recording.path]
+
+
+def _file_versions(recording: Recording) -> list[tuple[str, int, int]]:
+    return [(str(file.resolve()), file.stat().st_size, file.stat().st_ctime_ns) for file in files_in(recording)]

@@ -1,0 +1,137 @@
+"""The camera's motion between two frames. Stored results depend on the exact numbers of each of these three ways:
+
+camera_motion   from one frame to the next, quickly. It gives painted surfaces their first guess.
+camera_flow     the same more exactly, and around what is hidden. A removal chains it over a whole shot.
+Stabilizer      from any frame to one reference, by features, so that errors do not add up.
+"""
+
+from typing import Any
+
+import cv2
+import numpy as np
+from jaxtyping import Float, UInt8
+
+from pipeline.io.images.pixels import Picture, fitting_size, resized
+from pipeline.vision.masks import Area, grown
+from pipeline.vision.warping import Flow, Grey, Homography, grid, pixel_grid, transformed
+
+POINTS_A_ROW = 32
+"""The homography is fitted to a grid of points."""
+WINDOW = 15
+"""In pixels: the side of the square that is followed around each point."""
+MIN_POINTS, MIN_QUICK_POINTS = 8, 12
+"""With fewer followed points, the camera counts as still."""
+MIN_HOMOGRAPHY_POINTS = 40
+"""With fewer, a homography would bend wildly beside them. Then the camera only shifts, turns and zooms."""
+INLIER = 0.7
+"""In pixels: how far a point may be from the homography."""
+STILL = 0.03
+"""In pixels a frame. Less motion is noise, which would add up."""
+SIDE = 960
+"""The stabilizer compares frames at this size."""
+LEAST_MATCHES = 30
+NOISE = 8
+"""A pixel is unchanged if its brightness differs by less than this."""
+UNCHANGED = 0.8
+"""A plain wall has too few features. Then the camera is taken to stand still if this share of the pixels is unchanged."""
+MOST_SWAY = 0.15
+"""A camera sways if the corners of its picture move by at most this share of the diagonal. Otherwise, it moves."""
+
+
+def camera_motion(before: Grey, now: Grey, scale: float) -> Homography:
+    """Takes frames that were shrunk by `scale`. Returns the homography between the whole ones; the identity if none is found."""
+    height, width = now.shape
+    start = grid(np.linspace(8, width - 9, 16), np.linspace(8, height - 9, 10)).reshape(-1, 2)
+    end, found = _lucas_kanade(before, now, start, winSize=(16, 16), minEigThreshold=1e-3)
+    if found.sum() < MIN_QUICK_POINTS:
+        return np.eye(3)
+    start, end = ((points[found] + 0.5) / scale - 0.5 for points in (start, end))
+    homography, inliers = cv2.findHomography(start, end, cv2.RANSAC, 0.5 / scale, maxIters=200)  # OpenCV's RANSAC has a fixed seed
+    return np.eye(3) if homography is None or inliers.mean() < 0.25 else homography
+
+
+def camera_flow(grey: Grey, other: Grey, hidden: Area) -> Flow:
+    """Returns the flow to the other frame that the camera's motion alone would cause."""
+    pixels = pixel_grid(*grey.shape)
+    start, end = _background_points(grey, other, hidden)
+    if len(start) < MIN_POINTS or np.median(np.linalg.norm(end - start, axis=-1)) < STILL:
+        return np.zeros_like(pixels)
+    if len(start) >= MIN_HOMOGRAPHY_POINTS:
+        homography, _ = cv2.findHomography(start, end, cv2.RANSAC, INLIER)
+        if homography is not None:
+            return transformed(pixels, homography) - pixels
+    matrix, _ = cv2.estimateAffinePartial2D(start, end, ransacReprojThreshold=INLIER)
+    return np.zeros_like(pixels) if matrix is None else cv2.transform(pixels, matrix) - pixels
+
+
+def _background_points(grey: Grey, other: Grey, hidden: Area) -> tuple[np.ndarray, np.ndarray]:
+    """Returns points of the background in both frames. Only those count that also find their way back."""
+    step = max(3, max(grey.shape) // POINTS_A_ROW)
+    on_grid = np.s_[step // 2 :: step, step // 2 :: step]
+    start = pixel_grid(*grey.shape)[on_grid][~grown(hidden, WINDOW // 2)[on_grid]]
+    if not len(start):
+        return start, start
+    end, found = _lucas_kanade(grey, other, start, winSize=(WINDOW, WINDOW), maxLevel=4)
+    back, found_back = _lucas_kanade(other, grey, end, winSize=(WINDOW, WINDOW), maxLevel=4)
+    good = found & found_back & (np.linalg.norm(back - start, axis=-1) < INLIER)
+    return start[good], end[good]
+
+
+def _lucas_kanade(grey: Grey, other: Grey, points: np.ndarray, **options: Any) -> tuple[np.ndarray, np.ndarray]:
+    """Returns where the points are in the other frame, and which of them were found."""
+    moved, found, _ = cv2.calcOpticalFlowPyrLK(grey, other, points, points.copy(), **options)
+    return moved, found.ravel() > 0
+
+
+class Stabilizer:
+    """Takes out the sway of a camera in the hand: all frames are seen as in one of them."""
+
+    def __init__(self, reference: Picture) -> None:
+        self.size: tuple[int, int] = reference.shape[1::-1]
+        self._small = fitting_size(self.size, SIDE)
+        self._grey = self._scaled(reference)
+        self._points, self._features = self._described(self._grey, None)
+
+    def find(self, rgb: Picture, ignored: Float[np.ndarray, "2 2"] | None = None) -> Homography | None:
+        """Returns how pixels move to the reference. None if the camera has moved too far, or the picture has too few features.
+
+        `ignored`: two corners of a box around somebody, whose movement would be taken for that of the camera.
+        """
+        grey, outside = self._scaled(rgb), np.ones(self._grey.shape, np.uint8)
+        if ignored is not None:
+            top_left, bottom_right = (ignored * self._small[0] / self.size[0]).astype(int).tolist()
+            cv2.rectangle(outside, top_left, bottom_right, 0, cv2.FILLED)
+        found = self._matched(*self._described(grey, outside))
+        unchanged = cv2.absdiff(grey, self._grey)[outside > 0] < NOISE
+        is_still = unchanged.sum() > UNCHANGED * outside.sum()
+        return np.eye(3) if found is None and is_still else found
+
+    def _matched(self, points: np.ndarray, features: np.ndarray) -> Homography | None:
+        if min(len(points), len(self._points)) < LEAST_MATCHES:
+            return None
+        pairs = cv2.BFMatcher(cv2.NORM_HAMMING, crossCheck=True).match(features, self._features)
+        if len(pairs) < LEAST_MATCHES:
+            return None
+        own, theirs = points[[pair.queryIdx for pair in pairs]], self._points[[pair.trainIdx for pair in pairs]]
+        found, agree = cv2.findHomography(own, theirs, cv2.USAC_MAGSAC, 2.0 * self.size[0] / self._small[0])
+        if found is None or agree.sum() < LEAST_MATCHES:
+            return None
+        corners = np.array([[0.0, 0], [1, 0], [0, 1], [1, 1]]) * self.size
+        return found if np.linalg.norm(transformed(corners, found) - corners, axis=1).mean() <= MOST_SWAY * np.hypot(*self.size) else None
+
+    def _scaled(self, rgb: Picture) -> np.ndarray:
+        return cv2.cvtColor(resized(rgb, self._small), cv2.COLOR_RGB2GRAY)
+
+    def _described(self, grey: np.ndarray, mask: np.ndarray | None) -> tuple[np.ndarray, np.ndarray]:
+        points, features = cv2.ORB.create(1000, nlevels=3).detectAndCompute(grey, mask)
+        return (np.array([point.pt for point in points]).reshape(-1, 2) + 0.5) * self.size[0] / self._small[0] - 0.5, np.asarray(features)
+
+
+def stabilized(rgb: Picture, homography: Homography, behind: Picture) -> Picture:
+    """Where the frame shows nothing, the result is `behind`."""
+    return cv2.warpPerspective(rgb, homography, rgb.shape[1::-1], behind.copy(), cv2.INTER_CUBIC, cv2.BORDER_TRANSPARENT)
+
+
+def shown(homography: Homography, size: tuple[int, int]) -> UInt8[np.ndarray, "h w"]:
+    """1 where a stabilized frame shows something."""
+    return cv2.erode(cv2.warpPerspective(np.ones(size[::-1], np.uint8), homography, size, flags=cv2.INTER_NEAREST), np.ones((5, 5)))

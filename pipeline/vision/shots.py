@@ -1,0 +1,76 @@
+"""A shot is footage without a cut. What is found out about it is stored under a hash of its pixels, so it is computed only once."""
+
+import hashlib
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+import numpy as np
+
+from pipeline import fingerprint
+from pipeline.io.images.pixels import Picture
+from pipeline.io.store import Store
+
+Track = dict[str, np.ndarray]
+"""Where something is in each frame of a shot, as small arrays by name."""
+
+LOST = 0.5
+"""The coverage of a frame says how sure a track is there, from 0 to 1. Below this, somebody should check the frame."""
+CHUNK = 24
+"""Frames that are in memory at once while a shot is read backwards."""
+
+
+@dataclass(frozen=True)
+class Shot:
+    frames: range
+    read: Callable[[range], Iterable[Picture]]
+    """Returns successive frames as they were filmed. They are counted from the start of the footage."""
+    shows_progress: bool = False
+    numbers: Sequence[int] = ()
+    """The number of each frame of the footage for people; empty = counted from 0."""
+    store: Store | None = None
+    content: str = ""
+    """A hash of the frames. It is part of the key of all that is stored about the shot."""
+    device: str = "cpu"
+    """Where SAM 2 runs."""
+    checkpoint: Callable[[], None] = field(default=lambda: None, compare=False)
+    """Long loops that read no frames call it in each step. It may wait, or raise an exception to cancel them."""
+
+    def frame(self, t: int) -> Picture:
+        return next(iter(self.read(range(t, t + 1))))
+
+    def in_order(self, frames: range) -> Iterator[Picture]:
+        """Like `read`, but the frames may also go backwards."""
+        if frames.step == 1:
+            yield from self.read(frames)
+            return
+        for start in range(0, len(frames), CHUNK):
+            chunk = frames[start : start + CHUNK]
+            yield from reversed(list(self.read(range(chunk[-1], chunk[0] + 1))))
+
+    def title(self, text: str) -> str:
+        """Returns the title for a progress bar. An empty one hides the bar."""
+        return text if self.shows_progress else ""
+
+
+def load_track(store: Store | None, key: str) -> Track | None:
+    if store is None or not store.has(key):
+        return None
+    with np.load(store.path(key) / "track.npz") as file:
+        return dict(file)
+
+
+def save_track(store: Store | None, key: str, track: Track) -> None:
+    if store is not None:
+        with store.writing(key) as folder:
+            np.savez_compressed(folder / "track.npz", allow_pickle=False, **track)
+
+
+def pixel_hash(image: np.ndarray) -> str:
+    return hashlib.sha256(str(image.shape).encode() + image.tobytes()).hexdigest()
+
+
+def code_of(module: str) -> dict[str, Any]:
+    """Returns a part of a track's key if somebody has edited the code that this module reaches, as for the result of a stage."""
+    edited = fingerprint.edited(fingerprint.reached_modules(module))
+    return {"edited": edited} if edited else {}

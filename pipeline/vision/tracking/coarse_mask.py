@@ -1,0 +1,58 @@
+"""Where a thing is in one frame: a window, and SAM's logits in it."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+import cv2
+import numpy as np
+from jaxtyping import Bool, Float, Int8
+
+from pipeline.vision.boxes import Box
+from pipeline.vision.shots import Track
+
+STEPS = 8
+"""Logits are stored in steps of 1/8. So int8 holds up to 16, which is far from any edge."""
+
+
+@dataclass(frozen=True)
+class CoarseMask:
+    window: Box
+    logits: Int8[np.ndarray, "_ _"]
+    """They cover the window at a low resolution, and are positive in the thing."""
+    coverage: float
+
+    @classmethod
+    def of(cls, window: Box, logits: Float[np.ndarray, "_ _"], coverage: float) -> "CoarseMask":
+        return cls(window, np.clip(np.round(logits * STEPS), -127, 127).astype(np.int8), coverage)
+
+    @classmethod
+    def absent(cls, coverage: float) -> "CoarseMask":
+        return cls(Box(0, 0, 1, 1), np.full((1, 1), -127, np.int8), coverage)
+
+    @property
+    def is_visible(self) -> bool:
+        return bool(self.logits.max() > 0)
+
+    def enlarged(self) -> Float[np.ndarray, "h w"]:
+        """The logit of each pixel of the window."""
+        return cv2.resize(self.logits.astype(np.float32) / STEPS, (self.window.width, self.window.height), interpolation=cv2.INTER_CUBIC)
+
+    def pixels(self, shape: Sequence[int]) -> Bool[np.ndarray, "h w"]:
+        pixels = np.zeros(shape[:2], bool)
+        pixels[self.window.slices] = self.enlarged() > 0
+        return pixels
+
+
+def packed(masks: Sequence[CoarseMask]) -> Track:
+    return {
+        "windows": np.array([one.window for one in masks], np.int32),
+        "shapes": np.array([one.logits.shape for one in masks], np.int32),
+        "logits": np.concatenate([one.logits.ravel() for one in masks]),
+        "coverage": np.array([one.coverage for one in masks]),
+    }
+
+
+def unpacked(track: Track) -> list[CoarseMask]:
+    logits = np.split(track["logits"], np.cumsum(track["shapes"].prod(axis=1))[:-1])
+    rows = zip(track["windows"].tolist(), logits, track["shapes"], track["coverage"].tolist(), strict=True)
+    return [CoarseMask(Box(*window), values.reshape(shape), coverage) for window, values, shape, coverage in rows]
