@@ -14,9 +14,9 @@ from pipeline import paths
 from pipeline.conditions.appearance_ids import appearance_ids
 from pipeline.conditions.maps import Maps
 from pipeline.io import arrays, manifest
+from pipeline.trained.appearances import Appearances
 from pipeline.trained.generate import generate
 from pipeline.trained.generator import TrainedGenerator
-from pipeline.trained.looks import Looks
 from pipeline.training.appearance import describe
 
 MIN_PIXELS = 30
@@ -59,8 +59,8 @@ def colour_errors(dataset: str, clip: str, generator: TrainedGenerator) -> pd.Da
     masks = np.where(stored["label"] == car, appearance_ids(stored["label"], stored["instance"]), 0)
     rows = []
     each = list(maps.one_by_one(range(len(maps))))
-    given = ([one | {"appearance": Looks(looks).of(one["label"], one["instance"])} for one in each] for looks in (own, other))
-    videos = (generate(generator, with_looks, "cpu") for with_looks in given)
+    given = ([one | {"appearance": Appearances(looks).of(one["label"], one["instance"])} for one in each] for looks in (own, other))
+    videos = (generate(generator, with_appearances, "cpu") for with_appearances in given)
     for t, (with_own, with_other) in enumerate(zip(*videos, strict=True)):
         for id_ in cars:
             pixels = masks[t] == id_

@@ -28,13 +28,13 @@ def seconds(checkout: Path, video: Path, option: str, path: Path) -> float:
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.edit_time", description=__doc__)
     parser.add_argument("video", type=Path)
-    parser.add_argument("keys", type=Path)
+    parser.add_argument("keyframes", type=Path)
     parser.add_argument("other", type=Path, help="the other checkout")
-    parser.add_argument("--remove", type=Path, metavar="MASK", help="this checkout removes a thing, and does not use the keys")
+    parser.add_argument("--remove", type=Path, metavar="MASK", help="this checkout removes a thing, and does not use the keyframes")
     arguments = parser.parse_args()
-    with_keys = "--edited", arguments.keys
-    own = seconds(paths.CHECKOUT, arguments.video, *(("--remove", arguments.remove) if arguments.remove else with_keys))
-    other = seconds(arguments.other, arguments.video, *with_keys)
+    with_keyframes = "--edited", arguments.keyframes
+    own = seconds(paths.CHECKOUT, arguments.video, *(("--remove", arguments.remove) if arguments.remove else with_keyframes))
+    other = seconds(arguments.other, arguments.video, *with_keyframes)
     print_table(["checkout", "seconds", "ratio"], [["this one", f"{own:.0f}", f"{own / other:.2f}"], ["the other", f"{other:.0f}", "1"]])
 
 

@@ -1,7 +1,8 @@
-"""How well an edit colours a grey copy of a video from three keys, beside the network alone and the optical flow alone.
+"""How well an edit colours a grey copy of a video from three keyframes, beside the network alone and the optical flow alone.
 
-Takes the first 100 frames at 960x540, with frames 0, 50 and 99 as keys, and trains as `--quick` does. The PSNR is that of frames more than
-3 from a key. Flicker is that of the added colours, divided by that of the true ones. Times are divided by that of the optical flow alone.
+Takes the first 100 frames at 960x540, with frames 0, 50 and 99 as keyframes, and trains as `--quick` does.
+The PSNR is that of frames more than 3 from a keyframe. Flicker is that of the added colours, divided by that of the true ones.
+Times are divided by that of the optical flow alone.
 """
 
 import argparse
@@ -18,19 +19,19 @@ import numpy as np
 from benchmarks.measure import print_table
 from pipeline import paths, visualize
 from pipeline.__main__ import main as vid2vid
-from pipeline.editing.keyframes.keyframe import Key
+from pipeline.editing.keyframes.keyframe import Keyframe
 from pipeline.editing.layers import render
 from pipeline.editing.look.blending import Change
 from pipeline.editing.look.layer import Look
 from pipeline.editing.look.network import LookNetwork
-from pipeline.evaluation.edit_scores import NEAR_KEY, flicker
+from pipeline.evaluation.edit_scores import NEAR_KEYFRAME, flicker
 from pipeline.evaluation.metric_names import REAL, UNEDITED
 from pipeline.io.images.pixels import resized
 from pipeline.io.video import Video
 from pipeline.trained.generator import TrainedGenerator
 from pipeline.vision.shots import Shot
 
-SIZE, FRAMES, KEYS = (960, 540), 100, (0, 50, 99)
+SIZE, FRAMES, KEYFRAMES = (960, 540), 100, (0, 50, 99)
 
 
 def no_network(rgb: np.ndarray) -> Change:
@@ -44,16 +45,16 @@ def main() -> None:
     for path in parser.parse_args().videos:
         true = [resized(rgb, SIZE) for rgb in Video(path).read(range(FRAMES))]
         grey = [cv2.cvtColor(cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY), cv2.COLOR_GRAY2RGB) for rgb in true]
-        rows += [[path.stem, *row] for row in compared(grey, true, trained(grey, {t: true[t] for t in KEYS}))]
+        rows += [[path.stem, *row] for row in compared(grey, true, trained(grey, {t: true[t] for t in KEYFRAMES}))]
     print_table(["video", "method", "PSNR", "flicker", "time"], rows)
 
 
-def trained(filmed: Sequence[np.ndarray], keys: Mapping[int, np.ndarray]) -> LookNetwork:
-    """Trains on all of the keys as a look."""
+def trained(filmed: Sequence[np.ndarray], keyframes: Mapping[int, np.ndarray]) -> LookNetwork:
+    """Trains on all of the keyframes as a look."""
     with TemporaryDirectory() as project, chdir(project):
         for t, rgb in enumerate(filmed):
             visualize.save(Path(f"shot/{t}.png"), rgb)
-        for t, rgb in keys.items():
+        for t, rgb in keyframes.items():
             visualize.save(Path(f"keys/{t}.png"), rgb)
         vid2vid(["new", "shot", "--task", "edit", "--name", "shot", "--edited", "keys", "--quick"])
         paths.PARAMS.write_text(paths.PARAMS.read_text().replace("carry: auto", "carry: look"))
@@ -62,14 +63,18 @@ def trained(filmed: Sequence[np.ndarray], keys: Mapping[int, np.ndarray]) -> Loo
 
 
 def compared(grey: list[np.ndarray], true: list[np.ndarray], network: LookNetwork) -> list[list[str]]:
-    keys, rows, seconds = {t: Key.of(grey[t], true[t]) for t in KEYS}, [], []
+    keyframes, rows, seconds = {t: Keyframe.of(grey[t], true[t]) for t in KEYFRAMES}, [], []
     shot = Shot(range(FRAMES), lambda span: grey[span.start : span.stop])
-    methods = {"flow alone": Look(no_network, keys, shot), "network alone": Look(network, {}, shot), "both": Look(network, keys, shot)}
+    methods = {
+        "flow alone": Look(no_network, keyframes, shot),
+        "network alone": Look(network, {}, shot),
+        "both": Look(network, keyframes, shot),
+    }
     for name, look in methods.items():
         start = process_time()
         made = [drawn.rgb for drawn in render([look], shot, shot.frames)]
         seconds.append(process_time() - start)
-        far = [t for t in range(FRAMES) if min(abs(t - key) for key in KEYS) > NEAR_KEY]
+        far = [t for t in range(FRAMES) if min(abs(t - keyframe) for keyframe in KEYFRAMES) > NEAR_KEYFRAME]
         psnr = cv2.PSNR(np.concatenate([made[t] for t in far]), np.concatenate([true[t] for t in far]))
         rows.append([name, f"{psnr:.1f} dB", f"{relative_flicker(made, grey, true):.2f}", f"{seconds[-1] / seconds[0]:.2f}"])
     return rows

@@ -2,8 +2,8 @@
 
 FOLDER has shots of DAVIS 2016, each with video.mp4 and the true masks of one thing in masks.npz. A word is written on the first frame of
 one shot. That picture then moves and waves like cloth under a changing light, and the thing of another shot passes before it.
-The PSNR leaves out the keys. The time is that of taking the keys apart, following and drawing,
-in CPU seconds for each frame and place.
+The PSNR leaves out the keyframes. The time is that of taking the keyframes apart, following and drawing,
+in CPU seconds for each frame and region.
 """
 
 import argparse
@@ -19,7 +19,7 @@ import numpy as np
 from benchmarks.edits import no_network, trained
 from benchmarks.measure import print_table
 from pipeline.editing.edit import Edit
-from pipeline.editing.keyframes.keyframe import Key
+from pipeline.editing.keyframes.keyframe import Keyframe
 from pipeline.editing.layers import Drawn, render
 from pipeline.editing.look.layer import Look
 from pipeline.io.store import Store
@@ -42,7 +42,7 @@ class Case:
     """The footage with the layers under the paint."""
     right: np.ndarray
     near: np.ndarray
-    keys: tuple[int, ...] = (0,)
+    keyframes: tuple[int, ...] = (0,)
 
 
 def sway(progress: float) -> float:
@@ -102,8 +102,8 @@ def word_on_cloth(background: Path, thing: Path, pan: Callable[[float], float] =
 
 def on_a_grade(case: Case) -> Case:
     """Warmer, with brighter shadows."""
-    table = levels(255 * np.linspace(0, 1, 256)[:, None, None] ** np.array([0.7, 0.85, 1.1]))
-    below, right = (np.stack([cv2.LUT(rgb, table) for rgb in frames]) for frames in (case.filmed, case.right))
+    lut = levels(255 * np.linspace(0, 1, 256)[:, None, None] ** np.array([0.7, 0.85, 1.1]))
+    below, right = (np.stack([cv2.LUT(rgb, lut) for rgb in frames]) for frames in (case.filmed, case.right))
     return replace(case, below=below, right=right)
 
 
@@ -122,14 +122,14 @@ def cases(folder: Path) -> Iterator[tuple[str, Case]]:
     yield "blackswan, horsejump-high", word_on_cloth(folder / "blackswan", folder / "horsejump-high")
     case = word_on_cloth(folder / "camel", folder / "blackswan")
     yield "camel, blackswan", case
-    yield "... with two keys", replace(case, keys=(0, FRAMES - 1))
+    yield "... with two keyframes", replace(case, keyframes=(0, FRAMES - 1))
     yield "... on a grade", on_a_grade(case)
     yield "... lost after frame 9", lost(case, folder / "libby")
     yield "... leaves and returns", word_on_cloth(folder / "camel", folder / "blackswan", pan_away_and_back)
 
 
-def keys_of(case: Case) -> dict[int, Key]:
-    return {t: replace(Key.of(case.filmed[t], case.right[t]), carry="auto") for t in case.keys}
+def keyframes_of(case: Case) -> dict[int, Keyframe]:
+    return {t: replace(Keyframe.of(case.filmed[t], case.right[t]), carry="auto") for t in case.keyframes}
 
 
 def shot_of(case: Case, store: Store | None = None) -> Shot:
@@ -137,21 +137,21 @@ def shot_of(case: Case, store: Store | None = None) -> Shot:
 
 
 def painted_result(case: Case) -> list[Drawn]:
-    """Takes the keys apart, as a run does."""
+    """Takes the keyframes apart, as a run does."""
     with TemporaryDirectory() as folder:
         shot = shot_of(case, Store(Path(folder)))
-        return list(Edit.of(keys_of(case), shot).render(no_network, shot.frames))
+        return list(Edit.of(keyframes_of(case), shot).render(no_network, shot.frames))
 
 
 def look_alone(case: Case) -> list[str]:
-    network = trained(list(case.filmed), {t: case.right[t] for t in case.keys})
+    network = trained(list(case.filmed), {t: case.right[t] for t in case.keyframes})
     shot = shot_of(case)
-    result = [frame.rgb for frame in render([Look(network, keys_of(case), shot)], shot, shot.frames)]
+    result = [frame.rgb for frame in render([Look(network, keyframes_of(case), shot)], shot, shot.frames)]
     return [psnr(result, case, case.near), psnr(result, case, ~case.near)]
 
 
 def psnr(result: list[np.ndarray], case: Case, where: np.ndarray) -> str:
-    frames = [t for t in range(FRAMES) if t not in case.keys]
+    frames = [t for t in range(FRAMES) if t not in case.keyframes]
     error = sum(cv2.norm(result[t], case.right[t], cv2.NORM_L2SQR, where[t].astype(np.uint8)) for t in frames) / (3 * where[frames].sum())
     return f"{10 * np.log10(255**2 / error):.1f} dB" if error else "exact"
 
@@ -159,7 +159,7 @@ def psnr(result: list[np.ndarray], case: Case, where: np.ndarray) -> str:
 def scores(case: Case) -> list[str]:
     start = process_time()
     drawn = painted_result(case)
-    seconds = (process_time() - start) / FRAMES / len(case.keys)
+    seconds = (process_time() - start) / FRAMES / len(case.keyframes)
     result = [frame.rgb for frame in drawn]
     coverage = np.mean([min(frame.coverage.values()) for frame in drawn])
     errors = [psnr(list(case.below), case, case.near), psnr(result, case, case.near), psnr(result, case, ~case.near)]

@@ -115,14 +115,12 @@ def _add_data_sets(commands: Any) -> None:
     label = _add(commands, "label", "flows.label:run", "open a web page to name and correct the labels that were found in your footage")
     label.add_argument("dataset")
     _add_page_options(label)
-    edit = _add(
-        commands, "edit", "pipeline.project.edit_page:run", "open a web page to paint, and to remove, cut out, blur or colour things"
-    )
+    edit = _add(commands, "edit", "pipeline.project.edit_page:run", "open a web page to paint, and remove, cut out, blur or colour things")
     edit.add_argument("footage", metavar="VIDEO", help="a video, a folder of its frames, or the name of an edit to go on with")
     _add_page_options(edit)
-    keys = _add(commands, "keys", "pipeline.project.new_edit:keys", "list the keys of an edit, or write more frames to edit")
+    keys = _add(commands, "keys", "pipeline.project.new_edit:keys", "list the keyframes of an edit, or write more frames to edit")
     keys.add_argument("dataset")
-    keys.add_argument("--add", type=int, default=0, metavar="N", help="write the N frames that the keys cover worst")
+    keys.add_argument("--add", type=int, default=0, metavar="N", help="write the N frames that the keyframes cover worst")
     keys.add_argument("--frame", dest="frames", type=int, action="append", default=[], metavar="NUMBER", help="write this frame")
 
     new = _add(commands, "new", "pipeline.commands:new", "add a video or a folder as a data set to params.yaml")
@@ -172,8 +170,8 @@ def _add_videos(commands: Any) -> None:
     )
     video.add_argument("--face", type=int, metavar="N", help="follow the Nth face from the left in --video; default: the largest")
     video.add_argument("--whole-frame", action="store_true", help="for a portrait: put the face into the whole picture of its footage")
-    video.add_argument("--looks", type=int, metavar="N", help="write N videos in which things look different: OUT-1.mp4, OUT-2.mp4, ...")
-    video.add_argument("--seed", type=int, default=0, help="random seed for how things look; default: 0")
+    video.add_argument("--looks", type=int, metavar="N", help="write N videos in which objects look different: OUT-1.mp4, OUT-2.mp4, ...")
+    video.add_argument("--seed", type=int, default=0, help="random seed for the appearance of objects; default: 0")
     video.add_argument("--device", choices=["cpu", "cuda"], help="default: machine.device in params.yaml")
 
     predict = _add(commands, "predict", "pipeline.synthesis.predict_video:run", "predict the next frames of a video")

@@ -36,7 +36,7 @@ def result() -> np.ndarray:
     return np.concatenate([arrays.reading(made / clip / "frames.zip")["rgb"][:] for clip in manifest.keys(made)])
 
 
-def test_one_key_edits_its_shot_and_no_other(project, capsys):
+def test_one_keyframe_edits_its_shot_and_no_other(project, capsys):
     video.write_mp4(Path("shot.mp4"), FIRST + SECOND, "60/1", 10)
     filmed = list(video.Video("shot.mp4"))
     new("shot.mp4")
@@ -44,10 +44,10 @@ def test_one_key_edits_its_shot_and_no_other(project, capsys):
     with pytest.raises(AssertionError, match="shot.keys has no edited frame yet"):
         run("shot", "clips")
 
-    key = np.where((TRUE[10] != FIRST[10]).any(axis=-1, keepdims=True), TRUE[10], filmed[10])
-    Image.fromarray(key).save(paths.keys("shot") / "frame_0010.png")
+    keyframe = np.where((TRUE[10] != FIRST[10]).any(axis=-1, keepdims=True), TRUE[10], filmed[10])
+    Image.fromarray(keyframe).save(paths.keys("shot") / "frame_0010.png")
     made = result()
-    np.testing.assert_array_equal(made[10], key)
+    np.testing.assert_array_equal(made[10], keyframe)
     np.testing.assert_array_equal(made[20:], filmed[20:])
     assert min(cv2.PSNR(made[t], TRUE[t]) for t in range(20)) > 33 and cv2.PSNR(FIRST[0], TRUE[0]) < 24
     assert video.properties(Path("reports/shot/result.mp4")) == video.properties(Path("shot.mp4"))
@@ -57,15 +57,15 @@ def test_one_key_edits_its_shot_and_no_other(project, capsys):
     assert "and 20 of 26 follow" in page and "frames 20 to 25 stay as they are" in capsys.readouterr().err
     assert "not edited: frame_0002.png, frame_0017.png, frame_0022.png" in page and "Frames 20 to 25 stay as they were filmed" in page
 
-    # The exported model finds the key by its content, also in a copy that begins later.
+    # The exported model finds the keyframe by its content, also in a copy that begins later.
     main(["export", "shot", "model"])
     model = vid2vid.load("model")
     assert np.abs(np.array(list(model.translate("shot.mp4")), int) - made).max() <= 1
-    np.testing.assert_array_equal(list(model.translate(iter(filmed[7:14])))[3], key)
+    np.testing.assert_array_equal(list(model.translate(iter(filmed[7:14])))[3], keyframe)
     main(["synthesize", "--model", "model", "--video", "shot.mp4", "--out", "out.mov"])
     assert len(list(model.generate(SECOND[:2]))) == 2
     said = capsys.readouterr().err
-    assert "keys that are used: 1 of 1, in frames 3" in said and "the network alone applies the look" in said
+    assert "keyframes that are used: 1 of 1, in frames 3" in said and "the network alone applies the look" in said
 
     before = {file: file.read_bytes() for file in paths.keys("shot").iterdir()}
     main(["keys", "shot", "--add", "2", "--frame", "10"])
@@ -83,7 +83,7 @@ def test_paint_on_a_grade_trains_nothing_and_is_corrected_in_a_draft(project, ca
     true = passing(painted(graded(wall(0, 20))), 8)
     new(str(save(Path("plate"), FIRST[:8])), "--edited", str(save(Path("keys"), {3: true[3]})), carry="auto")
     made, said = result(), capsys.readouterr()
-    assert "the key at frame 3 has a grade and paint in 1 place" in said.err and "nothing to train" in said.out
+    assert "the keyframe at frame 3 has a grade and paint in 1 region" in said.err and "nothing to train" in said.out
     assert min(map(cv2.PSNR, made, true)) > 40 and Path("reports/shot/grade.cube").is_file()
     (place,) = json.loads((paths.stage("shot", "evaluate") / "metrics.json").read_text())["coverage_of"]
     assert place == "paint at (84, 40) in frame 3" and place in Path("reports/shot/index.html").read_text()
@@ -134,7 +134,7 @@ def test_a_folder_of_frames_comes_out_with_its_numbers(project):
     np.testing.assert_array_equal(list(made)[1], TRUE[1])
 
 
-def test_a_changed_key_changes_the_table_that_dvc_watches(project):
+def test_a_changed_keyframe_changes_the_table_that_dvc_watches(project):
     save(Path("frames"), FIRST, first=1)
     new("frames", "--edited", str(save(Path("all"), [*FIRST[:4], TRUE[4], *FIRST[5:]], first=1)))  # only one of them is edited
     assert [file.name for file in paths.keys("shot").iterdir()] == ["take2_0005.png"]

@@ -1,6 +1,5 @@
-"""The test clips of an edit. In place of frames, each has part.zip: its keys, and which frames of the footage it stands for."""
+"""The test clips of an edit. In place of frames, each has part.zip: its keyframes, and which frames of the footage it stands for."""
 
-from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -8,7 +7,7 @@ from typing import Any
 import numpy as np
 
 from pipeline import paths
-from pipeline.editing.keyframes.keyframe import ARRAYS, Key, paint_arrays, with_paint_arrays
+from pipeline.editing.keyframes.keyframe import ARRAYS, Keyframe, Keyframes, paint_arrays, with_paint_arrays
 from pipeline.editing.things.footage import MarkedFootage
 from pipeline.editing.things.thing import Thing, from_json, masks_of, to_json
 from pipeline.io import arrays, manifest
@@ -19,18 +18,19 @@ from pipeline.vision.shots import Shot
 FILE = "part.zip"
 
 
-def write(clip: Path, frames: range, keys: Mapping[int, Key], attributes: dict[str, Any], marked: MarkedFootage | None = None) -> None:
-    """A part of a look has the key at its first frame and that after its last frame. Other layers have all keys of a whole shot.
+def write(clip: Path, frames: range, keyframes: Keyframes, attributes: dict[str, Any], marked: MarkedFootage | None = None) -> None:
+    """A part of a look has the keyframe at its first frame and that after its last frame. Other layers have all keyframes of a whole shot.
 
     `marked`: the things of the whole footage, if it has any.
     """
     attributes = {**attributes, "first_frame": frames.start, "num_frames": len(frames)}
-    if not marked and not paint_arrays(keys) and all(key.carry == "look" for key in keys.values()):
-        named = {"first" if t == frames.start else "following": key for t, key in keys.items()}
-        stored = {f"{name}_{array}": [getattr(key, array)] for name, key in named.items() for array in ARRAYS}
+    if not marked and not paint_arrays(keyframes) and all(keyframe.carry == "look" for keyframe in keyframes.values()):
+        named = {"first" if t == frames.start else "following": keyframe for t, keyframe in keyframes.items()}
+        stored = {f"{name}_{array}": [getattr(keyframe, array)] for name, keyframe in named.items() for array in ARRAYS}
     else:
-        stored = {f"keys_{array}": [getattr(key, array) for key in keys.values()] for array in ARRAYS} | paint_arrays(keys)
-        attributes["carry"] = [(t, key.carry) for t, key in keys.items()]
+        stored = {f"keys_{array}": [getattr(keyframe, array) for keyframe in keyframes.values()] for array in ARRAYS}
+        stored |= paint_arrays(keyframes)
+        attributes["carry"] = [(t, keyframe.carry) for t, keyframe in keyframes.items()]
     if marked:
         things = [thing.within(frames) for thing in marked.things]
         stored |= {"masks": masks_of(things), "thumbnails": [*marked.thumbnails[frames.start : frames.stop]]}
@@ -52,18 +52,18 @@ class StoredPart:
         first = self.attributes["first_frame"]
         return range(first, first + self.attributes["num_frames"])
 
-    def keys(self) -> dict[int, Key]:
+    def keyframes(self) -> dict[int, Keyframe]:
         """Returns them by their frame."""
         file = arrays.reading(self.folder / FILE)
 
-        def key(name: str, n: int, carry: str, shot: int = -1) -> Key:
-            return Key(file[f"{name}_source"][n], file[f"{name}_edited"][n], file[f"{name}_changed"][n], carry, shot)
+        def keyframe(name: str, n: int, carry: str, shot: int = -1) -> Keyframe:
+            return Keyframe(file[f"{name}_source"][n], file[f"{name}_edited"][n], file[f"{name}_changed"][n], carry, shot)
 
         if "carry" in self.attributes:
-            keys = {t: key("keys", n, carry, self.frames.start) for n, (t, carry) in enumerate(self.attributes["carry"])}
-            return with_paint_arrays(keys, {name: file[name] for name in file.names()})
+            keyframes = {t: keyframe("keys", n, carry, self.frames.start) for n, (t, carry) in enumerate(self.attributes["carry"])}
+            return with_paint_arrays(keyframes, {name: file[name] for name in file.names()})
         names = {self.frames.start: "first", self.frames.stop: "following"}
-        return {t: key(name, 0, "look") for t, name in names.items() if f"{name}_source" in file}
+        return {t: keyframe(name, 0, "look") for t, name in names.items() if f"{name}_source" in file}
 
     def things(self) -> list[Thing]:
         """Returns all things of the footage, with their masks in this shot."""
@@ -76,9 +76,9 @@ class StoredPart:
         return open_recording(root, self.attributes["files"], accurate=self.attributes.get("accurate_colours", False))
 
     def shot(self, root: Path, device: str = "cpu") -> Shot:
-        """Returns as much of the shot as the part needs: up to the key after it."""
-        has_next_key = "following_source" in arrays.reading(self.folder / FILE)
-        frames = range(self.frames.start, self.frames.stop + has_next_key)
+        """Returns as much of the shot as the part needs: up to the keyframe after it."""
+        has_next_keyframe = "following_source" in arrays.reading(self.folder / FILE)
+        frames = range(self.frames.start, self.frames.stop + has_next_keyframe)
         return shot_of(self.recording(root), frames, self.attributes.get("content", ""), device)
 
 
@@ -87,9 +87,9 @@ def shot_of(recording: Recording, frames: range, content: str, device: str = "cp
     return Shot(frames, recording.read, True, recording.numbers, Store(paths.store()), content, device)
 
 
-def all_keys(clips: Path) -> dict[int, Key]:
-    """Returns the keys of a data set by their frame. `clips` is the folder of that stage. A pair of videos has none."""
-    return {t: key for row in manifest.clips(clips, "test") for t, key in StoredPart(clips / row["clip"]).keys().items()}
+def all_keyframes(clips: Path) -> dict[int, Keyframe]:
+    """Returns the keyframes of a data set by their frame. `clips` is the folder of that stage. A pair of videos has none."""
+    return {t: keyframe for row in manifest.clips(clips, "test") for t, keyframe in StoredPart(clips / row["clip"]).keyframes().items()}
 
 
 def marked_footage(clips: Path) -> MarkedFootage | None:

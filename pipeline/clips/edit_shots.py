@@ -10,6 +10,7 @@ from pipeline import fingerprint, paths
 from pipeline.clips import scene_cuts
 from pipeline.editing.things.footage import THUMBNAIL, Thumbnails
 from pipeline.errors import InputError
+from pipeline.io.folders import version_of
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.io.recording import FrameFolder, Recording
 from pipeline.io.store import Store
@@ -74,5 +75,5 @@ def files_in(recording: Recording) -> list[Path]:
     return [recording.path / name for name in recording.files] if isinstance(recording, FrameFolder) else [recording.path]
 
 
-def _file_versions(recording: Recording) -> list[tuple[str, int, int]]:
-    return [(str(file.resolve()), file.stat().st_size, file.stat().st_ctime_ns) for file in files_in(recording)]
+def _file_versions(recording: Recording) -> list[tuple[str, tuple[int, int]]]:
+    return [(str(file.resolve()), version_of(file)) for file in files_in(recording)]

@@ -29,7 +29,7 @@ class InputVideo(condition.Condition):
         return {}
 
     def training_statistics(self, dataset: str, source: params.Source) -> condition.TrainingStatistics:
-        """The keys that somebody has edited, at the size of the footage, and the things. A pair of videos has none."""
+        """The keyframes that somebody has edited, at the size of the footage, and the things. A pair of videos has none."""
         from pipeline.clips import edit_parts  # slow to import
         from pipeline.editing.keyframes.keyframe import as_arrays
 
@@ -38,4 +38,4 @@ class InputVideo(condition.Condition):
         stored = {thing.name: thing.settings for thing in marked.things} if marked else {}
         if isinstance(source, params.Edit) and source.things != stored:  # a newly added face would not be blurred
             raise InputError(f"the things of {dataset} have changed since its last run: run `vid2vid run {dataset}` first")
-        return as_arrays(edit_parts.all_keys(clips)) | (marked.as_arrays() if marked else {})
+        return as_arrays(edit_parts.all_keyframes(clips)) | (marked.as_arrays() if marked else {})

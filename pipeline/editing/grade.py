@@ -1,4 +1,4 @@
-"""A grade: one change of colours for the whole frame, as a table (a 3D LUT). It needs no training, and cannot flicker."""
+"""A grade: one change of colours for the whole frame, as a 3D lookup table (LUT). It needs no training, and cannot flicker."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
@@ -13,7 +13,7 @@ from pipeline.editing.layers import Drawn
 from pipeline.io.images.pixels import Picture, as_levels
 
 SIZE = 33
-"""The table has this many entries for each of red, green and blue, as is usual in .cube files."""
+"""The LUT has this many entries for each of red, green and blue, as is usual in .cube files."""
 NODES = np.stack(np.meshgrid(*[np.linspace(0, 255, SIZE, dtype=np.float32)] * 3, indexing="ij"), axis=-1)
 """The colours that have an entry."""
 CURVE_KNOTS, GRID_KNOTS = 33, 7
@@ -21,7 +21,7 @@ CURVE_KNOTS, GRID_KNOTS = 33, 7
 CURVE_STIFFNESS, GRID_STIFFNESS, GRID_DECAY = 3.0, 0.3, 0.02
 """Weights of the penalties for bent curves, for a bent grid, and for a grid far from 0, as if they were that many samples each."""
 OUTLIER = 3.0
-"""In levels of 255. Samples with a much larger error hardly count, so that paint on top of a grade does not change the table."""
+"""In levels of 255. Samples with a much larger error hardly count, so that paint on top of a grade does not change the LUT."""
 CLIPPED = 0.5
 """In levels. A sample this near to black or white only says that the true value is at least that far out."""
 FEW_SAMPLES = 1.0
@@ -40,11 +40,11 @@ class LUT:
 
     @classmethod
     def fit(cls, before: Float[np.ndarray, "n 3"], after: Float[np.ndarray, "n 3"]) -> "LUT":
-        """Fits a table to pairs of colours, by robust least squares.
+        """Fits a LUT to pairs of colours, by robust least squares.
 
             after = before + matrix(before) + curves(red, green, blue, luma) + grid(before)
 
-        Curves go on straight and the grid fades out where there are no samples. So colours that the key does not show get a similar change.
+        Curves go on straight and the grid fades out where there are no samples. So other colours get a similar change.
         """
         terms, penalty = _terms(before), _penalty()
         target, weight = after.astype(np.float64), np.ones(len(before))
@@ -84,7 +84,7 @@ class LUT:
         return np.clip(colours + change, 0, 255, dtype=np.float32)
 
     def inverse(self, graded: Picture, start: Picture) -> Picture:
-        """Returns colours that the table turns into `graded`, as nearly as it can. The search begins at `start`."""
+        """Returns colours that the LUT turns into `graded`, as nearly as it can. The search begins at `start`."""
         colours = start.astype(np.float32)
         for _ in range(30):
             colours = np.clip(colours + 0.7 * (graded - self(colours)), 0, 255)
@@ -106,19 +106,19 @@ class LUT:
 
 @dataclass(frozen=True)
 class Grade:
-    tables: Mapping[int, LUT]
-    """By the frame of their key. Between two keys, one table fades into the other."""
+    luts: Mapping[int, LUT]
+    """By the frame of their keyframe. Between two keyframes, one LUT fades into the other."""
 
     def draw(self, t: int, frame: Drawn) -> Drawn:
-        table = self.table_at(t)
-        return replace(frame.with_layer(as_levels(table(frame.rgb)), {"grade": 1.0}), grade=table)
+        lut = self.lut_at(t)
+        return replace(frame.with_layer(as_levels(lut(frame.rgb)), {"grade": 1.0}), grade=lut)
 
-    def table_at(self, t: int) -> LUT:
-        before = max((key for key in self.tables if key <= t), default=min(self.tables))
-        after = min((key for key in self.tables if key >= t), default=max(self.tables))
-        if self.tables[before] is self.tables[after]:
-            return self.tables[before]
-        return self.tables[before].mixed_with(self.tables[after], (t - before) / (after - before))
+    def lut_at(self, t: int) -> LUT:
+        before = max((keyframe for keyframe in self.luts if keyframe <= t), default=min(self.luts))
+        after = min((keyframe for keyframe in self.luts if keyframe >= t), default=max(self.luts))
+        if self.luts[before] is self.luts[after]:
+            return self.luts[before]
+        return self.luts[before].mixed_with(self.luts[after], (t - before) / (after - before))
 
 
 def at_full_depth(drawn: Drawn, colours: Float32[np.ndarray, "h w 3"]) -> np.ndarray:
@@ -145,7 +145,7 @@ def _terms_without_grid(colours: Float[np.ndarray, "n 3"]) -> Float32[np.ndarray
 
 
 def _tabulated(solution: Float[np.ndarray, "terms 3"]) -> Float32[np.ndarray, "red green blue 3"]:
-    """Returns the entries of the table. The grid is enlarged along one axis after the other, which is faster than `_terms`."""
+    """Returns the entries of the LUT. The grid is enlarged along one axis after the other, which is faster than `_terms`."""
     others, grid = np.split(solution, [-(GRID_KNOTS**3)])
     weights = _knot_weights(NODES[:, 0, 0, 0], GRID_KNOTS)
     of_grid = np.einsum("ri,gj,bk,ijkc->rgbc", weights, weights, weights, grid.reshape(*[GRID_KNOTS] * 3, 3), optimize=True)

@@ -23,7 +23,7 @@ class Drawn:
     coverage: dict[str, float] = field(default_factory=dict)
     """How sure each of these layers is in this frame, from 0 to 1, by its name."""
     grade: Callable[[np.ndarray], np.ndarray] | None = None
-    """The table of colours among them. It can also be applied to more than 8 bits."""
+    """The LUT among them. It can also be applied to more than 8 bits."""
     mattes: dict[str, np.ndarray] = field(default_factory=dict)
     """The soft mask of each thing, by its name."""
     cleared: Picture | None = None
@@ -56,3 +56,11 @@ def render(layers: Sequence[Layer], shot: Shot, frames: range) -> Iterator[Drawn
         for layer in layers:
             frame = layer.draw(t, frame)
         yield frame
+
+
+def frames_between(ends: Sequence[int] | None, numbers: Sequence[int]) -> range:
+    """Returns the frames whose numbers lie between the first and the last of `ends`."""
+    if ends is None:
+        return ALWAYS
+    inside = [t for t, number in enumerate(numbers) if ends[0] <= number <= ends[1]]
+    return range(inside[0], inside[-1] + 1) if inside else range(0)

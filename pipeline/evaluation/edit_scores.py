@@ -1,4 +1,4 @@
-"""Scores an edit: how much it flickers, how well the keys cover each frame, and how near it is to the truth, if there is one."""
+"""Scores an edit: how much it flickers, how well the keyframes cover each frame, and how near it is to the truth, if there is one."""
 
 from collections import defaultdict
 from collections.abc import Iterator
@@ -18,20 +18,20 @@ from pipeline.progress import track
 from pipeline.synthesis.edit_result import EditResult
 from pipeline.vision import warping
 
-NEAR_KEY = 3
-"""Frames up to this distance from a key are not compared with the truth: they would be too easy."""
+NEAR_KEYFRAME = 3
+"""Frames up to this distance from a keyframe are not compared with the truth: they would be too easy."""
 
 
 def score(clips: list[Path], synthesize: Path, root: Path) -> dict[str, Any]:
     """Returns the content of metrics.json. `clips` are the folders of the parts, and `root` that of the raw files."""
     result = EditResult(clips, synthesize, root)
     parts = result.parts
-    keys = parts[0].attributes["keys"]
+    keyframes = parts[0].attributes["keys"]
     coverage = dict(zip(result.frames, (value for file in result.files for value in file.attributes["coverage"]), strict=True))
     measured = defaultdict[tuple[str, str], list[float]](list)  # by method and name
     before: dict[str, Picture] = {}
     for t, videos in track(ahead(_frames(result)), "scores", len(coverage)):
-        if REAL in videos and all(abs(t - key) > NEAR_KEY for key in keys):
+        if REAL in videos and all(abs(t - keyframe) > NEAR_KEYFRAME for keyframe in keyframes):
             for method, rgb in videos.items():
                 measured[method, "squared_error"].append(cv2.norm(rgb, videos[REAL], cv2.NORM_L2SQR) / rgb.size / 255**2)
         size = fitting_size(videos[UNEDITED].shape[1::-1], warping.SIDE)
@@ -47,7 +47,7 @@ def score(clips: list[Path], synthesize: Path, root: Path) -> dict[str, Any]:
         scores[method] |= {"psnr": psnr(mean)} if metric == "squared_error" else {metric: mean}
     if not parts[0].attributes["is_pair"]:
         scores["vid2vid"]["coverage"] = float(np.mean([*coverage.values()]))
-    test = {"clips": len(clips), "frames": len(coverage), "given_frames": sum(t in coverage for t in keys)}
+    test = {"clips": len(clips), "frames": len(coverage), "given_frames": sum(t in coverage for t in keyframes)}
     of_layers = defaultdict[str, list[tuple[int, float]]](list)
     for part, file in zip(parts, result.files, strict=True):
         for name, values in file.attributes.get("coverage_of", {}).items():
@@ -73,4 +73,4 @@ def flicker(now: dict[str, Picture], before: dict[str, Picture]) -> dict[tuple[s
     steps = {method: step.reshape(-1, 3).compress(right.ravel(), axis=0) / 255 for method, step in steps.items()}  # a faster step[right]
     found = {(method, "warping_error"): step for method, step in steps.items()}
     found |= {(method, "change_flicker"): step - steps[UNEDITED] for method, step in steps.items()}
-    return {key: float(np.square(step).mean()) for key, step in found.items() if step.size}
+    return {keyframe: float(np.square(step).mean()) for keyframe, step in found.items() if step.size}

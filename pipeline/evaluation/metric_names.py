@@ -29,7 +29,7 @@ METRICS = (  # the most important first
     Metric("warping_error", "flicker", "lower", "How much colours change between frames. Blurred video also has little."),
     Metric("own_flicker", "flicker along its own motion", "lower", "How much colours change, if the video may move in its own way."),
     Metric("change_flicker", "flicker of the edit", "lower", "How much the edit itself changes from frame to frame."),
-    Metric("coverage", "coverage", "higher", "How much of the edit could be followed from a key. 1: all of it, in every frame."),
+    Metric("coverage", "coverage", "higher", "How much of the edit could be followed from a keyframe. 1: all of it, in every frame."),
     Metric("sharpness", "sharpness", "near 1", "Amount of fine detail. 1: as much as in the real frames."),
     Metric("psnr", "PSNR", "higher", "How close each pixel is to the real one, in decibels."),
     Metric("miou", "mIoU", "higher", "How well a segmentation network finds the labels in the frames. 1: all of them."),

@@ -162,7 +162,7 @@ def _video_fid(windows: Features, method: str) -> float | None:
 
 def _distances(videos: Mapping[str, ReadFrame], clip: RealClip, network: FrameFeatures, pairs: int) -> dict[str, dict[str, float | None]]:
     """Compares `pairs` pairs of frames, spread evenly over the clip. All frames would take too long."""
-    looks = {method: np.zeros((2, perceptual_distance.LAYERS)) for method in videos}
+    differences = {method: np.zeros((2, perceptual_distance.LAYERS)) for method in videos}
     movements = {method: np.zeros(2) for method in videos}
     spacing = min(motion_distance.SPACING, len(clip.times) - 1)
     possible = len(clip.times) - spacing
@@ -174,11 +174,11 @@ def _distances(videos: Mapping[str, ReadFrame], clip: RealClip, network: FrameFe
         for method, video in videos.items():
             fake = np.stack([video(t), video(t + spacing)])
             features, movement = (real_features, real_movement) if method == REAL else (network(fake), motion_distance.movement(fake))
-            looks[method] += perceptual_distance.differences(features, real_features)
+            differences[method] += perceptual_distance.differences(features, real_features)
             movements[method] += motion_distance.differences(movement, real_movement)
     return {
         method: {
-            "resnet_distance": perceptual_distance.distance(looks[method]),
+            "resnet_distance": perceptual_distance.distance(differences[method]),
             "flow_distance": motion_distance.distance(movements[method]),
         }
         for method in videos

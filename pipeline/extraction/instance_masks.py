@@ -19,7 +19,7 @@ import cv2
 import numpy as np
 from jaxtyping import Bool, UInt8, UInt16
 
-from pipeline.extraction.backends.instances import Objects, Thing
+from pipeline.extraction.backends.instances import DetectedObject, Objects
 from pipeline.io.palettes import VOID, Palette
 
 PEOPLE = ("person", "pedestrian", "rider", "bicyclist")
@@ -71,11 +71,11 @@ def combine(
             instance[free] = len(kept)
     if kept and margin:
         _grow(instance, label, {number: allowed_labels(mask.name, palette) for number, mask in kept.items()}, margin)
-    things = {n: Thing(int(np.bincount(label[instance == n]).argmax()), mask.score) for n, mask in kept.items()}
+    things = {n: DetectedObject(int(np.bincount(label[instance == n]).argmax()), mask.score) for n, mask in kept.items()}
     if rest == "components":
         others = components(np.where(instance == 0, label, np.uint8(VOID)), palette.things, min_pixels)
         instance = np.where(others.instance > 0, others.instance + np.uint16(len(kept)), instance)
-        things |= {n + len(kept): Thing(thing.label, 0.0) for n, thing in others.things.items()}  # score 0: not detected
+        things |= {n + len(kept): DetectedObject(thing.label, 0.0) for n, thing in others.things.items()}  # score 0: not detected
     return Objects(instance, things)
 
 
@@ -97,12 +97,12 @@ def _grow(instance: UInt16[np.ndarray, "h w"], label: UInt8[np.ndarray, "h w"], 
 def components(label: UInt8[np.ndarray, "h w"], classes: list[int], min_pixels: int) -> Objects:
     """Returns an object for each connected region of one of these classes (label ids) with at least `min_pixels`."""
     instance = np.zeros(label.shape, np.uint16)
-    things: dict[int, Thing] = {}
+    things: dict[int, DetectedObject] = {}
     for class_ in classes:
         count, parts, statistics, _ = cv2.connectedComponentsWithStats((label == class_).astype(np.uint8), connectivity=8)
         large = [n for n in range(1, count) if statistics[n, cv2.CC_STAT_AREA] >= min_pixels]
         numbers = np.zeros(count, np.uint16)
         numbers[large] = np.arange(len(large)) + len(things) + 1
         instance += numbers[parts]  # classes do not overlap
-        things |= {int(numbers[n]): Thing(class_, 1.0) for n in large}
+        things |= {int(numbers[n]): DetectedObject(class_, 1.0) for n in large}
     return Objects(instance, things)

@@ -16,7 +16,7 @@ from jaxtyping import Float, Int, UInt16
 from pipeline import params
 from pipeline.errors import InputError
 from pipeline.extraction import backends
-from pipeline.extraction.backends.instances import Find, Objects, Thing
+from pipeline.extraction.backends.instances import DetectedObject, Find, Objects
 from pipeline.io import arrays, palettes
 from pipeline.prefetch import ahead, behind
 from pipeline.progress import track
@@ -73,7 +73,7 @@ class Lost:
 class Tracker:
     """Assigns ids to objects, frame by frame. Ids start at 1 and are never reused."""
 
-    things: dict[int, Thing] = field(default_factory=dict)
+    things: dict[int, DetectedObject] = field(default_factory=dict)
     """Id -> object, with its highest score so far."""
     _previous: UInt16[np.ndarray, "h w"] | None = None
     """Ids of the previous frame."""
@@ -90,7 +90,7 @@ class Tracker:
         ids = {number: number for number in objects.things} if objects.linked else self._match(objects, flow_to_previous)
         for number, id_ in ids.items():
             thing = objects.things[number]
-            self.things[id_] = Thing(thing.label, max(thing.score, self.things.get(id_, thing).score))
+            self.things[id_] = DetectedObject(thing.label, max(thing.score, self.things.get(id_, thing).score))
         if not objects.linked:
             self._update_lost(set(ids.values()))
         table = np.zeros(int(objects.instance.max()) + 1, np.uint16)  # number -> id

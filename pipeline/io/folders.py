@@ -56,3 +56,9 @@ def root(path: Path) -> Path:
 
 def refuse(error: OSError) -> NoReturn:
     raise InputError(f"{error.filename}: cannot be read ({error.strerror}); remove it if it is a broken link") from None
+
+
+def version_of(file: Path) -> tuple[int, int]:
+    """Returns the size of a file and the time of its last change, which programs cannot set back."""
+    state = file.stat()
+    return state.st_size, state.st_ctime_ns

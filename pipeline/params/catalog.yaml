@@ -76,7 +76,7 @@ catalog:
       methods: [vid2vid, pix2pix_hd, covst, no_foreground, no_video_discriminator, no_warping, prednet, mcnet, predicted_maps]
       seeds: [7, 8]
 
-  # Streets of four cities, and a model that can give one street the look of each: docs/guide/training.md.
+  # Streets of four cities, and a model that can give one street the appearance of each: docs/guide/training.md.
   street-looks:
     <<: *unchanged
     source:

@@ -47,16 +47,16 @@ class SegmentationModel(Section):
     label_every: Count
     """The model learns from the labels of frames 0, n, 2n, ... of each training sequence."""
     parts: Few = 16
-    """The number of parts that `dinov2` finds if there are no labels. Cars, people and other things that it knows come in addition."""
+    """The number of parts that `dinov2` finds if there are no labels. Cars, people and other objects that it knows come in addition."""
     join_kinds: bool = False
-    """Whether kinds of things that look alike in the footage, such as a cup that is also taken for a bottle, become one class."""
+    """Whether kinds of objects that look alike in the footage, such as a cup that is also taken for a bottle, become one class."""
     crop: Size | None
     """Size of the training images in pixels, before `enlarge`; null = the stored size."""
     scale_range: Annotated[list[PositiveFloat], Field(min_length=2, max_length=2), Ascending]
     """Training images are scaled by a random factor from this range, then cropped or padded."""
     balance: Fraction
     """How much more the pixels of rare classes count: their weight is 1 / (number of pixels of the class) ** balance.
-    `dinov2` takes the square root of this weight, because rare things would get too wide labels."""
+    `dinov2` takes the square root of this weight, because rare objects would get too wide labels."""
     steps: Count
     batch_size: Annotated[int, Field(ge=2, le=1_000_000_000)]
     learning_rate: PositiveFloat

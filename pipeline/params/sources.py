@@ -174,7 +174,7 @@ class Thing(Section):
     do: Literal["remove", "cut_out", "blur", "colour", "mask"]
     """`mask` changes nothing, and only writes the masks of all frames."""
     colour: Annotated[str, Field(pattern=r"^#[0-9a-fA-F]{6}$")] | None = None
-    """Red, green and blue, as in "#2060ff"; null = the colours that a key gives it."""
+    """Red, green and blue, as in "#2060ff"; null = the colours that a keyframe gives it."""
     invert: bool = False
     """Do it to everything but the thing."""
     still: bool = False
@@ -201,8 +201,8 @@ class Thing(Section):
         return self
 
 
-class Place(Section):
-    """Shows a painted place only in some frames."""
+class PaintLimit(Section):
+    """Shows a painted region only in some frames."""
 
     key: CountOrZero
     """The frame in which it is painted."""
@@ -211,7 +211,7 @@ class Place(Section):
     frames: FrameRange | None
     """The first and the last frame that show it; null = none does."""
     strokes: bool = False
-    """Whether it is in the strokes of that frame, such as frame_0010.strokes.png, and not in its key."""
+    """Whether it is in the strokes of that frame, such as frame_0010.strokes.png, and not in its keyframe."""
 
 
 class Edit(Section):
@@ -221,7 +221,7 @@ class Edit(Section):
     path: str
     """A video, or a folder with its frames."""
     keys: str | None
-    """Folder of edited frames; the last number in a name is the frame. null = take them from `truth`."""
+    """Folder of keyframes, each with the number of its frame in its name. null = take them from `truth`."""
     truth: str | None
     """The edited video, or a folder with all of its frames, to compare the result with; null = there is none."""
     truth_keys: Count
@@ -235,20 +235,20 @@ class Edit(Section):
     ignore_flashes: bool = False
     """Do not take a flash for a cut, nor the next picture of an animation that holds each for several frames."""
     carry: Carry = "look"
-    """How keys are carried to other frames. `auto` takes each apart into a grade, paint and a look; only a look needs a training.
+    """How keyframes are carried to other frames. `auto` takes each apart into a grade, paint and a look; only a look needs a training.
     `grade` keeps only the change of all colours, `paint` sticks all local changes to their surfaces, and `look` trains on all."""
     carry_at: dict[int, Carry] = {}  # noqa: RUF012  # pydantic copies it
-    """Replaces `carry` for the keys of these frames, as in {50: paint}."""
+    """Replaces `carry` for the keyframes of these frames, as in {50: paint}."""
     things: dict[Annotated[str, Field(pattern=r"^[^./][^/]*$")], Thing] = {}  # noqa: RUF012
     """The masks of each are in the folder of its name in data/NAME.things, beside `keys`."""
-    places: list[Place] = []  # noqa: RUF012
+    places: list[PaintLimit] = []  # noqa: RUF012
 
     @model_validator(mode="after")
     def _has_edited_frames(self) -> "Edit":
         if self.keys is None and self.truth is None:
             raise ValueError("keys and truth are both null, but one must name the edited frames")
         if self.keys is None and self.things:
-            raise ValueError("things need a folder for keys, beside which their masks are; it may be empty")
+            raise ValueError("things need a folder for keyframes, beside which their masks are; it may be empty")
         return self
 
     @property

@@ -97,12 +97,12 @@ class Augmentation(Section):
     drop_parts: Fraction
     """Probability of leaving out a body part, limb, hand or face of a pose."""
     add_things: Annotated[int, Field(ge=0, le=100)] = 0
-    """Each sequence gets up to this many of the cars, people and other things that `vid2vid play` can add. Needs `instances`."""
+    """Each sequence gets up to this many of the cars, people and other objects that `vid2vid play` can add. Needs `instances`."""
     whole_things: bool = False
-    """Whether only things are added that are surely whole. With false, `vid2vid play` may have fewer things to offer."""
+    """Whether only objects are added that are surely whole. With false, `vid2vid play` may have fewer objects to offer."""
     drop_edges: Fraction = 0.0
     """Probability of leaving out the edges inside of a class, for data sets with labels and edges. The model then also knows
-    what a thing looks like that somebody has drawn with `vid2vid play`."""
+    what an object looks like that somebody has drawn with `vid2vid play`."""
 
     def off(self) -> "Augmentation":
         """Returns the settings without random changes, to compare losses. Frames keep their size and spacing."""

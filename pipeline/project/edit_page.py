@@ -1,7 +1,6 @@
 """`vid2vid edit`: a web page on which somebody edits a video, and sees the other frames follow."""
 
 import re
-from collections.abc import Mapping
 from contextlib import suppress
 from functools import partial
 from itertools import count
@@ -13,7 +12,7 @@ import numpy as np
 from starlette.applications import Starlette
 
 from pipeline import params, paths
-from pipeline.editing.keyframes.keyframe import Key
+from pipeline.editing.keyframes.keyframe import Keyframes
 from pipeline.editing.look.layer import Network
 from pipeline.engine.plan import plan
 from pipeline.engine.stages import STAGES
@@ -76,7 +75,7 @@ def application(dataset: str, folder: Path) -> Starlette:
     all_params = load(paths.PARAMS)
     source, machine = all_params.entry(dataset).source, all_params.machine
     if not isinstance(source, params.Edit) or not source.keys:
-        raise InputError(f"{dataset} is not an edit with keys: to edit its footage, run `vid2vid edit VIDEO`")
+        raise InputError(f"{dataset} is not an edit with keyframes: to edit its footage, run `vid2vid edit VIDEO`")
     recording = new_edit.open_footage(Path(source.path).expanduser(), accurate=source.accurate_colours)
     for line in lost_in_picture(recording, is_prores=False):
         notice(line)
@@ -104,8 +103,8 @@ def _set_source(dataset: str, settings: dict[str, Any]) -> None:
     edit_params.edit(change)
 
 
-def _trained_look(dataset: str, keys: Mapping[int, Key]) -> Network | None:
-    """Returns the network of the last training, if it has finished and has seen these keys."""
+def _trained_look(dataset: str, keyframes: Keyframes) -> Network | None:
+    """Returns the network of the last training, if it has finished and has seen these keyframes."""
     from pipeline.trained.edit.model import EditModel  # slow to import
     from pipeline.trained.folder import ModelFolder
 
@@ -113,7 +112,7 @@ def _trained_look(dataset: str, keys: Mapping[int, Key]) -> Network | None:
     if not all(paths.manifest(paths.stage(dataset, stage)).is_file() for stage in ("clips", "dataset", "train")):
         return None
     seen = {row["first_frame"]: arrays.reading(clips / row["clip"] / "frames.zip")["rgb"][0] for row in manifest.clips(clips, "train")}
-    if not all(t in seen and np.array_equal(resized(key.edited, seen[t].shape[1::-1]), seen[t]) for t, key in keys.items()):
+    if not all(t in seen and np.array_equal(resized(keyframe.edited, seen[t].shape[1::-1]), seen[t]) for t, keyframe in keyframes.items()):
         return None
     (job,) = plan(STAGES["train"], dataset, all_params, store)
     if manifest.keys(paths.stage(dataset, "train"))[manifest.WHOLE] != job.key:

@@ -11,7 +11,7 @@ from pipeline.clips import raw_files, trimming
 from pipeline.clips.edit_parts import StoredPart
 from pipeline.clips.edit_shots import stored_survey
 from pipeline.clips.sources.edit import require_same_frames
-from pipeline.editing.keyframes.files import find_keys, likeliest_numbers, note_draft, read_key
+from pipeline.editing.keyframes.files import find_keyframes, likeliest_numbers, note_draft, read_keyframe
 from pipeline.editing.keyframes.strokes import are_strokes
 from pipeline.editing.look.parts import worst_covered
 from pipeline.errors import InputError
@@ -25,16 +25,16 @@ from pipeline.progress import notice, track
 from pipeline.project import new_dataset, new_things, recipes
 
 PLACES = (0.1, 0.5, 0.9)
-"""Where the keys of a shot are."""
+"""Where the keyframes of a shot are."""
 SHORT_SHOT = 20
-"""A shot with fewer frames gets one key."""
+"""A shot with fewer frames gets one keyframe."""
 SCENE_THRESHOLD = 3.0
 
 
 def run(
     name: str, path: Path, edited: Path | None, *, quick: bool, truth: Path | None = None, masks: Mapping[str, Sequence[Path]] | None = None
 ) -> None:
-    """`edited`: a folder of keys, or all frames after the edit. `truth`: all frames after the edit, only to score the result.
+    """`edited`: a folder of keyframes, or all frames after the edit. `truth`: all frames after the edit, only to score the result.
 
     `masks`: the masks of things, by what is done with them.
     """
@@ -49,17 +49,17 @@ def run(
 
     folder: Path | None = paths.keys(name)
     if edited is None and things:
-        about_keys = f"none; `vid2vid keys {name} --frame NUMBER` writes a frame to paint on"
+        about_keyframes = f"none; `vid2vid keys {name} --frame NUMBER` writes a frame to paint on"
     elif edited is None:
-        about_keys = _choose_keys(paths.keys(name), recording)
+        about_keyframes = _choose_keyframes(paths.keys(name), recording)
     elif edited.is_file() or _is_edited_throughout(open_footage(edited), recording):
         if things:
-            raise InputError(f"--edited {edited} has all frames, but things only mix with keys: leave one of them out")
+            raise InputError(f"--edited {edited} has all frames, but things only mix with keyframes: leave one of them out")
         require_same_frames(open_footage(edited), recording)
         folder, truth = None, edited
-        about_keys = "the first four fifths of the pair are learned from, and the rest is scored"
+        about_keyframes = "the first four fifths of the pair are learned from, and the rest is scored"
     else:
-        about_keys = _copy_keys(edited, paths.keys(name), recording)
+        about_keyframes = _copy_keyframes(edited, paths.keys(name), recording)
 
     recipe = recipes.QUICK_EDIT if quick else recipes.GOOD_EDIT
     source = _source(path, folder, truth, recipe) | ({"things": {name: thing.do for name, thing in things.items()}} if things else {})
@@ -68,7 +68,7 @@ def run(
     rate = f"; its rate is source.frames_per_second, now {USUAL_RATE}" if isinstance(recording, FrameFolder) else ""
     print(f"{paths.PARAMS} has {name} now:")
     print(f"  footage   {len(recording)} frames of {recording.width}x{recording.height}{rate}")
-    print(f"  keys      {about_keys}")
+    print(f"  keyframes {about_keyframes}")
     if things:
         return print(f"  things    {about_things}")
     time = recipes.expected_edit_time(recipe.train, len(recording), recording.size)
@@ -76,7 +76,7 @@ def run(
 
 
 def add_empty(name: str, path: Path) -> None:
-    """Adds a data set without keys or things, and reads only the first frame. `vid2vid edit` fills it."""
+    """Adds a data set without keyframes or things, and reads only the first frame. `vid2vid edit` fills it."""
     recording, recipe = open_footage(path), recipes.QUICK_EDIT
     new_dataset.add(name, _settings(name, _source(path, paths.keys(name), None, recipe), recipe, fitting_size(recording.size, recipe.side)))
     paths.keys(name).mkdir(parents=True, exist_ok=True)
@@ -94,18 +94,18 @@ def _footage_and_edit(path: Path, edited: Path | None) -> tuple[Path, Path | Non
     return path / "train_A", path / "train_B"
 
 
-def _source(path: Path, keys: Path | None, truth: Path | None, recipe: recipes.EditRecipe) -> dict[str, Any]:
+def _source(path: Path, keyframes: Path | None, truth: Path | None, recipe: recipes.EditRecipe) -> dict[str, Any]:
     return {
         "kind": "edit",
         "path": str(path),
-        "keys": str(keys) if keys else None,
+        "keys": str(keyframes) if keyframes else None,
         "truth": str(truth) if truth else None,
         "truth_keys": recipe.truth_keys,
         "frames_per_second": float(USUAL_RATE),
         "scene_threshold": SCENE_THRESHOLD,
         "accurate_colours": True,
         "ignore_flashes": True,
-        "carry": "auto" if keys else "look",
+        "carry": "auto" if keyframes else "look",
     }
 
 
@@ -135,11 +135,11 @@ def _is_edited_throughout(edited: Recording, recording: Recording) -> bool:
     if len(edited) != len(recording) or len(edited) <= len(PLACES):
         return False
     some = [round(share * (len(edited) - 1)) for share in (0.13, 0.37, 0.61, 0.83, 0.94)]
-    return sum(bool(read_key(edited.path / edited.files[t], recording, t).key.changed.any()) for t in some) > len(some) / 2
+    return sum(bool(read_keyframe(edited.path / edited.files[t], recording, t).keyframe.changed.any()) for t in some) > len(some) / 2
 
 
-def _choose_keys(folder: Path, recording: Recording) -> str:
-    """No key is an empty frame or one of a fade."""
+def _choose_keyframes(folder: Path, recording: Recording) -> str:
+    """No keyframe is an empty frame or one of a fade."""
     is_clear = trimming.find(track(recording, "finding fades", len(recording))).kept
     if not is_clear.any():
         is_clear = ~is_clear
@@ -151,14 +151,14 @@ def _choose_keys(folder: Path, recording: Recording) -> str:
     return f"{folder}/ has {listed}: edit one or more in any program, and save them there"
 
 
-def _copy_keys(edited: Path, folder: Path, recording: Recording) -> str:
-    files, notices = find_keys(edited, files_of(raw_files.names(edited)), recording)
+def _copy_keyframes(edited: Path, folder: Path, recording: Recording) -> str:
+    files, notices = find_keyframes(edited, files_of(raw_files.names(edited)), recording)
     for line in notices:
         notice(line)
     if not files:
         raise InputError(f"--edited: {edited} has no edited frame of this footage, with the number of its frame in its name")
     if folder.resolve() != edited.resolve():
-        outputs.require_new_folder("the folder for the keys", folder)
+        outputs.require_new_folder("the folder for the keyframes", folder)
         with outputs.replacing(folder) as unfinished:
             unfinished.mkdir()
             for file in files.values():
@@ -195,11 +195,11 @@ def _result_at(dataset: str, t: int) -> Picture | None:
 
 
 def keys(dataset: str, add: int, frames: list[int]) -> None:
-    """Writes the frames that the keys cover worst, or those that are named, with the result so far. Also lists the keys."""
+    """Writes the frames that the keyframes cover worst, or those that are named, with the result so far. Also lists the keyframes."""
     load(paths.PARAMS).require(dataset)
     source = load(paths.PARAMS).entry(dataset).source
     if not isinstance(source, params.Edit) or not source.keys:
-        raise InputError(f"{dataset} has no keys: `vid2vid new VIDEO --task edit` makes a data set with some")
+        raise InputError(f"{dataset} has no keyframes: `vid2vid new VIDEO --task edit` makes a data set with some")
     folder, recording = Path(source.keys).expanduser(), open_footage(Path(source.path).expanduser(), accurate=source.accurate_colours)
     numbers, names = recording.numbers, [name for name in images_among(raw_files.names(folder)) if not are_strokes(name)]
     if add < 0 or not all(number in numbers for number in frames):
@@ -211,12 +211,12 @@ def keys(dataset: str, add: int, frames: list[int]) -> None:
         if not metrics.is_file():
             raise InputError(f"--add needs a result to see which frames are covered worst: first `vid2vid run {dataset}`, or use --frame")
         coverage = dict(json.loads(metrics.read_text())["coverage"])
-        key_frames = (parts[0].attributes["keys"] if (parts := _parts(dataset)) else taken) or [0]
+        keyframe_times = (parts[0].attributes["keys"] if (parts := _parts(dataset)) else taken) or [0]
         waiting = {*taken, *chosen}  # some of them may not be edited yet
-        chosen += [t for t in worst_covered(coverage, key_frames, add + len(waiting)) if t not in waiting][:add]
+        chosen += [t for t in worst_covered(coverage, keyframe_times, add + len(waiting)) if t not in waiting][:add]
     used = {numbers[t] for part in _parts(dataset)[:1] for t in part.attributes["keys"]}
     for name in names:
-        state = "a key" if used & {*likeliest_numbers(name)} else "no key"
+        state = "a keyframe" if used & {*likeliest_numbers(name)} else "no keyframe"
         print(f"{folder / name}: {state} in the last run" if used else folder / name)
     for t in chosen:
         result = _result_at(dataset, t)

@@ -1,4 +1,4 @@
-"""The report of an edit: the whole result, a slider between before and after, and the frames that need a key most."""
+"""The report of an edit: the whole result, a slider between before and after, and the frames that need a keyframe most."""
 
 import shutil
 from collections.abc import Mapping
@@ -26,7 +26,7 @@ from pipeline.vision.shots import LOST
 SHOWN_SIDE = 1280
 """The footage before the edit and the single frames are shrunk to this size. The result keeps its own."""
 WORST, WELL_COVERED = 4, 0.99
-"""The page shows this many frames that need a key most, unless they are covered this well."""
+"""The page shows this many frames that need a keyframe most, unless they are covered this well."""
 OUTLINE_COLOURS = (255, 214, 10), (10, 214, 255), (255, 90, 200), (120, 255, 90)
 
 

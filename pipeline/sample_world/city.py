@@ -1,4 +1,4 @@
-"""The look of a city: weather, light, the width of its streets, and the textures of all things in it."""
+"""The style of a city: weather, light, the width of its streets, and the textures of all objects in it."""
 
 from dataclasses import dataclass
 from functools import lru_cache

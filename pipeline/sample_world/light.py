@@ -1,4 +1,4 @@
-"""The light on surfaces, and the shadows that things cast on the ground."""
+"""The light on surfaces, and the shadows that objects cast on the ground."""
 
 from dataclasses import dataclass, replace
 from typing import Any
@@ -28,7 +28,7 @@ class Light:
     """False if clouds or houses hide the sun."""
 
     def at(self, x: float) -> "Light":
-        """The light on things that stand at x: on one side of the street, the houses keep the sun from them."""
+        """The light on objects that stand at x: on one side of the street, the houses keep the sun from them."""
         if not self.has_shadows or x * self.shadow[0] > 0:
             return self
         tints: dict[str, Any] = {name: scaled(getattr(self, name), _SHADE) for name in ("to_right", "to_left", "to_camera", "up")}
@@ -72,7 +72,7 @@ class Light:
 
 
 def shadow_under(half_width: float, near: float, far: float, x: float = 0) -> Panel:
-    """The dark place under a thing, which the light of the sky does not reach. It also exists without sun."""
+    """The dark place under an object, which the light of the sky does not reach. It also exists without sun."""
     return Panel(lying(x - half_width, x + half_width, near, far, _ABOVE_GROUND), "shadow.contact", ROAD, is_shadow=True)
 
 

@@ -7,13 +7,13 @@ from jaxtyping import Float32
 from pipeline.sample_world.canvas import Canvas, Colour, Texture, mix, noise
 from pipeline.sample_world.labels import SKY, VEGETATION
 from pipeline.sample_world.light import Light, scaled, shadow_under
-from pipeline.sample_world.scene import Panel, Thing, facing
+from pipeline.sample_world.scene import Panel, Prop, facing
 
 
-def far_away() -> Thing:
+def far_away() -> Prop:
     """The sky and the skyline."""
     sky, skyline = facing(0, -200, 6000, 18000, 6200), facing(0, -300, 5000, 14000, 640)
-    return Thing([Panel(sky, "sky", SKY), Panel(skyline, "skyline", VEGETATION)], far_away=True)
+    return Prop([Panel(sky, "sky", SKY), Panel(skyline, "skyline", VEGETATION)], far_away=True)
 
 
 def tree(x: float, z: float, width: float, height: float, light: Light) -> list[Panel]:

@@ -43,7 +43,7 @@ class Panel:
     """A textured rectangle, seen only from the side where the texture is not mirrored."""
 
     place: Place
-    """Relative to the thing that the panel belongs to."""
+    """Relative to the object that the panel belongs to."""
     texture: str
     """Name of the texture in the atlas."""
     label: int
@@ -59,7 +59,7 @@ class Panel:
 
 
 @dataclass(frozen=True)
-class Thing:
+class Prop:
     """Panels that move together. In frame t, their position is start + velocity * t + sway * sin(rate * t + phase), in metres."""
 
     panels: Sequence[Panel]
@@ -109,12 +109,12 @@ def intrinsics(width: int, height: int) -> Float[np.ndarray, "3 3"]:
 class World:
     """All panels of a street, as arrays, so that NumPy can move them all at once."""
 
-    def __init__(self, things: Sequence[Thing], camera: Camera, atlas: Atlas, haze: Colour) -> None:
+    def __init__(self, props: Sequence[Prop], camera: Camera, atlas: Atlas, haze: Colour) -> None:
         self.camera, self.atlas, self.haze = camera, atlas, haze
-        panels = [panel for thing in things for panel in thing.panels]
-        things_of_panels = [thing for thing in things for _ in thing.panels]
-        self.panels = _columns(things_of_panels) | _columns(panels)
-        """The fields of Thing and of Panel by name. Each is an array with one entry for each panel."""
+        panels = [panel for prop in props for panel in prop.panels]
+        props_of_panels = [prop for prop in props for _ in prop.panels]
+        self.panels = _columns(props_of_panels) | _columns(panels)
+        """The fields of Object and of Panel by name. Each is an array with one entry for each panel."""
         self.panels["texture"] = np.array([atlas.names.index(panel.texture) for panel in panels])
 
     def to_image(self, time: int, width: int, height: int) -> Float[np.ndarray, "panels 3 3"]:
@@ -133,7 +133,7 @@ class World:
         return self.camera.matrix(time, width, height) @ turned
 
 
-def _columns(items: Sequence[Thing] | Sequence[Panel]) -> dict[str, np.ndarray]:
+def _columns(items: Sequence[Prop] | Sequence[Panel]) -> dict[str, np.ndarray]:
     """Each field of the items as an array."""
     names = [field.name for field in fields(items[0]) if field.name != "panels"]
     return {name: np.array([getattr(item, name) for item in items]) for name in names}

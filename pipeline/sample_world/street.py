@@ -12,7 +12,7 @@ from pipeline.sample_world import cars, furniture, houses, labels, nature, peopl
 from pipeline.sample_world.city import City, city
 from pipeline.sample_world.ground import BLOCK_METRES
 from pipeline.sample_world.raster import VIEW_METRES
-from pipeline.sample_world.scene import Camera, Panel, Thing, World, beside, lying
+from pipeline.sample_world.scene import Camera, Panel, Prop, World, beside, lying
 
 _KERB_METRES = 0.13  # height
 _GARDEN_METRES = 9  # depth of a garden between pavement and house
@@ -23,53 +23,53 @@ _PARKED, _WALKING, _ONCOMING, _AHEAD, _HOUSE = range(1, 6)  # an instance's id i
 
 def world(city_number: int, seed: int, num_frames: int) -> World:
     """Builds a street that is long enough for `num_frames` frames."""
-    look, rng = city(city_number), np.random.default_rng([seed, 1])
+    style, rng = city(city_number), np.random.default_rng([seed, 1])
     sway = np.stack([rng.uniform(0.05, 0.12, 4), rng.uniform(0, 2 * np.pi, 4)], axis=1)
-    camera = Camera(look.lane / 2, rng.uniform(0.28, 0.5), sway)
-    traffic = list(_traffic(rng, camera, look, num_frames))
+    camera = Camera(style.lane / 2, rng.uniform(0.28, 0.5), sway)
+    traffic = list(_traffic(rng, camera, style, num_frames))
     num_blocks = int((camera.speed * (num_frames - 1) + VIEW_METRES) / BLOCK_METRES) + 1 + _BLOCKS_BEHIND
-    blocks = (thing for number in range(num_blocks) for thing in _block(seed, number, look))
-    return World([nature.far_away(), *blocks, *traffic], camera, look.atlas, look.haze)
+    blocks = (prop for number in range(num_blocks) for prop in _block(seed, number, style))
+    return World([nature.far_away(), *blocks, *traffic], camera, style.atlas, style.haze)
 
 
-def _traffic(rng: np.random.Generator, camera: Camera, look: City, num_frames: int) -> Iterator[Thing]:
+def _traffic(rng: np.random.Generator, camera: Camera, style: City, num_frames: int) -> Iterator[Prop]:
     """Yields cars that come towards the camera, and sometimes a car that drives ahead of it."""
     if rng.random() < 0.6:
         model, ahead, phase = int(rng.integers(len(cars.SHAPES))), rng.uniform(11, 24), rng.uniform(0, 6)
-        panels = cars.car(model, look.light, oncoming=False)
-        yield Thing(panels, (camera.x, 0, ahead), (0, 0, camera.speed), sway=(0, 0, 2), rate=0.05, phase=phase, instance=_AHEAD)
+        panels = cars.car(model, style.light, oncoming=False)
+        yield Prop(panels, (camera.x, 0, ahead), (0, 0, camera.speed), sway=(0, 0, 2), rate=0.05, phase=phase, instance=_AHEAD)
     speed, z, instance = rng.uniform(0.25, 0.5), rng.uniform(10, 40), _ONCOMING
     while z < VIEW_METRES + (speed + camera.speed) * num_frames:
-        panels = cars.car(int(rng.integers(len(cars.SHAPES))), look.light, oncoming=True)
-        yield Thing(panels, (-camera.x, 0, z), (0, 0, -speed), instance=instance)
+        panels = cars.car(int(rng.integers(len(cars.SHAPES))), style.light, oncoming=True)
+        yield Prop(panels, (-camera.x, 0, z), (0, 0, -speed), instance=instance)
         z, instance = z + rng.uniform(14, 70), instance + 5
 
 
-def _block(seed: int, number: int, look: City) -> Iterator[Thing]:
+def _block(seed: int, number: int, style: City) -> Iterator[Prop]:
     """Yields everything in a block except the traffic."""
     rng, start = np.random.default_rng([seed, 0, number]), (0, 0, (number - _BLOCKS_BEHIND) * BLOCK_METRES)
     crossing = bool(rng.random() < 0.22)
-    fixed = [*_ground(look, crossing=crossing), *_furniture(rng, look, crossing=crossing)]
+    fixed = [*_ground(style, crossing=crossing), *_furniture(rng, style, crossing=crossing)]
     for lot, side in enumerate((-1, -1, 1, 1)):  # two houses on the left, two on the right
         near, garden = lot % 2 * houses.WIDTH, bool(rng.random() < 0.25)
         floors = int(rng.integers(1, 3 if garden else len(houses.STYLES) + 1))
-        house = houses.house(side * (look.pavement + garden * _GARDEN_METRES), near, floors, look.light)
-        yield Thing(house, start, instance=_HOUSE + 5 * (4 * number + lot))
+        house = houses.house(side * (style.pavement + garden * _GARDEN_METRES), near, floors, style.light)
+        yield Prop(house, start, instance=_HOUSE + 5 * (4 * number + lot))
         if garden:
-            fixed += _garden(rng, side, near, look)
-    for x in (-look.road - 0.8, look.road + 0.8):
+            fixed += _garden(rng, side, near, style)
+    for x in (-style.road - 0.8, style.road + 0.8):
         for z in (4, 16):
             if rng.random() < 0.55:
                 width = rng.uniform(3.0, 4.4)
                 height = width * rng.uniform(0.95, 1.4)
-                fixed += nature.tree(x, z + rng.uniform(-2, 2), width, height, look.light)
-    yield Thing(fixed, start)
-    yield from _parked(rng, number, start[2], look, crossing=crossing)
-    yield from _walkers(rng, number, start[2], look)
+                fixed += nature.tree(x, z + rng.uniform(-2, 2), width, height, style.light)
+    yield Prop(fixed, start)
+    yield from _parked(rng, number, start[2], style, crossing=crossing)
+    yield from _walkers(rng, number, start[2], style)
 
 
-def _ground(look: City, *, crossing: bool) -> Iterator[Panel]:
-    road, pavement, up = look.road, look.pavement, look.light.up
+def _ground(style: City, *, crossing: bool) -> Iterator[Panel]:
+    road, pavement, up = style.road, style.pavement, style.light.up
     lawn = pavement + _GARDEN_METRES + 0.5
     yield Panel(lying(-road, road, 0, BLOCK_METRES, 0), "road.crossing" if crossing else "road", labels.ROAD, up)
     yield Panel(lying(-pavement, -road, 0, BLOCK_METRES, _KERB_METRES), "pavement.left", labels.SIDEWALK, up)
@@ -77,47 +77,47 @@ def _ground(look: City, *, crossing: bool) -> Iterator[Panel]:
     yield Panel(lying(-lawn, -pavement, 0, BLOCK_METRES, _KERB_METRES), "grass", labels.TERRAIN, up)
     yield Panel(lying(pavement, lawn, 0, BLOCK_METRES, _KERB_METRES), "grass", labels.TERRAIN, up)
     for x in (-road, road):
-        yield Panel(beside(x, 0, 0, BLOCK_METRES, _KERB_METRES), "kerb", labels.SIDEWALK, look.light.beside(x))
+        yield Panel(beside(x, 0, 0, BLOCK_METRES, _KERB_METRES), "kerb", labels.SIDEWALK, style.light.beside(x))
 
 
-def _garden(rng: np.random.Generator, side: int, near: int, look: City) -> list[Panel]:
+def _garden(rng: np.random.Generator, side: int, near: int, style: City) -> list[Panel]:
     """What stands between the pavement and a house that is set back."""
     texture, label = (("hedge", labels.VEGETATION), ("wall", labels.WALL), ("fence", labels.FENCE))[rng.integers(3)]
-    far, x = near + houses.WIDTH, side * look.pavement
-    barrier = Panel(beside(x + 0.05 * side, 0.1, near, far, 1.4), texture, label, look.light.beside(side))
+    far, x = near + houses.WIDTH, side * style.pavement
+    barrier = Panel(beside(x + 0.05 * side, 0.1, near, far, 1.4), texture, label, style.light.beside(side))
     crown, z = rng.uniform(3.5, 5), near + rng.uniform(4, 9)
-    tree = nature.tree(x + side * rng.uniform(3, 5.5), z, crown, crown, look.light)
-    return [barrier, *look.light.shadow_of_wall(x, near, far, 1.5), *tree]
+    tree = nature.tree(x + side * rng.uniform(3, 5.5), z, crown, crown, style.light)
+    return [barrier, *style.light.shadow_of_wall(x, near, far, 1.5), *tree]
 
 
-def _furniture(rng: np.random.Generator, look: City, *, crossing: bool) -> Iterator[Panel]:
+def _furniture(rng: np.random.Generator, style: City, *, crossing: bool) -> Iterator[Panel]:
     """Lamps, traffic signs and traffic lights."""
-    edge = look.road + 0.45
+    edge = style.road + 0.45
     for side in (-1, 1):
-        yield from furniture.lamp(side * edge, 10 + side, look.light)
+        yield from furniture.lamp(side * edge, 10 + side, style.light)
         if rng.random() < 0.4:
-            yield from furniture.sign(side * edge, rng.uniform(19, 23), int(rng.integers(3)), look.light)
+            yield from furniture.sign(side * edge, rng.uniform(19, 23), int(rng.integers(3)), style.light)
     if crossing:
-        yield from furniture.traffic_light(edge, 9.5, look.light)
-        yield from furniture.traffic_light(-edge, 13.8, look.light)
+        yield from furniture.traffic_light(edge, 9.5, style.light)
+        yield from furniture.traffic_light(-edge, 13.8, style.light)
 
 
-def _parked(rng: np.random.Generator, number: int, start: int, look: City, *, crossing: bool) -> Iterator[Thing]:
+def _parked(rng: np.random.Generator, number: int, start: int, style: City, *, crossing: bool) -> Iterator[Prop]:
     """Parked cars of the block `number`, which begins at z = `start`."""
     for slot, (side, place) in enumerate((side, place) for side in (-1, 1) for place in _PARKING):
-        x, model, z = side * (look.road - 1.1), int(rng.integers(len(cars.SHAPES))), start + place + rng.uniform(-0.4, 0.4)
+        x, model, z = side * (style.road - 1.1), int(rng.integers(len(cars.SHAPES))), start + place + rng.uniform(-0.4, 0.4)
         if rng.random() < 0.45 and not (crossing and place in _PARKING[1:3]):
-            yield Thing(cars.car(model, look.light.at(x), oncoming=x < 0), (x, 0, z), instance=_PARKED + 5 * (8 * number + slot))
+            yield Prop(cars.car(model, style.light.at(x), oncoming=x < 0), (x, 0, z), instance=_PARKED + 5 * (8 * number + slot))
 
 
-def _walkers(rng: np.random.Generator, number: int, start: int, look: City) -> Iterator[Thing]:
+def _walkers(rng: np.random.Generator, number: int, start: int, style: City) -> Iterator[Prop]:
     """People on the pavement. On the left side of the street they walk towards the camera, on the right side away from it."""
     for slot, side in enumerate((-1, -1, 1, 1)):
-        x, z = side * rng.uniform(look.road + 1.5, look.pavement - 0.5), start + rng.uniform(0, BLOCK_METRES)
+        x, z = side * rng.uniform(style.road + 1.5, style.pavement - 0.5), start + rng.uniform(0, BLOCK_METRES)
         who = int(rng.integers(len(people.SIZES)))
         if rng.random() < 0.8:
-            yield Thing(
-                panels=people.walker(who, look.light.at(x), from_behind=side > 0),
+            yield Prop(
+                panels=people.walker(who, style.light.at(x), from_behind=side > 0),
                 start=(x, _KERB_METRES, z),
                 velocity=(0, 0, side * rng.uniform(0.05, 0.09)),
                 sway=(0.015, 0, 0),

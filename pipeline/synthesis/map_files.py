@@ -75,7 +75,7 @@ def store(folder: Path, out: Path, trained_on: MapKind, size: tuple[int, int] | 
     frames = (_fitted(frame, width, height) for frame in footage.frames)
     clip_files.write(frames, clip, footage, made_by={"width": width, "height": height})
     if trained_on.palette and trained_on.has(Instances) and "labels" in files and "instances" not in files:
-        tracker, still = Tracker(), np.zeros((height, width, 2), np.float32)  # an object keeps its id, and so its look
+        tracker, still = Tracker(), np.zeros((height, width, 2), np.float32)  # an object keeps its id, and so its appearance
         with arrays.writing(clip / "instances.zip", {}) as writer:
             for label in arrays.reading(clip / "segmentation.zip")["label"]:
                 writer.append("instance", tracker.update(instance_masks.components(label, trained_on.palette.things, min_pixels), still))

@@ -1,4 +1,4 @@
-"""The maps that somebody begins with, so that the first look is a picture and not an empty canvas."""
+"""The maps that somebody begins with, so that what they see first is a picture and not an empty canvas."""
 
 from dataclasses import dataclass, field
 from fractions import Fraction
@@ -10,7 +10,7 @@ import numpy as np
 from jaxtyping import UInt8
 
 from pipeline import paths, sample_world
-from pipeline.conditions import things
+from pipeline.conditions import objects
 from pipeline.conditions.instances import Instances
 from pipeline.conditions.maps import MapKind, Maps
 from pipeline.errors import unreadable
@@ -26,7 +26,7 @@ APART = 9
 SIZE = 256, 128
 FILE = "example.npz"
 """The name of an example beside the weights of a shared model."""
-THINGS = "things_"
+OBJECTS = "things_"
 """The names of their maps begin with this, here and in exported models."""
 
 
@@ -37,8 +37,8 @@ class Example:
     still: UInt8[np.ndarray, "h w 3"] | None = None
     """A real frame of the training."""
     frames_per_second: float = 15.0
-    things: dict[str, np.ndarray] = field(default_factory=dict)
-    """Maps with one thing in each frame, which somebody can add: see conditions/things.py."""
+    objects: dict[str, np.ndarray] = field(default_factory=dict)
+    """Maps with one object in each frame, which somebody can add: see conditions/objects.py."""
 
     @property
     def size(self) -> tuple[int, int]:
@@ -48,16 +48,16 @@ class Example:
 
     def save(self, folder: Path) -> None:
         still = {} if self.still is None else {"still": self.still}
-        things = {f"{THINGS}{name}": values for name, values in self.things.items()}
-        values: dict[str, Any] = {"frames_per_second": self.frames_per_second, **still, **self.maps, **things}
+        objects = {f"{OBJECTS}{name}": values for name, values in self.objects.items()}
+        values: dict[str, Any] = {"frames_per_second": self.frames_per_second, **still, **self.maps, **objects}
         np.savez_compressed(folder / FILE, **values)
 
     @classmethod
     def load(cls, folder: Path) -> "Example":
         with unreadable(f"{folder / FILE} is damaged"), np.load(folder / FILE) as file:
             arrays = dict(file)
-        things = {name.removeprefix(THINGS): arrays.pop(name) for name in list(arrays) if name.startswith(THINGS)}
-        return cls(still=arrays.pop("still", None), frames_per_second=float(arrays.pop("frames_per_second")), maps=arrays, things=things)
+        objects = {name.removeprefix(OBJECTS): arrays.pop(name) for name in list(arrays) if name.startswith(OBJECTS)}
+        return cls(still=arrays.pop("still", None), frames_per_second=float(arrays.pop("frames_per_second")), maps=arrays, objects=objects)
 
 
 def of_dataset(dataset: str, kind: MapKind) -> Example:
@@ -69,9 +69,9 @@ def of_dataset(dataset: str, kind: MapKind) -> Example:
     still = arrays.reading(clips / train / "frames.zip")["rgb"][0]
     names = [row["clip"] for row in manifest.clips(clips, "train")]
     augmentation, added = load(paths.PARAMS).entry(dataset).train.augmentation, {}
-    if kind.palette and kind.has(Instances):  # a model is best at the things that its training has added
-        choice: things.Choice = "whole_among_largest" if augmentation.add_things and not augmentation.whole_things else "whole"
-        added = things.of_clips(clips, names, partial(Maps.of_clip, dataset), kind.palette, choice)
+    if kind.palette and kind.has(Instances):  # a model is best at the objects that its training has added
+        choice: objects.Choice = "whole_among_largest" if augmentation.add_things and not augmentation.whole_things else "whole"
+        added = objects.of_clips(clips, names, partial(Maps.of_clip, dataset), kind.palette, choice)
     added.pop("rgb", None)
     return Example({one.name: read[one.name] for one in kind}, still, float(Fraction(real.attributes["frames_per_second"])), added)
 
@@ -82,5 +82,5 @@ def without_dataset(kind: MapKind, width: int, height: int) -> Example:
         frames = list(sample_world.render(city=CITY, seed=SEED, num_frames=FRAMES, width=width, height=height))
         maps = {one.name: np.stack([getattr(frame, one.name) for frame in frames]) for one in kind}
         parts = [{name: values[t : t + 1] for name, values in maps.items()} for t in range(0, FRAMES, APART)]
-        return Example(maps, frames[0].rgb, things=things.choose(parts, kind.palette, each=len(parts)))
+        return Example(maps, frames[0].rgb, objects=objects.choose(parts, kind.palette, each=len(parts)))
     return Example({name: one[None] for name, one in kind.blank(height, width).items()})

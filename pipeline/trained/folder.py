@@ -4,7 +4,7 @@ generator.safetensors, generator.json   the weights, and the conditions that the
 references.npz                          the real frames that a portrait is made of
 finding.json                            the preprocessing: how these are found in a video
 usual.npz                               the training statistics: the face or body, to which those of other videos are fitted; the scene of a
-                                        cut-out person; the keys of an edit; the frame rate of a portrait
+                                        cut-out person; the keyframes of an edit; the frame rate of a portrait
 segmentation_model/                     the network that finds labels
 
 The model of a data set has only the first two lines in data/NAME/train. The rest is gathered from params.yaml and the other stages.

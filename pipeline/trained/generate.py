@@ -13,8 +13,8 @@ from pipeline.conditions.maps import Maps
 from pipeline.conditions.tensors import foreground_of, frames_to_tensor, maps_as_tensors, maps_to_tensor, tensor_to_frames
 from pipeline.errors import InputError
 from pipeline.prefetch import ahead
+from pipeline.trained.appearances import Appearances
 from pipeline.trained.generator import TrainedGenerator, TrainedImageGenerator
-from pipeline.trained.looks import Looks
 from pipeline.trained.step import next_window, step
 
 FrameMaps = dict[str, np.ndarray]
@@ -35,18 +35,20 @@ def require_large_enough(shape: tuple[int, ...], generator: TrainedGenerator | T
 
 
 def read_one_by_one(maps: Maps, frames: range, generator: TrainedGenerator, seed: int = 0) -> Iterator[FrameMaps]:
-    """Yields the maps of each frame for `generate`. See `with_looks` for `seed`."""
-    return with_looks(lambda: maps.one_by_one(frames), generator, seed)
+    """Yields the maps of each frame for `generate`. See `with_appearances` for `seed`."""
+    return with_appearances(lambda: maps.one_by_one(frames), generator, seed)
 
 
-def with_looks(read: Callable[[], Iterable[FrameMaps]], generator: TrainedGenerator, seed: int) -> Iterator[FrameMaps]:
+def with_appearances(read: Callable[[], Iterable[FrameMaps]], generator: TrainedGenerator, seed: int) -> Iterator[FrameMaps]:
     """Adds the features of the instances if the generator was trained with `train.appearance`, and then calls `read` twice.
 
-    `seed` changes how things look.
+    `seed` changes how objects look.
     """
-    looks = Looks.sample(generator.mixtures, ((one["label"], one["instance"]) for one in read()), seed) if generator.mixtures else None
+    appearances = (
+        Appearances.sample(generator.mixtures, ((one["label"], one["instance"]) for one in read()), seed) if generator.mixtures else None
+    )
     for maps in read():
-        yield maps | ({"appearance": looks.of(maps["label"], maps["instance"])} if looks else {})
+        yield maps | ({"appearance": appearances.of(maps["label"], maps["instance"])} if appearances else {})
 
 
 @torch.inference_mode()

@@ -19,7 +19,7 @@ from pipeline.prefetch import behind
 from pipeline.progress import notice, track
 from pipeline.trained import video_maps
 from pipeline.trained.folder import PREPROCESSING_FILE
-from pipeline.trained.generate import FrameMaps, generate, generate_first_frames, read_one_by_one, require_suitable, with_looks
+from pipeline.trained.generate import FrameMaps, generate, generate_first_frames, read_one_by_one, require_suitable, with_appearances
 from pipeline.trained.generator import TrainedImageGenerator
 from pipeline.trained.model import GivenMaps, Model, Options, StoredClip
 from pipeline.weights import load_once
@@ -33,9 +33,9 @@ class MapModel(Model):
 
     def generate(self, maps: GivenMaps, *, seed: int = 0) -> Iterator[Picture]:
         checked: Iterable[FrameMaps] = self._checked(maps)
-        if self.generator.mixtures:  # the looks are chosen for the whole video
+        if self.generator.mixtures:  # the appearances are chosen for the whole video
             checked = list(checked)
-        return generate(self.generator, with_looks(lambda: checked, self.generator, seed), self.device)
+        return generate(self.generator, with_appearances(lambda: checked, self.generator, seed), self.device)
 
     # Stored maps
 

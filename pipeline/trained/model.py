@@ -74,7 +74,7 @@ class Model(ABC):
     ) -> Iterator[Picture]:
         """Yields a generated frame for each RGB frame of a video. First finds the maps of all frames, in a temporary folder.
 
-        `seed` changes how things look, if the model was trained with `train.appearance`. `face`: which of several faces to follow, counted
+        `seed` changes how objects look, if the model was trained with `train.appearance`. `face`: which of several faces to follow, counted
         from 1 on the left; None = the largest. `whole_frame`: put the face of a portrait into the whole picture of its footage.
         """
         return self._translate(read_video(frames) if isinstance(frames, str | Path) else frames, self.options(seed, face, whole_frame))

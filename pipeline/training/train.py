@@ -27,7 +27,7 @@ from pipeline.trained.generator import Network
 from pipeline.training import appearance, diagnostics, memory_probe, setup
 from pipeline.training.batch import StepInput, batches, carry, start_of_sequence
 from pipeline.training.devices import Devices
-from pipeline.training.key_crops import KeyCrops
+from pipeline.training.keyframe_crops import KeyframeCrops
 from pipeline.training.monitor import Monitor, monitoring, preview
 from pipeline.training.portrait_windows import PortraitWindows
 from pipeline.training.schedule import Step
@@ -37,7 +37,7 @@ from pipeline.training.validation import Validation, hold_out
 from pipeline.training.windows import Windows
 
 OWN_NETWORKS: dict[Task, tuple[type[Network], type[Windows]]] = {
-    "edit": (EditNetwork, KeyCrops),
+    "edit": (EditNetwork, KeyframeCrops),
     "portrait": (PortraitNetwork, PortraitWindows),
 }
 """Tasks with a network of their own, and what reads its training data."""

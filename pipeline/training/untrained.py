@@ -1,4 +1,4 @@
-"""The result of a training of zero steps. An edit gets it if its keys have only paint and grades, which need no network."""
+"""The result of a training of zero steps. An edit gets it if its keyframes have only paint and grades, which need no network."""
 
 import json
 from pathlib import Path
@@ -24,4 +24,4 @@ def write(out: Path, p: params.Train) -> None:
     save_file({}, paths.networks(out) / "generator.safetensors")
     paths.losses(out).write_text("step,generator_total\n")
     (paths.previews(out) / "none.txt").write_text("Nothing was trained.\n")  # DVC needs the folder
-    print("train: the keys have no look, so there is nothing to train", flush=True)
+    print("train: the keyframes have no look, so there is nothing to train", flush=True)

@@ -18,7 +18,7 @@ from torch.utils.data import Dataset, default_collate
 
 from models.discriminator import temporal_groups
 from pipeline import params
-from pipeline.conditions import things
+from pipeline.conditions import objects
 from pipeline.conditions.appearance_ids import appearance_ids
 from pipeline.conditions.instances import Instances
 from pipeline.conditions.maps import Maps
@@ -28,7 +28,7 @@ from pipeline.errors import InputError
 from pipeline.extraction.pose_map import LEAST_FACE_SCORE, LEAST_SCORE, Dropped
 from pipeline.io import arrays
 from pipeline.io.keypoints import EARS, EYES, FACE, HEAD_PARTS, NOSE
-from pipeline.training.added_things import AddedThing, CutOut, cut_out, random_things, with_things
+from pipeline.training.added_objects import AddedObject, CutOut, cut_out, random_objects, with_objects
 from pipeline.training.augmentation import (
     random_classes,
     random_dropped_parts,
@@ -72,7 +72,7 @@ class Excerpt:
     """Body parts that are left out of the poses."""
     edgeless: list[int]
     """Classes that are shown without edges."""
-    added: list[AddedThing]
+    added: list[AddedObject]
 
     def frames(self, positions: Iterable[int]) -> list[int]:
         """The clip's frames at these positions of the sequence."""
@@ -151,20 +151,20 @@ class Windows(Dataset[Window]):
         if step.sequence_frames == 1 and random.random() < 0.5:
             past_maps = self.past_frames
         edgeless = random_classes(random, augmentation, self.kind.num_labels)
-        added = random_things(random, self._things, augmentation.add_things, transform.size) if self._things else []
+        added = random_objects(random, self._objects, augmentation.add_things, transform.size) if self._objects else []
         return Excerpt(clip["clip"], start, spacing, past_frames, past_maps, transform, dropped, edgeless, added)
 
     @cached_property
-    def _things(self) -> list[CutOut]:
-        """The things that are added."""
+    def _objects(self) -> list[CutOut]:
+        """The objects that are added."""
         if not (self.p.augmentation.add_things and self.kind.palette and self.kind.has(Instances)):
             return []
-        choice: things.Choice = "whole" if self.p.augmentation.whole_things else "largest"
-        return cut_out(things.of_clips(self.clips, list(self.index["clip"]), self.maps.of, self.kind.palette, choice))
+        choice: objects.Choice = "whole" if self.p.augmentation.whole_things else "largest"
+        return cut_out(objects.of_clips(self.clips, list(self.index["clip"]), self.maps.of, self.kind.palette, choice))
 
     def _rgb(self, excerpt: Excerpt, frames: list[int]) -> Tensor:
         stored = arrays.reading(self.clips / excerpt.clip / "frames.zip")["rgb"].take(frames)
-        return torch.from_numpy(with_things(excerpt.transform.rgb(stored), "rgb", excerpt.added))
+        return torch.from_numpy(with_objects(excerpt.transform.rgb(stored), "rgb", excerpt.added))
 
     def _read(self, excerpt: Excerpt, step: Step) -> Window:
         first, end = step.first_frame, step.first_frame + step.phase.window_frames
@@ -189,7 +189,7 @@ class Windows(Dataset[Window]):
         frames = excerpt.frames(range(step.first_frame, end))
         optical_flow = excerpt.transform.optical_flow(stored[f"optical_flow_{excerpt.spacing}"].take(frames))
         confidence = excerpt.transform.confidence(stored[f"confidence_{excerpt.spacing}"].take(frames), optical_flow)
-        optical_flow, confidence = with_things(optical_flow, "flow", excerpt.added), with_things(confidence, "confidence", excerpt.added)
+        optical_flow, confidence = with_objects(optical_flow, "flow", excerpt.added), with_objects(confidence, "confidence", excerpt.added)
         if step.starts_sequence and not excerpt.past_frames:
             confidence = np.concatenate([np.zeros_like(confidence[:1]), confidence[1:]])
         window = {"optical_flow": torch.from_numpy(optical_flow), "confidence": torch.from_numpy(confidence)}
@@ -197,7 +197,7 @@ class Windows(Dataset[Window]):
             if groups := frame_groups(step, stride):
                 frames = excerpt.frames(end + n for group in groups for n in group[1:])  # the flow leads back from these frames
                 flow = excerpt.transform.optical_flow(stored[f"optical_flow_{stride * excerpt.spacing}"].take(frames))
-                flow = with_things(flow, "flow", excerpt.added)
+                flow = with_objects(flow, "flow", excerpt.added)
                 window[f"group_flow/{stride}"] = torch.from_numpy(flow.reshape(len(groups), 2, *flow.shape[1:]))
         return window
 
@@ -206,7 +206,7 @@ class Windows(Dataset[Window]):
         maps = {one.name: one.augmented(stored[one.name], excerpt.transform) for one in self.kind}
         if excerpt.edgeless:
             maps["edge"] = without_edges(maps["edge"], maps["label"], excerpt.edgeless)
-        maps = {name: with_things(values, name, excerpt.added) for name, values in maps.items()}
+        maps = {name: with_objects(values, name, excerpt.added) for name, values in maps.items()}
         window = maps_as_tensors(maps)
         if self.p.appearance:
             window["seen"] = self._rgb(excerpt, frames)

@@ -16,7 +16,7 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 HOST = "127.0.0.1"
 
 MOST_BYTES = 500_000_000
-"""In the body of a request. A key of 8K with 16 bits has 270 MB there."""
+"""In the body of a request. A keyframe of 8K with 16 bits has 270 MB there."""
 
 TABLES = (Path("/proc/net/tcp"), Path("/proc/net/tcp6"))
 """Linux lists each end of a connection here, with its owner."""

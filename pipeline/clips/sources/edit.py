@@ -1,9 +1,9 @@
-"""A video, or a folder of its frames, with edited keys and marked things, or with an edited copy of all frames.
+"""A video, or a folder of its frames, with edited keyframes and marked things, or with an edited copy of all frames.
 
-Each key of a look is a training clip of one frame: frames.zip has the edit, and picture.zip the frame as it was filmed, both at the size
-of the clips. need.zip says where to train most. Paint and grades need no training, and so have no training clips.
+Each keyframe of a look is a training clip of one frame: frames.zip has the edit, and picture.zip the frame as it was filmed,
+both at the size of the clips. need.zip says where to train most. Paint and grades need no training, and so have no training clips.
 
-Test clips are shots, or the parts between the keys of a look (edit_parts.py). They have no frames of their own, unless there is a truth.
+Test clips are shots, or the parts between the keyframes of a look (edit_parts.py). They have frames only if there is a truth.
 """
 
 from collections.abc import Callable
@@ -18,14 +18,14 @@ from pipeline.clips import edit_parts
 from pipeline.clips.edit_shots import stored_survey
 from pipeline.clips.sources import Item, item_name, rate
 from pipeline.editing.edit import Edit
-from pipeline.editing.keyframes.files import DRAFTS, find_keys, read_key
-from pipeline.editing.keyframes.keyframe import Key, Limit, SavedAs, equal_share
+from pipeline.editing.keyframes.files import DRAFTS, find_keyframes, read_keyframe, with_settings
+from pipeline.editing.keyframes.keyframe import Keyframe, SavedAs, equal_share
 from pipeline.editing.keyframes.strokes import are_strokes, find_strokes, read_strokes
 from pipeline.editing.look.parts import parts_of
 from pipeline.editing.look.training_need import NEIGHBOURS, training_need
 from pipeline.editing.things.footage import MarkedFootage
-from pipeline.editing.things.mask_files import between, read_things
-from pipeline.editing.things.thing import FollowedThing, Thing
+from pipeline.editing.things.mask_files import read_things
+from pipeline.editing.things.thing import FollowedThing
 from pipeline.errors import InputError
 from pipeline.fingerprint import key_of
 from pipeline.io import arrays, folders
@@ -39,20 +39,20 @@ from pipeline.vision.shots import Shot, pixel_hash
 
 def items(source: params.Edit, files: list[str]) -> list[Item]:
     own = files_of([file for file in files if not file.startswith("/")])
-    keys = images_among([file.removeprefix("/keys/") for file in files if file.startswith("/keys/")])
+    keyframes = images_among([file.removeprefix("/keys/") for file in files if file.startswith("/keys/")])
     truth = files_of([file.removeprefix("/truth/") for file in files if file.startswith("/truth/")])
     parameters = source.model_dump(include={"truth_keys", "frames_per_second", "scene_threshold"})
     parameters |= source.model_dump(include={"accurate_colours", "ignore_flashes", "carry", "carry_at", "places"}, exclude_defaults=True)
-    parameters |= {"files": own, "keys": keys if source.keys else None, "truth": truth if source.truth else None}
-    hashed = {setting: {n: f"/{setting}/{name}" for n, name in enumerate(names)} for setting, names in (("keys", keys), ("truth", truth))}
+    parameters |= {"files": own, "keys": keyframes if source.keys else None, "truth": truth if source.truth else None}
+    hashed = {"keys": dict(enumerate(f"/keys/{name}" for name in keyframes)), "truth": dict(enumerate(f"/truth/{name}" for name in truth))}
     hashed |= {"drafts": {0: f"/keys/{DRAFTS}"}} if f"/keys/{DRAFTS}" in files else {}
     if masks := images_among([file.removeprefix("/things/") for file in files if file.startswith("/things/")]):
         parameters["masks"] = masks
         hashed["things"] = {n: f"/things/{name}" for n, name in enumerate(masks)}
     if source.things:
         parameters["things"] = [(name, thing.counted()) for name, thing in source.things.items()]
-    places = {setting: folders.root(path).absolute() for setting, path in params.other_paths(source).items()}
-    return [Item(item_name(Path(source.path).stem), source.kind, tuple(own), parameters, hashed, folders=places)] if own else []
+    roots = {setting: folders.root(path).absolute() for setting, path in params.other_paths(source).items()}
+    return [Item(item_name(Path(source.path).stem), source.kind, tuple(own), parameters, hashed, folders=roots)] if own else []
 
 
 def write_clips(item: Item, root: Path, out: Path, p: params.Clips, made_by: dict[str, Any]) -> list[dict[str, Any]]:
@@ -62,51 +62,38 @@ def write_clips(item: Item, root: Path, out: Path, p: params.Clips, made_by: dic
     recording, truth = open_recording(root, item.files, accurate=accurate), None
     if settings["truth"] is not None:
         truth = require_same_frames(open_recording(item.folders["truth"], settings["truth"], accurate=accurate), recording)
-    key_frames, read_key_at, notices = _keys(item, recording, truth)
-    things, about_things = _things(item, recording)
-    numbers = [recording.numbers[t] for t in key_frames]
+    keyframe_times, read_keyframe_at, notices = _keyframes(item, recording, truth)
+    masks, actions = settings.get("masks", []), dict(settings.get("things", []))
+    things, about_things = read_things(item.folders.get("things", Path()), masks, actions, recording)
+    for line in about_things:
+        notice(line)
+    numbers = [recording.numbers[t] for t in keyframe_times]
     if unknown := sorted(settings.get("carry_at", {}).keys() - {*numbers}):
-        raise InputError(f"source.carry_at names frame {unknown[0]}, which has no key: the keys are at {', '.join(map(str, numbers))}")
+        raise InputError(f"source.carry_at names frame {unknown[0]}, which has no keyframe: these are at {', '.join(map(str, numbers))}")
     survey = stored_survey(recording, settings["scene_threshold"], settings.get("ignore_flashes", False))
 
-    shared = {
-        "files": item.files,
-        "side": max(p.width, p.height),
-        "keys": key_frames,
-        "is_pair": is_pair,
-        "notices": notices + about_things,
-    }
+    shared = {"files": item.files, "side": max(p.width, p.height), "keys": keyframe_times, "is_pair": is_pair}
+    shared["notices"] = notices + about_things
     shared |= {"accurate_colours": True} if accurate else {}
     clips = _Clips(item, out, p, made_by, recording=recording, truth=truth, shared=shared)
     clips.marked = MarkedFootage(things, survey.thumbnails, survey.shots) if things else None
     for shot in survey.shots:
-        own = [t for t in key_frames if t in shot]
+        own = [t for t in keyframe_times if t in shot]
         if is_pair:  # only the end is edited: by the network alone, as it will edit other footage
-            clips.write_keys(own, read_key_at, shot)
+            clips.write_keyframes(own, read_keyframe_at, shot)
             if held_out := range(max(shot.start, _first_held_out(len(recording))), shot.stop):
                 clips.write_part(held_out, {})
         elif things or (own and _has_layers(settings)):
-            keys = {t: with_settings(read_key_at(t), t, settings, recording) for t in own}
-            clips.write_layers(keys, edit_parts.shot_of(recording, shot, survey.content(shot), made_by.get("device", "cpu")))
+            keyframes = {t: with_settings(read_keyframe_at(t), t, settings, recording) for t in own}
+            clips.write_layers(keyframes, edit_parts.shot_of(recording, shot, survey.content(shot), made_by.get("device", "cpu")))
         else:
-            clips.write_look(own, read_key_at, shot)
+            clips.write_look(own, read_keyframe_at, shot)
     return sorted(clips.rows, key=lambda row: row["split"] == "test")
 
 
 def _has_layers(settings: dict[str, Any]) -> bool:
-    """Returns False for a data set that takes all its keys for a look."""
+    """Returns False for a data set that takes all its keyframes for a look."""
     return bool(settings.keys() & {"carry", "carry_at", "things", "places"}) or any(map(are_strokes, settings["keys"] or ()))
-
-
-def with_settings(key: Key, t: int, settings: dict[str, Any], recording: Recording) -> Key:
-    """Applies `carry`, `carry_at` and `places` to the key at frame t."""
-    number, limits = recording.numbers[t], []
-    for place in settings.get("places", ()):
-        if place["key"] == number:
-            x, y = np.add(place["at"], 0.5) / recording.size
-            frames = between(place["frames"], recording.numbers) if place["frames"] else range(0)
-            limits.append(Limit(float(x), float(y), frames.start - t, frames.stop - t, place.get("strokes", False)))
-    return replace(key, carry=settings.get("carry_at", {}).get(number, settings.get("carry", "look")), limits=tuple(limits))
 
 
 @dataclass
@@ -125,28 +112,28 @@ class _Clips:
     marked: MarkedFootage | None = None
     rows: list[dict[str, Any]] = field(default_factory=list)
 
-    def write_layers(self, keys: dict[int, Key], shot: Shot) -> None:
-        """Takes the keys of a shot apart. Only the rest is trained on."""
-        edit = Edit.of(keys, shot, things=[FollowedThing(thing, shot) for thing in self.marked.things] if self.marked else ())
+    def write_layers(self, keyframes: dict[int, Keyframe], shot: Shot) -> None:
+        """Takes the keyframes of a shot apart. Only the rest is trained on."""
+        edit = Edit.of(keyframes, shot, things=[FollowedThing(thing, shot) for thing in self.marked.things] if self.marked else ())
         edit.things.require_colours()
-        found = [f"the key at frame {shot.numbers[t]} has {edit.described(t)}" for t in keys]
+        found = [f"the keyframe at frame {shot.numbers[t]} has {edit.described(t)}" for t in keyframes]
         for line in found:
             notice(line)
         if edit.is_only_look:
-            return self.write_look([*edit.look_keys], edit.look_keys.__getitem__, shot.frames, found=found)
-        self.write_keys([*edit.look_keys], edit.look_keys.__getitem__, shot.frames)
-        self.write_part(shot.frames, keys, content=shot.content, found=found)
+            return self.write_look([*edit.look_keyframes], edit.look_keyframes.__getitem__, shot.frames, found=found)
+        self.write_keyframes([*edit.look_keyframes], edit.look_keyframes.__getitem__, shot.frames)
+        self.write_part(shot.frames, keyframes, content=shot.content, found=found)
 
-    def write_look(self, key_frames: list[int], key_at: Callable[[int], Key], shot: range, **attributes: Any) -> None:
-        self.write_keys(key_frames, key_at, shot)
-        for part in parts_of(shot, key_frames):
-            self.write_part(part.frames, {t: key_at(t) for t in part.keys}, **attributes)
+    def write_look(self, keyframe_times: list[int], keyframe_at: Callable[[int], Keyframe], shot: range, **attributes: Any) -> None:
+        self.write_keyframes(keyframe_times, keyframe_at, shot)
+        for part in parts_of(shot, keyframe_times):
+            self.write_part(part.frames, {t: keyframe_at(t) for t in part.keyframes}, **attributes)
 
-    def write_keys(self, key_frames: list[int], key_at: Callable[[int], Key], shot: range) -> None:
+    def write_keyframes(self, keyframe_times: list[int], keyframe_at: Callable[[int], Keyframe], shot: range) -> None:
         size = self.p.width, self.p.height
-        for t in track(key_frames, "keys", len(key_frames)):
-            key = key_at(t)
-            source, edited = resized(key.source, size), resized(key.edited, size)
+        for t in track(keyframe_times, "keyframes", len(keyframe_times)):
+            keyframe = keyframe_at(t)
+            source, edited = resized(keyframe.source, size), resized(keyframe.edited, size)
             need = training_need(source, edited, _neighbours(self.recording, shot, t))
             folder, attributes = self._begin("train", range(t, t + 1), size)
             arrays.write(folder / "frames.zip", attributes, rgb=[edited])
@@ -155,13 +142,13 @@ class _Clips:
             if _has_layers(self.item.parameters):  # so that other paint, or a thing, trains nothing
                 self.rows[-1]["key"] = key_of({"arrays": [pixel_hash(array) for array in (source, edited, need)]})
 
-    def write_part(self, frames: range, keys: dict[int, Key], **more: Any) -> None:
-        stays = not keys and not self.shared["is_pair"] and not self.marked
+    def write_part(self, frames: range, keyframes: dict[int, Keyframe], **more: Any) -> None:
+        stays = not keyframes and not self.shared["is_pair"] and not self.marked
         if stays:
             first, last = self.recording.numbers[frames[0]], self.recording.numbers[frames[-1]]
-            notice(f"frames {first} to {last} stay as they are, because their shot has no key: `vid2vid keys` writes one")
+            notice(f"frames {first} to {last} stay as they are, because their shot has no keyframe: `vid2vid keys` writes one")
         folder, attributes = self._begin("test", frames, self.recording.size)
-        edit_parts.write(folder, frames, keys, {**attributes, **self.shared, "stays": stays, **more}, self.marked)
+        edit_parts.write(folder, frames, keyframes, {**attributes, **self.shared, "stays": stays, **more}, self.marked)
         if self.truth is not None:
             pictures = track(self.truth.read(frames), "storing the truth", len(frames))
             arrays.write(folder / "frames.zip", attributes, rgb=(resized(rgb, self.recording.size) for rgb in pictures))
@@ -197,37 +184,28 @@ def _first_held_out(num_frames: int) -> int:
     return num_frames * 4 // 5
 
 
-def _keys(item: Item, recording: Recording, truth: Recording | None) -> tuple[list[int], Callable[[int], Key], list[str]]:
-    """Returns the frames that have a key, a function that reads one, and notices."""
+def _keyframes(item: Item, recording: Recording, truth: Recording | None) -> tuple[list[int], Callable[[int], Keyframe], list[str]]:
+    """Returns the frames that have a keyframe, a function that reads one, and notices."""
     if item.parameters["keys"] is None:
         assert truth is not None
         spread = np.unique(np.linspace(0, _first_held_out(len(recording)) - 1, item.parameters["truth_keys"]).round().astype(int)).tolist()
-        return spread, lambda t: _key_of_pair(recording, truth, t), []
+        return spread, lambda t: _keyframe_of_pair(recording, truth, t), []
     folder = item.folders.get("keys", Path())
-    files, notices = find_keys(folder, item.parameters["keys"], recording)
+    files, notices = find_keyframes(folder, item.parameters["keys"], recording)
     strokes = find_strokes(folder, item.parameters["keys"], recording)
     for line in notices:
         notice(line)
     if not files and not strokes and "things" not in item.parameters:
         raise InputError(f"{folder} has no edited frame yet: edit at least one of them, save it there, and run again")
 
-    def key_at(t: int) -> Key:
-        key = read_key(files[t], recording, t).key if t in files else Key.unedited(frame_at(recording, t))
-        return replace(key, strokes=read_strokes(strokes[t], recording.size)) if t in strokes else key
+    def keyframe_at(t: int) -> Keyframe:
+        keyframe = read_keyframe(files[t], recording, t).keyframe if t in files else Keyframe.unedited(frame_at(recording, t))
+        return replace(keyframe, strokes=read_strokes(strokes[t], recording.size)) if t in strokes else keyframe
 
-    return sorted({*files, *strokes}), key_at, notices
-
-
-def _things(item: Item, recording: Recording) -> tuple[list[Thing], list[str]]:
-    """Returns the things, and notices."""
-    files, settings = item.parameters.get("masks", []), dict(item.parameters.get("things", []))
-    things, notices = read_things(item.folders.get("things", Path()), files, settings, recording)
-    for line in notices:
-        notice(line)
-    return things, notices
+    return sorted({*files, *strokes}), keyframe_at, notices
 
 
-def _key_of_pair(recording: Recording, truth: Recording, t: int) -> Key:
+def _keyframe_of_pair(recording: Recording, truth: Recording, t: int) -> Keyframe:
     source, saved = frame_at(recording, t), resized(frame_at(truth, t), recording.size)
     is_compressed = isinstance(truth, Video) and equal_share(source, saved) <= 0.5
-    return Key.of(source, saved, SavedAs.COMPRESSED if is_compressed else SavedAs.LOSSLESS)
+    return Keyframe.of(source, saved, SavedAs.COMPRESSED if is_compressed else SavedAs.LOSSLESS)

@@ -1,4 +1,4 @@
-"""Compares a key with frames by their edges, which colours and strokes change little, and aligns it with its frame.
+"""Compares a keyframe with frames by their edges, which colours and strokes change little, and aligns it with its frame.
 
 Image generators stretch a picture by a few percent, or shift it by a few pixels.
 """
@@ -15,15 +15,15 @@ from pipeline.io.images.pixels import Picture, as_levels, fitting_size, resized
 COMPARED_SIDE = 480
 """Pictures are compared at this size."""
 ALIGNED_SIDES = 120, 240, 640
-"""The sizes at which a key is aligned, from coarse to fine."""
+"""The sizes at which a keyframe is aligned, from coarse to fine."""
 LEAST_SHIFT = 0.5
-"""In pixels. A key that is nearer to its frame everywhere stays as it is."""
+"""In pixels. A keyframe that is nearer to its frame everywhere stays as it is."""
 LARGEST_SHIFT = 0.06
-"""As a share of the side. A key that seems to be further from its frame shows something else."""
+"""As a share of the side. A keyframe that seems to be further from its frame shows something else."""
 LEAST_GAIN = 0.03
 """Aligning must raise the likeness by this much. Strokes of a brush lie a little beside the edges, too."""
 AGREEING = 0.8
-"""The share of a key by which it is aligned."""
+"""The share of a keyframe by which it is aligned."""
 
 
 def edges(rgb: Picture, side: int = COMPARED_SIDE) -> Float32[np.ndarray, "h w"]:
@@ -40,14 +40,14 @@ def likeness(one: Float32[np.ndarray, "h w"], other: Float32[np.ndarray, "h w"])
 
 @dataclass(frozen=True)
 class Misalignment:
-    """The pixel (x, y) of a frame is at `scale * (x, y) + shift` in its key."""
+    """The pixel (x, y) of a frame is at `scale * (x, y) + shift` in its keyframe."""
 
     scale: Float32[np.ndarray, "2"]
     shift: Float32[np.ndarray, "2"]
 
     @classmethod
     def find(cls, saved: Picture, frame: Picture) -> "Misalignment | None":
-        """Returns None if the key lies on its frame, or cannot be aligned with it. Both have the same size."""
+        """Returns None if the keyframe lies on its frame, or cannot be aligned with it. Both have the same size."""
         try:
             found = cls(*_scale_and_shift(saved, frame))
         except cv2.error:  # the search does not converge
@@ -61,7 +61,7 @@ class Misalignment:
         def fit(rgb: Picture) -> float:
             return likeness(edges(rgb, ALIGNED_SIDES[-1]), wanted)
 
-        # A shift by whole pixels keeps the key sharp, so it is preferred.
+        # A shift by whole pixels keeps the keyframe sharp, so it is preferred.
         whole_pixels = cls(np.ones(2, np.float32), at_corners.mean(axis=0).round().astype(np.float32))
         best = found if fit(found._warped(saved)) > fit(whole_pixels._warped(saved)) + LEAST_GAIN / 4 else whole_pixels
         return best if fit(best._warped(saved)) > fit(saved) + LEAST_GAIN else None
@@ -71,7 +71,7 @@ class Misalignment:
         return bool((self.scale == 1).all() and (self.shift == self.shift.round()).all())
 
     def undone(self, saved: Picture, frame: Picture) -> Picture:
-        """Returns the key aligned with its frame. At borders that the key does not show, the change beside them is continued."""
+        """Returns the keyframe aligned with its frame. At borders that the keyframe does not show, the change beside them is continued."""
         size = np.array(frame.shape[1::-1])
         left, top = np.ceil(-self.shift / self.scale).clip(0).astype(int)
         right, bottom = np.minimum(np.floor((size - 1 - self.shift) / self.scale) + 1, size).astype(int)
@@ -114,7 +114,7 @@ def _scale_and_shift(saved: Picture, frame: Picture) -> tuple[Float32[np.ndarray
 
 
 def _agreeing(given: np.ndarray, wanted: np.ndarray, matrix: np.ndarray) -> UInt8[np.ndarray, "h w"]:
-    """Returns 1 where the edges of the key are most like those of the frame. Painted places would pull the key aside."""
+    """Returns 1 where the edges of the keyframe are most like those of the frame. Painted places would pull the keyframe aside."""
     expected = cv2.warpAffine(wanted, matrix, given.shape[::-1], borderMode=cv2.BORDER_REPLICATE)
     error = cv2.GaussianBlur(np.abs(given - expected), (0, 0), 3)
     return (error <= np.quantile(error, AGREEING)).astype(np.uint8)

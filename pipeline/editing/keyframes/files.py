@@ -1,16 +1,18 @@
-"""Reads keys as people save them: in any size, format and colour profile, and with any numbers in their names."""
+"""Reads keyframes as people save them: in any size, format and colour profile, and with any numbers in their names."""
 
 import re
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
+from typing import Any
 
 import cv2
 import numpy as np
 
 from pipeline.editing.keyframes.alignment import LEAST_GAIN, Misalignment, edges, likeness
-from pipeline.editing.keyframes.keyframe import Key, SavedAs, equal_share, with_margin
+from pipeline.editing.keyframes.keyframe import Keyframe, Limit, SavedAs, equal_share, with_margin
 from pipeline.editing.keyframes.strokes import are_strokes
+from pipeline.editing.layers import frames_between
 from pipeline.errors import InputError
 from pipeline.io import images
 from pipeline.io.images.pixels import Picture, as_levels, resized
@@ -20,43 +22,43 @@ from pipeline.progress import track
 from pipeline.vision.shots import pixel_hash
 
 DRAFTS = "drafts.txt"
-"""A draft shows the result so far, for people to correct. This file has a hash of each, so that it is no key until its pixels change."""
+"""A draft shows the result so far, for people to correct. This file has a hash of each: it is no keyframe until it changes."""
 NOT_EDITED = "left out, because they are not edited"
 SAME_SHAPE, MOST_STRETCHED = 0.01, 0.06
-"""By how much the aspect ratio of a key may differ from that of the frames: without a notice, and at most."""
+"""By how much the aspect ratio of a keyframe may differ from that of the frames: without a notice, and at most."""
 SEARCHED = 3
-"""A key is first compared with this many frames on each side."""
+"""A keyframe is first compared with this many frames on each side."""
 CLEAR_PEAK = 0.7
-"""A key surely shows its frame if it differs from it by less than this share of its difference to each of those."""
+"""A keyframe surely shows its frame if it differs from it by less than this share of its difference to each of those."""
 UNLIKE = 0.15
-"""A key whose likeness is lower fits no frame."""
+"""A keyframe whose likeness is lower fits no frame."""
 TIE = 0.001
-"""Frames whose likeness to a key differs by less fit equally well."""
+"""Frames whose likeness to a keyframe differs by less fit equally well."""
 
 
 @dataclass(frozen=True)
-class KeyFile:
+class KeyframeFile:
     path: Path
     t: int
     """Its frame, counted from 0."""
-    key: Key
+    keyframe: Keyframe
     notices: list[str]
 
 
-def find_keys(folder: Path, names: Sequence[str], recording: Recording, reach: int | None = None) -> tuple[dict[int, Path], list[str]]:
-    """Returns the files of edited keys by their frame, and notices about the others and about doubtful ones.
+def find_keyframes(folder: Path, names: Sequence[str], recording: Recording, reach: int | None = None) -> tuple[dict[int, Path], list[str]]:
+    """Returns the files of edited keyframes by their frame, and notices about the others and about doubtful ones.
 
-    `reach`: compare a doubtful key only with frames that are at most this far from its own; None = with all.
+    `reach`: compare a doubtful keyframe only with frames that are at most this far from its own; None = with all.
     """
     numbers, drafts = recording.numbers, read_drafts(folder)
     found, notices, unchanged, doubtful = dict[int, Path](), list[str](), list[str](), list[_Doubtful]()
     names = [name for name in names if not are_strokes(name)]
-    for name in track(names, "reading keys", len(names)):
+    for name in track(names, "reading keyframes", len(names)):
         if (t := _frame_of(folder / name, recording)) is None:
             notices.append(f"{name} is left out: a number in its name must be a frame, {numbers[0]} to {numbers[-1]}")
             continue
         is_draft = bool(drafts) and pixel_hash(images.read_layer(folder / name)[0]) in drafts
-        if is_draft or not (file := read_key(folder / name, recording, t)).key.changed.any():
+        if is_draft or not (file := read_keyframe(folder / name, recording, t)).keyframe.changed.any():
             unchanged.append(name)
             continue
         if t in found:
@@ -68,13 +70,13 @@ def find_keys(folder: Path, names: Sequence[str], recording: Recording, reach: i
     if reach is None:
         notices += _about_numbers(doubtful, recording, range(len(recording)))
     else:
-        for key in doubtful:
-            notices += _about_numbers([key], recording, range(len(recording))[max(key.t - reach, 0) : key.t + reach + 1])
+        for keyframe in doubtful:
+            notices += _about_numbers([keyframe], recording, range(len(recording))[max(keyframe.t - reach, 0) : keyframe.t + reach + 1])
     return found, [*([f"{NOT_EDITED}: {', '.join(unchanged)}"] if unchanged else []), *notices]
 
 
 def read_drafts(folder: Path) -> list[str]:
-    """Returns the hashes of the pixels of the drafts in a folder of keys."""
+    """Returns the hashes of the pixels of the drafts in a folder of keyframes."""
     return (folder / DRAFTS).read_text(encoding="ascii", errors="ignore").split() if (folder / DRAFTS).is_file() else []
 
 
@@ -91,7 +93,7 @@ def likeliest_numbers(name: str) -> list[int]:
     return list(dict.fromkeys(map(int, [*after_frame, *by_length])))
 
 
-def read_key(path: Path, recording: Recording, t: int) -> KeyFile:
+def read_keyframe(path: Path, recording: Recording, t: int) -> KeyframeFile:
     """The file may have another size than the frame, may be a little shifted or stretched, and may be a transparent layer over it."""
     source = frame_at(recording, t)
     size = source.shape[1::-1]
@@ -102,10 +104,10 @@ def read_key(path: Path, recording: Recording, t: int) -> KeyFile:
     if alpha is not None and alpha.min() < 255:
         if not recording.format.has_alpha or not _shows_frame(images.on_black(rgb, alpha), alpha, source):
             edited = _laid_over(source, rgb, alpha)
-            return KeyFile(path, t, Key(source, edited, with_margin((edited != source).any(axis=-1))), notices)
+            return KeyframeFile(path, t, Keyframe(source, edited, with_margin((edited != source).any(axis=-1))), notices)
         rgb = images.on_black(rgb, alpha)
 
-    # Of a smaller key, only the change is enlarged, so that the frame keeps its detail.
+    # Of a smaller keyframe, only the change is enlarged, so that the frame keeps its detail.
     compared = rgb.shape[1::-1] if rgb.shape[1] < size[0] else size
     saved, small_source = resized(rgb, compared), resized(source, compared)
     others = [resized(frame_at(recording.with_other_reader(), t), compared)] if isinstance(recording, Video) else []
@@ -117,12 +119,12 @@ def read_key(path: Path, recording: Recording, t: int) -> KeyFile:
         is_resampled |= not misalignment.keeps_pixels
         notices.append(f"{path.name} is {misalignment.described(compared)}, and has been aligned with its frame")
     how = SavedAs.COMPRESSED if images.is_lossy(path) else SavedAs.RESAMPLED if is_resampled else SavedAs.LOSSLESS
-    key = Key.of(small_source, saved, how, others)
-    return KeyFile(path, t, key if compared == size else key.transferred_to(source), notices)
+    keyframe = Keyframe.of(small_source, saved, how, others)
+    return KeyframeFile(path, t, keyframe if compared == size else keyframe.transferred_to(source), notices)
 
 
 def _read_nearest(path: Path, source: Picture) -> tuple[Picture, np.ndarray | None]:
-    """Returns colours and opacity. Frames of wide-gamut video are not converted to sRGB, so a key with their profile must not be."""
+    """Returns colours and opacity. Frames of wide-gamut video are not converted to sRGB, so a keyframe with their profile must not be."""
     converted = images.read_layer(path)
     if not images.has_profile(path):
         return converted
@@ -150,20 +152,20 @@ def _laid_over(source: Picture, rgb: Picture, alpha: np.ndarray) -> Picture:
     return as_levels(resized(rgb * opacity, size) + source * resized(1 - opacity, size)[..., None])
 
 
-def _edges_of_key(path: Path, frame: Picture) -> np.ndarray:
-    """Takes the key as it was saved, at the size of the frame. A layer lies over the frame."""
+def _edges_of_keyframe(path: Path, frame: Picture) -> np.ndarray:
+    """Takes the keyframe as it was saved, at the size of the frame. A layer lies over the frame."""
     rgb, alpha = images.read_layer(path)
     return edges(resized(rgb, frame.shape[1::-1]) if alpha is None else _laid_over(frame, rgb, alpha))
 
 
 def _frame_of(path: Path, recording: Recording) -> int | None:
-    """Returns the frame of the likeliest number in the name, unless the key clearly shows that of another number."""
+    """Returns the frame of the likeliest number in the name, unless the keyframe clearly shows that of another number."""
     numbers = likeliest_numbers(path.name)
     frames = [recording.numbers.index(number) for number in numbers if number in recording.numbers]
     if len(numbers) == 1 or not frames:
         return frames[0] if frames else None
     pictures = {t: frame_at(recording, t) for t in frames}
-    fits = {t: likeness(_edges_of_key(path, rgb), edges(rgb)) for t, rgb in pictures.items()}
+    fits = {t: likeness(_edges_of_keyframe(path, rgb), edges(rgb)) for t, rgb in pictures.items()}
     likeliest, best = frames[0], max(frames, key=lambda t: fits[t])
     if numbers[0] not in recording.numbers:
         return best if _is_peak(path, recording, best, 1.0) else None
@@ -171,10 +173,10 @@ def _frame_of(path: Path, recording: Recording) -> int | None:
 
 
 def _is_peak(path: Path, recording: Recording, t: int, share: float) -> bool:
-    """Returns whether the key differs from frame t by at most this share of its difference to each frame around it."""
+    """Returns whether the keyframe differs from frame t by at most this share of its difference to each frame around it."""
     around = range(max(t - SEARCHED, 0), min(t + SEARCHED + 1, len(recording)))
     frames = dict(zip(around, recording.read(around), strict=True))
-    wanted = _edges_of_key(path, frames[t])
+    wanted = _edges_of_keyframe(path, frames[t])
     differences = {other: 1 - likeness(wanted, edges(rgb)) for other, rgb in frames.items()}
     own = differences.pop(t)
     return own <= share * min(differences.values(), default=1.0) and 1 - own > UNLIKE
@@ -182,39 +184,50 @@ def _is_peak(path: Path, recording: Recording, t: int, share: float) -> bool:
 
 @dataclass(frozen=True)
 class _Doubtful:
-    """A key that may show another frame than its name says."""
+    """A keyframe that may show another frame than its name says."""
 
     name: str
     t: int
     edges: np.ndarray
-    """Of the key as it was saved."""
+    """Of the keyframe as it was saved."""
     aligned_fit: float
     """Its likeness to frame t after it has been aligned."""
 
     @classmethod
-    def of(cls, file: KeyFile) -> "_Doubtful":
-        aligned_fit = likeness(edges(file.key.edited), edges(file.key.source))
-        return cls(file.path.name, file.t, _edges_of_key(file.path, file.key.source), aligned_fit)
+    def of(cls, file: KeyframeFile) -> "_Doubtful":
+        aligned_fit = likeness(edges(file.keyframe.edited), edges(file.keyframe.source))
+        return cls(file.path.name, file.t, _edges_of_keyframe(file.path, file.keyframe.source), aligned_fit)
 
 
-def _about_numbers(keys: list[_Doubtful], recording: Recording, frames: range) -> Iterator[str]:
-    """Compares keys with these frames. Yields a notice for each key that fits another frame better, or none."""
-    if not keys:
+def _about_numbers(keyframes: list[_Doubtful], recording: Recording, frames: range) -> Iterator[str]:
+    """Compares keyframes with these frames. Yields a notice for each keyframe that fits another frame better, or none."""
+    if not keyframes:
         return
-    all_edges = map(edges, track(recording.read(frames), "comparing the keys with other frames", len(frames)))
-    table = np.array([[likeness(key.edges, frame) for key in keys] for frame in all_edges])
+    all_edges = map(edges, track(recording.read(frames), "comparing the keyframes with other frames", len(frames)))
+    table = np.array([[likeness(keyframe.edges, frame) for keyframe in keyframes] for frame in all_edges])
     numbers = recording.numbers
-    for key, fits in zip(keys, table.T, strict=True):
-        best, own, own_fit = frames[int(fits.argmax())], numbers[key.t], fits[key.t - frames.start]
-        if max(fits.max(), key.aligned_fit) < UNLIKE:
-            yield f"{key.name} does not look like frame {own}: if it shows another frame, give it that number"
-        elif fits.max() > max(own_fit + _likeness_margin(own_fit), key.aligned_fit - LEAST_GAIN):
-            yield f"{key.name} fits frame {numbers[best]} better than {own}: rename it (the first frame is {numbers[0]})"
+    for keyframe, fits in zip(keyframes, table.T, strict=True):
+        best, own, own_fit = frames[int(fits.argmax())], numbers[keyframe.t], fits[keyframe.t - frames.start]
+        if max(fits.max(), keyframe.aligned_fit) < UNLIKE:
+            yield f"{keyframe.name} does not look like frame {own}: if it shows another frame, give it that number"
+        elif fits.max() > max(own_fit + _likeness_margin(own_fit), keyframe.aligned_fit - LEAST_GAIN):
+            yield f"{keyframe.name} fits frame {numbers[best]} better than {own}: rename it (the first frame is {numbers[0]})"
 
 
 def _likeness_margin(fit: float) -> float:
     """Returns by how much another frame may fit better by chance: TIE + min(0.4 * (1 - fit), 0.01 + 0.08 * fit).
 
-    The first term is small for a key that fits nearly perfectly, and the second for a painting that fits no frame well.
+    The first term is small for a keyframe that fits nearly perfectly, and the second for a painting that fits no frame well.
     """
     return TIE + min(0.4 * (1 - fit), 0.01 + 0.08 * fit)
+
+
+def with_settings(keyframe: Keyframe, t: int, settings: dict[str, Any], recording: Recording) -> Keyframe:
+    """Applies `carry`, `carry_at` and `places` to the keyframe at frame t."""
+    number, limits = recording.numbers[t], []
+    for limit in settings.get("places", ()):
+        if limit["key"] == number:
+            x, y = np.add(limit["at"], 0.5) / recording.size
+            frames = frames_between(limit["frames"], recording.numbers) if limit["frames"] else range(0)
+            limits.append(Limit(float(x), float(y), frames.start - t, frames.stop - t, limit.get("strokes", False)))
+    return replace(keyframe, carry=settings.get("carry_at", {}).get(number, settings.get("carry", "look")), limits=tuple(limits))

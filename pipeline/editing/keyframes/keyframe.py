@@ -1,4 +1,4 @@
-"""Keys: frames that somebody has edited. Separates the edit from what reading and saving have done to the rest of the frame."""
+"""Keyframes: frames that somebody has edited. Separates the edit from what reading and saving have done to the rest of the frame."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -43,7 +43,7 @@ MATRICES = np.eye(3, dtype=np.float32), TO_709, np.linalg.inv(TO_709)
 
 
 class SavedAs(Enum):
-    """What has happened to the pixels of a key, besides the edit."""
+    """What has happened to the pixels of a keyframe, besides the edit."""
 
     LOSSLESS = "lossless"
     RESAMPLED = "scaled, aligned, or converted from a colour profile"
@@ -51,19 +51,19 @@ class SavedAs(Enum):
 
 
 class Limit(NamedTuple):
-    """Shows a painted place of a key only in some frames."""
+    """Shows a painted region of a keyframe only in some frames."""
 
     x: float
     y: float
-    """A point in the place, as shares of the frame's width and height."""
+    """A point in the region, as shares of the frame's width and height."""
     start: int
     stop: int
-    """Counted from the key."""
+    """Counted from the keyframe."""
     is_stroke: bool
 
 
 @dataclass(frozen=True)
-class Key:
+class Keyframe:
     source: Picture
     """The frame as it was filmed."""
     edited: Picture
@@ -72,21 +72,21 @@ class Key:
     carry: str = "look"
     """How the edit is carried to other frames: auto, grade, paint or look. See edit.py."""
     shot: int = -1
-    """The first frame of its shot, if the keys of that shot are different layers. A model then knows which belong together."""
+    """The first frame of its shot, if the keyframes of that shot are different layers. A model then knows which belong together."""
     strokes: Strokes | None = None
     """Paint over `edited`: see strokes.py."""
     limits: tuple[Limit, ...] = ()
 
     @classmethod
-    def unedited(cls, source: Picture) -> "Key":
+    def unedited(cls, source: Picture) -> "Keyframe":
         """For a frame that has only strokes."""
         return cls(source, source, np.zeros(source.shape[:2], np.uint8), "paint")
 
     @classmethod
-    def of(cls, source: Picture, saved: Picture, how: SavedAs = SavedAs.LOSSLESS, other_readings: Sequence[Picture] = ()) -> "Key":
+    def of(cls, source: Picture, saved: Picture, how: SavedAs = SavedAs.LOSSLESS, other_readings: Sequence[Picture] = ()) -> "Keyframe":
         """Keeps the edit in `saved`, and nothing else. `other_readings`: the same frame, as other readers return it.
 
-        A lossless key is used as it is, unless a known conversion explains how the rest of it differs from the frame.
+        A lossless keyframe is used as it is, unless a known conversion explains how the rest of it differs from the frame.
         """
         readings = [source, *other_readings]
         as_saved = cls(source, saved, np.full(source.shape[:2], 255, np.uint8))
@@ -104,7 +104,7 @@ class Key:
             return as_saved
         return cls(source, np.where(near[..., None] > 0, as_levels(source + difference), source), near)
 
-    def transferred_to(self, frame: Picture) -> "Key":
+    def transferred_to(self, frame: Picture) -> "Keyframe":
         """Returns the same change of a copy of `source`, which may be compressed, scaled, or read more accurately."""
         if frame.shape == self.source.shape:
             return replace(self, source=frame, edited=transfer_change(frame, self.source, self.edited))
@@ -114,45 +114,51 @@ class Key:
         return replace(self, source=frame, edited=as_levels(frame + change), changed=resized(self.changed, size), strokes=strokes)
 
 
+Keyframes = Mapping[int, Keyframe]
+"""By their frame."""
 ARRAYS = ("source", "edited", "changed")
-"""The fields of a key, which are stored under these names."""
+"""The fields of a keyframe, which are stored under these names."""
 
 
-def as_arrays(keys: Mapping[int, Key]) -> dict[str, np.ndarray]:
-    """Returns keys as a model stores them: their frames, and each field of all keys in one array."""
-    if not keys:
+def as_arrays(keyframes: Keyframes) -> dict[str, np.ndarray]:
+    """Returns keyframes as a model stores them: their frames, and each field of all keyframes in one array."""
+    if not keyframes:
         return {}
-    fields = {name: np.stack([getattr(key, name) for key in keys.values()]) for name in (*ARRAYS, "carry", "shot")}
-    return {"frames": np.array([*keys]), **fields, **{name: np.stack(rows) for name, rows in paint_arrays(keys).items()}}
+    fields = {name: np.stack([getattr(keyframe, name) for keyframe in keyframes.values()]) for name in (*ARRAYS, "carry", "shot")}
+    return {"frames": np.array([*keyframes]), **fields, **{name: np.stack(rows) for name, rows in paint_arrays(keyframes).items()}}
 
 
-def paint_arrays(keys: Mapping[int, Key]) -> dict[str, list[np.ndarray]]:
-    """Returns the strokes and the limits, which only some keys have. Each row of `limits` begins with the frame of its key."""
+def paint_arrays(keyframes: Keyframes) -> dict[str, list[np.ndarray]]:
+    """Returns the strokes and the limits, which only some keyframes have. Each row of `limits` begins with the frame of its keyframe."""
     found = {
-        "strokes": [key.strokes for key in keys.values() if key.strokes is not None],
-        "stroke_frames": [np.array([t]) for t, key in keys.items() if key.strokes is not None],
-        "limits": [np.array([t, *limit]) for t, key in keys.items() for limit in key.limits],
+        "strokes": [keyframe.strokes for keyframe in keyframes.values() if keyframe.strokes is not None],
+        "stroke_frames": [np.array([t]) for t, keyframe in keyframes.items() if keyframe.strokes is not None],
+        "limits": [np.array([t, *limit]) for t, keyframe in keyframes.items() for limit in keyframe.limits],
     }
     return {name: rows for name, rows in found.items() if rows}
 
 
-def with_paint_arrays(keys: Mapping[int, Key], stored: Mapping[str, Any]) -> dict[int, Key]:
+def with_paint_arrays(keyframes: Keyframes, stored: Mapping[str, Any]) -> dict[int, Keyframe]:
     """Undoes `paint_arrays`."""
     strokes = {int(t): layer for (t,), layer in zip(stored.get("stroke_frames", ()), stored.get("strokes", ()), strict=True)}
     limits = [
         (int(t), Limit(float(x), float(y), int(start), int(stop), bool(kind))) for t, x, y, start, stop, kind in stored.get("limits", ())
     ]
-    return {t: replace(key, strokes=strokes.get(t), limits=tuple(one for own, one in limits if own == t)) for t, key in keys.items()}
+    return {
+        t: replace(keyframe, strokes=strokes.get(t), limits=tuple(one for own, one in limits if own == t))
+        for t, keyframe in keyframes.items()
+    }
 
 
-def from_arrays(stored: Mapping[str, np.ndarray]) -> dict[int, Key]:
-    """Keys of older models are all carried as a look."""
+def from_arrays(stored: Mapping[str, np.ndarray]) -> dict[int, Keyframe]:
+    """Keyframes of older models are all carried as a look."""
     frames = [int(t) for t in stored.get("frames", ())]
     carry, shot = stored.get("carry", ["look"] * len(frames)), stored.get("shot", [-1] * len(frames))
-    keys = {
-        t: Key(stored["source"][n], stored["edited"][n], stored["changed"][n], str(carry[n]), int(shot[n])) for n, t in enumerate(frames)
+    keyframes = {
+        t: Keyframe(stored["source"][n], stored["edited"][n], stored["changed"][n], str(carry[n]), int(shot[n]))
+        for n, t in enumerate(frames)
     }
-    return with_paint_arrays(keys, stored)
+    return with_paint_arrays(keyframes, stored)
 
 
 def transfer_change(frame: Picture, before: Picture, after: Picture) -> Picture:
@@ -195,7 +201,7 @@ def _as_converted(readings: list[Picture], saved: Picture, how: SavedAs) -> Floa
 
     reading, matrix = min(product(readings, MATRICES), key=lambda pair: np.abs(error(*pair)).clip(max=NOISE).mean())
     converted = cv2.transform(reading.astype(np.float32), matrix)
-    # Other converters also round in their own ways. But in a lossless key with the right matrix, an offset is an edit.
+    # Other converters also round in their own ways. But in a lossless keyframe with the right matrix, an offset is an edit.
     has_other_matrix = spread(error(reading, matrix)) < 0.7 * spread(error(reading, MATRICES[0]))
     if has_other_matrix or how is SavedAs.COMPRESSED:
         converted += np.median(error(reading, matrix), axis=0).clip(-TINT, TINT)

@@ -1,4 +1,4 @@
-"""Strokes: a transparent layer over a frame, such as frame_0010.strokes.png. They are always paint, and lie over the key of that frame."""
+"""Strokes: a transparent layer over a frame, such as frame_0010.strokes.png. They are always paint, and lie over its keyframe."""
 
 from collections.abc import Sequence
 from pathlib import Path, PurePosixPath
@@ -22,7 +22,7 @@ def are_strokes(name: str) -> bool:
 
 
 def find_strokes(folder: Path, names: Sequence[str], recording: Recording) -> dict[int, Path]:
-    """Returns the files of strokes among those of a folder of keys, by their frame."""
+    """Returns the files of strokes among those of a folder of keyframes, by their frame."""
     found, numbers = dict[int, Path](), recording.numbers
     for name in filter(are_strokes, names):
         number = next(reversed(numbers_in(PurePosixPath(name).stem)), -1)
@@ -37,7 +37,7 @@ def find_strokes(folder: Path, names: Sequence[str], recording: Recording) -> di
 def read_strokes(path: Path, size: tuple[int, int]) -> Strokes:
     rgb, alpha = images.read_layer(path)
     if alpha is None:
-        raise InputError(f"{path} has no transparency: save only the paint in it, or take .strokes out of its name to make it a key")
+        raise InputError(f"{path} has no transparency: save only the paint in it, or take .strokes out of its name to make it a keyframe")
     return resized(np.dstack([rgb, alpha]), size)
 
 

@@ -1,17 +1,17 @@
 """The look: an edit that changes much of the picture, such as colouring or a painted style.
 
-A trained network changes each frame. Optical flow adds what it has missed in the keys before and after the frame: see blending.py.
+A trained network changes each frame. Optical flow adds what it has missed in the keyframes before and after the frame: see blending.py.
 """
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from itertools import repeat
 
 import cv2
 import numpy as np
 
-from pipeline.editing.keyframes.keyframe import Key, with_margin
+from pipeline.editing.keyframes.keyframe import Keyframes, with_margin
 from pipeline.editing.layers import Drawn
-from pipeline.editing.look.blending import Change, FollowedKey, Residual, blend
+from pipeline.editing.look.blending import Change, FollowedKeyframe, Residual, blend
 from pipeline.editing.look.motion import Correspondence, FlowChain, FlowStep, follow_backwards
 from pipeline.editing.look.parts import Part, parts_of
 from pipeline.io.images.pixels import Picture, resized
@@ -27,16 +27,16 @@ Network = Callable[[Picture], Change]
 
 
 class Look:
-    def __init__(self, network: Network, keys: Mapping[int, Key], shot: Shot) -> None:
-        """`keys` are by their frame. Without any, the network works alone."""
-        self._network, self._keys, self._shot = network, keys, shot
+    def __init__(self, network: Network, keyframes: Keyframes, shot: Shot) -> None:
+        """Without keyframes, the network works alone."""
+        self._network, self._keyframes, self._shot = network, keyframes, shot
         self._part: _PartOfLook | None = None
 
     def draw(self, t: int, frame: Drawn) -> Drawn:
         """A frame depends on all before it in its part. After a jump, these are drawn first."""
         if self._part is None or t not in self._part.remaining[:1]:
-            part = next(part for part in parts_of(self._shot.frames, self._keys) if t in part.frames)
-            self._part = _PartOfLook(part, self._network, self._keys, self._shot)
+            part = next(part for part in parts_of(self._shot.frames, self._keyframes) if t in part.frames)
+            self._part = _PartOfLook(part, self._network, self._keyframes, self._shot)
             for filmed in self._shot.read(range(part.frames.start, t)):
                 self._part.draw_next(Drawn(filmed, rgb=filmed))
         return self._part.draw_next(frame)
@@ -45,34 +45,34 @@ class Look:
 class _PartOfLook:
     """Draws the frames of a part one after the other."""
 
-    def __init__(self, part: Part, network: Network, keys: Mapping[int, Key], shot: Shot) -> None:
+    def __init__(self, part: Part, network: Network, keyframes: Keyframes, shot: Shot) -> None:
         self.remaining = part.frames
-        self._part, self._network, self._keys = part, network, keys
-        self._residuals = {t: Residual.of(keys[t], network(keys[t].source)) for t in part.keys}
-        self._backwards = self._follow_next_key(shot)
+        self._part, self._network, self._keyframes = part, network, keyframes
+        self._residuals = {t: Residual.of(keyframes[t], network(keyframes[t].source)) for t in part.keyframes}
+        self._backwards = self._follow_next_keyframe(shot)
         self._forwards: FlowChain
         self._before: tuple[Grey, Change] | None = None
 
     def draw_next(self, frame: Drawn) -> Drawn:
         t, self.remaining = self.remaining[0], self.remaining[1:]
-        to_next_key, step = next(self._backwards)
+        to_next_keyframe, step = next(self._backwards)
         change = self._advance(small_grey(frame.filmed), self._network(frame.rgb), step)
-        if t == self._part.first_key:
-            rgb, coverage = self._keys[t].edited, 1.0
+        if t == self._part.first_keyframe:
+            rgb, coverage = self._keyframes[t].edited, 1.0
         else:
-            rgb, coverage = blend(frame.rgb, change, self._keys_at(t, to_next_key))
-        if frame.cleared is not None:  # the keys may show the removed thing, so the network works alone there
+            rgb, coverage = blend(frame.rgb, change, self._keyframes_at(t, to_next_keyframe))
+        if frame.cleared is not None:  # the keyframes may show the removed thing, so the network works alone there
             hole = with_margin((frame.cleared != frame.filmed).any(axis=-1))
             rgb = np.where(hole[..., None] > 0, blend(frame.rgb, change, [])[0], rgb)
         return frame.with_layer(rgb, {"look": coverage})
 
     def _advance(self, grey: Grey, change: Change, step: FlowStep | None) -> Change:
-        """Follows the first key to this frame. Returns the network's change, smoothed in time."""
+        """Follows the first keyframe to this frame. Returns the network's change, smoothed in time."""
         if self._before is None:
             self._forwards = FlowChain(grey)
         else:
             grey_before, change_before = self._before
-            if self._part.first_key is not None:
+            if self._part.first_keyframe is not None:
                 step = step or FlowStep.between(grey_before, grey)
                 self._forwards.advance(grey, step)
             to_before = step.to_before if step else optical_flow(grey, grey_before)
@@ -80,22 +80,22 @@ class _PartOfLook:
         self._before = grey, change
         return change
 
-    def _keys_at(self, t: int, to_next_key: Correspondence | None) -> list[FollowedKey]:
-        part, keys = self._part, []
+    def _keyframes_at(self, t: int, to_next_keyframe: Correspondence | None) -> list[FollowedKeyframe]:
+        part, keyframes = self._part, []
         passed = part.frames.index(t) / len(part.frames)
-        if part.first_key is not None:
-            keys.append(FollowedKey(self._residuals[part.first_key], self._forwards.current, nearness=1 - passed))
-        if part.next_key is not None and to_next_key:
-            keys.append(FollowedKey(self._residuals[part.next_key], to_next_key, nearness=passed if keys else 1))
-        return keys
+        if part.first_keyframe is not None:
+            keyframes.append(FollowedKeyframe(self._residuals[part.first_keyframe], self._forwards.current, nearness=1 - passed))
+        if part.next_keyframe is not None and to_next_keyframe:
+            keyframes.append(FollowedKeyframe(self._residuals[part.next_keyframe], to_next_keyframe, nearness=passed if keyframes else 1))
+        return keyframes
 
-    def _follow_next_key(self, shot: Shot) -> Iterator[tuple[Correspondence | None, FlowStep | None]]:
-        frames, next_key = self._part.frames, self._part.next_key
-        if next_key is None:
+    def _follow_next_keyframe(self, shot: Shot) -> Iterator[tuple[Correspondence | None, FlowStep | None]]:
+        frames, next_keyframe = self._part.frames, self._part.next_keyframe
+        if next_keyframe is None:
             return repeat((None, None))
         pictures = track(shot.read(frames), shot.title(f"reading frames {frames[0]} to {frames[-1]}"), len(frames))
-        key = small_grey(self._keys[next_key].source)
-        return follow_backwards(map(small_grey, pictures), key, shot.title("following the next key"))
+        keyframe = small_grey(self._keyframes[next_keyframe].source)
+        return follow_backwards(map(small_grey, pictures), keyframe, shot.title("following the next keyframe"))
 
 
 def _smoothed(change: Change, change_before: Change, grey: Grey, grey_before: Grey, to_before: Flow) -> Change:

@@ -1,4 +1,4 @@
-"""Follows the pixels of a key through the frames around it by optical flow, and says how far that can be trusted.
+"""Follows the pixels of a keyframe through the frames around it by optical flow, and says how far that can be trusted.
 
 Everything here works on small grey frames: see pipeline/warping.py.
 """
@@ -18,20 +18,20 @@ from pipeline.vision.warping import Flow, Grey, optical_flow, pixel_grid, simila
 STRETCH = 0.28
 """At this distortion, a circle becomes 1.8 times as long as it is wide."""
 LEAST_CONSISTENCY = 0.3
-"""A pixel that the flow has lost on its way keeps this much trust, if it still looks as in the key."""
+"""A pixel that the flow has lost on its way keeps this much trust, if it still looks as in the keyframe."""
 FLOW_ERROR, FLOW_ERROR_SHARE = 4, 0.2
 """The flows forwards and backwards may disagree by this many square pixels, plus this share of their squared length."""
 AGREED = 0.8
 """A higher agreement of these flows counts as full, so that trust does not fade where all is well."""
 APPEARANCE = 12
-"""In levels of 255. Trust falls to 0.37 where the warped key differs this much from the frame."""
+"""In levels of 255. Trust falls to 0.37 where the warped keyframe differs this much from the frame."""
 
 
 @dataclass(frozen=True)
 class Correspondence:
-    """Where the pixels of a frame are in a key."""
+    """Where the pixels of a frame are in a keyframe."""
 
-    to_key: Flow
+    to_keyframe: Flow
     trust: Weight
 
 
@@ -58,29 +58,29 @@ class FlowStep:
 
 
 class FlowChain:
-    """Chains the optical flow from frame to frame, away from a key."""
+    """Chains the optical flow from frame to frame, away from a keyframe."""
 
-    def __init__(self, key: Grey) -> None:
-        self._key, self._length = key, 0
-        self._consistency = np.ones(key.shape, np.float32)  # falls where the flows on the way have disagreed
-        self.current = Correspondence(np.zeros((*key.shape, 2), np.float32), self._consistency)
+    def __init__(self, keyframe: Grey) -> None:
+        self._keyframe, self._length = keyframe, 0
+        self._consistency = np.ones(keyframe.shape, np.float32)  # falls where the flows on the way have disagreed
+        self.current = Correspondence(np.zeros((*keyframe.shape, 2), np.float32), self._consistency)
 
     def advance(self, frame: Grey, step: FlowStep) -> None:
         """Goes on to the next frame."""
-        to_key = step.to_before + warped(self.current.to_key, step.to_before)
-        if self._length % 2:  # in every second frame, compare with the key itself, because small errors would add up
-            drift = cv2.GaussianBlur(optical_flow(frame, warped(self._key, to_key)), (0, 0), 2)
-            to_key = drift + warped(to_key, drift)
+        to_keyframe = step.to_before + warped(self.current.to_keyframe, step.to_before)
+        if self._length % 2:  # in every second frame, compare with the keyframe itself, because small errors would add up
+            drift = cv2.GaussianBlur(optical_flow(frame, warped(self._keyframe, to_keyframe)), (0, 0), 2)
+            to_keyframe = drift + warped(to_keyframe, drift)
         self._consistency = warped(self._consistency, step.to_before) * step.agreement()
-        is_inside = cv2.inRange(to_key + pixel_grid(*frame.shape), (-1, -1), frame.shape[::-1]) > 0  # type: ignore[call-overload]
-        looks_alike = similarity(warped(self._key, to_key), frame, blur=2.5, levels=APPEARANCE)
+        is_inside = cv2.inRange(to_keyframe + pixel_grid(*frame.shape), (-1, -1), frame.shape[::-1]) > 0  # type: ignore[call-overload]
+        looks_alike = similarity(warped(self._keyframe, to_keyframe), frame, blur=2.5, levels=APPEARANCE)
         trust = np.maximum(self._consistency, LEAST_CONSISTENCY) * is_inside * looks_alike
-        self.current = Correspondence(to_key, cv2.GaussianBlur(trust, (0, 0), 1.5))
+        self.current = Correspondence(to_keyframe, cv2.GaussianBlur(trust, (0, 0), 1.5))
         self._length += 1
 
 
-def follow_backwards(frames: Iterable[Grey], key: Grey, progress: str) -> Iterator[tuple[Correspondence, FlowStep | None]]:
-    """Follows a key that comes right after these frames. Yields for each frame, from the first on, where its pixels are in the key.
+def follow_backwards(frames: Iterable[Grey], keyframe: Grey, progress: str) -> Iterator[tuple[Correspondence, FlowStep | None]]:
+    """Follows a keyframe that comes right after these frames. Yields where the pixels of each frame are in it, from the first on.
 
     Also yields the step that leads to each frame but the first, so that it need not be computed again.
     All of it waits in temporary files, so that memory does not grow with the number of frames.
@@ -89,7 +89,7 @@ def follow_backwards(frames: Iterable[Grey], key: Grey, progress: str) -> Iterat
         folder, length = Path(temporary), 0
         for length, grey in enumerate(frames, start=1):
             np.savez(folder / f"{length - 1}.npz", grey=grey)
-        chain, later = FlowChain(key), key
+        chain, later = FlowChain(keyframe), keyframe
         for t in track(reversed(range(length)), progress, length):
             grey = _take(folder / f"{t}.npz")["grey"]
             step = FlowStep.between(grey, later)
@@ -99,16 +99,19 @@ def follow_backwards(frames: Iterable[Grey], key: Grey, progress: str) -> Iterat
         _put(folder / "0.npz", chain.current, None)
         for t in range(length):
             stored = _take(folder / f"{t}.npz")
-            yield Correspondence(stored["to_key"], stored["trust"]), FlowStep(stored["to_before"], stored["from_before"]) if t else None
+            yield (
+                Correspondence(stored["to_keyframe"], stored["trust"]),
+                FlowStep(stored["to_before"], stored["from_before"]) if t else None,
+            )
 
 
-def unstretched(to_key: Flow) -> Weight:
-    """Returns 1 where warping keeps the shape of strokes, and 0 where it draws them out: beside a moving thing, and on one that turns.
+def unstretched(to_keyframe: Flow) -> Weight:
+    """Returns 1 where warping keeps the shape of strokes, and 0 where it draws them out: beside a moving object, and on one that turns.
 
     With the derivatives [[a, b], [c, d]] of the flow, the distortion is |(a - d, b + c)| / |(2 + a + d, c - b)|.
     That is 0 for turning and zooming, and 1 if an area becomes a line.
     """
-    smooth = cv2.blur(to_key, (5, 5))
+    smooth = cv2.blur(to_keyframe, (5, 5))
     a, c = cv2.split(cv2.Sobel(smooth, cv2.CV_32F, 1, 0, scale=1 / 8))
     b, d = cv2.split(cv2.Sobel(smooth, cv2.CV_32F, 0, 1, scale=1 / 8))
     distortion = np.hypot(a - d, b + c) / (np.hypot(2 + a + d, c - b) + 1e-6)
@@ -116,9 +119,9 @@ def unstretched(to_key: Flow) -> Weight:
 
 
 def _put(file: Path, found: Correspondence, step: FlowStep | None) -> None:
-    """Only the flow to the key is long enough to need 32 bits."""
+    """Only the flow to the keyframe is long enough to need 32 bits."""
     halved = {name: values.astype(np.float16) for name, values in {"trust": found.trust, **(vars(step) if step else {})}.items()}
-    np.savez(file, allow_pickle=False, to_key=found.to_key, **halved)
+    np.savez(file, allow_pickle=False, to_keyframe=found.to_keyframe, **halved)
 
 
 def _take(file: Path) -> dict[str, np.ndarray]:

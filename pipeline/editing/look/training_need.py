@@ -1,4 +1,4 @@
-"""Says where in a key the network of the look is needed most. Most crops of the training are taken there."""
+"""Says where in a keyframe the network of the look is needed most. Most crops of the training are taken there."""
 
 import cv2
 import numpy as np
@@ -9,7 +9,7 @@ from pipeline.vision.masks import Weight
 from pipeline.vision.warping import Grey, optical_flow, similarity, small_grey, warped
 
 NEIGHBOURS = (-25, -12, 12, 25)
-"""A key is compared with the frames at these distances, to see what optical flow cannot follow."""
+"""A keyframe is compared with the frames at these distances, to see what optical flow cannot follow."""
 CELL = 16
 """In pixels: the side of the squares for which the need is given."""
 LEAST_LOST = 0.02

@@ -15,10 +15,10 @@ from pipeline.vision.warping import Points, grid, sampled
 
 BLACK = 12.0
 """In levels. Added before ratios are taken, so that noise in the dark does not count as light."""
-THIN_THING, THICK_THING = 0.6, 0.22
-"""Differences (see `difference`) that prove another thing. A thin one needs more, since it may be a crease."""
+THIN_OBJECT, THICK_OBJECT = 0.6, 0.22
+"""Differences (see `difference`) that prove another object. A thin one needs more, since it may be a crease."""
 OUTLINE = (0.04, 0.12)
-"""The difference at which such a thing ends: the first on a surface that agrees exactly with the key, the second on a noisy one."""
+"""The difference at which such an object ends: the first on a surface that agrees exactly with the keyframe, the second on a noisy one."""
 HUE_WEIGHT = 2.2
 """A change of hue counts this many times as much as one of brightness, since shadows keep the hue."""
 SLACK = 0.6
@@ -28,33 +28,33 @@ LIGHT_BLUR = 9.0
 SHADOW, SHADOW_HUE, SOFT_EDGE = (0.1, 0.9), 0.08, 0.2
 """A shadow lowers log brightness within this range, changes the hue by less than this, and makes this share of its step in a pixel."""
 SHADOW_DETAIL = 0.018
-"""In log brightness. A shadow changes the fine detail of a surface by less. A dark thing brings its own."""
+"""In log brightness. A shadow changes the fine detail of a surface by less. A dark object brings its own."""
 FALSE_GAP = 0.3
-"""A hole in a thing belongs to it if this share of the hole differs a little from the surface."""
+"""A hole in an object belongs to it if this share of the hole differs a little from the surface."""
 ERASED_EDGE = (4.0, 12.0)
-"""In levels for each pixel. An edge of the footage that is this much weaker in the key has been painted out."""
+"""In levels for each pixel. An edge of the footage that is this much weaker in the keyframe has been painted out."""
 PART, UNCHANGED = 0.8, 0.2
 """Paint repeats a part of other paint if it has less than the first share of its amount, and differs by less than the second."""
 BORDER = 12
-"""In pixels around the paint. Things that hide it are recognized by their part beside it, too."""
+"""In pixels around the paint. Objects that hide it are recognized by their part beside it, too."""
 
 
 @dataclass(frozen=True)
-class Place:
-    """One painted place of one key."""
+class Region:
+    """One painted region of one keyframe."""
 
     name: str
     """For the report."""
     t: int
-    """The frame of its key."""
+    """The frame of its keyframe."""
     source: Picture
     """The whole frame as it was filmed."""
     below: Picture
     """The same with the lower layers."""
     edited: Picture
-    """The whole key."""
+    """The whole keyframe."""
     mask: Mask
-    """255 at the pixels of this place that the paint has changed."""
+    """255 at the pixels of this region that the paint has changed."""
     is_stroke: bool = False
     """Strokes lie on top of other paint. They neither replace it nor fade into it."""
     frames: range = ALWAYS
@@ -85,9 +85,9 @@ def lit(colours: Colours, light: Colours) -> Colours:
     return (colours + BLACK) * np.exp(light) - BLACK
 
 
-def relit(light: Colours, key: Colours, now: Colours, weight: Weight) -> Colours:
+def relit(light: Colours, keyframe: Colours, now: Colours, weight: Weight) -> Colours:
     """Corrects the light: a smooth change of brightness, and one change of tint for the whole patch."""
-    expected, total = lit(key, light), weight.sum() + 20  # a few pixels change little
+    expected, total = lit(keyframe, light), weight.sum() + 20  # a few pixels change little
     brighter = log_grey(now) - log_grey(expected)
     overall = (brighter * weight).sum() / total
     brighter = overall + local_mean(brighter - overall, weight, LIGHT_BLUR, prior=0.05)
@@ -123,24 +123,24 @@ def shadow(now: Colours, expected: Colours) -> Plane:
     )
     is_open = np.bincount(labels[np.abs(ratio) < SHADOW[0] / 2], minlength=count) > 50
     is_open[0] = False
-    body = eroded((is_open[labels] & (ratio < -SHADOW[0])).astype(np.uint8), 2)  # the fringe of a dark thing has none
+    body = eroded((is_open[labels] & (ratio < -SHADOW[0])).astype(np.uint8), 2)  # the fringe of a dark object has none
     return np.minimum(ratio, 0) * dilated(body, 6) * dilated(is_open.astype(np.uint8)[labels], 2)
 
 
 def hidden_area(differs: Plane, suspected: Weight, closing: int) -> Weight:
-    """Returns 1 where a thing lies before the surface, by thresholds with hysteresis. Gaps of twice `closing` pixels are filled."""
+    """Returns 1 where an object lies before the surface, by thresholds with hysteresis. Gaps of twice `closing` pixels are filled."""
     smooth = blurred(differs, 0.8)
     outline = np.clip(OUTLINE[0] + 3 * np.median(smooth[::4, ::4]), *OUTLINE)
     count, labels = cv2.connectedComponents((smooth * suspected > outline).astype(np.uint8))
-    is_proof = (smooth > THIN_THING) | (eroded(smooth, 2) > THICK_THING)
-    is_thing = np.bincount(labels[is_proof], minlength=count) >= 3
-    is_thing[0] = False
-    area = eroded(dilated(is_thing.astype(np.uint8)[labels], closing), closing)
+    is_proof = (smooth > THIN_OBJECT) | (eroded(smooth, 2) > THICK_OBJECT)
+    is_object = np.bincount(labels[is_proof], minlength=count) >= 3
+    is_object[0] = False
+    area = eroded(dilated(is_object.astype(np.uint8)[labels], closing), closing)
     return np.maximum(area, _false_gaps(area, smooth > OUTLINE[0] / 2)).astype(np.float32)
 
 
 def _false_gaps(area: np.ndarray, differs: np.ndarray) -> np.ndarray:
-    """Returns 1 in the holes of a thing where it only has the surface's colour. A real gap, as under an arm, hardly differs at all."""
+    """Returns 1 in the holes of an object where it only has the surface's colour. A real gap, as under an arm, hardly differs at all."""
     count, labels = cv2.connectedComponents(1 - area, connectivity=4)
     inner = eroded(1 - area, 2) > 0
     share = np.bincount(labels[inner], differs[inner], minlength=count) / (np.bincount(labels[inner], minlength=count) + 1)
@@ -165,7 +165,7 @@ def edges(colours: Colours) -> Plane:
 def paint_alpha(below: Colours, edited: Colours, mask: Weight) -> Weight:
     """Estimates a in edited = (1 - a) * below + a * paint.
 
-    Inside the paint, 1 - a is the share of the footage's detail that the key still has. At its rim, a falls with the change.
+    Inside the paint, 1 - a is the share of the footage's detail that the keyframe still has. At its rim, a falls with the change.
     Erased edges are covered with a margin, so that they leave no ghost.
     """
     inner = eroded(mask, 2)
@@ -183,21 +183,21 @@ def pixels_of(box: Slices) -> Points:
 
 
 class Decal:
-    """The paint of one place, cut out of its key, with its track. `first` is the frame at which the track starts."""
+    """The paint of one region, cut out of its keyframe, with its track. `first` is the frame at which the track starts."""
 
-    def __init__(self, place: Place, track: Track, first: int) -> None:
-        self.place, self.track, self.first = place, track, first
-        self.patch = Patch.around(place.mask)
-        left, top, width, height = Box.of(place.mask)
-        self.box = Box.of_points(np.array([[left, top], [left + width, top + height]]), place.mask.shape, BORDER).slices
+    def __init__(self, region: Region, track: Track, first: int) -> None:
+        self.region, self.track, self.first = region, track, first
+        self.patch = Patch.around(region.mask)
+        left, top, width, height = Box.of(region.mask)
+        self.box = Box.of_points(np.array([[left, top], [left + width, top + height]]), region.mask.shape, BORDER).slices
         self.pixels = pixels_of(self.box)
-        self.mask = (place.mask[self.box] > 0).astype(np.float32)
-        self.source, self.below, edited = (one[self.box].astype(np.float32) for one in (place.source, place.below, place.edited))
+        self.mask = (region.mask[self.box] > 0).astype(np.float32)
+        self.source, self.below, edited = (one[self.box].astype(np.float32) for one in (region.source, region.below, region.edited))
         self.change = (edited - self.below) * self.mask[..., None]
-        if place.alpha is None:
+        if region.alpha is None:
             alpha = paint_alpha(self.below, self.below + self.change, self.mask)[..., None]
         else:
-            alpha = (place.alpha[self.box] / np.float32(255) * self.mask)[..., None]
+            alpha = (region.alpha[self.box] / np.float32(255) * self.mask)[..., None]
         self.premultiplied = np.concatenate([self.change + alpha * (self.below + BLACK), alpha], axis=-1)
 
     def at(self, name: str, t: int) -> np.ndarray:
@@ -207,17 +207,17 @@ class Decal:
         return Warp(self.patch, self.at("mesh", t))
 
     def suspected(self, t: int, points: Points) -> Weight:
-        """Returns 1 at the points of the key that something may hide in frame t."""
+        """Returns 1 at the points of the keyframe that something may hide in frame t."""
         return self.patch.at(np.unpackbits(self.at("hidden", t), axis=-1).astype(np.float32), points)
 
     def taken(self, image: np.ndarray, points: Points, *, scale: float = 1.0, border: int = cv2.BORDER_CONSTANT) -> np.ndarray:
-        """Samples an image of the box at points of the key. If it gets smaller, it is blurred first, against aliasing."""
+        """Samples an image of the box at points of the keyframe. If it gets smaller, it is blurred first, against aliasing."""
         if scale < 0.9:
             image = blurred(image, 0.45 * np.sqrt(1 / max(scale, 0.05) ** 2 - 1))
         return sampled(image, points - self.pixels[0, 0], cv2.INTER_CUBIC, border)
 
     def visible(self, t: int, filmed: Picture, points: Points, scale: float) -> Weight:
-        """Returns 1 where a part of frame t shows the surface. `points` says where its pixels lie in the key."""
+        """Returns 1 where a part of frame t shows the surface. `points` says where its pixels lie in the keyframe."""
         suspected = self.suspected(t, points)
         if not suspected.any():
             return np.ones_like(suspected)
@@ -226,12 +226,12 @@ class Decal:
         return 1 - occlusion(filmed.astype(np.float32), lit(source, self._light(t, points)), suspected, round(3 * self.patch.step))
 
     def repeats(self, other: "Decal") -> bool:
-        """True if this is only a part of another key's paint, unchanged and where that is drawn anyway. The rest was hidden."""
-        t, warp = self.place.t, other.warp(self.place.t)
-        if t == other.place.t or np.abs(self.change).sum() > PART * np.abs(other.change).sum() * np.prod(warp.scales):
+        """True if this is only a part of another keyframe's paint, unchanged and where that is drawn anyway. The rest was hidden."""
+        t, warp = self.region.t, other.warp(self.region.t)
+        if t == other.region.t or np.abs(self.change).sum() > PART * np.abs(other.change).sum() * np.prod(warp.scales):
             return False
-        frame = Drawn(self.place.source, self.place.below)
-        drawn = other.change_in(frame, t, box=self.box, points=warp.to_key(self.pixels), scale=warp.scales[1])
+        frame = Drawn(self.region.source, self.region.below)
+        drawn = other.change_in(frame, t, box=self.box, points=warp.to_keyframe(self.pixels), scale=warp.scales[1])
         return bool(np.abs(drawn - self.change)[self.mask > 0].sum() < UNCHANGED * np.abs(self.change).sum())
 
     def change_in(self, frame: Drawn, t: int, *, box: Slices, points: Points, scale: float) -> Colours:

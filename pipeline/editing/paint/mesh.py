@@ -1,4 +1,4 @@
-"""The geometry of a painted surface: a patch of the key, a coarse mesh that says where it lies in a frame, and the fit of that mesh."""
+"""The geometry of a painted surface: a patch of the keyframe, a coarse mesh that says where it lies in a frame, and its fit."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -47,18 +47,18 @@ def _block_means(image: Plane) -> Plane:
 
 @dataclass(frozen=True)
 class Patch:
-    """A rectangle of the key around the paint, with pixels of its own."""
+    """A rectangle of the keyframe around the paint, with pixels of its own."""
 
     left: int
     top: int
     width: int
     height: int
     step: float
-    """Pixels of the key for each pixel of the patch."""
+    """Pixels of the keyframe for each pixel of the patch."""
 
     @classmethod
     def around(cls, mask: UInt8[np.ndarray, "h w"]) -> "Patch":
-        left, top, width, height = cv2.boundingRect(mask)
+        left, top, width, height = Box.of(mask)
         margin = max(LEAST_MARGIN, round(MARGIN * max(width, height)))
         step = max(1.0, (max(width, height) + 2 * margin) / PATCH_SIDE)
         columns, rows = (BLOCK * round((side + 2 * margin) / step / BLOCK) for side in (width, height))
@@ -66,24 +66,24 @@ class Patch:
 
     @cached_property
     def pixels(self) -> Points:
-        """Where the pixels lie in the key."""
-        return self.to_key(grid(np.arange(self.width), np.arange(self.height)))
+        """Where the pixels lie in the keyframe."""
+        return self.to_keyframe(grid(np.arange(self.width), np.arange(self.height)))
 
     @cached_property
     def nodes(self) -> Mesh:
-        """The mesh in the key."""
+        """The mesh in the keyframe."""
         longer = max(self.width, self.height)
         x, y = (np.linspace(0, side - 1, 1 + round(CELLS * side / longer)) for side in (self.width, self.height))
-        return self.to_key(grid(x, y))
+        return self.to_keyframe(grid(x, y))
 
-    def to_key(self, points: Points) -> Points:
+    def to_keyframe(self, points: Points) -> Points:
         return points * np.float32(self.step) + np.array([self.left, self.top], np.float32)
 
-    def from_key(self, points: Points) -> Points:
+    def from_keyframe(self, points: Points) -> Points:
         return (points - np.array([self.left, self.top], np.float32)) / np.float32(self.step)
 
     def at(self, values: np.ndarray, points: Points) -> np.ndarray:
-        """Interpolates values on any regular grid from corner to corner of the patch, such as its nodes, at points of the key."""
+        """Interpolates values on any regular grid from corner to corner of the patch, such as its nodes, at points of the keyframe."""
         rows, columns = values.shape[:2]
         scale = np.array([(columns - 1) / (self.width - 1), (rows - 1) / (self.height - 1)]) / self.step
         matrix = np.column_stack([np.diag(scale), -scale * (self.left, self.top)])
@@ -91,7 +91,7 @@ class Patch:
 
 
 class Warp:
-    """Leads from the key to a frame: frame point = homography(key point + bend(key point))."""
+    """Leads from the keyframe to a frame: frame point = homography(keyframe point + bend(keyframe point))."""
 
     def __init__(self, patch: Patch, mesh: Mesh) -> None:
         self.patch, self.mesh = patch, mesh
@@ -103,14 +103,14 @@ class Warp:
     def to_frame(self, points: Points) -> Points:
         return transformed(points + self.patch.at(self.bend, points), self.homography)
 
-    def to_key(self, points: Points) -> Points:
+    def to_keyframe(self, points: Points) -> Points:
         flat = transformed(points, self.inverse)
         rough = flat - self.patch.at(self.bend, flat)
         return flat - self.patch.at(self.bend, rough)
 
     @property
     def skew(self) -> Mesh:
-        """How far the nodes lie from the best similarity (shift, turn and zoom), in pixels of the key."""
+        """How far the nodes lie from the best similarity (shift, turn and zoom), in pixels of the keyframe."""
         nodes, mesh = ((one - one.mean(axis=(0, 1))) @ np.array([1, 1j]) for one in (self.patch.nodes, self.mesh))
         skew = mesh * np.vdot(nodes, nodes) / np.vdot(nodes, mesh) - nodes
         return np.stack([skew.real, skew.imag], axis=-1).astype(np.float32)
@@ -172,7 +172,7 @@ class MeshFit:
         self.down, self.across = _node_weights(patch.height, rows), _node_weights(patch.width, columns)
         self.down_pairs, self.across_pairs = (np.einsum("ia,ib->iab", one, one).reshape(len(one), -1) for one in (self.down, self.across))
         differences = [np.kron(np.diff(np.eye(rows), n, axis=0), np.diff(np.eye(columns), 2 - n, axis=0)) for n in range(3)]
-        x, y = (patch.from_key(patch.nodes).reshape(-1, 2).astype(float) / patch.width - 0.5).T
+        x, y = (patch.from_keyframe(patch.nodes).reshape(-1, 2).astype(float) / patch.width - 0.5).T
         shifts = np.kron(np.eye(2), np.ones((len(x), 1)))
         similarities = np.column_stack([shifts, np.r_[x, y], np.r_[-y, x]])
         homographies = np.column_stack([similarities, np.r_[x, -y], np.r_[y, x], np.r_[x * x, x * y], np.r_[x * y, y * y]])

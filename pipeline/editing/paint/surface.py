@@ -1,7 +1,7 @@
-"""Follows one piece of surface from its key through successive frames.
+"""Follows one piece of surface from its keyframe through successive frames.
 
 In each frame, the camera's motion gives a guess. Lucas-Kanade against the frame before corrects it. Then the mesh is aligned with the
-key, which takes out the drift. A surface that is not seen moves with the camera, and is searched for by its features.
+keyframe, which takes out the drift. A surface that is not seen moves with the camera, and is searched for by its features.
 """
 
 from collections.abc import Iterator
@@ -24,7 +24,7 @@ Features = tuple[Points, Float32[np.ndarray, "_ 128"]]
 SEEN = 0.12
 """The share of the support that must be visible to follow the surface."""
 MATCH, SURE_MATCH = 0.25, 0.6
-"""Correlations with the key. Unrelated pictures stay below the first. A surface that was not seen needs the second to be found again."""
+"""Correlations with the keyframe. Unrelated pictures stay below the first. A lost surface needs the second to be found again."""
 PLAIN = 0.012
 """In log brightness. Fainter detail is noise, and agrees with any other plain surface."""
 UNFAMILIAR = 0.1
@@ -32,7 +32,7 @@ UNFAMILIAR = 0.1
 EXPOSURE_SPREAD = 0.1
 """In log brightness. A change of the exposure varies over the patch by less than this, or than its own size."""
 LAST_WEIGHT = 0.1
-"""The weight of the frame before, against 1 for the key. It holds a surface whose look has changed."""
+"""The weight of the frame before, against 1 for the keyframe. It holds a surface whose appearance has changed."""
 MEMORY_RATE = 0.7
 """The share of a gradual change, such as a highlight or a crease, that is learned in each frame."""
 UNREST = 0.016
@@ -56,11 +56,11 @@ class Observation:
     inside: Weight
     visible: Weight
     light: Colours
-    """log(brightness in this frame / brightness in the key)"""
+    """log(brightness in this frame / brightness in the keyframe)"""
     memory: Colours
-    """The surface as it was last seen, in the light of the key."""
+    """The surface as it was last seen, in the light of the keyframe."""
     match: float = 1.0
-    """The correlation of the visible part with the key."""
+    """The correlation of the visible part with the keyframe."""
     is_seen: bool = True
     unrest: float = 0.0
     """The mean difference of the visible part from the memory."""
@@ -95,10 +95,10 @@ def correlation(one: Plane, other: Plane, weight: Weight) -> float:
     return float(((shared + PLAIN**2) * weight).sum() / (((total + PLAIN**2) * weight).sum() + 1e-6))
 
 
-def support_of(key: Colours, painted: Weight) -> Weight:
+def support_of(keyframe: Colours, painted: Weight) -> Weight:
     """Returns how likely each pixel is on the painted surface: it is near the paint, and its colour is typical of what is under it."""
     under = dilated(painted, 3) > 0
-    bins = tuple(np.moveaxis(np.clip(key / 16, 0, 15).astype(int), -1, 0))
+    bins = tuple(np.moveaxis(np.clip(keyframe / 16, 0, 15).astype(int), -1, 0))
     histograms = np.zeros((2, 16, 16, 16))
     np.add.at(histograms, (under.astype(int), *bins), np.where(under, 1 / under.sum(), 1 / max((~under).sum(), 1)))
     kernel = np.exp(-0.5 * np.square(np.subtract.outer(np.arange(16), np.arange(16))))
@@ -134,12 +134,14 @@ class Follower:
     def __init__(self, source: Picture, mask: UInt8[np.ndarray, "h w"]) -> None:
         self.source, self.patch = source, Patch.around(mask)
         warp = Warp(self.patch, self.patch.nodes)
-        self.key, self.inside = warp.rectified(source)
-        self.log_key = log_grey(self.key)
+        self.keyframe, self.inside = warp.rectified(source)
+        self.log_keyframe = log_grey(self.keyframe)
         self.painted = ramp(warp.rectified(mask)[0], 0, 128) * self.inside
-        self.support = support_of(self.key, self.painted) * self.inside
+        self.support = support_of(self.keyframe, self.painted) * self.inside
         self.fit = MeshFit(self.patch)
-        self.last = Observation(warp, self.key, np.zeros_like(self.inside), self.inside, self.inside, np.zeros_like(self.key), self.key)
+        self.last = Observation(
+            warp, self.keyframe, np.zeros_like(self.inside), self.inside, self.inside, np.zeros_like(self.keyframe), self.keyframe
+        )
         self.velocity = np.zeros(2, np.float32)
         """In pixels for each frame, without the camera's motion."""
 
@@ -170,10 +172,10 @@ class Follower:
             (self.last.shown, self.last.visible) if self.last.is_seen else (lit(self.last.memory, self.last.light), self.inside)
         )
         affine = affine_motion(log_grey(before), log_grey(shown), visible * inside, self.support)
-        return Warp(self.patch, guess.to_frame(self.patch.to_key(cv2.transform(self.patch.from_key(self.patch.nodes), affine))))
+        return Warp(self.patch, guess.to_frame(self.patch.to_keyframe(cv2.transform(self.patch.from_keyframe(self.patch.nodes), affine))))
 
     def _compared(self, rgb: Picture, warp: Warp, last: Observation) -> Observation:
-        """What differs from both the key and the memory hides the surface. If most of it has changed alike, that is the exposure."""
+        """What differs from both the keyframe and the memory hides the surface. If most of it has changed alike, that is the exposure."""
         shown, inside = warp.rectified(rgb)
         inside, light = inside * self.inside, last.light
         was_clear = eroded(last.visible * inside, 4) > 0.5
@@ -185,23 +187,23 @@ class Follower:
         remembered = lit(last.memory, light)
         shade = shadow(shown, remembered) * inside
         shown = lit(shown, cv2.merge([-shade] * 3))
-        differs = np.minimum(difference(shown, lit(self.key, light)), difference(shown, remembered))
+        differs = np.minimum(difference(shown, lit(self.keyframe, light)), difference(shown, remembered))
         visible = inside * (1 - hidden_area(differs / (1 + (last.unrest / UNREST) ** 2), inside, 3))
         unrest = self.share(differs * eroded(visible, 2)) / max(self.share(visible), SEEN)
         return Observation(warp, shown, shade, inside, visible, light, last.memory, unrest=min(unrest, UNREST))
 
     def _aligned(self, rgb: Picture, warp: Warp, last: Observation) -> Observation:
-        """Aligns a rough warp with the key, and with the frame before if the surface was seen there."""
+        """Aligns a rough warp with the keyframe, and with the frame before if the surface was seen there."""
         rough = self._compared(rgb, warp, last)
         clear = eroded(rough.visible, 2)
         if self.share(clear) < SEEN / 2 or not warp.is_plausible:
             return replace(rough, match=0.0, is_seen=False)
-        views = [(self.log_key, clear * self.support)]
+        views = [(self.log_keyframe, clear * self.support)]
         if last.is_seen:
             unshaded = rough.visible * last.visible * (rough.shadow + last.shadow == 0)
             views.append((log_grey(last.shown), LAST_WEIGHT * self.support * eroded(unshaded, 4)))
         now = self._compared(rgb, self.fit.refined(warp, log_grey(rough.shown), views), last)
-        match = correlation(self.log_key, log_grey(now.shown), eroded(now.visible, 1) * self.support)
+        match = correlation(self.log_keyframe, log_grey(now.shown), eroded(now.visible, 1) * self.support)
         needed = max(MATCH, SURE_MATCH * last.match) if last.is_seen else SURE_MATCH  # a sudden fall means another surface
         is_seen = self.share(now.visible) > SEEN and match > needed and now.warp.is_plausible
         return replace(now, match=match, is_seen=is_seen)
@@ -209,8 +211,8 @@ class Follower:
     def _learned(self, now: Observation) -> Observation:
         """Updates the light and the memory from what is visible. Highlights do not count as light."""
         clear = eroded(now.visible, 2)
-        unchanged = ramp(difference(now.shown, lit(self.key, now.light)), 0.3, 0.1)
-        light = relit(now.light, self.key, now.shown, clear * unchanged * ramp(self.support, 0, 0.2))
+        unchanged = ramp(difference(now.shown, lit(self.keyframe, now.light)), 0.3, 0.1)
+        light = relit(now.light, self.keyframe, now.shown, clear * unchanged * ramp(self.support, 0, 0.2))
         rate = cv2.merge([MEMORY_RATE * clear] * 3)
         return replace(now, light=light, memory=now.memory + rate * (lit(now.shown, -light) - now.memory))
 
@@ -221,10 +223,11 @@ class Follower:
         return points + np.array([box.left, box.top], np.float32), descriptors
 
     def _searched(self, frame: Frame, guess: Warp) -> Iterator[Warp]:
-        """Yields where the surface may be: first by its look near the guess, then by its features anywhere."""
-        patch, (left, top, width, height) = self.patch, cv2.boundingRect(dilated(self.painted, 12).astype(np.uint8))
+        """Yields where the surface may be: first by its appearance near the guess, then by its features anywhere."""
+        patch = self.patch
+        left, top, width, height = Box.of(dilated(self.painted, 12))
         wider = grid(np.arange(-patch.width, 2 * patch.width, 2) + 0.5, np.arange(-patch.height, 2 * patch.height, 2) + 0.5)
-        around = sampled(frame.rgb, transformed(patch.to_key(wider), guess.homography)).astype(np.float32)
+        around = sampled(frame.rgb, transformed(patch.to_keyframe(wider), guess.homography)).astype(np.float32)
         wanted = resized(lit(self.last.memory, self.last.light)[top : top + height, left : left + width], (width // 2, height // 2))
         _, best, _, (x, y) = cv2.minMaxLoc(cv2.matchTemplate(around, wanted, cv2.TM_CCOEFF_NORMED))
         if best > 2 * MATCH:

@@ -1,11 +1,11 @@
-"""Follows painted places through a shot, and says how sure that is.
+"""Follows painted regions through a shot, and says how sure that is.
 
-The track of a place has these arrays, with one entry for each frame of the shot:
+The track of a region has these arrays, with one entry for each frame of the shot:
     mesh       where the nodes of the patch lie
-    light      log(brightness / brightness in the key) for red, green and blue, on a grid over the patch
+    light      log(brightness / brightness in the keyframe) for red, green and blue, on a grid over the patch
     shadow     the same for shadows that pass over it, in grey, on a finer grid
     hidden     bits on a grid over the patch: where something may hide the surface
-    agreement  the correlation with the key of all that lies under the paint; NaN outside the picture
+    agreement  the correlation with the keyframe of all that lies under the paint; NaN outside the picture
     opacity    falls to 0 where the surface is lost or turns away
     coverage   how sure the paint is
 """
@@ -15,7 +15,7 @@ from collections.abc import Iterator, Sequence
 import numpy as np
 
 from pipeline import progress
-from pipeline.editing.paint.decal import Decal, Place, edges, log_grey, ramp
+from pipeline.editing.paint.decal import Decal, Region, edges, log_grey, ramp
 from pipeline.editing.paint.surface import MATCH, Follower, Frame, correlation
 from pipeline.fingerprint import key_of
 from pipeline.prefetch import ahead
@@ -31,7 +31,7 @@ LIGHT_GRID, SHADOW_GRID, HIDDEN_GRID = 12, 32, 64
 FADE, PATIENCE = 3, 50
 """In frames: how fast lost paint fades out, and how long a surface that never shows again counts as hidden."""
 CLEAR_MATCH = (0.75, 0.9)
-"""A surface behind a real thing has more than the second; one that falls apart has less."""
+"""A surface behind a real object has more than the second; one that falls apart has less."""
 STILL = 1.0
 """In pixels for each frame. A slower surface can be carried by the camera's motion alone."""
 STRETCH = (2.5, 5.0)
@@ -39,67 +39,67 @@ STRETCH = (2.5, 5.0)
 EDGE_ON = (0.16, 0.08)
 """Ratios of the smallest to the largest magnification, between which paint fades as its surface turns away."""
 HOLDS, TEST_FRAMES = 0.8, range(6, 49)
-"""A surface has at least this agreement in a quarter of the frames at these distances from its key. Walking animals have less."""
+"""A surface has at least this agreement in a quarter of the frames at these distances from its keyframe. Walking animals have less."""
 LARGE, KEEPS_EDGES = 0.02, 0.6
-"""An edit may belong to a thing if it covers this share of the frame, or if its edges correlate this well with the footage's."""
+"""An edit may belong to an object if it covers this share of the frame, or if its edges correlate this well with the footage's."""
 
 
-def follow_places(places: Sequence[Place], shot: Shot) -> dict[str, Track]:
-    """Returns the track of each place, by its name. Those that are not in the shot's store are followed together, and stored."""
-    tracks = {place.name: track for place in places if (track := load_track(shot.store, _cache_key(place, shot)))}
-    if missing := [place for place in places if place.name not in tracks]:
+def follow_regions(regions: Sequence[Region], shot: Shot) -> dict[str, Track]:
+    """Returns the track of each region, by its name. Those that are not in the shot's store are followed together, and stored."""
+    tracks = {region.name: track for region in regions if (track := load_track(shot.store, _cache_key(region, shot)))}
+    if missing := [region for region in regions if region.name not in tracks]:
         runs = _Run(missing, shot, step=-1), _Run(missing, shot, step=1)
         for run in runs:
             run.advance(len(run.frames), shot.title("following paint"))
-        for place, track in zip(missing, _joined(*runs), strict=True):
-            save_track(shot.store, _cache_key(place, shot), track)
-            tracks[place.name] = track
+        for region, track in zip(missing, _joined(*runs), strict=True):
+            save_track(shot.store, _cache_key(region, shot), track)
+            tracks[region.name] = track
     return tracks
 
 
-def follow_outwards(place: Place, shot: Shot) -> Iterator[tuple[range, Track]]:
-    """Yields more and more frames around the key, with their track so far. The last is that of `follow_places`, and is stored like it."""
-    if track := load_track(shot.store, _cache_key(place, shot)):
+def follow_outwards(region: Region, shot: Shot) -> Iterator[tuple[range, Track]]:
+    """Yields more and more frames around the keyframe, with their track so far. The last is that of `follow_regions`, and is stored."""
+    if track := load_track(shot.store, _cache_key(region, shot)):
         yield shot.frames, track
         return
-    runs, done = (_Run([place], shot, step=-1), _Run([place], shot, step=1)), 0
+    runs, done = (_Run([region], shot, step=-1), _Run([region], shot, step=1)), 0
     while any(run.frames for run in runs):
         number = min(max(done, 2), CHUNK + done // 8)
         for run in runs:
             run.advance(number, "")
         done += number
-        yield range(max(place.t - done + 1, shot.frames.start), min(place.t + done, shot.frames.stop)), _joined(*runs)[0]
-    save_track(shot.store, _cache_key(place, shot), _joined(*runs)[0])
+        yield range(max(region.t - done + 1, shot.frames.start), min(region.t + done, shot.frames.stop)), _joined(*runs)[0]
+    save_track(shot.store, _cache_key(region, shot), _joined(*runs)[0])
 
 
-def _cache_key(place: Place, shot: Shot) -> str:
-    """A track depends only on the footage, and on the frame and mask of its place."""
-    parts = {"footage": shot.content, "paint": TRACK_VERSION, "key": place.t - shot.frames.start, "mask": pixel_hash(place.mask)}
+def _cache_key(region: Region, shot: Shot) -> str:
+    """A track depends only on the footage, and on the frame and mask of its region."""
+    parts = {"footage": shot.content, "paint": TRACK_VERSION, "key": region.t - shot.frames.start, "mask": pixel_hash(region.mask)}
     return key_of(parts | code_of(__name__))
 
 
-def is_surface(place: Place, track: Track, shot: Shot) -> bool:
-    """False for an edit of a thing that changes its shape. Small paint with shapes of its own is always on a surface."""
-    decal = Decal(place, track, shot.frames.start)
+def is_surface(region: Region, track: Track, shot: Shot) -> bool:
+    """False for an edit of an object that changes its shape. Small paint with shapes of its own is always on a surface."""
+    decal = Decal(region, track, shot.frames.start)
     before, after = (edges(one)[decal.mask > 0] for one in (decal.below, decal.below + decal.change))
     before, after = before - before.mean(), after - after.mean()
     keeps_edges = before @ after > KEEPS_EDGES * np.linalg.norm(before) * np.linalg.norm(after)
-    if not keeps_edges and decal.mask.sum() < LARGE * place.mask.size:
+    if not keeps_edges and decal.mask.sum() < LARGE * region.mask.size:
         return True
-    is_known, distance = ~np.isnan(track["agreement"]), np.abs(np.array(shot.frames) - place.t)
+    is_known, distance = ~np.isnan(track["agreement"]), np.abs(np.array(shot.frames) - region.t)
     nearest = min(TEST_FRAMES.start, distance[is_known].max() // 2)
     return bool(np.quantile(track["agreement"][is_known & (distance >= nearest) & (distance < TEST_FRAMES.stop)], 0.75) > HOLDS)
 
 
 class _Run:
-    """Follows places in one direction of time. Each starts at its key."""
+    """Follows regions in one direction of time. Each starts at its keyframe."""
 
-    def __init__(self, places: Sequence[Place], shot: Shot, *, step: int) -> None:
-        keys = [place.t for place in places]
-        self.frames = range(min(keys), shot.frames.stop) if step == 1 else range(max(keys), shot.frames.start - 1, -1)
+    def __init__(self, regions: Sequence[Region], shot: Shot, *, step: int) -> None:
+        keyframes = [region.t for region in regions]
+        self.frames = range(min(keyframes), shot.frames.stop) if step == 1 else range(max(keyframes), shot.frames.start - 1, -1)
         """The frames that have not been followed yet."""
-        self._keys, self._shot = keys, shot
-        self._followers = [Follower(place.source, place.mask) for place in places]
+        self._keyframes, self._shot = keyframes, shot
+        self._followers = [Follower(region.source, region.mask) for region in regions]
         self._records = [[_record(follower)] for follower in self._followers]
         self._before: Frame | None = None
 
@@ -107,8 +107,8 @@ class _Run:
         frames, self.frames = self.frames[:number], self.frames[number:]
         for frame in progress.track(ahead(map(Frame, frames, self._shot.in_order(frames))), title, len(frames)):
             camera = np.eye(3) if self._before is None else camera_motion(self._before.small, frame.small, frame.scale)
-            for key, follower, record in zip(self._keys, self._followers, self._records, strict=True):
-                if (frame.t - key) * frames.step > 0:
+            for keyframe, follower, record in zip(self._keyframes, self._followers, self._records, strict=True):
+                if (frame.t - keyframe) * frames.step > 0:
                     follower.step(frame, camera)
                     record.append(_record(follower))
             self._before = frame
@@ -132,7 +132,7 @@ def _record(follower: Follower) -> Track:
         "shadow": _on_grid(now.shadow, SHADOW_GRID).astype(np.float16),
         "hidden": np.packbits(_on_grid(hidden, HIDDEN_GRID) > 0, axis=-1),
         "agreement": np.array(
-            np.nan if is_outside else correlation(follower.log_key, log_grey(now.shown), painted * now.inside), np.float32
+            np.nan if is_outside else correlation(follower.log_keyframe, log_grey(now.shown), painted * now.inside), np.float32
         ),
         "match": np.array(now.match if now.is_seen else 0.0),
         "visible": np.array((now.visible * painted).sum() / max((now.inside * painted).sum(), 1)),

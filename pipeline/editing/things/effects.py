@@ -10,7 +10,7 @@ from jaxtyping import Bool
 
 from pipeline.editing.grade import LUT
 from pipeline.editing.layers import Drawn
-from pipeline.editing.things.pixels import blur_margin, blurred_inside, blurred_outside, with_table
+from pipeline.editing.things.pixels import blur_margin, blurred_inside, blurred_outside, with_lut
 from pipeline.editing.things.thing import FollowedThing, Thing, union
 from pipeline.editing.things.warnings import title
 from pipeline.vision.masks import Mask, within_distance
@@ -48,14 +48,14 @@ class Remove:
 
 @dataclass(frozen=True)
 class Colour:
-    tables: Mapping[FollowedThing, LUT]
+    luts: Mapping[FollowedThing, LUT]
 
     def draw(self, t: int, frame: Drawn) -> Drawn:
         rgb = frame.rgb
-        if spared := _active(self.tables, t, invert=True):
-            rgb = with_table(rgb, self.tables[spared[0]], ~_matte_of(spared, frame))
-        for thing in _active(self.tables, t, invert=False):
-            rgb = with_table(rgb, self.tables[thing], frame.mattes[thing.name])
+        if spared := _active(self.luts, t, invert=True):
+            rgb = with_lut(rgb, self.luts[spared[0]], ~_matte_of(spared, frame))
+        for thing in _active(self.luts, t, invert=False):
+            rgb = with_lut(rgb, self.luts[thing], frame.mattes[thing.name])
         return replace(frame, rgb=rgb)
 
 

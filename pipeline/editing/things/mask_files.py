@@ -12,7 +12,7 @@ from PIL import Image
 from pipeline import params
 from pipeline.editing.grade import LUMA
 from pipeline.editing.keyframes.files import MOST_STRETCHED, likeliest_numbers
-from pipeline.editing.layers import ALWAYS
+from pipeline.editing.layers import frames_between
 from pipeline.editing.things.thing import Thing
 from pipeline.errors import InputError
 from pipeline.io import images
@@ -43,7 +43,7 @@ def read_things(folder: Path, files: Sequence[str], settings: Mapping[str, Any],
         if not (own := [folder / file for file in files if file.startswith(f"{name}/")]):
             raise InputError(f"source.things names {name}, but {folder / name} has no mask: save one there, as in frame_0010.png")
         done = params.Thing.model_validate(values)
-        if not (frames := between(done.frames, recording.numbers)):
+        if not (frames := frames_between(done.frames, recording.numbers)):
             raise InputError(
                 f"source.things.{name}.frames has none of the frames, which are {recording.numbers[0]} to {recording.numbers[-1]}"
             )
@@ -53,14 +53,6 @@ def read_things(folder: Path, files: Sequence[str], settings: Mapping[str, Any],
         advice = "add it to source.things in params.yaml" if (folder / name).is_dir() else "move it into the folder of its thing"
         notices.append(f"nothing is done with {folder.name}/{name}: {advice}")
     return things, notices
-
-
-def between(ends: Sequence[int] | None, numbers: Sequence[int]) -> range:
-    """Returns the frames whose numbers lie between the first and the last of `ends`."""
-    if ends is None:
-        return ALWAYS
-    inside = [t for t, number in enumerate(numbers) if ends[0] <= number <= ends[1]]
-    return range(inside[0], inside[-1] + 1) if inside else range(0)
 
 
 def read_masks(files: Mapping[int, Path], size: tuple[int, int]) -> dict[int, Mask]:

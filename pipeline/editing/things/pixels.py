@@ -27,16 +27,16 @@ SQUARES, SQUARE_GREYS = 48, (200, 150)
 """What is transparent shows a chessboard with this many squares along the longer side."""
 
 
-def with_table(rgb: Picture, table: LUT, matte: Mask) -> Picture:
+def with_lut(rgb: Picture, lut: LUT, matte: Mask) -> Picture:
     result = rgb.copy()
     if matte.any():
         box = Box.of(matte).slices
-        result[box] = composited(rgb[box], table(rgb[box]), matte[box])
+        result[box] = composited(rgb[box], lut(rgb[box]), matte[box])
     return result
 
 
 def tint(colour: str, usual: float) -> LUT:
-    """Returns a table that gives a colour, #rrggbb, to pixels of the `usual` brightness, and keeps shadows and highlights."""
+    """Returns a LUT that gives a colour, #rrggbb, to pixels of the `usual` brightness, and keeps shadows and highlights."""
     target, brightness = np.frombuffer(bytes.fromhex(colour[1:]), np.uint8).astype(np.float32), (NODES @ LUMA)[..., None]
     shade = np.minimum((brightness + DARKEST) / (usual + DARKEST), 1)
     highlight = HIGHLIGHTS * np.maximum(brightness - usual, 0) / max(255 - usual, 1)

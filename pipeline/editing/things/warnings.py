@@ -8,9 +8,7 @@ from pipeline.editing.things.thing import FollowedThing
 from pipeline.frame_lists import format_frames
 from pipeline.vision.shots import LOST
 
-ORIGINALS = (
-    "only the result is blurred: the report, the keys, data/{dataset}/ and an exported model hold original frames, so do not share them"
-)
+ORIGINALS = "only the result is blurred: do not share the report, keyframes, data/{dataset}/ or an export, which hold original frames"
 UNMARKED = "{name} is not followed in frames {frames}, because their shot has no mask: add one if it is there"
 UNSURE = "{name} is lost or unsure in frames {frames}: look at them, and add a mask of one that is wrong"
 PAINT_UNSURE = "the {name} is lost or unsure in frames {frames}: paint it in one of them, too"

@@ -1,4 +1,4 @@
-"""Gives one thing one class. DETR may call a cup a bottle in the next frame, and miss it in the third. Its label would be a patchwork."""
+"""Gives one object one class. DETR may call a cup a bottle in the next frame, and miss it in the third. Its label would be a patchwork."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -17,32 +17,36 @@ from pipeline.io.palettes import VOID
 from pipeline.weights import dinov2
 
 ALIKE = 0.8
-"""Cosine similarity of features. One thing in two frames has about 0.95, and a person and the ball in their hands 0.4."""
+"""Cosine similarity of features. One object in two frames has about 0.95, and a person and the ball in their hands 0.4."""
 
 RARE = 0.5
 """A name is dropped if it is given less often than this share of the most frequent one. Otherwise both stay: `bottle or cup`."""
 
 
 def joined(outlines: Sequence[Outlines], features: Float[Tensor, "t c rows columns"]) -> list[Outlines]:
-    """Joins a kind with a more frequent one if most of its things look like one of these."""
-    looks = _looks(outlines, _centred(features))
+    """Joins a kind with a more frequent one if most of its objects look like one of these."""
+    appearances = _appearances(outlines, _centred(features))
     groups: list[list[str]] = []
-    for name in sorted(looks, key=lambda name: -len(looks[name])):
-        alike = [(looks[name] @ looks[group[0]].T).amax(dim=1).median().item() for group in groups]
+    for name in sorted(appearances, key=lambda name: -len(appearances[name])):
+        alike = [(appearances[name] @ appearances[group[0]].T).amax(dim=1).median().item() for group in groups]
         if max(alike, default=0) >= ALIKE:
             groups[alike.index(max(alike))].append(name)
         else:
             groups.append([name])
-    new = {name: " or ".join(one for one in group if len(looks[one]) >= RARE * len(looks[group[0]])) for group in groups for name in group}
-    return [replace(found, things=[replace(thing, name=new.get(thing.name, thing.name)) for thing in found.things]) for found in outlines]
+    new = {
+        name: " or ".join(one for one in group if len(appearances[one]) >= RARE * len(appearances[group[0]]))
+        for group in groups
+        for name in group
+    }
+    return [replace(found, objects=[replace(obj, name=new.get(obj.name, obj.name)) for obj in found.objects]) for found in outlines]
 
 
-def with_missed_things(scene: Found, features: Float[Tensor, "t c rows columns"]) -> Found:
-    """Adds a part to the kind of things that it looks like. The parts come first in `scene`."""
-    classes, num_parts = len(scene.names), scene.are_things.count(False)
+def with_missed_objects(scene: Found, features: Float[Tensor, "t c rows columns"]) -> Found:
+    """Adds a part to the kind of objects that it looks like. The parts come first in `scene`."""
+    classes, num_parts = len(scene.names), scene.are_objects.count(False)
     weights = shares_of(scene.label, range(classes), features.shape[-2:]) ** 2
-    looks = F.normalize(torch.einsum("tchw,tkhw->kc", _centred(features), weights))
-    alike = (looks[:num_parts] @ looks[num_parts:].T).numpy()
+    appearances = F.normalize(torch.einsum("tchw,tkhw->kc", _centred(features), weights))
+    alike = (appearances[:num_parts] @ appearances[num_parts:].T).numpy()
     missed = {n: num_parts + int(row.argmax()) for n, row in enumerate(alike) if row.max(initial=0) >= ALIKE}
     if len(missed) in (0, num_parts):
         return scene
@@ -50,7 +54,7 @@ def with_missed_things(scene: Found, features: Float[Tensor, "t c rows columns"]
     new = np.full(VOID + 1, VOID, np.uint8)
     new[:classes] = [left.index(missed.get(n, n)) for n in range(classes)]
     names = scene.names[: num_parts - len(missed)] + scene.names[num_parts:]  # parts are named by their number
-    return Found(new[scene.label], names, [scene.are_things[n] for n in left])
+    return Found(new[scene.label], names, [scene.are_objects[n] for n in left])
 
 
 def _centred(features: Float[Tensor, "t c rows columns"]) -> Float[Tensor, "t _ rows columns"]:
@@ -59,11 +63,11 @@ def _centred(features: Float[Tensor, "t c rows columns"]) -> Float[Tensor, "t _ 
     return last - last.mean(dim=(0, 2, 3), keepdim=True)
 
 
-def _looks(outlines: Sequence[Outlines], features: Float[Tensor, "t c rows columns"]) -> dict[str, Float[Tensor, "_ c"]]:
-    """Returns a unit vector for each thing, by its kind."""
+def _appearances(outlines: Sequence[Outlines], features: Float[Tensor, "t c rows columns"]) -> dict[str, Float[Tensor, "_ c"]]:
+    """Returns a unit vector for each object, by its kind."""
     found: dict[str, list[Tensor]] = {}
     for frame, one in zip(features, outlines, strict=True):
-        for thing in (thing for thing in one.things if thing.is_sure):
-            weight = torch.from_numpy(covered(thing.pixels, frame.shape[1:])) ** 2  # patches at the outline also show the background
-            found.setdefault(thing.name, []).append((frame * weight).sum(dim=(1, 2)))
+        for obj in (obj for obj in one.objects if obj.is_sure):
+            weight = torch.from_numpy(covered(obj.pixels, frame.shape[1:])) ** 2  # patches at the outline also show the background
+            found.setdefault(obj.name, []).append((frame * weight).sum(dim=(1, 2)))
     return {name: F.normalize(torch.stack(vectors)) for name, vectors in found.items()}

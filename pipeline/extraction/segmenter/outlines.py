@@ -1,6 +1,6 @@
 """Finds exact outlines in a picture. This takes seconds, so it is only done for a few frames, from which a faster model learns.
 
-DETR finds cars, people and 78 other kinds of things, each with a box. SAM 2 finds their outlines, and regions such as the sky or the road.
+DETR finds cars, people and 78 other kinds of objects, each with a box. SAM 2 finds their outlines, and regions such as the sky or the road.
 """
 
 from collections.abc import Sequence
@@ -25,7 +25,7 @@ SAM_SIDE = 512
 """Both sides of the frames that SAM sees. It was trained with 1024, which gives nearly the same outlines, and takes four times as long."""
 
 UNSURE, SURE = 0.5, 0.8
-"""Things and regions count if their score is at least SURE. Things with a score between UNSURE and SURE stay unlabelled."""
+"""Objects and regions count if their score is at least SURE. Objects with a score between UNSURE and SURE stay unlabelled."""
 
 POINTS = 5
 """SAM looks for regions around POINTS x POINTS points."""
@@ -35,7 +35,7 @@ OVERLAP = 0.5
 
 
 @dataclass(frozen=True)
-class Thing:
+class Segment:
     name: str
     score: float
     pixels: Bool[np.ndarray, "h w"]
@@ -47,7 +47,7 @@ class Thing:
 
 @dataclass(frozen=True)
 class Outlines:
-    things: Sequence[Thing]
+    objects: Sequence[Segment]
     regions: Sequence[Bool[np.ndarray, "h w"]]
     """Pixels that belong together, but have no name. Regions can overlap, and do not cover the picture."""
 
@@ -69,9 +69,9 @@ class OutlineFinder:
         """`size`: the height and width of the masks."""
         image = normalised(rgb[None], self.device)
         embeddings = self.sam.get_image_embeddings(_resized(image, [SAM_SIDE] * 2))
-        return Outlines(self._things(image, embeddings, size), self._regions(embeddings, size))
+        return Outlines(self._objects(image, embeddings, size), self._regions(embeddings, size))
 
-    def _things(self, image: Float[Tensor, "1 3 h w"], embeddings: list[Tensor], size: Sequence[int]) -> list[Thing]:
+    def _objects(self, image: Float[Tensor, "1 3 h w"], embeddings: list[Tensor], size: Sequence[int]) -> list[Segment]:
         detected = self.detr(_resized(image, [round(side * DETR_SIDE / min(image.shape[2:])) for side in image.shape[2:]]))
         score, kind = detected.logits[0].softmax(dim=-1)[:, :-1].max(dim=-1)
         kept = score >= UNSURE
@@ -79,7 +79,7 @@ class OutlineFinder:
             return []
         boxes = torchvision.ops.box_convert(detected.pred_boxes[:, kept], "cxcywh", "xyxy") * SAM_SIDE
         found = self.sam(image_embeddings=embeddings, input_boxes=boxes, multimask_output=False)
-        return list(map(Thing, [self.names[n] for n in kind[kept]], score[kept].tolist(), _masks(found.pred_masks, size)))
+        return list(map(Segment, [self.names[n] for n in kind[kept]], score[kept].tolist(), _masks(found.pred_masks, size)))
 
     def _regions(self, embeddings: list[Tensor], size: Sequence[int]) -> list[Bool[np.ndarray, "h w"]]:
         places = (torch.arange(POINTS, device=self.device) + 0.5) * SAM_SIDE / POINTS

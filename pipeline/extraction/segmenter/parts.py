@@ -1,6 +1,6 @@
 """Labels some frames of a scene that has no labels.
 
-1. Cars, people and other things have names and outlines: see outlines.py. All else is background.
+1. Cars, people and other objects have names and outlines: see outlines.py. All else is background.
 2. The patches of the background are grouped into parts: see clusters.py.
 3. The parts are enlarged to pixels, and get the outlines of the regions that they fill.
 """
@@ -21,19 +21,19 @@ from pipeline.io.palettes import VOID
 from pipeline.weights import dinov2
 
 LARGE = 0.03
-"""Things that cover this share of a frame change the features of the patches around them."""
+"""Objects that cover this share of a frame change the features of the patches around them."""
 
 MAJORITY = 0.6
 """A part that fills this share of a region gets all of it."""
 
 SMALLEST_PART, SMALLEST_KIND = 0.003, 0.0003
-"""Smaller parts and kinds of things are left out. As a share of all pixels."""
+"""Smaller parts and kinds of objects are left out. As a share of all pixels."""
 
 LEAST_BACKGROUND = 0.1
-"""If less is left around the things, as around a face that fills the frames, they are divided into parts themselves."""
+"""If less is left around the objects, as around a face that fills the frames, they are divided into parts themselves."""
 
 BACKGROUND = VOID - 1
-"""The label of pixels that show no thing, until they have a part."""
+"""The label of pixels that show no object, until they have a part."""
 
 
 @dataclass(frozen=True)
@@ -41,8 +41,8 @@ class Found:
     label: UInt8[np.ndarray, "t h w"]
     """Each pixel's index in `names`; VOID = unsure."""
     names: list[str]
-    are_things: list[bool]
-    """Whether a name is that of things that can be counted, such as cars."""
+    are_objects: list[bool]
+    """Whether a name is that of objects that can be counted, such as cars."""
 
 
 def find(
@@ -54,8 +54,8 @@ def find(
 ) -> Found:
     """`outlines` are those of each frame, in the size of `rgb`."""
     kinds = _kinds(outlines)
-    label = np.stack([_things(one, kinds, rgb.shape[1:3]) for one in outlines])
-    halo = np.stack([_around_large_things(one, kinds, features.shape[-2:]) for one in outlines])
+    label = np.stack([_objects(one, kinds, rgb.shape[1:3]) for one in outlines])
+    halo = np.stack([_around_large_objects(one, kinds, features.shape[-2:]) for one in outlines])
     background = (shares_of(label, [BACKGROUND], features.shape[-2:])[:, 0].numpy() > 0.9) & ~halo
     if background.mean() < LEAST_BACKGROUND:
         return find(features, seen, rgb, [Outlines([], [])] * len(outlines), count)  # no regions either: they would merge the parts
@@ -64,36 +64,36 @@ def find(
     label = np.where(label == BACKGROUND, len(kinds) + _in_pixels(of_patches, features, rgb, outlines), label)
     share = np.bincount(label.ravel(), minlength=VOID)[:VOID] / label.size
     parts = [n for n in np.argsort(-share) if n >= len(kinds) and share[n] >= SMALLEST_PART]  # the largest first
-    things = [n for n in range(len(kinds)) if share[n] >= SMALLEST_KIND]  # others may have covered them
+    objects = [n for n in range(len(kinds)) if share[n] >= SMALLEST_KIND]  # others may have covered them
     new = np.full(VOID + 1, VOID, np.uint8)
-    new[parts + things] = range(len(parts + things))
-    names = [*(f"part {n + 1}" for n in range(len(parts))), *(kinds[n] for n in things)]
-    return Found(new[label], names, [False] * len(parts) + [True] * len(things))
+    new[parts + objects] = range(len(parts + objects))
+    names = [*(f"part {n + 1}" for n in range(len(parts))), *(kinds[n] for n in objects)]
+    return Found(new[label], names, [False] * len(parts) + [True] * len(objects))
 
 
 def _kinds(outlines: Sequence[Outlines]) -> list[str]:
-    """Returns the kinds of things that are not too small or too rare."""
+    """Returns the kinds of objects that are not too small or too rare."""
     area: dict[str, float] = {}
-    for thing in (thing for found in outlines for thing in found.things if thing.is_sure):
-        area[thing.name] = area.get(thing.name, 0) + thing.pixels.mean() / len(outlines)
+    for obj in (obj for found in outlines for obj in found.objects if obj.is_sure):
+        area[obj.name] = area.get(obj.name, 0) + obj.pixels.mean() / len(outlines)
     return [name for name, share in area.items() if share >= SMALLEST_KIND]
 
 
-def _things(outlines: Outlines, kinds: list[str], size: tuple[int, ...]) -> UInt8[np.ndarray, "h w"]:
-    """Returns the number of the kind of thing that each pixel shows, BACKGROUND, or VOID if it is unsure."""
+def _objects(outlines: Outlines, kinds: list[str], size: tuple[int, ...]) -> UInt8[np.ndarray, "h w"]:
+    """Returns the number of the kind of object that each pixel shows, BACKGROUND, or VOID if it is unsure."""
     label = np.full(size, BACKGROUND, np.uint8)
-    for thing in sorted(outlines.things, key=lambda one: (one.is_sure, -one.pixels.sum())):  # the smaller one is mostly in front
-        if thing.name in kinds:
-            label[thing.pixels] = kinds.index(thing.name) if thing.is_sure else VOID
+    for obj in sorted(outlines.objects, key=lambda one: (one.is_sure, -one.pixels.sum())):  # the smaller one is mostly in front
+        if obj.name in kinds:
+            label[obj.pixels] = kinds.index(obj.name) if obj.is_sure else VOID
     return label
 
 
-def _around_large_things(outlines: Outlines, kinds: list[str], size: Sequence[int]) -> Bool[np.ndarray, "rows columns"]:
-    """Returns the patches of large things, and their neighbours, which would become a part of their own."""
+def _around_large_objects(outlines: Outlines, kinds: list[str], size: Sequence[int]) -> Bool[np.ndarray, "rows columns"]:
+    """Returns the patches of large objects, and their neighbours, which would become a part of their own."""
     found = np.zeros(size, bool)
-    for thing in outlines.things:
-        if thing.name in kinds and thing.pixels.mean() >= LARGE:
-            found |= binary_dilation(covered(thing.pixels, size) > 0.5, np.ones((3, 3)))
+    for obj in outlines.objects:
+        if obj.name in kinds and obj.pixels.mean() >= LARGE:
+            found |= binary_dilation(covered(obj.pixels, size) > 0.5, np.ones((3, 3)))
     return found
 
 
@@ -109,7 +109,7 @@ def _in_pixels(
     rgb: UInt8[np.ndarray, "t h w 3"],
     outlines: Sequence[Outlines],
 ) -> Int64[np.ndarray, "t h w"]:
-    """Gives every pixel a part, also in the patches at the borders of things, which have none."""
+    """Gives every pixel a part, also in the patches at the borders of objects, which have none."""
     layer = fitted(list(features), list(shares_of(part, range(part.max() + 1), part.shape[1:])), balance=0)
     label = sharpened(layer(features).softmax(dim=1), torch.from_numpy(rgb).movedim(-1, 1) / 255).argmax(dim=1).numpy()
     for frame, before, found in zip(label, label.copy(), outlines, strict=True):

@@ -40,7 +40,7 @@ def from_labels(labelled: Sequence[LabelledFrame | LabelledPicture], palette: Pa
 
 
 def from_frames(clips: Path, count: int, balance: float, device: str, *, join_kinds: bool = False) -> Segmenter:
-    """Finds about `count` parts, and the cars, people and other things that DETR knows. `join_kinds`: see kinds.py."""
+    """Finds about `count` parts, and the cars, people and other objects that DETR knows. `join_kinds`: see kinds.py."""
     backbone, find_outlines = PatchFeatures().to(device), OutlineFinder(device)
     features, views, shown, outlines = list[Tensor](), list[clusters.View](), list[np.ndarray](), list[Outlines]()
     frames = spread(clips)
@@ -54,7 +54,7 @@ def from_frames(clips: Path, count: int, balance: float, device: str, *, join_ki
         outlines.append(find_outlines(rgb, size))
     stacked = torch.stack(features).cpu()
     scene = parts.find(stacked, views, np.stack(shown), kinds.joined(outlines, stacked) if join_kinds else outlines, count)
-    scene = kinds.with_missed_things(scene, stacked) if join_kinds else scene
+    scene = kinds.with_missed_objects(scene, stacked) if join_kinds else scene
     palette = _palette(scene, np.stack(shown))
     shares = shares_of(scene.label, palette.learned, _size(features[0], CELLS))
     mirrored = [backbone(normalised(rgb[None], device).flip(-1))["out"][0] for rgb, _ in frames]  # more examples of outlines
@@ -62,11 +62,11 @@ def from_frames(clips: Path, count: int, balance: float, device: str, *, join_ki
 
 
 def _palette(scene: parts.Found, rgb: UInt8[np.ndarray, "t h w 3"]) -> Palette:
-    """Parts have no names, so their colours say what they are: the sky is blue, and a lawn is green. Things stand out."""
-    real = [np.median(rgb[scene.label == n], axis=0) for n in range(scene.are_things.count(False))]
+    """Parts have no names, so their colours say what they are: the sky is blue, and a lawn is green. Objects stand out."""
+    real = [np.median(rgb[scene.label == n], axis=0) for n in range(scene.are_objects.count(False))]
     of_parts = colours.resembling(np.array(real, np.uint8))
-    classes = zip(scene.names, of_parts + colours.distinct(sum(scene.are_things), of_parts), scene.are_things, strict=True)
-    return Palette("found", tuple(Class(n, name, colour, thing=thing) for n, (name, colour, thing) in enumerate(classes)), (VOID,))
+    classes = zip(scene.names, of_parts + colours.distinct(sum(scene.are_objects), of_parts), scene.are_objects, strict=True)
+    return Palette("found", tuple(Class(n, name, colour, thing=obj) for n, (name, colour, obj) in enumerate(classes)), (VOID,))
 
 
 def _size(features: Float[Tensor, "c rows columns"], side: int) -> list[int]:

@@ -17,7 +17,7 @@ from pipeline.errors import InputError
 from pipeline.weights import dinov2
 
 PATCHES = 600
-"""About this many patches cover a frame, whatever its size. More keep smaller things, and the time grows faster than their number."""
+"""About this many patches cover a frame, whatever its size. More keep smaller objects, and the time grows faster than their number."""
 
 LAYERS = (8, 11)
 """The ninth and the last layer."""

@@ -1,6 +1,6 @@
-"""The model of an edit. It uses its keys where it recognizes their frames, and only the network and the grade in other videos."""
+"""The model of an edit. It uses its keyframes where it recognizes their frames, and only the network and the grade in other videos."""
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Sized
+from collections.abc import Callable, Iterable, Iterator, Sequence, Sized
 from dataclasses import replace
 from itertools import islice
 from pathlib import Path
@@ -12,10 +12,10 @@ from pipeline import params, paths
 from pipeline.clips.edit_parts import StoredPart
 from pipeline.clips.edit_shots import Survey
 from pipeline.conditions.preprocessing import Preprocessing
-from pipeline.editing.edit import Edit, table_for_other_footage
+from pipeline.editing.edit import Edit, lut_for_other_footage
 from pipeline.editing.grade import at_full_depth
-from pipeline.editing.keyframes.keyframe import Key, from_arrays
-from pipeline.editing.keyframes.recognition import KeySearch
+from pipeline.editing.keyframes.keyframe import Keyframe, Keyframes, from_arrays
+from pipeline.editing.keyframes.recognition import KeyframeSearch
 from pipeline.editing.layers import Drawn
 from pipeline.editing.look.blending import Change
 from pipeline.editing.look.layer import Network
@@ -45,8 +45,8 @@ class EditModel(Model):
         """Writes `frames.zip` at the size of the footage, with coverages and mattes, and a .cube file for each grade."""
         part = StoredPart(clip.folder)
         shot, network = part.shot(clip.root, self.device), self.network(part.attributes["side"])
-        edit = Edit.of(part.keys(), shot, things=[FollowedThing(thing, shot) for thing in part.things()])
-        edit.has_look |= part.attributes["is_pair"]  # it has no keys: the network works alone
+        edit = Edit.of(part.keyframes(), shot, things=[FollowedThing(thing, shot) for thing in part.things()])
+        edit.has_look |= part.attributes["is_pair"]  # it has no keyframes: the network works alone
         coverage, invented, attributes = list[dict[str, float]](), list[float](), dict(made_by)
         warnings = Warnings(edit.things.followed)
         with arrays.writing(out / "frames.zip", attributes, fast=True) as writer, behind(writer.append) as save:
@@ -61,12 +61,12 @@ class EditModel(Model):
             attributes["coverage"] = [min(of_frame.values(), default=0.0) for of_frame in coverage]
             if edit.things.followed:
                 attributes["invented"] = invented
-            if edit.places or edit.things.followed:
+            if edit.regions or edit.things.followed:
                 attributes["warnings"] = [*warnings]
                 attributes["coverage_of"] = {name: [one[name] for one in coverage] for name in coverage[0] if name != "grade"}
-        for t, table in edit.tables.items():
-            if not any(table is other for earlier, other in edit.tables.items() if earlier < t):
-                (out / f"grade_{shot.numbers[t]:04d}.cube").write_text(table.as_cube())
+        for t, lut in edit.luts.items():
+            if not any(lut is other for earlier, other in edit.luts.items() if earlier < t):
+                (out / f"grade_{shot.numbers[t]:04d}.cube").write_text(lut.as_cube())
 
     def generate(self, maps: GivenMaps, *, seed: int = 0) -> Iterator[Picture]:
         """The maps of an edit are the frames themselves."""
@@ -91,30 +91,34 @@ class EditModel(Model):
         if not settings:
             raise InputError(f"{self.name} is not complete ({PREPROCESSING_FILE} is missing): export it again with `vid2vid export`")
         stored = self.folder.training_statistics(self.kind)
-        keys, marked = from_arrays(stored), MarkedFootage.from_arrays(stored)
+        keyframes, marked = from_arrays(stored), MarkedFootage.from_arrays(stored)
         network = self.network(max(settings.width, settings.height))
         with arrays.temporary_folder() as temporary:
-            shots, found, things = self._survey(rereadable(frames, temporary), keys, settings, marked)
+            shots, found, things = self._survey(rereadable(frames, temporary), keyframes, settings, marked)
             if found:
-                notice(f"keys that are used: {len(found)} of {len(keys)}, in frames {format_frames(found)}")
-            elsewhere = None if found or things else self._for_other_footage(keys, shots[0])
+                notice(f"keyframes that are used: {len(found)} of {len(keyframes)}, in frames {format_frames(found)}")
+            elsewhere = None if found or things else self._for_other_footage(keyframes, shots[0])
             for shot in shots:
-                own_keys = {t: key.transferred_to(shot.frame(t)) for t, key in found.items() if t in shot.frames}
-                if found and not own_keys and not things:
-                    notice(f"frames {shot.frames[0]} to {shot.frames[-1]} stay as they are, because their shot has no key")
-                original_shots = {key.shot for key in own_keys.values() if key.shot >= 0}
-                cut_off = [key for key in keys.values() if key.shot in original_shots and not any(key is one for one in found.values())]
+                own_keyframes = {t: keyframe.transferred_to(shot.frame(t)) for t, keyframe in found.items() if t in shot.frames}
+                if found and not own_keyframes and not things:
+                    notice(f"frames {shot.frames[0]} to {shot.frames[-1]} stay as they are, because their shot has no keyframe")
+                original_shots = {keyframe.shot for keyframe in own_keyframes.values() if keyframe.shot >= 0}
+                cut_off = [
+                    keyframe
+                    for keyframe in keyframes.values()
+                    if keyframe.shot in original_shots and not any(keyframe is one for one in found.values())
+                ]
                 followed = [FollowedThing(thing, shot) for thing in things]
-                edit = replace(elsewhere, shot=shot) if elsewhere else Edit.of(own_keys, shot, cut_off, followed)
+                edit = replace(elsewhere, shot=shot) if elsewhere else Edit.of(own_keyframes, shot, cut_off, followed)
                 for t, drawn in zip(shot.frames, _rendered(edit, network, shot.frames, Warnings(followed)), strict=True):
                     yield replace(drawn, hidden=hidden_by(things, drawn.mattes, t))
 
     def _survey(
-        self, frames: Iterable[Picture], keys: Mapping[int, Key], settings: Preprocessing, marked: MarkedFootage | None
-    ) -> tuple[list[Shot], dict[int, Key], Sequence[Thing]]:
-        """Reads a video once. Returns its shots, and the keys and things in its frames. Tracks are only stored in a project."""
-        search = KeySearch(keys)
-        shown = track(frames, "finding keys and cuts", len(frames) if isinstance(frames, Sized) else None)
+        self, frames: Iterable[Picture], keyframes: Keyframes, settings: Preprocessing, marked: MarkedFootage | None
+    ) -> tuple[list[Shot], dict[int, Keyframe], Sequence[Thing]]:
+        """Reads a video once. Returns its shots, and the keyframes and things in its frames. Tracks are only stored in a project."""
+        search = KeyframeSearch(keyframes)
+        shown = track(frames, "finding keyframes and cuts", len(frames) if isinstance(frames, Sized) else None)
         survey = Survey.of(search.comparing(checked_frames(shown)), settings.scene_threshold, settings.ignore_flashes)
         read = _reader(frames)
         if marked:
@@ -124,16 +128,16 @@ class EditModel(Model):
         shots = [Shot(span, read, True, numbers, store, survey.content(span), self.device) for span in (marked or survey).shots]
         return shots, search.found(), marked.things if marked else ()
 
-    def _for_other_footage(self, keys: Mapping[int, Key], shot: Shot) -> Edit:
+    def _for_other_footage(self, keyframes: Keyframes, shot: Shot) -> Edit:
         edit, applied = Edit(shot, has_look=self.folder.is_trained()), []
         if edit.has_look:
             applied.append("the network alone applies the look")
-        if table := table_for_other_footage(keys):
-            edit.tables = {0: table}
+        if lut := lut_for_other_footage(keyframes):
+            edit.luts = {0: lut}
             applied.append("the grade is applied, but no paint")
         if not applied:
-            raise InputError(f"{self.name} has only paint, which needs the frames of its keys, but the video has none of them")
-        notice(f"the video has none of the frames of the keys, so {' and '.join(applied)}")
+            raise InputError(f"{self.name} has only paint, which needs the frames of its keyframes, but the video has none of them")
+        notice(f"the video has none of the frames of the keyframes, so {' and '.join(applied)}")
         return edit
 
     def network(self, side: int) -> Network:

@@ -3,7 +3,7 @@
 first.onnx, next.onnx   the step for a video's first frame, and for all others
 model.json              the inputs and their order, classes, and the frame rate
 label.bin, ...          maps to begin with: arrays as in model.json, compressed by zlib
-things_label.bin, ...   maps of things to add, one in each frame
+things_label.bin, ...   maps of objects to add, one in each frame
 still.png               a real frame of the training
 run_model.py            runs the model with numpy and onnxruntime alone
 index.html, ...         runs the model in the browser
@@ -22,9 +22,9 @@ import torch
 
 from pipeline import visualize
 from pipeline.progress import notice
-from pipeline.trained.examples import THINGS, Example
+from pipeline.trained.appearances import appearance_tables
+from pipeline.trained.examples import OBJECTS, Example
 from pipeline.trained.generator import TrainedGenerator
-from pipeline.trained.looks import look_tables
 from pipeline.trained.onnx.graph import join_convolutions, with_exported_norms
 from pipeline.trained.onnx.quantization import quantize
 from pipeline.trained.onnx.step_module import Step
@@ -32,8 +32,8 @@ from pipeline.trained.onnx.step_module import Step
 OPSET = 18
 """ONNX Runtime Web has GridSample for opsets 16 to 19 on WebGPU."""
 
-LOOKS = 6
-"""Number of looks to choose from."""
+APPEARANCES = 6
+"""Number of appearances to choose from."""
 
 
 def write(generator: TrainedGenerator, example: Example, folder: Path, about: dict[str, Any], *, fast: bool = False) -> None:
@@ -56,12 +56,12 @@ def describe(generator: TrainedGenerator, example: Example, folder: Path, about:
     folder.mkdir(parents=True, exist_ok=True)
     arrays = {name: as_input(values) for name, values in example.maps.items()}
     if generator.mixtures:
-        arrays["looks"] = look_tables(generator.mixtures, generator.kind.num_labels, LOOKS)
+        arrays["looks"] = appearance_tables(generator.mixtures, generator.kind.num_labels, APPEARANCES)
     inputs = {name: {"type": values.dtype.name, "count": len(values), "shape": values.shape[1:]} for name, values in arrays.items()}
     for name, values in arrays.items():
         _write_array(values, folder / f"{name}.bin")
-    for name, values in example.things.items():
-        _write_array(as_input(values), folder / f"{THINGS}{name}.bin")
+    for name, values in example.objects.items():
+        _write_array(as_input(values), folder / f"{OBJECTS}{name}.bin")
     if example.still is not None:
         visualize.save(folder / "still.png", example.still)
     palette = generator.kind.palette
@@ -74,7 +74,7 @@ def describe(generator: TrainedGenerator, example: Example, folder: Path, about:
         "classes": palette.as_attributes()["classes"] if palette else [],
         "void": 255,
         "frames_per_second": example.frames_per_second,
-        "things": len(example.things.get("label", ())),
+        "things": len(example.objects.get("label", ())),
         **about,
     }
     (folder / "model.json").write_text(json.dumps(description, indent=1))

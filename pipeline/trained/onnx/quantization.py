@@ -50,7 +50,7 @@ def quantize(folder: Path) -> None:
 
 
 def _example(folder: Path, model: Model) -> Iterator[Arrays]:
-    """Yields the maps of each frame, and cycles through the looks."""
+    """Yields the maps of each frame, and cycles through the appearances."""
     arrays = {name: stored(folder, name, about) for name, about in model.about["inputs"].items()}
     for t in range(min(len(values) for name, values in arrays.items() if name != "looks")):
         yield {name: values[t % len(values)] for name, values in arrays.items()}

@@ -12,8 +12,8 @@ from torch import Tensor, nn
 
 from models.video_generator import State, VideoGenerator
 from pipeline.errors import InputError
+from pipeline.trained.appearances import from_table
 from pipeline.trained.generator import TrainedGenerator
-from pipeline.trained.looks import from_table
 from pipeline.trained.step import next_window, step
 
 
@@ -26,10 +26,10 @@ class Step(nn.Module):
             raise InputError(f"only vid2vid's own generator can be played, not {type(generator.network).__name__}")
         self.network = generator.network
         self.kind, self.first = generator.kind, first
-        self.maps, self.has_looks = [one.name for one in generator.kind], self.network.encoder is not None
+        self.maps, self.has_appearances = [one.name for one in generator.kind], self.network.encoder is not None
 
     def inputs(self) -> list[str]:
-        return [*self.maps, *(["looks"] if self.has_looks else []), *([] if self.first else self.state())]
+        return [*self.maps, *(["looks"] if self.has_appearances else []), *([] if self.first else self.state())]
 
     def state(self) -> list[str]:
         """The names of the tensors that one step hands to the next."""
@@ -41,9 +41,9 @@ class Step(nn.Module):
         given = dict(zip(self.inputs(), inputs, strict=True))
         past = None if self.first else {name: given[f"past_{name}"] for name in self.maps}
         window = next_window(self.network, {name: given[name] for name in self.maps}, past)
-        looks = {"appearance": from_table(given["looks"], window["label"], window["instance"])} if self.has_looks else {}
+        appearances = {"appearance": from_table(given["looks"], window["label"], window["instance"])} if self.has_appearances else {}
         frames = None if self.first else tuple(given[name] for name in self.state()[len(self.maps) :])
-        rgb, state = step(self.network, self.kind, window | looks, State(frames))
+        rgb, state = step(self.network, self.kind, window | appearances, State(frames))
         return rgb, *([] if self.network.each_alone else [*(maps[1:] for maps in window.values()), *(state.past or ())])
 
 

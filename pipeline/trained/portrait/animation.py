@@ -13,6 +13,7 @@ from pipeline.extraction import face_shape
 from pipeline.io.images.pixels import Picture, as_levels, resized
 from pipeline.prefetch import ahead
 from pipeline.trained.portrait.references import References
+from pipeline.vision.boxes import Box, Slices
 from pipeline.vision.warping import pixel_grid, sampled
 
 Choice = Float[np.ndarray, "3 3"]
@@ -75,9 +76,9 @@ class Animation:
                 covered[part] += weight
         return as_levels(frame + resized(127.5 * added, size))
 
-    def _shown(self, weight: Float32[np.ndarray, "s s"]) -> tuple[slice, slice] | None:
+    def _shown(self, weight: Float32[np.ndarray, "s s"]) -> Slices | None:
         """Returns the rows and columns of the frame in which a weight counts."""
-        left, top, width, height = cv2.boundingRect((weight > FAINT).astype(np.uint8))
+        left, top, width, height = Box.of(weight > FAINT)
         rows, columns = (
             slice(start * self.side // SIDE, -(-(start + length) * self.side // SIDE)) for start, length in ((top, height), (left, width))
         )

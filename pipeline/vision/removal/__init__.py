@@ -1,1 +1,1 @@
-"""Fills the hole of a removed thing with the pixels of other frames. background.py has the steps in their order."""
+"""Fills the hole of a removed object with the pixels of other frames. background.py has the steps in their order."""

@@ -1,4 +1,4 @@
-"""Removes things from a shot, with the pixels that other frames show behind them.
+"""Removes objects from a shot, with the pixels that other frames show behind them.
 
 1. Measure how the background moves, in small frames: background_motion.py.
 2. Sweep forwards and backwards, to find the frames that show each hidden pixel: source_search.py, source_map.py.
@@ -40,9 +40,9 @@ class Hole:
     mask: Callable[[int], Mask]
     """What to remove in a frame. It need not be exact: it is grown."""
     others: Callable[[int], Mask] | None = None
-    """Other things, which stay, but are never copied into the hole."""
+    """Other objects, which stay, but are never copied into the hole."""
     plates: Mapping[int, tuple[Picture, Mask]] = field(default_factory=dict)
-    """For some frames, a picture in which somebody has painted what is behind the thing, and where it is painted."""
+    """For some frames, a picture in which somebody has painted what is behind the object, and where it is painted."""
 
 
 Fill = Callable[[int, Picture], tuple[Picture, float]]

@@ -1,6 +1,6 @@
-"""How the background moves from one small frame to the next, also where things hide it.
+"""How the background moves from one small frame to the next, also where objects hide it.
 
-The motion is the camera's homography plus a smooth residual for parallax. Both are measured around the things.
+The motion is the camera's homography plus a smooth residual for parallax. Both are measured around the objects.
 """
 
 from dataclasses import dataclass
@@ -42,7 +42,7 @@ def background_motion(rgb: Picture, other: Picture, *, hidden: Area, other_hidde
     visible = ~hidden & (warped(other_hidden.astype(np.uint8), camera) == 0) & stays_inside(camera)
     gain = _gain(rgb, warped(other, camera), visible)
     aligned = cv2.convertScaleAbs(warped(other_grey, camera, cv2.INTER_CUBIC), alpha=float(gain[1]))
-    aligned = np.where(visible, aligned, grey)  # so the things do not drag the flow along
+    aligned = np.where(visible, aligned, grey)  # so the objects do not drag the flow along
     residual = optical_flow(grey, aligned) if min(grey.shape) >= MIN_FLOW_SIDE else np.zeros_like(camera)
     speed = cv2.magnitude(*cv2.split(camera))
     moving = visible & (cv2.magnitude(*cv2.split(residual)) > PARALLAX + PARALLAX_SHARE * speed)

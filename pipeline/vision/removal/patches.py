@@ -27,7 +27,7 @@ AGE_POWER = 2.0
 DOUBT = 1e-4
 """How much a doubtful source counts where the other direction disagrees."""
 OTHER_LIGHT = 16.0
-"""In levels. A much larger difference in the ring is a shadow or a thing, and must not tint the patch."""
+"""In levels. A much larger difference in the ring is a shadow or an object, and must not tint the patch."""
 
 
 @dataclass(frozen=True)

@@ -20,7 +20,7 @@ DIFFERENT = 14.0
 SHADOW = 0.8
 """A shadow leaves less than this share of the brightness."""
 SHADOW_REACH = 0.4
-"""Shadows are looked for within this many times the thing's size, which is the root of its area."""
+"""Shadows are looked for within this many times the object's size, which is the root of its area."""
 BLURRED = 0.85
 """A frame with less than this share of a source's sharpness does not replace it."""
 AGEING = 0.985
@@ -34,7 +34,7 @@ class SourceMap:
     offset: Flow
     """Leads to the same point in the source frame."""
     doubtful: Area
-    """The source may show a shadow or a moving thing: nothing has confirmed it."""
+    """The source may show a shadow or a moving object: nothing has confirmed it."""
     rounding: Flow
     """Frame numbers move by whole pixels. This is the rest, without which they would stay behind in a slow pan."""
 
@@ -103,7 +103,7 @@ class View:
     rgb: Picture
     hole: Area
     hidden: Area
-    """The hole and other marked things, except where a plate shows the background."""
+    """The hole and other marked objects, except where a plate shows the background."""
     painted: Area
     moving: Area
     light: Float32[np.ndarray, "3"]
@@ -151,7 +151,7 @@ def _judge(view: View, known: Colours, sources: SourceMap) -> tuple[Area, Area]:
 
 
 def _shadow_zone(hole: Area) -> Area:
-    """Shadows lie on the ground, so they are near the lower half of a thing."""
+    """Shadows lie on the ground, so they are near the lower half of an object."""
     _, labels, _, centres = cv2.connectedComponentsWithStats(hole.view(np.uint8))
     lower_halves = hole & (np.arange(len(hole))[:, None] >= np.take(centres[:, 1], np.asarray(labels, int)))
     return distance_to(lower_halves) < SHADOW_REACH * np.sqrt(hole.sum())

@@ -1,8 +1,8 @@
-"""Follows a thing from its masks through a shot. Only the files sam*.py import torch, which stored tracks do not need.
+"""Follows an object from its masks through a shot. Stored tracks are read without importing torch.
 
-outlines.py      plans a run from each mask in each direction, and stores it. A run is a sighting in each frame (sighting.py).
-sam_tracker.py   makes a run: SAM 2 sees a window around the thing. sam_redetector.py and template.py look for one that is lost.
-matte.py         makes the edge of a sighting soft, and fits it to the footage.
-sam_selector.py  makes a mask from clicks.
-sam.py           what SAM 2 remembers of a thing. sam_network.py and sam_layers.py are its network.
+selector.py      makes a mask from clicks.
+mask_track.py    propagates each mask in both directions, and stores the result: a coarse mask for each frame (coarse_mask.py).
+tracker.py       takes one step: SAM 2 sees a window around the object. redetection.py searches for one that is lost.
+memory_bank.py   what SAM 2 remembers of the object.
+matte.py         makes the edge of a coarse mask soft, and fits it to the footage.
 """

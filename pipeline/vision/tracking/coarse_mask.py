@@ -1,4 +1,4 @@
-"""Where a thing is in one frame: a window, and SAM's logits in it."""
+"""Where an object is in one frame: a window, and SAM's logits in it."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -18,7 +18,7 @@ STEPS = 8
 class CoarseMask:
     window: Box
     logits: Int8[np.ndarray, "_ _"]
-    """They cover the window at a low resolution, and are positive in the thing."""
+    """They cover the window at a low resolution, and are positive in the object."""
     coverage: float
 
     @classmethod

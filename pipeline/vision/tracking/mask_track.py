@@ -1,7 +1,7 @@
-"""The outline of a thing in each frame of a shot, from masks in one or more frames.
+"""The outline of an object in each frame of a shot, from masks in one or more frames.
 
 From each mask, one run goes forwards and one backwards. A run ends halfway to the next mask, or at the end of the shot.
-An empty mask says that the thing is not there. It starts no run, and the run of its neighbour goes all the way up to it.
+An empty mask says that the object is not there. It starts no run, and the run of its neighbour goes all the way up to it.
 """
 
 from collections.abc import Iterator, Mapping
@@ -22,7 +22,6 @@ from pipeline.vision.tracking.matte import matte
 
 TRACK_VERSION = 1
 """Rises when following gives other results, so that stored tracks are not used any more."""
-
 TRACKER, WEIGHTS = "pipeline.vision.tracking.tracker", "sam2.1-hiera-tiny"
 
 DROPPED = 0.25
@@ -39,7 +38,7 @@ class Propagation:
     """How many of the frames are nearest to this mask. The others are nearer to an empty one."""
     found: list[CoarseMask] = field(default_factory=list)
     is_unbroken: bool = True
-    """Whether the thing has been visible and sure in all frames so far."""
+    """Whether the object has been visible and sure in all frames so far."""
     tracker: Any = None
     steps: int = 0
     """How many frames the tracker has seen."""
@@ -140,7 +139,7 @@ class MaskTrack:
     def _load(self, run: Propagation) -> None:
         """Takes the start of a longer run only if following would give the same.
 
-        A thing that is found again is followed backwards, and is unsure there. A run that ends in these frames would not have found it.
+        An object that is found again is followed backwards, and is unsure there. A run that ends in these frames would not have found it.
         """
         tracks = (load_track(self._shot.store, key) for key in self._keys(run))
         if self._shot.store and (track := next(filter(None, tracks), None)):
@@ -151,7 +150,7 @@ class MaskTrack:
 
 
 def start_tracker(rgb: Picture, pixels: Bool[np.ndarray, "h w"], device: str) -> Any:
-    """The module is imported by its name, like a back-end. So PyTorch and the device only count in the keys of data sets with things."""
+    """The module is imported by its name, like a back-end. So PyTorch and the device only count in the keys of data sets with objects."""
     return import_module(TRACKER).Tracker(rgb, pixels, device)
 
 

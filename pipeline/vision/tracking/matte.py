@@ -19,41 +19,33 @@ from pipeline.vision.masks import Mask
 from pipeline.vision.tracking.coarse_mask import CoarseMask
 
 SPECK = 0.01
-"""A part or a hole is a speck if it has less than this share of the thing's area."""
-
+"""A part or a hole is a speck if it has less than this share of the object's area."""
 BAND = 0.7
 """How far the edge may be from SAM's outline, in cells of its logits."""
-
 WIDEST_BAND = 0.006
 """The same at most, as a share of the frame's longer side."""
-
 REACH = 1.2
 """In bands: the standard deviation of the area whose colours count as nearby."""
-
 NOISE = 100.0
 """In levels squared: colours that differ by less than this are alike."""
-
 VARIATION = 4.0
 """The colours count half if |F - B|^2 is this many times their variance."""
-
 SHARP = 0.7
 """In pixels: the standard deviation of the blur of an edge that is in focus."""
-
 PULL = 0.6
 """How far alpha is pulled to 0 and 1 at the two rims of the band. Without it, a textured background leaves a haze."""
-
 GAIN = 1.2
-"""Stretches alpha around 0.5, so that noise does not make the thing transparent or its surroundings opaque."""
+"""Stretches alpha around 0.5, so that noise does not make the object transparent or its surroundings opaque."""
 
 
 def matte(rgb: Picture, coarse: CoarseMask) -> Mask:
     result = np.zeros(rgb.shape[:2], np.uint8)
     pixels = coarse.pixels(rgb.shape)
-    thing = Box.of(pixels)
-    if thing.width:
+    inner = Box.of(pixels)
+    if inner.width:
         cell = np.sqrt(coarse.window.size.prod() / coarse.logits.size)
         band = max(min(BAND * cell, WIDEST_BAND * max(rgb.shape)), 1.5)
-        box = Box.around(thing.centre, thing.size + 8 * band, rgb.shape)
+        box = Box.around(inner.centre, inner.size + 8 * band, rgb.shape)
         result[box.slices] = 255 * _alpha(rgb[box.slices], pixels[box.slices], float(band)) + 0.5
     return result
 

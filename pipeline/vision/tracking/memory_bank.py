@@ -1,4 +1,4 @@
-"""Loads SAM 2, and lets it recognize a thing in a window of another frame."""
+"""Loads SAM 2, and lets it recognize an object in a window of another frame."""
 
 import threading
 from copy import copy
@@ -20,7 +20,6 @@ from pipeline.vision.tracking.mask_track import WEIGHTS
 
 SIDE = 384
 """In pixels: both sides of a window, as SAM sees it. SAM was trained with whole frames at 1024."""
-
 RECENT = 2
 """How many recent frames are remembered, besides the marked one. SAM was trained with 6."""
 
@@ -40,11 +39,11 @@ def _load(device: str) -> Sam2:
 
 @dataclass(frozen=True)
 class Prediction:
-    """What SAM takes for the thing in a window."""
+    """What SAM takes for the object in a window."""
 
     logits: Float[np.ndarray, "h w"]
     object_score: float
-    """A logit: positive if the thing is visible."""
+    """A logit: positive if the object is visible."""
     iou: float
     """The IoU that SAM expects."""
     features: ImageFeatures
@@ -52,7 +51,7 @@ class Prediction:
 
 
 class MemoryBank:
-    """What SAM knows of a thing: the marked frame, and the latest frames that it was told to remember."""
+    """What SAM knows of an object: the marked frame, and the latest frames that it was told to remember."""
 
     @torch.inference_mode()
     def __init__(self, window: Picture, pixels: Bool[np.ndarray, "h w"], device: str) -> None:

@@ -1,10 +1,11 @@
-"""Lets SAM look for a thing: in one window, or all over the frame while the thing is lost."""
+"""Lets SAM look for an object: in one window, or all over the frame while the object is lost."""
 
 from collections import deque
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import cycle
 
+import cv2
 import numpy as np
 from jaxtyping import Bool, Float
 
@@ -12,25 +13,21 @@ from pipeline.io.images.pixels import Picture
 from pipeline.vision.boxes import Box
 from pipeline.vision.tracking import memory_bank
 from pipeline.vision.tracking.coarse_mask import CoarseMask
-from pipeline.vision.tracking.template import Template
 
 GROWTH, ROOM, FRAME_ROOM = 1.25, 0.2, 0.08
-"""A side of a window is GROWTH times the thing's, plus ROOM times its longer side, plus FRAME_ROOM times the frame's longer side."""
-
+"""A side of a window is GROWTH times the object's, plus ROOM times its longer side, plus FRAME_ROOM times the frame's longer side."""
 TILE = 3.0
-"""SAM still notices a thing in a tile whose sides are this many times those of its own window."""
-
+"""SAM still notices an object in a tile whose sides are this many times those of its own window."""
 HINT_SCORE = -1.0
 """From this score, what SAM notices in a tile gets a closer look."""
-
 FOUND_SCORE, FOUND_IOU = 3.0, 0.7
-"""A lost thing is found from these scores. They are strict, because SAM tends to take whatever is in the middle of a window."""
-
+"""A lost object is found from these scores. They are strict, because SAM tends to take whatever is in the middle of a window."""
 LARGEST_RETURN = 4.0
-"""A thing comes back with sides of at most this many times their earlier length."""
-
+"""An object comes back with sides of at most this many times their earlier length."""
 REJECTED = 8
 """The search by colours leaves out this many places that SAM has rejected last."""
+TEMPLATE_SIDE, LARGEST_SCALE = 16, 0.5
+"""That search shrinks the object to this many pixels, and the frame with it. Frames are at least halved, which limits the time."""
 
 
 @dataclass(frozen=True)
@@ -64,11 +61,34 @@ def detect(memory: memory_bank.MemoryBank, rgb: Picture, window: Box, *, least_s
     return Candidate(window, prediction, pixels, Box.of(pixels)) if pixels.any() else None
 
 
+class Template:
+    """Searches a frame for a small object by its colours. That is quick but often wrong, so it only tells SAM where to search."""
+
+    def __init__(self, rgb: Picture, pixels: Bool[np.ndarray, "h w"]) -> None:
+        self.box = Box.of(pixels)
+        self._scale = min(TEMPLATE_SIDE / max(self.box.width, self.box.height), LARGEST_SCALE)
+        self._colours = self._reduced(rgb[self.box.slices])
+        self._weights = self._reduced(pixels[self.box.slices].astype(np.float32))
+
+    def best_place(self, rgb: Picture, rejected: Iterable[np.ndarray]) -> Float[np.ndarray, "2"]:
+        """Returns x and y of the centre with the highest normalised correlation, away from the rejected centres."""
+        scores = cv2.matchTemplate(self._reduced(rgb), self._colours, cv2.TM_CCOEFF_NORMED, mask=self._weights)
+        scores[~(np.abs(scores) <= 1.01)] = -1  # plain areas divide by zero
+        for centre in rejected:
+            x, y = map(round, (centre - self.box.size / 2) * self._scale)
+            cv2.circle(scores, (x, y), TEMPLATE_SIDE, -1, cv2.FILLED)
+        return np.array(cv2.minMaxLoc(scores)[3]) / self._scale + self.box.size / 2
+
+    def _reduced(self, image: np.ndarray) -> np.ndarray:
+        size = [max(round(side * self._scale), 1) for side in (image.shape[1], image.shape[0])]
+        return cv2.resize(image, size, interpolation=cv2.INTER_AREA)
+
+
 class Redetector:
-    """Each frame gets a look at one tile, or at the last place. For a small thing, it also gets one where the colours fit best."""
+    """Each frame gets a look at one tile, or at the last place. For a small object, it also gets one where the colours fit best."""
 
     def __init__(self, memory: memory_bank.MemoryBank, template: Template, *, last: Box, shape: Sequence[int]) -> None:
-        """`memory` and `template` are of the whole thing. SAM does not recognise it by the sliver that was seen last."""
+        """`memory` and `template` are of the whole object. SAM does not recognise it by the sliver that was seen last."""
         self.memory = memory
         self.best_confidence = 0.0
         """Of the closer looks at the latest frame."""

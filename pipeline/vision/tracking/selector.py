@@ -1,4 +1,4 @@
-"""Selects a thing in one frame by clicks, with SAM 2."""
+"""Selects an object in one frame by clicks, with SAM 2."""
 
 import cv2
 import numpy as np
@@ -16,28 +16,23 @@ from pipeline.vision.tracking.memory_bank import load, resized_by_side
 
 SELECTION_PIXELS = 1024 * 576
 """The size at which SAM sees a frame for clicks. With less, it misses a distant face."""
-
 PLAUSIBLE = 0.15
 """One click selects the largest candidate whose expected IoU is at least this share of the best.
 
 For a click on a shirt, SAM expects 0.9 for the shirt and 0.3 for the person. For a ball in a hand, it expects less than 0.1 for the person.
 """
-
 ONE_PIECE = 0.8
 """An candidate is in one piece if its largest part has this share of its area. All the skin of a person is not."""
-
 MASK_LOGIT = 3.0
 """How sure SAM is told to be of a mask that a click corrects. With more, it ignores the click."""
-
 CRUMB = 0.05
 """A piece that a click leaves over is dropped if it has less than this share of the largest piece."""
-
 LARGEST_PART = 0.7
 """A click inside a mask takes away at most this share of it, unless SAM sees no smaller part."""
 
 
 class Selector:
-    """Selects a thing in one frame. Making it takes seconds, and each click a fraction of one."""
+    """Selects an object in one frame. Making it takes seconds, and each click a fraction of one."""
 
     @torch.inference_mode()
     def __init__(self, rgb: Picture, device: str = "cpu") -> None:
@@ -49,7 +44,7 @@ class Selector:
 
     @torch.inference_mode()
     def __call__(self, x: float, y: float) -> Mask:
-        """Returns the whole thing at this pixel."""
+        """Returns the whole object at this pixel."""
         click = self._click(x, y)
         logits = without_specks(self._segment((click,), None).cpu().numpy(), [click[:2]])
         return matte(self._rgb, CoarseMask.of(Box(0, 0, *self._rgb.shape[1::-1]), logits, 1.0))

@@ -1,6 +1,6 @@
-"""Follows a thing from one mask, frame by frame.
+"""Follows an object from one mask, frame by frame.
 
-SAM sees only a window around the thing, which is many times faster than the whole frame. A lost thing is searched for in the
+SAM sees only a window around the object, which is many times faster than the whole frame. A lost object is searched for in the
 whole frame. Once it is found, it is followed backwards through the last frames, in which it was only partly visible.
 """
 
@@ -15,37 +15,29 @@ from pipeline.vision.boxes import Box
 from pipeline.vision.shots import LOST
 from pipeline.vision.tracking import memory_bank
 from pipeline.vision.tracking.coarse_mask import CoarseMask
-from pipeline.vision.tracking.redetection import Candidate, Redetector, detect, window_around, window_size
-from pipeline.vision.tracking.template import Template
+from pipeline.vision.tracking.redetection import Candidate, Redetector, Template, detect, window_around, window_size
 
 SHRINKING = 0.93
-"""A window keeps at least this share of its size from frame to frame, because the thing may be partly hidden."""
-
+"""A window keeps at least this share of its size from frame to frame, because the object may be partly hidden."""
 SLACK = 0.03
 """A window stays where it is until an edge should move by this share of its side. Each move makes SAM's outline jitter."""
-
 FORGETTING = 0.98
-"""The factor by which the full size of a thing shrinks in each frame in which it looks smaller."""
-
+"""The factor by which the full size of an object shrinks in each frame in which it looks smaller."""
 JUMP = 2.5
 """A box that grows by this factor in area within one frame has probably taken in something else."""
-
 LOOK_BACK = 12
-"""In frames: how far a thing that was found again is followed backwards. These frames stay in memory."""
-
+"""In frames: how far an object that was found again is followed backwards. These frames stay in memory."""
 UNSURE = 0.25
-"""The coverage of frames in which the thing may have been lost or swapped."""
-
+"""The coverage of frames in which the object may have been lost or swapped."""
 WHOLE = 0.8
-"""A thing counts as wholly visible if its box has this share of its full area."""
-
+"""An object counts as wholly visible if its box has this share of its full area."""
 BORDER = 0.01
-"""A thing touches the border of the picture if it is nearer than this share of the longer side."""
+"""An object touches the border of the picture if it is nearer than this share of the longer side."""
 
 
 @dataclass(frozen=True)
 class TrackerState:
-    """After a frame in which the thing was visible."""
+    """After a frame in which the object was visible."""
 
     memory: memory_bank.MemoryBank
     box: Box
@@ -56,7 +48,7 @@ class TrackerState:
     """The largest recent width and height of the box."""
 
     def after(self, found: Candidate) -> "TrackerState":
-        """Unsure frames are not remembered: they would teach SAM the wrong thing."""
+        """Unsure frames are not remembered: they would teach SAM the wrong object."""
         memory = self.memory.after(found.prediction) if found.confidence >= LOST else self.memory
         velocity = (self.velocity + found.box.centre - self.box.centre) / 2
         return TrackerState(memory, found.box, found.window, velocity, np.maximum(found.box.size, FORGETTING * self.full_size))
@@ -74,7 +66,7 @@ class TrackerState:
         return bool((is_mostly_outside & (gaps <= BORDER * frame.size.max())).any())
 
     def is_jump(self, box: Box) -> bool:
-        """Whether the box is too far away or too large to be surely the same thing."""
+        """Whether the box is too far away or too large to be surely the same object."""
         distance = np.abs(box.centre - self.box.centre - self.velocity)
         return bool((distance > (box.size + self.box.size) / 2).any() or box.size.prod() > JUMP * self.full_size.prod())
 
@@ -92,7 +84,7 @@ class Tracker:
         self._waiting: list[tuple[Picture, CoarseMask]] = []
 
     def step(self, rgb: Picture) -> list[CoarseMask]:
-        """Takes the next frame, and returns the next masks. Those of a lost thing come up to LOOK_BACK frames late."""
+        """Takes the next frame, and returns the next masks. Those of a lost object come up to LOOK_BACK frames late."""
         if self._redetector is None:
             if found := self._track(self._state, rgb):
                 return [self._accept(rgb, found)]
@@ -121,7 +113,7 @@ class Tracker:
         return found.as_mask(coverage)
 
     def _resume(self, memory: memory_bank.MemoryBank, found: Candidate) -> list[CoarseMask]:
-        """Goes on with a thing that was found again. It may be another one, so the frames in which it comes back are unsure."""
+        """Goes on with an object that was found again. It may be another one, so the frames in which it comes back are unsure."""
         self._state = state = replace(self._state, memory=memory, box=found.box, velocity=np.zeros(2)).after(found)
         masks = [*self.finish(), found.as_mask(UNSURE)]
         for index in reversed(range(len(self._waiting))):

@@ -1,7 +1,7 @@
 """The page of `vid2vid edit`. It has no state of its own: it changes files, and shows what the files say.
 
 changes.py     what a click or a stroke does to the files. drawing.py has its pixels, and selection.py asks SAM 2.
-files.py       reads keys, masks and settings, and writes them so that it can be undone.
+files.py       reads keyframes, masks and settings, and writes them so that it can be undone.
 preview.py     notices when files change, and draws the frames that are out of date. layers.py does that for one shot.
 jobs.py        runs the slow steps, such as following, and cancels those that are no longer needed.
 footage.py     decodes frames, and finds the cuts.

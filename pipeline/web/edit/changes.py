@@ -17,10 +17,10 @@ from pydantic import Base64Bytes, Field
 
 from pipeline import params
 from pipeline.editing.edit import has_paint_at
-from pipeline.editing.keyframes.files import likeliest_numbers, note_draft, read_key
-from pipeline.editing.keyframes.splitting import places_in
+from pipeline.editing.keyframes.files import likeliest_numbers, note_draft, read_keyframe
+from pipeline.editing.keyframes.splitting import regions_in
 from pipeline.editing.keyframes.strokes import ENDING, Strokes
-from pipeline.editing.paint.decal import Decal, Place
+from pipeline.editing.paint.decal import Decal, Region
 from pipeline.errors import InputError
 from pipeline.io import images
 from pipeline.io.images.files import images_among
@@ -55,13 +55,13 @@ class Changes:
     def erase(self, t: int, points: Path2D, width: Width) -> None:
         """Also erases strokes of other frames, where this frame shows them."""
         layers, erasers = self._preview.layers_at(t), {t: drawing.line(points, width, self._size)}
-        for place in layers.edit.places:
-            known, track = layers.paint[place.name].result or (range(0), {})
-            if place.is_stroke and place.t != t and t in known and t in place.frames:
-                warp = Decal(place, track, known.start).warp(t)
-                in_key = warp.to_key(np.array([points], np.float32))[0].clip(-1e4, 1e4).tolist()
-                eraser = drawing.line([(x, y) for x, y in in_key], min(width / warp.scales[0], 2000.0), self._size) * (place.mask > 0)
-                erasers[place.t] = cv2.max(erasers.get(place.t, eraser), eraser)
+        for region in layers.edit.regions:
+            known, track = layers.paint[region.name].result or (range(0), {})
+            if region.is_stroke and region.t != t and t in known and t in region.frames:
+                warp = Decal(region, track, known.start).warp(t)
+                in_keyframe = warp.to_keyframe(np.array([points], np.float32))[0].clip(-1e4, 1e4).tolist()
+                eraser = drawing.line([(x, y) for x, y in in_keyframe], min(width / warp.scales[0], 2000.0), self._size) * (region.mask > 0)
+                erasers[region.t] = cv2.max(erasers.get(region.t, eraser), eraser)
         with self._files.changing() as step:
             for own, eraser in erasers.items():
                 if (self._strokes(own)[..., 3] & eraser).any():
@@ -105,15 +105,15 @@ class Changes:
             step.things[thing] = None
             step.files = {file: None for file in self._files.versions() if file.is_relative_to(self._files.things_folder / thing)}
 
-    def limit_place(self, place: str, frames: params.FrameRange | None) -> None:
+    def limit_region(self, region: str, frames: params.FrameRange | None) -> None:
         """None shows it in all frames."""
-        found = self._place(place)
+        found = self._region(region)
         with self._files.changing() as step:
             step.settings["places"] = self._other_limits(found) + ([self._limit(found, frames)] if frames else [])
 
-    def delete_place(self, place: str) -> None:
-        """A place in a key of another program is only hidden, so that the file stays as it is."""
-        found = self._place(place)
+    def delete_region(self, region: str) -> None:
+        """A region in a keyframe of another program is only hidden, so that the file stays as it is."""
+        found = self._region(region)
         with self._files.changing() as step:
             if found.is_stroke:
                 self._put_strokes(step, found.t, drawing.erased(self._strokes(found.t), found.mask))
@@ -121,39 +121,39 @@ class Changes:
             if limits != self._setting("places"):
                 step.settings["places"] = limits
 
-    def write_key(self, t: int) -> dict[str, str]:
-        """Writes the result so far for another program, unless the frame has a key already."""
+    def write_keyframe(self, t: int) -> dict[str, str]:
+        """Writes the result so far for another program, unless the frame has a keyframe already."""
         files, layers = self._files, self._preview.layers_at(t)
-        if t in self._preview.key_files:
-            return {"path": str(self._preview.key_files[t].absolute())}
+        if t in self._preview.keyframe_files:
+            return {"path": str(self._preview.keyframe_files[t].absolute())}
         if not layers.is_final(t):
             raise InputError("this frame is not finished yet: try again when its rough preview has gone")
         (drawn,) = layers.draw(range(t, t + 1), as_draft=True)
-        file = files.new_file(files.keys_folder, t)
-        files.keys_folder.mkdir(parents=True, exist_ok=True)
-        note_draft(files.keys_folder, drawn.rgb)
+        file = files.new_file(files.keyframes_folder, t)
+        files.keyframes_folder.mkdir(parents=True, exist_ok=True)
+        note_draft(files.keyframes_folder, drawn.rgb)
         with files.changing() as step:
-            step.files = dict.fromkeys(files.of_frame(files.keys_folder, t)) | {file: drawing.png(drawn.rgb)}
+            step.files = dict.fromkeys(files.of_frame(files.keyframes_folder, t)) | {file: drawing.png(drawn.rgb)}
         return {"path": str(file.absolute())}
 
-    def add_key(self, t: int, name: str, content: Base64Bytes) -> dict[str, int]:
-        """It is the key of the frame in a name such as frame_0010.png, or else of frame t."""
+    def add_keyframe(self, t: int, name: str, content: Base64Bytes) -> dict[str, int]:
+        """It is the keyframe of the frame in a name such as frame_0010.png, or else of frame t."""
         files, ending = self._files, Path(name).suffix.lower()
         if not images_among([name]):
-            raise InputError(f"{name} cannot be a key: save it as PNG, TIFF or JPEG")
+            raise InputError(f"{name} cannot be a keyframe: save it as PNG, TIFF or JPEG")
         named = likeliest_numbers(name)[:1] if "frame" in name.lower() else []
         t = self._numbers.index(named[0]) if named and named[0] in self._numbers else t
         with self._temporary(Path(name).name, content) as file:
-            if not read_key(file, files.recording, t).key.changed.any():
+            if not read_keyframe(file, files.recording, t).keyframe.changed.any():
                 raise InputError(f"{name} is the same as frame {self._numbers[t]}: edit it first")
         with files.changing() as step:
-            self._delete_key(step, t)
-            step.files[files.new_file(files.keys_folder, t, ending)] = content
+            self._delete_keyframe(step, t)
+            step.files[files.new_file(files.keyframes_folder, t, ending)] = content
         return {"t": t}
 
-    def delete_key(self, t: int) -> None:
+    def delete_keyframe(self, t: int) -> None:
         with self._files.changing() as step:
-            self._delete_key(step, t)
+            self._delete_keyframe(step, t)
             if self._numbers[t] in (carry := self._setting("carry_at")):
                 step.settings["carry_at"] = {number: how for number, how in carry.items() if number != self._numbers[t]}
 
@@ -166,21 +166,21 @@ class Changes:
     def _setting(self, name: str) -> Any:
         return setting(self._files.source(), name)
 
-    def _delete_key(self, step: UndoStep, t: int) -> None:
-        """Also deletes the limits of its places."""
-        found = [self._preview.key_files[t]] if t in self._preview.key_files else []
-        step.files = dict.fromkeys([*found, *self._files.of_frame(self._files.keys_folder, t)])
+    def _delete_keyframe(self, step: UndoStep, t: int) -> None:
+        """Also deletes the limits of its regions."""
+        found = [self._preview.keyframe_files[t]] if t in self._preview.keyframe_files else []
+        step.files = dict.fromkeys([*found, *self._files.of_frame(self._files.keyframes_folder, t)])
         limits = [one for one in self._setting("places") if one["key"] != self._numbers[t] or one.get("strokes")]
         if limits != self._setting("places"):
             step.settings["places"] = limits
 
     def _move_limits(self, step: UndoStep, erasers: dict[int, Mask]) -> None:
-        """A limit names a painted pixel. If that is erased, each remaining piece of the place gets the limit."""
-        for place in (place for layers in self._preview.shots for place in layers.edit.places):
+        """A limit names a painted pixel. If that is erased, each remaining piece of the region gets the limit."""
+        for region in (region for layers in self._preview.shots for region in layers.edit.regions):
             limits = step.settings.get("places", self._setting("places"))
-            own = [one for one in limits if one in self._setting("places") and one not in self._other_limits(place)]
-            if place.is_stroke and place.t in erasers and own:
-                pieces = [replace(place, mask=mask) for mask in places_in((place.mask & ~erasers[place.t]) > 127)]
+            own = [one for one in limits if one in self._setting("places") and one not in self._other_limits(region)]
+            if region.is_stroke and region.t in erasers and own:
+                pieces = [replace(region, mask=mask) for mask in regions_in((region.mask & ~erasers[region.t]) > 127)]
                 step.settings["places"] = [one for one in limits if one not in own] + [self._limit(one, own[0]["frames"]) for one in pieces]
 
     def _strokes(self, t: int) -> Strokes:
@@ -193,7 +193,7 @@ class Changes:
                 self._put_strokes(step, t, drawing.over(new, self._strokes(t)))
 
     def _put_strokes(self, step: UndoStep, t: int, strokes: Strokes) -> None:
-        file = self._files.stroke_files().get(t) or self._files.new_file(self._files.keys_folder, t, ENDING)
+        file = self._files.stroke_files().get(t) or self._files.new_file(self._files.keyframes_folder, t, ENDING)
         step.files[file] = drawing.png(strokes) if strokes[..., 3].any() else None
 
     def _require_thing(self, thing: str) -> None:
@@ -221,20 +221,20 @@ class Changes:
             step.files = dict.fromkeys(files.of_frame(folder, t)) | {files.new_file(folder, t): drawing.png(mask)}
         return {"thing": thing, "outline": drawing.outline(mask)}
 
-    def _place(self, name: str) -> Place:
-        for place in (place for layers in self._preview.shots for place in layers.edit.places):
-            if place.name == name:
-                return place
+    def _region(self, name: str) -> Region:
+        for region in (region for layers in self._preview.shots for region in layers.edit.regions):
+            if region.name == name:
+                return region
         raise InputError(f"there is no {name} any more")
 
-    def _limit(self, place: Place, frames: list[int] | None) -> dict[str, Any]:
-        limit = {"key": self._numbers[place.t], "at": [*deepest_point(place.mask)], "frames": frames}
-        return limit | ({"strokes": True} if place.is_stroke else {})
+    def _limit(self, region: Region, frames: list[int] | None) -> dict[str, Any]:
+        limit = {"key": self._numbers[region.t], "at": [*deepest_point(region.mask)], "frames": frames}
+        return limit | ({"strokes": True} if region.is_stroke else {})
 
-    def _other_limits(self, place: Place) -> list[dict[str, Any]]:
-        own = self._numbers[place.t], place.is_stroke
+    def _other_limits(self, region: Region) -> list[dict[str, Any]]:
+        own = self._numbers[region.t], region.is_stroke
         return [
-            one for one in self._setting("places") if (one["key"], one.get("strokes", False)) != own or not has_paint_at(place, *one["at"])
+            one for one in self._setting("places") if (one["key"], one.get("strokes", False)) != own or not has_paint_at(region, *one["at"])
         ]
 
     @contextmanager

@@ -1,4 +1,4 @@
-"""The keys, masks and settings of an edit. Each change is on the disk before it is shown, and can be undone."""
+"""The keyframes, masks and settings of an edit. Each change is on the disk before it is shown, and can be undone."""
 
 import hashlib
 from collections.abc import Callable, Iterator
@@ -20,7 +20,7 @@ from pipeline.io.recording import Recording
 from pipeline.params.file import load
 
 COPIES = ".replaced"
-"""This folder among the keys has a copy of each file of another program that the page has changed or deleted."""
+"""This folder among the keyframes has a copy of each file of another program that the page has changed or deleted."""
 MOST_STEPS = 200
 """So many changes can be undone."""
 
@@ -33,8 +33,8 @@ class EditFiles:
     source: params.Edit
     things: list[Thing]
     strokes: dict[int, Strokes]
-    keys: Versions
-    """Keys take longer to read, so that is a job."""
+    keyframes: Versions
+    """Keyframes take longer to read, so that is a job."""
     notices: list[str]
 
 
@@ -57,19 +57,19 @@ class Files:
         """The hashes of what this page has written."""
         self._cache: dict[str, tuple[Any, Any]] = {}
         source = self.source()
-        self.keys_folder, self.things_folder = Path(str(source.keys)).expanduser(), source.things_folder
+        self.keyframes_folder, self.things_folder = Path(str(source.keys)).expanduser(), source.things_folder
 
     def source(self) -> params.Edit:
-        source = self._cached("source", _version(paths.PARAMS), lambda: load(paths.PARAMS).entry(self.dataset).source)
+        source = self._cached("source", folders.version_of(paths.PARAMS), lambda: load(paths.PARAMS).entry(self.dataset).source)
         if not isinstance(source, params.Edit) or not source.keys:
-            raise InputError(f"{self.dataset} is not an edit with keys: to edit its footage, run `vid2vid edit VIDEO`")
+            raise InputError(f"{self.dataset} is not an edit with keyframes: to edit its footage, run `vid2vid edit VIDEO`")
         return source
 
     def versions(self) -> Versions:
         found = {}
-        for file in (paths.PARAMS, *_images_in(self.keys_folder), *_images_in(self.things_folder)):
+        for file in (paths.PARAMS, *_images_in(self.keyframes_folder), *_images_in(self.things_folder)):
             with suppress(FileNotFoundError):  # another program is replacing it
-                found[file] = _version(file)
+                found[file] = folders.version_of(file)
         return found
 
     def read(self) -> EditFiles:
@@ -81,19 +81,21 @@ class Files:
                 "things", (masks, source.things), lambda: read_things(self.things_folder, names, source.things, self.recording)
             )
             strokes = {t: self.strokes(file) for t, file in self.stroke_files().items()}
-            keys = {file: one for file, one in versions.items() if file.is_relative_to(self.keys_folder) and not are_strokes(file.name)}
-            return EditFiles(source, things, strokes, keys, notices)
+            keyframes = {
+                file: one for file, one in versions.items() if file.is_relative_to(self.keyframes_folder) and not are_strokes(file.name)
+            }
+            return EditFiles(source, things, strokes, keyframes, notices)
 
     def stroke_files(self) -> dict[int, Path]:
-        names = [file.relative_to(self.keys_folder).as_posix() for file in _images_in(self.keys_folder)]
-        return find_strokes(self.keys_folder, names, self.recording)
+        names = [file.relative_to(self.keyframes_folder).as_posix() for file in _images_in(self.keyframes_folder)]
+        return find_strokes(self.keyframes_folder, names, self.recording)
 
     def strokes(self, file: Path) -> Strokes:
-        strokes: Strokes = self._cached(str(file), _version(file), lambda: read_strokes(file, self.recording.size))
+        strokes: Strokes = self._cached(str(file), folders.version_of(file), lambda: read_strokes(file, self.recording.size))
         return strokes
 
     def of_frame(self, folder: Path, t: int) -> list[Path]:
-        """Returns the keys or masks of a frame, however they are named."""
+        """Returns the keyframes or masks of a frame, however they are named."""
         number = [self.recording.numbers[t]]
         return [file for file in _images_in(folder) if likeliest_numbers(file.name)[:1] == number and not are_strokes(file.name)]
 
@@ -123,7 +125,7 @@ class Files:
 
     def _apply(self, step: UndoStep) -> UndoStep:
         """Returns the step that undoes it. In this order, a kill never leaves the setting of a thing without its mask."""
-        own_folders = self.keys_folder.resolve(), self.things_folder.resolve()
+        own_folders = self.keyframes_folder.resolve(), self.things_folder.resolve()
         if outside := [file for file in step.files if not any(map(file.parent.resolve().is_relative_to, own_folders))]:
             raise InputError(f"{outside[0]} is not in the folders of {self.dataset}, so the page does not change it")
         files = {file: file.read_bytes() if file.is_file() else None for file in step.files}
@@ -146,12 +148,12 @@ class Files:
             self._set_source(step.settings | ({"things": things} if step.things else {}))
         for file in (file for file, content in step.files.items() if content is None):
             file.unlink(missing_ok=True)
-            if file.parent != self.keys_folder and not any(file.parent.iterdir()):
+            if file.parent != self.keyframes_folder and not any(file.parent.iterdir()):
                 file.parent.rmdir()
         return before
 
     def _keep_copy(self, file: Path, content: bytes) -> None:
-        folder = self.keys_folder / COPIES
+        folder = self.keyframes_folder / COPIES
         with outputs.replacing(folder / f"{file.stem}.{hashlib.sha256(content).hexdigest()[:8]}{file.suffix}") as unfinished:
             unfinished.write_bytes(content)
         (folder / ".gitignore").write_text("*\n")
@@ -169,8 +171,3 @@ def setting(source: params.Edit, name: str) -> Any:
 
 def _images_in(folder: Path) -> list[Path]:
     return [folder / name for name in images_among(folders.files(folder))] if folder.is_dir() else []
-
-
-def _version(file: Path) -> tuple[int, int]:
-    state = file.stat()
-    return state.st_size, state.st_ctime_ns

@@ -31,8 +31,8 @@ class Cancelled(Exception):
 
 
 class Job:
-    def __init__(self, jobs: "Jobs", key: Hashable, title: str, priority: Priority) -> None:
-        self.key, self.title, self.priority = key, title, priority
+    def __init__(self, jobs: "Jobs", job_id: Hashable, title: str, priority: Priority) -> None:
+        self.id, self.title, self.priority = job_id, title, priority
         self.result: Any = None
         """The work may set it early, to what it has so far."""
         self.progress: float | None = None
@@ -81,24 +81,24 @@ class Jobs:
     def __iter__(self) -> Iterator[Job]:
         return iter([*self._jobs.values()])
 
-    def want(self, key: Hashable, title: str, priority: Priority, work: Callable[[Job], Any]) -> Job:
-        """Returns the job of this key, and starts it if it is new."""
-        self._wanted.add(key)
-        if key not in self._jobs:
-            job = self._jobs[key] = Job(self, key, title, priority)
+    def want(self, job_id: Hashable, title: str, priority: Priority, work: Callable[[Job], Any]) -> Job:
+        """Returns the job with this id, and starts it if it is new."""
+        self._wanted.add(job_id)
+        if job_id not in self._jobs:
+            job = self._jobs[job_id] = Job(self, job_id, title, priority)
             self._threads = [*filter(Thread.is_alive, self._threads), Thread(target=self._run, args=(job, work), daemon=True)]
             self._threads[-1].start()
-        return self._jobs[key]
+        return self._jobs[job_id]
 
     def cancel_others(self) -> None:
         """Cancels and forgets all jobs that have not been wanted since the last call."""
-        for key in self._jobs.keys() - self._wanted:
-            self._jobs.pop(key).is_cancelled = True
+        for job_id in self._jobs.keys() - self._wanted:
+            self._jobs.pop(job_id).is_cancelled = True
         self._wanted = set()
 
     def forget_failed(self) -> None:
         """They run again when they are wanted next."""
-        self._jobs = {key: job for key, job in self._jobs.items() if not job.problem}
+        self._jobs = {job_id: job for job_id, job in self._jobs.items() if not job.problem}
 
     def stop(self) -> None:
         """Python must not end while a thread computes in a library."""

@@ -9,12 +9,12 @@ from pathlib import Path
 from tempfile import mkdtemp
 from typing import Any
 
-from pipeline.clips.sources.edit import with_settings
 from pipeline.editing.edit import Edit
-from pipeline.editing.keyframes.keyframe import Key
+from pipeline.editing.keyframes.files import with_settings
+from pipeline.editing.keyframes.keyframe import Keyframe, Keyframes
 from pipeline.editing.layers import Drawn, render
 from pipeline.editing.look.layer import Look, Network
-from pipeline.editing.paint.decal import Place
+from pipeline.editing.paint.decal import Region
 from pipeline.editing.paint.tracks import follow_outwards
 from pipeline.editing.things.thing import FollowedThing, Thing
 from pipeline.io.recording import Recording
@@ -38,32 +38,32 @@ class Context:
     jobs: Jobs
     folder: Path
     """For temporary files."""
-    trained_look: Callable[[Mapping[int, Key]], Network | None]
-    """Returns the network that has been trained on these keys, if there is one."""
+    trained_look: Callable[[Keyframes], Network | None]
+    """Returns the network that has been trained on these keyframes, if there is one."""
     trainings: int = 0
     """Rises when there may be a new network."""
 
 
 class ShotLayers:
-    def __init__(self, shot: Shot, saved: EditFiles, keys: Mapping[int, Job], context: Context, earlier: "ShotLayers | None") -> None:
-        """`keys`: the jobs that have read them. The split of the keys and the background of `earlier` stay until new ones are ready."""
+    def __init__(self, shot: Shot, saved: EditFiles, keyframes: Mapping[int, Job], context: Context, earlier: "ShotLayers | None") -> None:
+        """`keyframes`: the jobs that have read them. The split and the background of `earlier` stay until new ones are ready."""
         self.shot, self._context, self._want = shot, context, context.jobs.want
         self._id = shot.content, shot.frames
         self.things = [self._thing(thing.within(shot.frames)) for thing in saved.things]
 
-        own = {t: job for t, job in keys.items() if t in shot.frames}
+        own = {t: job for t, job in keyframes.items() if t in shot.frames}
         settings = saved.source.model_dump(include={"carry", "carry_at", "places"})
-        self.keys = {t: with_settings(job.result[t], t, settings, context.recording) for t, job in own.items()}
-        self._split: Job | None = _if_done(self._split_keys(tuple((job.key, self.keys[t].carry) for t, job in own.items())))
+        self.keyframes = {t: with_settings(job.result[t], t, settings, context.recording) for t, job in own.items()}
+        self._split: Job | None = _if_done(self._split_keyframes(tuple((job.id, self.keyframes[t].carry) for t, job in own.items())))
         self.is_split = not own or self._split is not None
         if not self.is_split and earlier:
             self._split = earlier._split
-        self.of_keys: Edit = self._split.result if self._split else Edit(shot)
-        self._version_of_keys = _key_of(self._split), tuple(job.key for job in own.values()), self.is_split
+        self.of_keyframes: Edit = self._split.result if self._split else Edit(shot)
+        self._version_of_keyframes = _id_of(self._split), tuple(job.id for job in own.values()), self.is_split
 
         self.edit = self._with_strokes(saved, settings)
-        self.paint = {place.name: self._paint(place) for place in self.edit.places}
-        self._painted = {place.name: (pixel_hash(place.edited[place.mask > 0]), place.frames) for place in self.edit.places}
+        self.paint = {region.name: self._paint(region) for region in self.edit.regions}
+        self._painted = {region.name: (pixel_hash(region.edited[region.mask > 0]), region.frames) for region in self.edit.regions}
 
         self._holes = self._masks_of(self.edit.things.removed)
         self._background: Job | None = _if_done(self._find_background()) if self._holes else None
@@ -84,10 +84,10 @@ class ShotLayers:
     def version(self, t: int) -> Hashable:
         """Returns what changes when the picture of this frame does, or None if it is as it was filmed."""
         things = tuple((thing.version, thing.is_known(t)) for thing in self.things)
-        paint = tuple((job.key, self._painted[name], _state_at(job, t)) for name, job in self.paint.items())
-        if not (things or paint or self.keys):
+        paint = tuple((job.id, self._painted[name], _state_at(job, t)) for name, job in self.paint.items())
+        if not (things or paint or self.keyframes):
             return None
-        return things, paint, self._version_of_keys, _key_of(self._background), self._look_so_far().file(t)
+        return things, paint, self._version_of_keyframes, _id_of(self._background), self._look_so_far().file(t)
 
     def is_final(self, t: int) -> bool:
         is_followed = all(thing.is_known(t) for thing in self.things) and all(_state_at(job, t) for job in self.paint.values())
@@ -95,27 +95,27 @@ class ShotLayers:
         return is_followed and self.is_split and self._has_background and has_look
 
     def draw(self, frames: range, *, as_draft: bool = False) -> Iterator[Drawn]:
-        """A draft has no strokes, or they would come back as paint of its key."""
-        places = [place for place in self.edit.places if not (as_draft and place.is_stroke)]
-        tracks = {place.name: padded(so_far, self.shot.frames) for place in places if (so_far := self.paint[place.name].result)}
+        """A draft has no strokes, or they would come back as paint of its keyframe."""
+        regions = [region for region in self.edit.regions if not (as_draft and region.is_stroke)]
+        tracks = {region.name: padded(so_far, self.shot.frames) for region in regions if (so_far := self.paint[region.name].result)}
         return render(self.edit.layers(fill=self._fill(), look=self._look_so_far(), tracks=tracks), self.shot, frames)
 
     def _fill(self) -> Fill:
         return self._background.result.fill if self._background else partial(rough_fill, self.edit.things.removed)
 
     def _look_so_far(self) -> LookSoFar:
-        return LookSoFar(self._look.result if self._look else None, self.edit.look_keys if self.is_split else self.keys)
+        return LookSoFar(self._look.result if self._look else None, self.edit.look_keyframes if self.is_split else self.keyframes)
 
     def _with_strokes(self, saved: EditFiles, settings: dict[str, Any]) -> Edit:
-        keys = dict(self.keys)
+        keyframes = dict(self.keyframes)
         for t in saved.strokes.keys() & self.shot.frames:
-            key = keys.get(t) or with_settings(Key.unedited(self.shot.frame(t)), t, settings, self._context.recording)
-            keys[t] = replace(key, strokes=saved.strokes[t])
-        edit = replace(self.of_keys, things=replace(self.of_keys.things, followed=self.things))
-        return edit.with_strokes(dict(sorted(keys.items())))
+            keyframe = keyframes.get(t) or with_settings(Keyframe.unedited(self.shot.frame(t)), t, settings, self._context.recording)
+            keyframes[t] = replace(keyframe, strokes=saved.strokes[t])
+        edit = replace(self.of_keyframes, things=replace(self.of_keyframes.things, followed=self.things))
+        return edit.with_strokes(dict(sorted(keyframes.items())))
 
     def _masks_of(self, some: Sequence[FollowedThing]) -> Hashable:
-        return tuple(_key_of(thing.job) for thing in self.things if thing in some)
+        return tuple(_id_of(thing.job) for thing in self.things if thing in some)
 
     def _cancellable_shot(self, job: Job) -> Shot:
         """Each frame that is read from it lets the job pause or end."""
@@ -123,39 +123,40 @@ class ShotLayers:
 
     def _thing(self, thing: Thing) -> FollowedSoFar:
         def follow(job: Job) -> MaskTrack:
-            outlines = job.result = MaskTrack(thing.masks, self._cancellable_shot(job), still=thing.settings.still)
-            for done, _ in enumerate(job.checking(outlines.follow(), len(self.shot.frames))):
+            track = job.result = MaskTrack(thing.masks, self._cancellable_shot(job), still=thing.settings.still)
+            for done, _ in enumerate(job.checking(track.follow(), len(self.shot.frames))):
                 if not done:  # the stored frames come first
-                    job.reused = sum(t in outlines for t in self.shot.frames) / len(self.shot.frames)
+                    job.reused = sum(t in track for t in self.shot.frames) / len(self.shot.frames)
                 if not self.shot.content and not thing.settings.still and done > 2 * BEFORE_CUTS * len(thing.masks):
                     break
-            return outlines
+            return track
 
-        key = "thing", self._id, thing.settings.still, tuple((t, pixel_hash(mask)) for t, mask in thing.masks.items())
+        job_id = "thing", self._id, thing.settings.still, tuple((t, pixel_hash(mask)) for t, mask in thing.masks.items())
         priority = Priority.THING if self.shot.content else Priority.BEFORE_CUTS
-        return FollowedSoFar(thing, self.shot, self._want(key, f"Following {thing.name}", priority, follow) if thing.masks else None)
+        return FollowedSoFar(thing, self.shot, self._want(job_id, f"Following {thing.name}", priority, follow) if thing.masks else None)
 
-    def _paint(self, place: Place) -> Job:
+    def _paint(self, region: Region) -> Job:
         def follow(job: Job) -> tuple[range, Track]:
-            for frames, track in follow_outwards(place, self._cancellable_shot(job)):
+            for frames, track in follow_outwards(region, self._cancellable_shot(job)):
                 job.result, job.progress = (frames, track), len(frames) / len(self.shot.frames)
                 if not self.shot.content and len(frames) > BEFORE_CUTS:
                     break
             return frames, track
 
-        return self._want(("paint", self._id, place.t, pixel_hash(place.mask)), "Following paint", Priority.PAINT, follow)
+        return self._want(("paint", self._id, region.t, pixel_hash(region.mask)), "Following paint", Priority.PAINT, follow)
 
-    def _after_things(self, key: Hashable, title: str, priority: Priority, work: Callable[[Job], Any]) -> Job | None:
+    def _after_things(self, job_id: Hashable, title: str, priority: Priority, work: Callable[[Job], Any]) -> Job | None:
         """Returns None until the cuts are known, and the things have been followed."""
         is_ready = self.shot.content and all(thing.is_done for thing in self.things)
-        return self._want((self._id, key), title, priority, work) if is_ready else None
+        return self._want((self._id, job_id), title, priority, work) if is_ready else None
 
-    def _split_keys(self, keys: tuple[Hashable, ...]) -> Job | None:
+    def _split_keyframes(self, keyframes: tuple[Hashable, ...]) -> Job | None:
         def split(job: Job) -> Edit:
-            return Edit.of({t: replace(key, limits=()) for t, key in self.keys.items()}, self._cancellable_shot(job), things=self.things)
+            unlimited = {t: replace(keyframe, limits=()) for t, keyframe in self.keyframes.items()}
+            return Edit.of(unlimited, self._cancellable_shot(job), things=self.things)
 
-        key = "keys", keys, tuple(thing.version for thing in self.things)
-        return self._after_things(key, "Looking at the keys", Priority.READING, split) if keys else None
+        job_id = "split", keyframes, tuple(thing.version for thing in self.things)
+        return self._after_things(job_id, "Looking at the keyframes", Priority.READING, split) if keyframes else None
 
     def _find_background(self) -> Job | None:
         def find(job: Job) -> Background:
@@ -163,19 +164,19 @@ class ShotLayers:
 
         things = self.edit.things
         plates = tuple((t, *map(pixel_hash, plate)) for t, plate in things.plates.items())
-        key = "background", self._holes, self._masks_of(things.staying), plates
-        return self._after_things(key, "Finding what is behind it", Priority.BACKGROUND, find) if self.is_split else None
+        job_id = "background", self._holes, self._masks_of(things.staying), plates
+        return self._after_things(job_id, "Finding what is behind it", Priority.BACKGROUND, find) if self.is_split else None
 
     def _draw_look(self) -> Job | None:
         """The look cannot be drawn for a single frame, so all of its frames are kept in a folder."""
 
         def draw(job: Job) -> Path | None:
-            if not (network := self._context.trained_look(self.edit.look_keys)):
+            if not (network := self._context.trained_look(self.edit.look_keyframes)):
                 return None
             folder = Path(mkdtemp(dir=self._context.folder))
             weakref.finalize(job, shutil.rmtree, folder, ignore_errors=True)  # when no layers show it any more
             job.result, shot = folder, self._cancellable_shot(job)
-            look = Look(network, self.edit.look_keys, shot)
+            look = Look(network, self.edit.look_keyframes, shot)
             layers = self.edit.layers(fill=self._fill(), look=look, tracks={})
             drawn = render(layers[: layers.index(look) + 1], shot, shot.frames)
             for t, frame in zip(shot.frames, job.checking(drawn, len(shot.frames)), strict=True):
@@ -185,21 +186,21 @@ class ShotLayers:
 
         if not self.edit.has_look or (self._holes and not self._background):
             return None
-        keys = tuple((t, pixel_hash(key.edited)) for t, key in self.edit.look_keys.items())
-        key = "look", keys, _key_of(self._background), self._context.trainings
-        return self._want((self._id, key), "Drawing the look", Priority.LOOK, draw)
+        keyframes = tuple((t, pixel_hash(keyframe.edited)) for t, keyframe in self.edit.look_keyframes.items())
+        job_id = "look", keyframes, _id_of(self._background), self._context.trainings
+        return self._want((self._id, job_id), "Drawing the look", Priority.LOOK, draw)
 
 
 def _if_done(job: Job | None) -> Job | None:
     return job if job and job.is_done else None
 
 
-def _key_of(job: Job | None) -> Hashable:
-    return job.key if job else None
+def _id_of(job: Job | None) -> Hashable:
+    return job.id if job else None
 
 
 def _state_at(paint: Job, t: int) -> Hashable:
-    """Returns how a place lies in a frame, or None if it has not been followed there."""
+    """Returns how a region lies in a frame, or None if it has not been followed there."""
     if not paint.result:
         return None
     frames, track = paint.result

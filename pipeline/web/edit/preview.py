@@ -15,8 +15,8 @@ import cv2
 import numpy as np
 
 from pipeline import paths
-from pipeline.editing.keyframes.files import NOT_EDITED, find_keys, read_key
-from pipeline.editing.keyframes.keyframe import Key
+from pipeline.editing.keyframes.files import NOT_EDITED, find_keyframes, read_keyframe
+from pipeline.editing.keyframes.keyframe import Keyframe
 from pipeline.editing.layers import Drawn
 from pipeline.editing.things.pixels import on_chessboard
 from pipeline.errors import InputError
@@ -37,8 +37,8 @@ REST = 10
 """Looking at all frames of long footage takes time. The pause after it is this many times as long, so that the jobs can work."""
 MAX_BATCH = 6
 """So many successive frames are drawn at once."""
-KEY_REACH = 12
-"""A key that may show another frame is compared with this many on each side. Saving compares it with all."""
+KEYFRAME_REACH = 12
+"""A keyframe that may show another frame is compared with this many on each side. Saving compares it with all."""
 
 
 class Preview:
@@ -48,8 +48,8 @@ class Preview:
         """Frames near it are drawn first."""
         self.saved: EditFiles = files.read()
         self.shots: list[ShotLayers] = []
-        self.key_files: dict[int, Path] = {}
-        """The edited keys, by their frame."""
+        self.keyframe_files: dict[int, Path] = {}
+        """The edited keyframes, by their frame."""
         self.problems: list[str] = []
         self.notices: list[str] = []
         self.revision = 0
@@ -93,7 +93,7 @@ class Preview:
 
     def after_run(self) -> None:
         """The look is only drawn again if there is a new network, or if one was missing."""
-        training = self._training_key()
+        training = self._training_hash()
         if training != self._training or any(layers.is_trained is False for layers in self.shots):
             self.context = replace(self.context, trainings=self.context.trainings + 1)
         self._training = training
@@ -116,8 +116,8 @@ class Preview:
     def original(self, t: int) -> bytes:
         return _jpeg(self.footage.frame(t))
 
-    def _training_key(self) -> str:
-        """Returns the key of the last finished training. Its manifest is gone while the stage runs."""
+    def _training_hash(self) -> str:
+        """Returns the hash of the last finished training. Its manifest is gone while the stage runs."""
         with suppress(InputError, OSError, KeyError):
             return manifest.keys(paths.stage(self.files.dataset, "train"))[manifest.WHOLE]
         return self._training
@@ -126,27 +126,29 @@ class Preview:
         self._jobs_seen, source = self.jobs.finished, self.saved.source
         settings = source.scene_threshold, source.ignore_flashes
         cuts = self.jobs.want(("cuts", settings), "Finding cuts", Priority.READING, partial(self.footage.shots, source))
-        keys, files = dict[int, Job](), dict[int, Path]()
-        for file, version in self.saved.keys.items():
-            job = self.jobs.want((file, version), f"Reading {file.name}", Priority.PAINT, partial(self._read_key, file))
+        keyframes, files = dict[int, Job](), dict[int, Path]()
+        for file, version in self.saved.keyframes.items():
+            job = self.jobs.want((file, version), f"Reading {file.name}", Priority.PAINT, partial(self._read_keyframe, file))
             for t in job.result or ():
-                if t in keys:
+                if t in keyframes:
                     self._problem = f"two files in {file.parent} are edits of frame {self.footage.recording.numbers[t]}: remove one"
-                keys[t], files[t] = job, file
+                keyframes[t], files[t] = job, file
         earlier = {layers.shot.frames: layers for layers in self.shots}
         shots = cuts.result if cuts.is_done else [self.footage.whole()]
-        self.shots = [ShotLayers(shot, self.saved, dict(sorted(keys.items())), self.context, earlier.get(shot.frames)) for shot in shots]
+        self.shots = [
+            ShotLayers(shot, self.saved, dict(sorted(keyframes.items())), self.context, earlier.get(shot.frames)) for shot in shots
+        ]
         self.jobs.cancel_others()
-        self.key_files = files
+        self.keyframe_files = files
         self.problems = [problem for problem in (self._problem, *(job.problem for job in self.jobs)) if problem]
         self.notices = [*self._losses, *self.saved.notices, *(line for job in self.jobs for line in job.notices)]
         self._compare()
 
-    def _read_key(self, file: Path, job: Job) -> dict[int, Key]:
+    def _read_keyframe(self, file: Path, job: Job) -> dict[int, Keyframe]:
         """Returns nothing for a frame that has not been edited yet."""
-        found, notices = find_keys(file.parent, [file.name], self.footage.recording, KEY_REACH)
+        found, notices = find_keyframes(file.parent, [file.name], self.footage.recording, KEYFRAME_REACH)
         job.notices = [line for line in notices if not line.startswith(NOT_EDITED)]
-        return {t: read_key(file, self.footage.recording, t).key for t in found}
+        return {t: read_keyframe(file, self.footage.recording, t).keyframe for t in found}
 
     def _compare(self) -> None:
         """Finds the frames that are outdated or unfinished."""
@@ -171,7 +173,7 @@ class Preview:
                     before, seen, watched = seen, self.files.versions(), time.monotonic()
                     self.footage.require_same([min(self.playhead, len(self.stamps) - 1)])
                     has_settled, has_changed = seen == before, seen != self.versions
-                    if self._training_key() != self._training:  # also that of a run in a terminal
+                    if self._training_hash() != self._training:  # also that of a run in a terminal
                         self.after_run()
                     elif has_settled and has_changed:
                         self.refresh()

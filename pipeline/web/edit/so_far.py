@@ -1,13 +1,13 @@
 """Stand-ins for what has not been computed yet, so that each frame can be drawn at any time."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
 import cv2
 import numpy as np
 
-from pipeline.editing.keyframes.keyframe import Key
+from pipeline.editing.keyframes.keyframe import Keyframes
 from pipeline.editing.layers import Drawn
 from pipeline.editing.things.thing import FollowedThing, Thing, union
 from pipeline.io import images
@@ -28,7 +28,7 @@ class FollowedSoFar(FollowedThing):
         """There is no job if it has no mask in this shot."""
         super().__init__(thing, shot)
         self.job = job
-        self.version = thing.name, thing.settings.model_dump_json(), job.key if job else None
+        self.version = thing.name, thing.settings.model_dump_json(), job.id if job else None
 
     @property
     def is_done(self) -> bool:
@@ -57,10 +57,10 @@ def rough_fill(things: Sequence[FollowedThing], t: int, rgb: Picture) -> tuple[P
 
 @dataclass(frozen=True)
 class LookSoFar:
-    """Shows the frames of the look that have been drawn. Where there is none, only the keys show it."""
+    """Shows the frames of the look that have been drawn. Where there is none, only the keyframes show it."""
 
     folder: Path | None
-    keys: Mapping[int, Key]
+    keyframes: Keyframes
 
     def file(self, t: int) -> Path | None:
         return file if self.folder and (file := self.folder / f"{t}.png").is_file() else None
@@ -68,11 +68,11 @@ class LookSoFar:
     def draw(self, t: int, frame: Drawn) -> Drawn:
         if file := self.file(t):
             return replace(frame, rgb=images.read_layer(file)[0])
-        return replace(frame, rgb=self.keys[t].edited) if t in self.keys else frame
+        return replace(frame, rgb=self.keyframes[t].edited) if t in self.keyframes else frame
 
 
 def padded(so_far: tuple[range, Track], frames: range) -> Track:
-    """Extends the track of a painted place to all frames of its shot. The paint is not seen in the new ones."""
+    """Extends the track of a painted region to all frames of its shot. The paint is not seen in the new ones."""
     known, track = so_far
     if known == frames:
         return track

@@ -32,7 +32,7 @@ def describe(preview: Preview, selection: Selection, run: PipelineRun | None) ->
         "outdated": _ranges(preview.outdated),
         "stamps": [*preview.stamps],
         "cuts": [layers.shot.frames.start for layers in shots[1:]],
-        "layers": [*_things(preview, shots), *(entry for layers in shots for entry in (*_places(layers), *_keys(layers)))],
+        "layers": [*_things(preview, shots), *(entry for layers in shots for entry in (*_regions(layers), *_keyframes(layers)))],
         "activities": [{"title": title, **activity} for title, activity in activities.items()],
         "problems": [*preview.problems, *filter(None, [selection.problem])],
         "notices": preview.notices,
@@ -61,30 +61,30 @@ def _things(preview: Preview, shots: list[ShotLayers]) -> Iterator[dict[str, Any
         }
 
 
-def _places(layers: ShotLayers) -> Iterator[dict[str, Any]]:
-    for place in (place for place in layers.edit.places if place.frames):
-        known, track = layers.paint[place.name].result or (range(0), {"coverage": []})
-        box = Box.of(place.mask)
-        painted = place.edited[box.slices][place.mask[box.slices] > 0]
+def _regions(layers: ShotLayers) -> Iterator[dict[str, Any]]:
+    for region in (region for region in layers.edit.regions if region.frames):
+        known, track = layers.paint[region.name].result or (range(0), {"coverage": []})
+        box = Box.of(region.mask)
+        painted = region.edited[box.slices][region.mask[box.slices] > 0]
         yield {
             "kind": "paint",
-            "name": place.name,
+            "name": region.name,
             "box": box,
             "colour": "#{:02x}{:02x}{:02x}".format(*map(round, painted.mean(axis=0).tolist())),
-            "marks": [place.t],
-            "shown": _ranges(t for t in layers.shot.frames if t in place.frames),
-            "followed": _ranges(t for t in known if t in place.frames),
-            "unsure": _ranges(t for t, value in zip(known, track["coverage"], strict=True) if value < LOST and t in place.frames),
-            "range": _limits(place.frames, layers.shot.frames.stop),
-            "note": ON_REMOVED if layers.edit.is_on_removed(place) else "",
+            "marks": [region.t],
+            "shown": _ranges(t for t in layers.shot.frames if t in region.frames),
+            "followed": _ranges(t for t in known if t in region.frames),
+            "unsure": _ranges(t for t, value in zip(known, track["coverage"], strict=True) if value < LOST and t in region.frames),
+            "range": _limits(region.frames, layers.shot.frames.stop),
+            "note": ON_REMOVED if layers.edit.is_on_removed(region) else "",
         }
 
 
-def _keys(layers: ShotLayers) -> Iterator[dict[str, Any]]:
-    for t in layers.keys:
-        found = layers.of_keys.described(t) if layers.is_split else "being read"
+def _keyframes(layers: ShotLayers) -> Iterator[dict[str, Any]]:
+    for t in layers.keyframes:
+        found = layers.of_keyframes.described(t) if layers.is_split else "being read"
         shot = _ranges(layers.shot.frames)
-        yield {"kind": "key", "name": f"key {t}", "found": found, "marks": [t], "shown": shot, "followed": shot, "unsure": []}
+        yield {"kind": "key", "name": f"keyframe {t}", "found": found, "marks": [t], "shown": shot, "followed": shot, "unsure": []}
 
 
 def _run(run: PipelineRun, preview: Preview) -> dict[str, Any]:

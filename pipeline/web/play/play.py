@@ -84,7 +84,7 @@ def export(model: str, folder: Path, onnx: bool, size: str | None, licence: str 
             if licence:
                 with outputs.replacing(folder / "README.md") as card:
                     card.write_text(model_card.of_edit(name, licence), encoding="utf-8")
-            print(f"{folder} is ready. It holds the keys and any masks, so whoever gets it can see these original frames of your footage.")
+            print(f"{folder} is ready. It holds the keyframes and any masks, so whoever gets it can see these original frames.")
         elif found.entry and paths.stage(name, "clips").is_dir():
             model_card.write(name, found.task(), TrainedGenerator(folder, "cpu").kind, folder, licence)
             print(f"{folder} is ready. To share it on the Hugging Face hub: hf upload OWNER/{name} {folder}")

@@ -1,4 +1,4 @@
-"""Keys are taken apart into what is known to be in them, and the layers together give the known result."""
+"""Keyframes are taken apart into what is known to be in them, and the layers together give the known result."""
 
 from dataclasses import replace
 
@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 from pipeline.editing.edit import Edit
-from pipeline.editing.keyframes.keyframe import Key
+from pipeline.editing.keyframes.keyframe import Keyframe
 from pipeline.editing.paint import tracks
 from pipeline.io.images.pixels import as_levels
 from pipeline.io.store import Store
@@ -37,7 +37,7 @@ def vignetted(rgb: np.ndarray) -> np.ndarray:
 
 
 def edit_of(pictures: dict[int, np.ndarray], carry: str = "auto", shot: Shot = SHOT) -> Edit:
-    return Edit.of({t: replace(Key.of(FILMED[t], passing(picture, LENGTH)[t]), carry=carry) for t, picture in pictures.items()}, shot)
+    return Edit.of({t: replace(Keyframe.of(FILMED[t], passing(picture, LENGTH)[t]), carry=carry) for t, picture in pictures.items()}, shot)
 
 
 def no_network(rgb: np.ndarray) -> np.ndarray:
@@ -45,36 +45,36 @@ def no_network(rgb: np.ndarray) -> np.ndarray:
 
 
 @pytest.mark.parametrize(
-    ("keys", "true", "found"),
+    ("keyframes", "true", "found"),
     [
-        ({1: with_dot(painted(WALL))}, with_dot(painted(WALL)), "paint in 2 places"),
+        ({1: with_dot(painted(WALL))}, with_dot(painted(WALL)), "paint in 2 regions"),
         ({1: graded(WALL)}, graded(WALL), "a grade"),
-        ({1: painted(graded(WALL))}, painted(graded(WALL)), "a grade and paint in 1 place"),
-        ({1: painted(WALL), 4: with_dot(WALL)}, with_dot(painted(WALL)), "paint in 1 place"),
-        ({1: painted(WALL), 4: graded(WALL)}, graded(painted(WALL)), "paint in 1 place"),
-        ({1: with_ring(with_dot(WALL))}, with_ring(with_dot(WALL)), "paint in 2 places"),
+        ({1: painted(graded(WALL))}, painted(graded(WALL)), "a grade and paint in 1 region"),
+        ({1: painted(WALL), 4: with_dot(WALL)}, with_dot(painted(WALL)), "paint in 1 region"),
+        ({1: painted(WALL), 4: graded(WALL)}, graded(painted(WALL)), "paint in 1 region"),
+        ({1: with_ring(with_dot(WALL))}, with_ring(with_dot(WALL)), "paint in 2 regions"),
     ],
-    ids=["paint", "grade", "paint on a grade", "paint in two keys", "paint and grade in two keys", "places with one centre"],
+    ids=["paint", "grade", "paint on a grade", "paint in two keyframes", "paint and grade in two keyframes", "regions with one centre"],
 )
-def test_paint_and_grades_need_no_network(keys, true, found):
-    edit = edit_of(keys)
+def test_paint_and_grades_need_no_network(keyframes, true, found):
+    edit = edit_of(keyframes)
     made = [drawn.rgb for drawn in edit.render(no_network, SHOT.frames)]
     assert edit.described(1) == found and min(map(cv2.PSNR, made, passing(true, LENGTH))) > 38
 
 
 @pytest.mark.parametrize("change", [vignetted, lambda rgb: as_levels(2.0 * rgb - cv2.GaussianBlur(rgb, (0, 0), 2))])
-def test_what_no_table_does_is_a_look_and_takes_the_grades_of_other_keys_along(change):
+def test_what_no_lut_does_is_a_look_and_takes_the_grades_of_other_keyframes_along(change):
     edit = edit_of({1: change(WALL), 4: graded(WALL)})
-    assert edit.is_only_look and [*edit.look_keys] == [1, 4]
+    assert edit.is_only_look and [*edit.look_keyframes] == [1, 4]
 
 
 def test_a_change_that_is_no_surface_goes_to_the_look_without_the_grade_and_the_paint(monkeypatch):
-    monkeypatch.setattr("pipeline.editing.edit.is_surface", lambda place, track, shot: place.mask[70].any())
+    monkeypatch.setattr("pipeline.editing.edit.is_surface", lambda region, track, shot: region.mask[70].any())
     tinted = WALL.copy()
     tinted[30:50, 80:100, 0] += 40
     edit = edit_of({0: with_dot(graded(tinted))})
-    assert edit.described(0) == "a grade and paint in 1 place and a look, which needs a training"
-    assert np.abs(edit.look_keys[0].edited.astype(int) - passing(tinted, 1)[0]).max() <= 2
+    assert edit.described(0) == "a grade and paint in 1 region and a look, which needs a training"
+    assert np.abs(edit.look_keyframes[0].edited.astype(int) - passing(tinted, 1)[0]).max() <= 2
 
 
 @pytest.mark.parametrize(
@@ -89,22 +89,22 @@ def test_a_faint_spot_on_a_grade_is_kept():
     retouched[40:45, 60:65] -= 20
     edit = edit_of({1: retouched})
     (drawn,) = edit.render(no_network, range(1, 2))
-    key = passing(retouched, 2)[1]
-    assert (drawn.rgb[40:45, 58:63] == key[40:45, 58:63]).all() and cv2.PSNR(drawn.rgb, key) > 50
+    keyframe = passing(retouched, 2)[1]
+    assert (drawn.rgb[40:45, 58:63] == keyframe[40:45, 58:63]).all() and cv2.PSNR(drawn.rgb, keyframe) > 50
 
 
 def test_the_look_does_not_learn_the_paint_of_a_draft():
     edit = edit_of({1: painted(WALL), 4: painted(vignetted(WALL))})
-    assert np.abs(edit.look_keys[4].edited.astype(int) - passing(vignetted(WALL), 5)[4])[32:48, 74:90].mean() < 20  # the paint: 90
+    assert np.abs(edit.look_keyframes[4].edited.astype(int) - passing(vignetted(WALL), 5)[4])[32:48, 74:90].mean() < 20  # the paint: 90
 
 
-def test_a_trimmed_copy_keeps_the_grade_of_a_key_that_is_cut_off():
-    grade, word = (replace(Key.of(FILMED[0], passing(one, 1)[0]), carry="auto") for one in (graded(WALL), painted(WALL)))
+def test_a_trimmed_copy_keeps_the_grade_of_a_keyframe_that_is_cut_off():
+    grade, word = (replace(Keyframe.of(FILMED[0], passing(one, 1)[0]), carry="auto") for one in (graded(WALL), painted(WALL)))
     (drawn,) = Edit.of({0: word}, SHOT, cut_off=[grade]).render(no_network, range(3, 4))
     assert cv2.PSNR(drawn.rgb, passing(graded(painted(WALL)), 4)[3]) > 38
 
 
-def test_a_place_is_followed_once_whatever_its_colour(tmp_path, monkeypatch):
+def test_a_region_is_followed_once_whatever_its_colour(tmp_path, monkeypatch):
     followed, save = [], tracks.save_track
     monkeypatch.setattr(tracks, "save_track", lambda *arguments: followed.append(1) or save(*arguments))
     shot, blue = replace(SHOT, store=Store(tmp_path), content="wall"), cv2.rectangle(WALL.copy(), (80, 30), (100, 50), (9, 9, 250), -1)

@@ -1,4 +1,4 @@
-"""A table that is fitted to one picture must give the known grade, also of colours that this picture lacks."""
+"""A LUT that is fitted to one picture must give the known grade, also of colours that this picture lacks."""
 
 import cv2
 import numpy as np
@@ -28,7 +28,7 @@ def gamma() -> LUT:
 
 
 @pytest.mark.parametrize("name", GRADES)
-def test_a_table_gives_the_grade_of_unseen_colours(name):
+def test_a_lut_gives_the_grade_of_unseen_colours(name):
     assert cv2.PSNR(as_levels(fitted(GRADES[name])(ALL)), as_levels(GRADES[name](ALL))) > 45
 
 
@@ -50,4 +50,4 @@ def test_a_grade_of_deep_footage_has_no_steps(gamma):
 
 def test_one_grade_fades_into_the_next(gamma):
     grade = Grade({2: gamma, 6: LUT(gamma.entries + 8)})
-    np.testing.assert_allclose([(grade.table_at(t).entries - gamma.entries).mean() for t in (0, 3, 9)], [0, 2, 8], atol=1e-3)
+    np.testing.assert_allclose([(grade.lut_at(t).entries - gamma.entries).mean() for t in (0, 3, 9)], [0, 2, 8], atol=1e-3)

@@ -9,8 +9,8 @@ import pytest
 
 from pipeline.editing.layers import Drawn, render
 from pipeline.editing.paint.decal import hidden_area
-from pipeline.editing.paint.layer import Paint, Place
-from pipeline.editing.paint.tracks import follow_places, is_surface
+from pipeline.editing.paint.layer import Paint, Region
+from pipeline.editing.paint.tracks import follow_regions, is_surface
 from pipeline.vision import shots
 from pipeline.vision.shots import Shot
 
@@ -38,13 +38,13 @@ def shot_of(frames: Frames, first: int = 0) -> Shot:
     return Shot(range(first, first + len(frames)), lambda span: frames[span.start - first : span.stop - first])
 
 
-def place_of(filmed: Frames, right: Frames, t: int = 0) -> Place:
-    return Place(f"key {t}", t, filmed[t], filmed[t], right[t], (filmed[t] != right[t]).any(axis=-1).astype(np.uint8) * 255)
+def region_of(filmed: Frames, right: Frames, t: int = 0) -> Region:
+    return Region(f"keyframe {t}", t, filmed[t], filmed[t], right[t], (filmed[t] != right[t]).any(axis=-1).astype(np.uint8) * 255)
 
 
-def drawn(filmed: Frames, *places: Place) -> list[Drawn]:
+def drawn(filmed: Frames, *regions: Region) -> list[Drawn]:
     shot = shot_of(filmed)
-    return list(render([Paint(places, follow_places(places, shot), shot)], shot, shot.frames))
+    return list(render([Paint(regions, follow_regions(regions, shot), shot)], shot, shot.frames))
 
 
 def worst_error(result: list[Drawn], right: Frames) -> float:
@@ -56,9 +56,9 @@ def coverage(result: list[Drawn]) -> list[float]:
     return [min(one.coverage.values()) for one in result]
 
 
-def test_paint_follows_both_ways_equals_its_key_and_touches_nothing_else() -> None:
+def test_paint_follows_both_ways_equals_its_keyframe_and_touches_nothing_else() -> None:
     filmed, right = panned(wall()), panned(with_dot(wall()))
-    result = drawn(filmed, place_of(filmed, right, 3))
+    result = drawn(filmed, region_of(filmed, right, 3))
     assert np.array_equal(result[3].rgb, right[3])
     assert worst_error(result, right) < 3
     assert coverage(result) == [1] * len(filmed)
@@ -68,10 +68,10 @@ def test_paint_follows_both_ways_equals_its_key_and_touches_nothing_else() -> No
 
 def test_a_track_depends_only_on_footage_frame_and_mask(monkeypatch: pytest.MonkeyPatch) -> None:
     filmed = panned(wall(), SLOW[:4])
-    place, other = place_of(filmed, panned(with_dot(wall())), 2), place_of(filmed, panned(with_dot(wall(), 120)), 3)
-    alone = follow_places([place], shot_of(filmed))[place.name]
+    region, other = region_of(filmed, panned(with_dot(wall())), 2), region_of(filmed, panned(with_dot(wall(), 120)), 3)
+    alone = follow_regions([region], shot_of(filmed))[region.name]
     monkeypatch.setattr(shots, "CHUNK", 2)
-    _, together = follow_places([replace(other, t=13), replace(place, t=12, edited=filmed[0])], shot_of(filmed, first=10)).values()
+    _, together = follow_regions([replace(other, t=13), replace(region, t=12, edited=filmed[0])], shot_of(filmed, first=10)).values()
     assert all(alone[name].tobytes() == together[name].tobytes() for name in alone)
 
 
@@ -81,8 +81,8 @@ def test_paint_on_a_grade_takes_the_light_in_any_range_of_frames() -> None:
 
     graded = wall()[..., ::-1].copy()
     filmed, below, right = (dimmed(panned(one)) for one in (wall(), graded, with_dot(graded)))
-    places, shot = [replace(place_of(below, right), source=filmed[0])], shot_of(filmed)
-    layer = Paint(places, follow_places(places, shot), shot)
+    regions, shot = [replace(region_of(below, right), source=filmed[0])], shot_of(filmed)
+    layer = Paint(regions, follow_regions(regions, shot), shot)
     assert worst_error([layer.draw(t, Drawn(filmed[t], below[t])) for t in range(4, 7)], right[4:]) < 6
 
 
@@ -91,7 +91,7 @@ def test_a_thing_hides_paint_without_lowering_its_coverage() -> None:
         return [cv2.rectangle(rgb, (20 * t - 60, 0), (20 * t, HEIGHT), (30, 160, 60), -1) for t, rgb in enumerate(frames)]
 
     filmed, right = (behind_a_board(panned(one, [0] * 10)) for one in (wall(), with_dot(wall())))
-    result = drawn(filmed, place_of(filmed, right))
+    result = drawn(filmed, region_of(filmed, right))
     assert worst_error(result, right) < 15
     assert min(coverage(result)) > 0.95
 
@@ -99,13 +99,13 @@ def test_a_thing_hides_paint_without_lowering_its_coverage() -> None:
 def test_a_growing_highlight_makes_no_hole() -> None:
     spot = cv2.GaussianBlur(cv2.circle(np.zeros((HEIGHT, WIDTH, 3), np.uint8), (80, 48), 4, (255, 255, 255), -1), (0, 0), 1.5)
     filmed = [cv2.addWeighted(rgb, 1, spot, 0.05 * t, 0) for t, rgb in enumerate(panned(wall(), [0] * 9))]
-    assert drawn(filmed, place_of(filmed, [with_dot(filmed[0])]))[-1].rgb[45:52, 77:84, 1].max() < 40
+    assert drawn(filmed, region_of(filmed, [with_dot(filmed[0])]))[-1].rgb[45:52, 77:84, 1].max() < 40
 
 
 def test_paint_leaves_the_picture_and_returns() -> None:
     shifts = [0, 10, 25, 45, 65, 85, 105, 120, 120, 105, 85, 65, 45]
     filmed, right = panned(wall(), shifts), panned(with_dot(wall()), shifts)
-    result = drawn(filmed, place_of(filmed, right))
+    result = drawn(filmed, region_of(filmed, right))
     assert worst_error(result[-2:], right[-2:]) < 5
     assert min(coverage(result)) > 0.95
 
@@ -117,7 +117,7 @@ def test_lost_paint_goes_with_its_coverage_until_its_surface_is_found(returns: b
         panned(one, [0, 0]) + panned(wall(1), [0] * 6) + panned(last, [45])
         for one, last in zip([wall(), with_dot(wall())], end, strict=True)
     )
-    result = drawn(filmed, place_of(filmed, right))
+    result = drawn(filmed, region_of(filmed, right))
     assert coverage(result)[4:] == [0, 0, 0, 0, returns]
     assert worst_error(result[4:], right[4:]) < 5
 
@@ -127,7 +127,7 @@ def test_paint_turns_away_with_its_surface() -> None:
         return [cv2.warpAffine(picture, np.array([[0.9**t, 0, 80 * (1 - 0.9**t)], [0, 1, 0]]), (WIDTH, HEIGHT)) for t in range(8)]
 
     filmed, right = turned(wall()), turned(with_dot(wall()))
-    assert worst_error(drawn(filmed, place_of(filmed, right)), right) < 15
+    assert worst_error(drawn(filmed, region_of(filmed, right)), right) < 15
 
 
 def half_transparent(picture: np.ndarray) -> np.ndarray:
@@ -136,42 +136,42 @@ def half_transparent(picture: np.ndarray) -> np.ndarray:
 
 @pytest.mark.parametrize(("painted", "limit"), [(with_dot, 2), (half_transparent, 4)])
 def test_the_footage_shows_through_soft_paint(painted: Callable[[np.ndarray], np.ndarray], limit: float) -> None:
-    """The footage gets fine stripes that the key does not have."""
+    """The footage gets fine stripes that the keyframe does not have."""
     striped = wall() + (np.arange(HEIGHT) % 2 * 20).astype(np.uint8)[:, None, None] - 10
     filmed, right = (panned(one, [0]) + panned(other, [0]) for one, other in ((wall(), striped), (painted(wall()), painted(striped))))
-    assert worst_error(drawn(filmed, place_of(filmed, right)), right) < limit
+    assert worst_error(drawn(filmed, region_of(filmed, right)), right) < limit
 
 
 def test_an_erased_mark_leaves_no_ghost() -> None:
     shifts = [0, 0.5, 1.3, 2.6]
     filmed, right = panned(with_dot(wall(), colour=(255, 255, 255)), shifts), panned(wall(), shifts)
-    assert worst_error(drawn(filmed, place_of(filmed, right)), right) < 4
+    assert worst_error(drawn(filmed, region_of(filmed, right)), right) < 4
 
 
-def test_two_keys_are_met_without_a_jump_or_a_double_image() -> None:
+def test_two_keyframes_are_met_without_a_jump_or_a_double_image() -> None:
     filmed = panned(wall())
-    first, last = place_of(filmed, panned(with_dot(wall()))), place_of(filmed, panned(with_dot(wall(), 86)), 6)
+    first, last = region_of(filmed, panned(with_dot(wall()))), region_of(filmed, panned(with_dot(wall(), 86)), 6)
     result = drawn(filmed, first, last)
     assert np.array_equal(result[0].rgb, first.edited) and np.array_equal(result[6].rgb, last.edited)
     assert worst_error(result, [panned(with_dot(wall(), 80 + t))[t] for t in range(7)]) < 8
 
 
-def test_a_key_that_shows_half_of_the_paint_does_not_cut_it() -> None:
+def test_a_keyframe_that_shows_half_of_the_paint_does_not_cut_it() -> None:
     filmed, right = panned(wall(), [0] * 4), panned(with_dot(wall()), [0] * 4)
     filmed[1][:, 80:110] = right[1][:, 80:110] = (30, 160, 60)
-    assert worst_error(drawn(filmed, place_of(filmed, right), place_of(filmed, right, 1))[1:], right[1:]) < 10
+    assert worst_error(drawn(filmed, region_of(filmed, right), region_of(filmed, right, 1))[1:], right[1:]) < 10
 
 
 def test_a_soft_shadow_darkens_paint_and_does_not_hide_it() -> None:
     light = 1 - 0.45 * cv2.GaussianBlur((np.arange(WIDTH) > 75).astype(np.float32)[None], (0, 0), 4)[..., None]
     filmed, right = ([rgb, (rgb * light).astype(np.uint8)] for rgb in (wall()[:, :WIDTH].copy(), with_dot(wall()[:, :WIDTH])))
-    assert worst_error(drawn(filmed, place_of(filmed, right)), right) < 8
+    assert worst_error(drawn(filmed, region_of(filmed, right)), right) < 8
 
 
-def test_a_repainted_place_fades_and_other_places_last() -> None:
+def test_a_repainted_region_fades_and_other_regions_last() -> None:
     filmed = panned(wall(), SLOW[:5])
     red, blue, far = (panned(with_dot(wall(), x, colour)) for x, colour in ((80, RED), (80, BLUE), (130, RED)))
-    result = drawn(filmed, place_of(filmed, red), place_of(filmed, blue, 4), place_of(filmed, far, 1))
+    result = drawn(filmed, region_of(filmed, red), region_of(filmed, blue, 4), region_of(filmed, far, 1))
     assert result[2].rgb[48, 76].tolist() == pytest.approx((125, 20, 125), abs=3)
     assert all(one.rgb[48, 130 - 2 * t].tolist() == pytest.approx(RED, abs=3) for t, one in enumerate(result))
 
@@ -183,8 +183,8 @@ def test_a_tinted_thing_is_a_surface_only_if_it_keeps_its_shape(is_rigid: bool) 
         rgb[35:60, 60:90] = wall(1 if is_rigid else 1 + t)[:25, :30]
     tinted = filmed[0].copy()
     tinted[35:60, 60:90, 0] //= 2
-    place = place_of(filmed, [tinted])
-    assert is_surface(place, follow_places([place], shot_of(filmed))[place.name], shot_of(filmed)) == is_rigid
+    region = region_of(filmed, [tinted])
+    assert is_surface(region, follow_regions([region], shot_of(filmed))[region.name], shot_of(filmed)) == is_rigid
 
 
 @pytest.mark.parametrize(("in_the_hole", "is_hidden"), [(0.03, True), (0.0, False)], ids=["of the surface's colour", "a real gap"])

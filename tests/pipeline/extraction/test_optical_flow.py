@@ -9,8 +9,9 @@ from models.warp import warp
 from pipeline import params
 from pipeline.errors import InputError
 from pipeline.extraction.backends.optical_flow import opencv_dis, ptlflow, torchvision_raft
-from pipeline.extraction.optical_flow import confidence, run_clip, sampled
+from pipeline.extraction.optical_flow import confidence, run_clip
 from pipeline.io import arrays
+from pipeline.vision.warping import sampled
 
 
 def texture(height=64, width=96, seed=0):
@@ -49,7 +50,7 @@ def test_sampling_equals_warping_in_the_model():
     image, flow = random.random((20, 30, 3)).astype(np.float32), random.integers(-80, 81, (20, 30, 2)).astype(np.float32) / 16
     position = np.stack(np.meshgrid(np.arange(30), np.arange(20)), axis=-1).astype(np.float32) + flow
     expected = warp(torch.from_numpy(image).permute(2, 0, 1)[None], torch.from_numpy(flow).permute(2, 0, 1)[None])
-    np.testing.assert_allclose(sampled(image, *np.moveaxis(position, -1, 0)), expected[0].permute(1, 2, 0), atol=1e-4)
+    np.testing.assert_allclose(sampled(image, position), expected[0].permute(1, 2, 0), atol=1e-4)
 
 
 def test_without_motion_confidence_equals_the_mask_of_vid2vid():

@@ -5,7 +5,7 @@ import pytest
 import torch
 
 from pipeline.extraction.segmenter import clusters, parts
-from pipeline.extraction.segmenter.outlines import Outlines, Thing
+from pipeline.extraction.segmenter.outlines import Outlines, Segment
 from pipeline.io.palettes import VOID
 from pipeline.weights import dinov2
 
@@ -79,21 +79,21 @@ def test_parts_are_what_a_patch_shows_not_where_it_is():
 
 def test_things_have_their_outlines_and_the_smaller_one_is_in_front():
     car, person, unsure = (in_pixels(rectangle(*where)) for where in (np.s_[8:11, 2:8], np.s_[6:10, 4:5], np.s_[8:10, 12:14]))
-    scene_parts = found(scene()[1], [Thing("person", 0.9, person), Thing("car", 0.9, car), Thing("car", 0.6, unsure)])
+    scene_parts = found(scene()[1], [Segment("person", 0.9, person), Segment("car", 0.9, car), Segment("car", 0.6, unsure)])
     assert scene_parts.names[3:] == ["person", "car"]
-    assert scene_parts.are_things == [False] * 3 + [True] * 2
+    assert scene_parts.are_objects == [False] * 3 + [True] * 2
     for number, pixels in ((3, person), (4, car & ~person), (VOID, unsure)):
         assert ((scene_parts.label == number) == pixels).all()
 
 
 def test_no_part_surrounds_a_large_thing():
     car, around = rectangle(*np.s_[9:, 5:10]), rectangle(*np.s_[8:, 4:11])
-    label = found(changed(scene()[1], around, 1), [Thing("car", 0.9, in_pixels(car))], count=4).label
+    label = found(changed(scene()[1], around, 1), [Segment("car", 0.9, in_pixels(car))], count=4).label
     assert set(label[:, in_pixels(around & ~car)].flat) <= set(label[:, in_pixels(~rectangle(*np.s_[7:, 3:12]))].flat)
 
 
 def test_a_thing_that_fills_the_frames_is_divided_into_parts():
-    assert found(scene()[1], [Thing("person", 0.99, in_pixels(rectangle(np.s_[:])))]).names == ["part 1", "part 2", "part 3"]
+    assert found(scene()[1], [Segment("person", 0.99, in_pixels(rectangle(np.s_[:])))]).names == ["part 1", "part 2", "part 3"]
 
 
 @pytest.mark.parametrize("kerb", [8, 10])

@@ -9,7 +9,7 @@ from pipeline.sample_world.city import city
 from pipeline.sample_world.light import Light
 from pipeline.sample_world.motion import motion
 from pipeline.sample_world.raster import View
-from pipeline.sample_world.scene import CAMERA_METRES, Camera, Panel, Thing, World, facing, intrinsics, lying
+from pipeline.sample_world.scene import CAMERA_METRES, Camera, Panel, Prop, World, facing, intrinsics, lying
 
 WIDTH, HEIGHT = 96, 48
 (FOCAL, _, CENTRE), (_, _, HORIZON), _ = intrinsics(WIDTH, HEIGHT)
@@ -18,11 +18,11 @@ DEPTH = FOCAL * CAMERA_METRES / np.where(ROWS > HORIZON + 3, ROWS - HORIZON, np.
 """Of level ground."""
 
 
-def last_frame(num_frames: int, stride: int, *things: Thing, speed: float = 0.0) -> RenderedFrame:
-    """Things on level ground of one colour, seen by a camera that drives straight ahead."""
-    ground = Thing([Panel(lying(-200, 200, -5, 400, 0), "car.0.top", labels.ROAD)])
-    sky = Thing([Panel(facing(0, -9000, 5000, 20000, 20000), "sky", labels.SKY)], far_away=True)
-    world = World([sky, ground, *things], Camera(0.0, speed, np.zeros((4, 2))), city(2).atlas, (0, 0, 0))
+def last_frame(num_frames: int, stride: int, *props: Prop, speed: float = 0.0) -> RenderedFrame:
+    """Objects on level ground of one colour, seen by a camera that drives straight ahead."""
+    ground = Prop([Panel(lying(-200, 200, -5, 400, 0), "car.0.top", labels.ROAD)])
+    sky = Prop([Panel(facing(0, -9000, 5000, 20000, 20000), "sky", labels.SKY)], far_away=True)
+    world = World([sky, ground, *props], Camera(0.0, speed, np.zeros((4, 2))), city(2).atlas, (0, 0, 0))
     return list(frames_of(world, num_frames, WIDTH, HEIGHT, (stride,)))[-1]
 
 
@@ -38,7 +38,7 @@ def test_optical_flow_of_the_ground_when_the_camera_moves():
 
 @pytest.mark.parametrize("stride", [1, 9])
 def test_a_moving_board_hid_exactly_its_earlier_rectangle(stride):
-    board = Thing([Panel(facing(-1, 0.5, 8, 2, 1.7), "wall", labels.WALL)], velocity=(0.11, 0, 0))
+    board = Prop([Panel(facing(-1, 0.5, 8, 2, 1.7), "wall", labels.WALL)], velocity=(0.11, 0, 0))
     frame = last_frame(12, stride, board)
     x, y = (COLUMNS - CENTRE) * 8 / FOCAL, CAMERA_METRES - (ROWS - HORIZON) * 8 / FOCAL
     on_board, was_on_board = ((y > 0.5) & (y < 2.2) & (np.abs(x + 1 - 0.11 * time) < 1) for time in (11, 11 - stride))
@@ -51,7 +51,7 @@ def test_a_moving_board_hid_exactly_its_earlier_rectangle(stride):
 def test_a_wall_throws_its_shadow_where_it_hides_the_sun():
     """A ray through the ground at (x, z) meets the wall at height (x + 2) / 0.5."""
     light = Light(*[(1, 1, 1)] * 4, shadow=(0.5, 0.3))
-    shadow = Thing(light.shadow_of_wall(-2, 6, 9, 4))
+    shadow = Prop(light.shadow_of_wall(-2, 6, 9, 4))
     left = last_frame(1, 1, shadow).rgb.mean(axis=-1) / last_frame(1, 1).rgb.mean(axis=-1)
     height = ((COLUMNS - CENTRE) * DEPTH / FOCAL + 2) / 0.5
     along, margin = DEPTH - 0.3 * height, DEPTH**2 / FOCAL  # a pixel's length on the ground
@@ -64,11 +64,11 @@ def test_a_wall_throws_its_shadow_where_it_hides_the_sun():
 @pytest.mark.slow
 @pytest.mark.parametrize(("seed", "width", "height"), [(0, 96, 48), (3, 53, 37)])
 def test_optical_flow_of_a_street_equals_opencvs_projection_of_its_points(seed, width, height, monkeypatch):
-    """Each pixel's ray is intersected with its panel. The point found is moved as `Thing` says and projected by OpenCV."""
-    things: list[Thing] = []
-    monkeypatch.setattr(street, "World", lambda built, *rest: things.extend(built) or World(built, *rest))
+    """Each pixel's ray is intersected with its panel. The point found is moved as `Prop` says and projected by OpenCV."""
+    props: list[Prop] = []
+    monkeypatch.setattr(street, "World", lambda built, *rest: props.extend(built) or World(built, *rest))
     world = street.world(2, seed, 13)
-    panels = [(thing, panel) for thing in things for panel in thing.panels]
+    panels = [(prop, panel) for prop in props for panel in prop.panels]
     now = View(world, 12, width, height)
     for then in (11, 9, 3):
         optical_flow, visible = motion(now, View(world, then, width, height))
@@ -87,11 +87,11 @@ def test_optical_flow_of_a_street_equals_opencvs_projection_of_its_points(seed, 
             np.testing.assert_allclose(optical_flow[rows, columns], projected - pixels[:2].T, atol=1e-3)
 
 
-def placed(thing: Thing, panel: Panel, time: int, camera: Camera) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
+def placed(prop: Prop, panel: Panel, time: int, camera: Camera) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
     """Edges and corner of a panel, seen from the camera; limbs are turned by Rodrigues' formula."""
     across, down, corner = np.array(panel.place, float)
-    wave = np.sin(thing.rate * time + thing.phase)
+    wave = np.sin(prop.rate * time + prop.phase)
     turn, _ = cv2.Rodrigues(np.array([-panel.swing * wave, 0, 0], float))
     pivot = np.array([0, panel.pivot, 0])
-    moved = np.array(thing.start) + np.array(thing.velocity) * time + np.array(thing.sway) * wave - camera.position(time)
-    return turn @ across, turn @ down, turn @ (corner - pivot) + pivot + (0 if thing.far_away else moved)
+    moved = np.array(prop.start) + np.array(prop.velocity) * time + np.array(prop.sway) * wave - camera.position(time)
+    return turn @ across, turn @ down, turn @ (corner - pivot) + pivot + (0 if prop.far_away else moved)

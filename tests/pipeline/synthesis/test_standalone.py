@@ -15,7 +15,7 @@ from pipeline.io import palettes, video
 from pipeline.params.file import load
 from pipeline.project import new_dataset
 from pipeline.synthesis.pretrained import synthesize
-from pipeline.trained.looks import Looks
+from pipeline.trained.appearances import Appearances
 from tests.conftest import PARAMS_TEXT, change_params
 from tests.pipeline.dataset.mapped_clips import CAR
 from tests.pipeline.synthesis.untrained import Street, frames_in, save_untrained, save_untrained_with_looks
@@ -90,7 +90,7 @@ def test_things_look_different_in_each_video_and_the_same_in_all_of_its_frames(s
     labels, instances = street.maps.read(range(FRAMES)).values()
     np.testing.assert_array_equal(synthesize(paths.networks(Path("data/mine/train")), list(labels), list(instances), seed=9), videos[2])
 
-    looks = Looks.sample(street.generator().mixtures, zip(labels, instances, strict=True), 9).of(labels, instances)
+    looks = Appearances.sample(street.generator().mixtures, zip(labels, instances, strict=True), 9).of(labels, instances)
     assert len(np.unique(np.moveaxis(looks, 1, -1)[labels == CAR], axis=0)) == 1
 
 

@@ -1,8 +1,10 @@
 """Things are drawn over a known background, and removed again."""
 
+import shutil
 import tempfile
 from collections import namedtuple
 from collections.abc import Iterator
+from dataclasses import replace
 from itertools import starmap
 from pathlib import Path
 
@@ -10,6 +12,7 @@ import cv2
 import numpy as np
 import pytest
 
+from pipeline.io.store import Store
 from pipeline.vision.removal.background import Background, Hole
 from pipeline.vision.shots import Shot
 from tests.pipeline.editing.scene import HEIGHT, RED, WIDTH, passing, wall
@@ -165,3 +168,32 @@ def test_no_files_are_left(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> N
         Background(hole_of(square(30, 8)), Shot(range(FIRST, FIRST + 2), cancelled))
     removed(still(2), square(30, 8, 2))
     assert not list(tmp_path.iterdir())
+
+
+def test_a_stored_background_is_used_until_its_masks_or_plates_change(tmp_path: Path) -> None:
+    masks, reads = square(30, 8), []
+    filmed = with_thing(pan(), masks)
+
+    def result(first: int, masks: np.ndarray, plates: dict) -> list[np.ndarray]:
+        def read(frames: range) -> np.ndarray:
+            reads.append(frames)
+            return filmed[frames.start - first : frames.stop - first]
+
+        reads.clear()
+        shot = Shot(range(first, first + len(filmed)), read, store=Store(tmp_path / "store"), content="pan")
+        background = Background(Hole(lambda t: masks[t - first], plates=plates), shot)
+        return [background.fill(t, rgb)[0] for t, rgb in zip(shot.frames, filmed, strict=True)]
+
+    expected = [frame.rgb for frame in removed(pan(), masks)]
+    assert np.array_equal(result(FIRST, masks, {}), expected) and reads
+    assert np.array_equal(result(0, masks, {}), expected) and not reads  # as in a trimmed copy
+    assert not np.array_equal(result(0, np.roll(masks, 3, axis=1), {}), expected)
+    assert not np.array_equal(result(0, masks, {2: (np.zeros_like(filmed[2]), masks[2])}), expected)
+
+
+def test_a_background_outlives_the_pruning_of_the_store(tmp_path: Path) -> None:
+    masks = square(30, 8)
+    filmed = with_thing(still(), masks)
+    background = Background(hole_of(masks), replace(shot_of(filmed), store=Store(tmp_path / "store"), content="still"))
+    shutil.rmtree(tmp_path / "store")
+    assert np.array_equal(background.fill(FIRST, filmed[0])[0], removed(still(), masks)[0].rgb)

@@ -1,4 +1,4 @@
-"""Learned edges: the outlines of things, with less texture than Canny edges."""
+"""Learned edges: the outlines of objects, with less texture than Canny edges."""
 
 import cv2
 import numpy as np

@@ -8,13 +8,14 @@ from jaxtyping import UInt8, UInt16
 
 
 @dataclass(frozen=True)
-class Thing:
-    """An object."""
-
+class DetectedObject:
     label: int
     """The label id of its class."""
     score: float
     """The confidence of the detector, from 0 to 1."""
+
+
+Thing = DetectedObject  # its earlier name
 
 
 @dataclass(frozen=True)
@@ -23,7 +24,7 @@ class Objects:
 
     instance: UInt16[np.ndarray, "h w"]
     """The number of the object at each pixel; 0 = none."""
-    things: dict[int, Thing]
+    things: dict[int, DetectedObject]
     """Number in `instance` -> object."""
     linked: bool = False
     """Whether an object has the same number in all frames. If not, the stage tracks the objects."""

@@ -6,7 +6,7 @@ import numpy as np
 from jaxtyping import UInt8, UInt16
 
 from pipeline.extraction.backends import _source_maps
-from pipeline.extraction.backends.instances import Find, Objects, Thing
+from pipeline.extraction.backends.instances import DetectedObject, Find, Objects
 from pipeline.io.palettes import Palette
 
 
@@ -15,7 +15,7 @@ def build(clips: Path, palette: Palette) -> Find:
     instances = iter(maps["instance"])
 
     def objects(instance: UInt16[np.ndarray, "h w"], label: UInt8[np.ndarray, "h w"]) -> Objects:
-        things = {id_: Thing(main_label(label[instance == id_], palette), 1.0) for id_ in np.unique(instance).tolist() if id_}
+        things = {id_: DetectedObject(main_label(label[instance == id_], palette), 1.0) for id_ in np.unique(instance).tolist() if id_}
         return Objects(instance, things, maps.attributes["linked"])
 
     def find(rgb: UInt8[np.ndarray, "b h w 3"], labels: UInt8[np.ndarray, "b h w"]) -> list[Objects]:

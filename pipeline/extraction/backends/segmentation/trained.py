@@ -15,7 +15,7 @@ from pipeline.weights import load_once
 def build(
     segmentation_model: Path, device: str, precision: Literal["float32", "bfloat16"] = "float32", light_lines: bool = False
 ) -> Labels:
-    """`light_lines`: add a class for road markings, poles and other thin, light structures, except on cars, people and other things."""
+    """`light_lines`: add a class for road markings, poles and other thin, light structures, except on cars, people and other objects."""
     segmenter = load_once(Segmenter.load, segmentation_model / "network.safetensors", device)
     palette = lines.with_class(segmenter.palette) if light_lines else segmenter.palette
 

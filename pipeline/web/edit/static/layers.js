@@ -1,4 +1,4 @@
-// The list of things, painted places and keys. There, each can be deleted, or limited to a range of frames.
+// The list of things, painted regions and keyframes. There, each can be deleted, or limited to a range of frames.
 
 import { $, about, change, element, fill, last, model, onChange, seek, selectedThing, update } from './model.js';
 
@@ -16,8 +16,8 @@ export const setThing = (layer, values) => change('set_thing', { thing: layer.na
 
 export function remove(layer) {
   if (layer.kind === 'thing') change('delete_thing', { thing: layer.name });
-  if (layer.kind === 'paint') change('delete_place', { place: layer.name });
-  if (layer.kind === 'key') change('delete_key', { t: layer.marks[0] });
+  if (layer.kind === 'paint') change('delete_region', { region: layer.name });
+  if (layer.kind === 'key') change('delete_keyframe', { t: layer.marks[0] });
 }
 
 // Sets the first (0) or the last (1) frame of a layer, by its number. The other end gives way.
@@ -27,12 +27,12 @@ export function limit(layer, end, to) {
   frames[1 - end] = (end ? Math.min : Math.max)(...frames);
   const wanted = frames[0] === number(0) && frames[1] === number(last) ? null : frames;
   if (layer.kind === 'thing') setThing(layer, { frames: wanted });
-  if (layer.kind === 'paint') change('limit_place', { place: layer.name, frames: wanted });
+  if (layer.kind === 'paint') change('limit_region', { region: layer.name, frames: wanted });
 }
 
 function titles(layer) {
   const frame = number(layer.marks[0]), range = layer.range ? `, frames ${ends(layer).map(number).join(' to ')}` : '';
-  if (layer.kind === 'key') return [`Key of frame ${frame}`, layer.found];
+  if (layer.kind === 'key') return [`Keyframe ${frame}`, layer.found];
   if (layer.kind === 'paint') return ['Paint or logo', `From frame ${frame}${range}`];
   return [layer.name, `${layer.settings.invert ? 'Everything else: ' : ''}${DONE[layer.settings.do]}${range}`];
 }

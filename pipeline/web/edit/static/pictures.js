@@ -80,11 +80,11 @@ export function cancelLogo() {
 }
 
 async function addKey(file) {
-  const answer = await change('add_key', { t: model.t, name: file.name, content: await asBase64(file) });
+  const answer = await change('add_keyframe', { t: model.t, name: file.name, content: await asBase64(file) });
   if (answer) seek(answer.t);
 }
 
-// A dropped file is a key if it has the shape of the frame, or if only the server can read it, such as TIFF.
+// A dropped file is a keyframe if it has the shape of the frame, or if only the server can read it, such as TIFF.
 async function dropped(file) {
   const image = await decoded(file);
   const hasShape = !image || Math.abs((image.width * about.height) / (image.height * about.width) - 1) < SAME_SHAPE;
@@ -114,7 +114,7 @@ $('place').onclick = placeLogo;
 $('cancel-picture').onclick = cancelLogo;
 $('write-key').onclick = async () => {
   const t = model.t;
-  written = { t, ...(await change('write_key', { t })) };
+  written = { t, ...(await change('write_keyframe', { t })) };
   written.path ??= '';
   update();
 };

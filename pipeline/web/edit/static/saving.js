@@ -13,7 +13,7 @@ async function start(stage) {
 export function save() {
   const { layers, run, needsTraining, mayNeedTraining } = model.state;
   if (!layers.length) return say('there is nothing to save yet: select a thing, or paint');
-  if (mayNeedTraining) return say('the keys are still being looked at: save in a moment');
+  if (mayNeedTraining) return say('the keyframes are still being looked at: save in a moment');
   isAsking = needsTraining;
   if (!isAsking && !(run?.isSaving && run.state === 'done' && !run.isOutdated)) return start('report');
   $('run').showModal();

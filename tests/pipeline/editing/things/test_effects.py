@@ -1,4 +1,4 @@
-"""What is done with things, and how they mix with keys. Each frame has its true mask."""
+"""What is done with things, and how they mix with keyframes. Each frame has its true mask."""
 
 import weakref
 from dataclasses import replace
@@ -11,7 +11,7 @@ from pydantic import ValidationError
 
 from pipeline import params
 from pipeline.editing.edit import Edit
-from pipeline.editing.keyframes.keyframe import Key
+from pipeline.editing.keyframes.keyframe import Keyframe
 from pipeline.editing.keyframes.strokes import with_strokes
 from pipeline.editing.layers import ALWAYS
 from pipeline.editing.things.mask_files import read_mask, read_masks
@@ -22,11 +22,11 @@ from pipeline.vision.shots import Shot
 from tests.pipeline.editing.things.square import EMPTY, FILMED, LENGTH, MASKS
 
 
-def edited(settings, keys=None, frames=ALWAYS, masks=None, filmed=FILMED):
+def edited(settings, keyframes=None, frames=ALWAYS, masks=None, filmed=FILMED):
     shot = Shot(range(LENGTH), lambda span: (filmed[t] for t in span))
     thing = Thing("square", params.Thing.model_validate(settings), dict(enumerate(MASKS)) if masks is None else masks, frames)
-    keys = {t: Key(filmed[t], rgb, Key.of(filmed[t], rgb).changed, "auto") for t, rgb in (keys or {}).items()}
-    edit = Edit.of(keys, shot, things=[FollowedThing(thing, shot)])
+    keyframes = {t: Keyframe(filmed[t], rgb, Keyframe.of(filmed[t], rgb).changed, "auto") for t, rgb in (keyframes or {}).items()}
+    edit = Edit.of(keyframes, shot, things=[FollowedThing(thing, shot)])
     return edit, [drawn.rgb for drawn in edit.render(lambda rgb: np.zeros(rgb.shape, np.float32), shot.frames)]
 
 
@@ -53,13 +53,13 @@ def halves(mask):
     return mask // np.uint8(1 + (np.arange(len(mask)) > 55))[:, None]
 
 
-def test_a_key_gives_its_colours_to_the_thing_alone():
+def test_a_keyframe_gives_its_colours_to_the_thing_alone():
     edit, made = edited("colour", {2: blue(2)})
     assert edit.described(2) == "the colours of square" and not edit.has_look
     assert cv2.PSNR(made[6], blue(6)) > 50
 
 
-def test_the_grade_in_such_a_key_is_applied_once():
+def test_the_grade_in_such_a_keyframe_is_applied_once():
     edit, made = edited("colour", {2: graded(blue(2))})
     assert edit.described(2) == "the colours of square and a grade"
     assert cv2.PSNR(made[6], graded(blue(6))) > 45
@@ -92,18 +92,18 @@ def test_a_still_mask_holds_across_a_cut():
     assert all(((rgb != filmed).any(axis=-1) == (MASKS[0] > 0)).all() for rgb, filmed in zip(made, FILMED, strict=True))
 
 
-def test_a_graded_key_that_still_shows_a_removed_thing_does_not_bring_it_back():
+def test_a_graded_keyframe_that_still_shows_a_removed_thing_does_not_bring_it_back():
     edit, made = edited("remove", {3: graded(FILMED[3])})
     assert edit.described(3) == "a grade"
     assert min(cv2.PSNR(rgb, graded(empty)) for rgb, empty in zip(made, EMPTY, strict=True)) > 34
 
 
-def test_the_key_of_a_look_does_not_bring_it_back():
+def test_the_keyframe_of_a_look_does_not_bring_it_back():
     edit, made = edited("remove", {3: cv2.filter2D(FILMED[3], -1, np.float32([[0, -1, 0], [-1, 5, -1], [0, -1, 0]]))})
     assert edit.has_look and cv2.PSNR(made[3][MASKS[3] > 0], EMPTY[3][MASKS[3] > 0]) > 28
 
 
-def test_a_key_shows_what_no_frame_does():
+def test_a_keyframe_shows_what_no_frame_does():
     edit, made = edited({"do": "remove", "still": True}, {3: EMPTY[0]}, masks={0: MASKS[0]}, filmed=[FILMED[0]] * LENGTH)
     assert edit.described(3) == "what is behind square" and cv2.PSNR(made[7], EMPTY[0]) > 40
 
@@ -112,7 +112,7 @@ def test_a_key_shows_what_no_frame_does():
 def test_of_a_corrected_draft_only_the_correction_is_paint(settings):
     draft = cv2.circle(edited(settings)[1][3], (130, 15), 6, (250, 250, 0), -1)
     edit, _ = edited(settings, {3: draft})
-    assert [place.name for place in edit.places] == ["paint at (130, 15) in frame 3"] and not edit.has_look
+    assert [region.name for region in edit.regions] == ["paint at (130, 15) in frame 3"] and not edit.has_look
 
 
 def test_a_soft_edge_loses_the_colour_of_the_old_background():
@@ -189,7 +189,7 @@ def test_a_translucent_stroke_lies_on_the_lower_layers_in_its_own_frame_too():
     strokes[30:60, 90:120] = 255, 255, 255, 69
     thing = FollowedThing(Thing("wall", params.Thing(do="colour", colour="#2060ff", still=True), {0: everywhere}), shot)
     below = next(Edit.of({}, shot, things=[thing]).render(np.zeros_like, shot.frames)).rgb
-    edit = Edit.of({1: replace(Key.unedited(filmed[1]), strokes=strokes)}, shot, things=[thing])
+    edit = Edit.of({1: replace(Keyframe.unedited(filmed[1]), strokes=strokes)}, shot, things=[thing])
     for drawn in edit.render(np.zeros_like, shot.frames):
         assert cv2.absdiff(drawn.rgb, with_strokes(below, strokes))[33:57, 93:117].max() <= 3
 

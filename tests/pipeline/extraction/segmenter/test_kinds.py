@@ -5,7 +5,7 @@ import pytest
 import torch
 
 from pipeline.extraction.segmenter import kinds
-from pipeline.extraction.segmenter.outlines import Outlines, Thing
+from pipeline.extraction.segmenter.outlines import Outlines, Segment
 from pipeline.extraction.segmenter.parts import Found
 from pipeline.io.palettes import VOID
 from pipeline.weights import dinov2
@@ -18,13 +18,13 @@ FEATURES = torch.eye(dinov2.WIDTH)[torch.from_numpy(OBJECTS)].movedim(-1, 0).rep
 @pytest.mark.parametrize(("bottles", "name"), [(0, "cup"), (1, "cup"), (2, "cup or bottle"), (5, "bottle")])
 def test_names_of_one_thing_are_joined(bottles, name):
     names = ["bottle"] * bottles + ["cup"] * (6 - bottles)
-    outlines = [Outlines([Thing(one, 0.9, OBJECTS == 2), Thing("person", 0.9, OBJECTS == 3)], []) for one in names]
-    assert [[thing.name for thing in one.things] for one in kinds.joined(outlines, FEATURES)] == [[name, "person"]] * 6
+    outlines = [Outlines([Segment(one, 0.9, OBJECTS == 2), Segment("person", 0.9, OBJECTS == 3)], []) for one in names]
+    assert [[thing.name for thing in one.objects] for one in kinds.joined(outlines, FEATURES)] == [[name, "person"]] * 6
 
 
 def test_a_thing_that_was_missed_is_no_part_of_its_own():
     label = np.stack([np.array([0, 2, 1 if t < 2 else 3, 4], np.uint8)[OBJECTS] for t in range(6)])
     label[:, 0, 0] = VOID
-    found = kinds.with_missed_things(Found(label, ["part 1", "part 2", "part 3", "cup", "person"], [False] * 3 + [True] * 2), FEATURES)
-    assert (found.names, found.are_things) == (["part 1", "part 2", "cup", "person"], [False, False, True, True])
+    found = kinds.with_missed_objects(Found(label, ["part 1", "part 2", "part 3", "cup", "person"], [False] * 3 + [True] * 2), FEATURES)
+    assert (found.names, found.are_objects) == (["part 1", "part 2", "cup", "person"], [False, False, True, True])
     assert (found.label == np.where(label == VOID, VOID, OBJECTS)).all()

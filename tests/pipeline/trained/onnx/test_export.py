@@ -10,10 +10,10 @@ import pytest
 import torch
 
 from pipeline import paths
+from pipeline.trained.appearances import appearance_tables
 from pipeline.trained.examples import Example
 from pipeline.trained.generate import generate, read_one_by_one
 from pipeline.trained.generator import TrainedGenerator
-from pipeline.trained.looks import look_tables
 from pipeline.trained.onnx import export
 from pipeline.trained.onnx.run_model import Model
 from pipeline.trained.onnx.step_module import Step, StepByStep
@@ -107,7 +107,7 @@ def test_looks_give_things_their_appearance(tmp_path):
     trained = Trained(tmp_path, {"labels"}, looks=True)
     step = Step(trained.generator, first=True)
     given = {name: torch.from_numpy(values[0]) for name, values in trained.maps.items()}
-    tables = torch.from_numpy(look_tables(trained.generator.mixtures, trained.generator.kind.num_labels, 6))
+    tables = torch.from_numpy(appearance_tables(trained.generator.mixtures, trained.generator.kind.num_labels, 6))
     with torch.inference_mode():
         made = [step(*({**given, "looks": table}[name] for name in step.inputs()))[0] for table in tables]
     car = trained.maps["instance"][0] > 0

@@ -1,19 +1,25 @@
 """What requests to the page of `vid2vid edit` do to people's files, without a browser."""
 
 import base64
+import io
 import os
 import subprocess
 import time
+from dataclasses import replace
 from pathlib import Path
 
+import cv2
 import numpy as np
 import pytest
 from PIL import Image
 from starlette.testclient import TestClient
 
 from pipeline import paths, visualize
+from pipeline.clips import edit_shots
+from pipeline.io import manifest
 from pipeline.params.file import load
 from pipeline.project import edit_page
+from pipeline.vision.removal import background
 from pipeline.web import guard
 from pipeline.web.edit import drawing, state
 from pipeline.web.edit.jobs import Job, Jobs, Priority
@@ -21,6 +27,7 @@ from tests.conftest import change_params
 from tests.pipeline.editing.scene import RED, painted, save
 from tests.pipeline.editing.things.square import EMPTY, MASKS
 from tests.pipeline.io.video import test_hdr
+from tests.test_edits import result
 
 STAMP = paths.things("shot") / "stamp"
 STROKE = {"t": 2, "points": [[20, 20], [60, 20]], "width": 8, "colour": "#00ff00"}
@@ -82,12 +89,12 @@ def test_only_things_of_the_data_set_can_be_changed(client, method, thing):
     assert contents("shot") | contents("data") == before
 
 
-def test_a_key_that_is_a_link_to_the_footage_is_not_written_through(client):
+def test_a_keyframe_that_is_a_link_to_the_footage_is_not_written_through(client):
     before = contents("shot")
-    (key := paths.keys("shot") / "frame_0002.png").symlink_to(Path("shot/a/take2_0002.png").absolute())
+    (keyframe := paths.keys("shot") / "frame_0002.png").symlink_to(Path("shot/a/take2_0002.png").absolute())
     content = base64.b64encode(drawing.png(painted(EMPTY[2]))).decode()
-    assert change(client, "add_key", t=2, name="../mine.png", content=content).json()["t"] == 2
-    assert contents("shot") == before and tuple(np.asarray(Image.open(key))[40, 90]) == RED
+    assert change(client, "add_keyframe", t=2, name="../mine.png", content=content).json()["t"] == 2
+    assert contents("shot") == before and tuple(np.asarray(Image.open(keyframe))[40, 90]) == RED
     assert not contents("temporary")
 
 
@@ -144,3 +151,53 @@ def test_the_page_says_that_hdr_becomes_sdr(project):
     Path("temporary").mkdir()
     with TestClient(edit_page.application("phone", Path("temporary")), base_url="http://localhost:4210") as client:
         assert "but results are SDR" in state_when(client, lambda found: found["notices"])["notices"][0]
+
+
+def is_finished(found: dict) -> bool:
+    return not found["unfinished"] and not found["activities"]
+
+
+def test_the_stages_use_the_cuts_and_the_background_of_the_page(client, monkeypatch):
+    revision = change(client, "set_thing", thing="stamp", settings={"do": "remove", "still": True}).json()["revision"]
+    state_when(client, lambda found: found["revision"] >= revision and is_finished(found))
+    shown = np.asarray(Image.open(io.BytesIO(client.get("/frames/1.jpg").content)))
+    monkeypatch.delattr(background, "_patches")
+    monkeypatch.delattr(edit_shots.Survey, "of")
+    change_params(paths.PARAMS, {"machine": {"workers": 1}})
+    made = result()
+    assert cv2.PSNR(made[1], shown) > 30 and not np.array_equal(made[1], EMPTY[1])
+
+
+@pytest.fixture
+def with_look(client, monkeypatch):
+    """Returns the frames that the network has seen. It changes nothing, and is trained once `train` has a manifest."""
+    seen = []
+
+    def network(rgb):
+        seen.append(rgb)
+        return np.zeros(rgb.shape, np.float32)
+
+    preview = next(route.endpoint.__self__ for route in client.app.routes if route.path == "/state.json")._preview
+    is_trained = paths.manifest(paths.stage("shot", "train")).is_file
+    preview.context = replace(preview.context, trained_look=lambda _: network if is_trained() else None)
+    change(client, "delete_thing", thing="stamp")
+    change_params(paths.PARAMS, {"datasets": {"shot": {"source": {"carry": "look"}}}})
+    visualize.save(paths.keys("shot") / "frame_0000.png", painted(EMPTY[0]))
+    state_when(client, lambda found: found["needsTraining"])
+    manifest.write(paths.stage("shot", "train"), [{"clip": manifest.WHOLE, "key": "first"}])  # as a run in a terminal does
+    state_when(client, lambda found: len(seen) == 4 and is_finished(found))  # the keyframe, and three frames
+    return preview, seen
+
+
+def test_the_look_is_only_drawn_again_after_a_new_training(client, with_look):
+    preview, seen = with_look
+    preview.after_run()
+    assert is_finished(state_when(client, lambda found: found["revision"] == preview.revision)) and len(seen) == 4
+    manifest.write(paths.stage("shot", "train"), [{"clip": manifest.WHOLE, "key": "second"}])
+    state_when(client, lambda _: len(seen) == 8)
+
+
+def test_a_draft_has_the_look_without_a_loss(client, with_look):
+    draft = np.asarray(Image.open(change(client, "write_keyframe", t=2).json()["path"]))
+    np.testing.assert_array_equal(draft[75:], EMPTY[2][75:])
+    assert np.abs(draft[40, 86] - np.array(RED)).max() < 10

@@ -10,8 +10,8 @@ import pytest
 import vid2vid
 from pipeline import paths
 from pipeline.__main__ import main
-from pipeline.editing.paint.decal import Place
-from pipeline.editing.paint.tracks import follow_outwards, follow_places
+from pipeline.editing.paint.decal import Region
+from pipeline.editing.paint.tracks import follow_outwards, follow_regions
 from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.params import yaml_file
@@ -41,13 +41,13 @@ def test_a_video_keeps_its_data_set(files):
 
 
 def test_undo_keeps_a_copy_of_what_another_program_has_saved_since(files):
-    file = files.new_file(files.keys_folder, 3)
+    file = files.new_file(files.keyframes_folder, 3)
     with files.changing() as step:
         step.files[file], step.settings["places"] = b"draft", [{"key": 3, "at": [1, 2], "frames": None}]
     file.write_bytes(b"an hour of work")
     files.undo()
     assert not file.exists() and files.source().places == []
-    assert [copy.read_bytes() for copy in files.keys_folder.glob(".replaced/*.png")] == [b"an hour of work"]
+    assert [copy.read_bytes() for copy in files.keyframes_folder.glob(".replaced/*.png")] == [b"an hour of work"]
     files.redo()
     assert file.read_bytes() == b"an hour of work" and files.source().places[0].at == [1, 2]
 
@@ -68,7 +68,7 @@ def test_one_setting_changes_and_the_comments_around_it_stay(source):
     assert yaml_file.values(changed, Path()) == {"shot": {"source": {"kind": "edit", "things": things}, "clips": 1}} and "# mine" in changed
 
 
-def test_strokes_over_a_key_reach_the_result_and_the_model_in_their_frames(project):
+def test_strokes_over_a_keyframe_reach_the_result_and_the_model_in_their_frames(project):
     name = edit_page.find_or_add(str(save(Path("shot"), EMPTY[:5])))
     save(paths.keys(name), {2: painted(EMPTY[2])})
     strokes = drawing.in_colour(drawing.line([(90.0, 40.0), (130.0, 40.0)], 8.0, (160, 96)), "#00ff00")
@@ -83,11 +83,11 @@ def test_strokes_over_a_key_reach_the_result_and_the_model_in_their_frames(proje
 
 def test_paint_is_followed_outwards_to_the_track_of_the_pipeline():
     shot, edited = Shot(range(8), lambda span: EMPTY[span.start : span.stop]), painted(EMPTY[2])
-    place = Place("paint", 2, EMPTY[2], EMPTY[2], edited, (edited != EMPTY[2]).any(axis=-1) * np.uint8(255))
-    steps = list(follow_outwards(place, shot))
+    region = Region("paint", 2, EMPTY[2], EMPTY[2], edited, (edited != EMPTY[2]).any(axis=-1) * np.uint8(255))
+    steps = list(follow_outwards(region, shot))
     assert [frames for frames, _ in steps[:2]] == [range(1, 4), range(6)]
     assert all(len(track["mesh"]) == len(frames) for frames, track in steps)
-    np.testing.assert_equal(steps[-1][1], follow_places([place], shot)[place.name])
+    np.testing.assert_equal(steps[-1][1], follow_regions([region], shot)[region.name])
 
 
 def test_only_work_that_is_no_longer_wanted_is_cancelled():
@@ -97,7 +97,7 @@ def test_only_work_that_is_no_longer_wanted_is_cancelled():
             time.sleep(0.001)
 
     jobs = Jobs()
-    kept, outdated = (jobs.want(key, key, Priority.PAINT, endless) for key in ("logo", "old stroke"))
+    kept, outdated = (jobs.want(keyframe, keyframe, Priority.PAINT, endless) for keyframe in ("logo", "old stroke"))
     jobs.cancel_others()
     assert jobs.want("logo", "logo", Priority.PAINT, endless) is kept
     jobs.cancel_others()

@@ -190,7 +190,7 @@ def test_a_clicked_thing_is_removed_corrected_and_saved(editor):
     assert tracks and {*paths.store().glob("*/*/track.npz")} == tracks
 
 
-def test_keys_of_other_programs_are_taken_up_and_never_lost(editor):
+def test_keyframes_of_other_programs_are_taken_up_and_never_lost(editor):
     page, file = editor.page, paths.keys("shot") / "frame_0000.png"
     editor.paint((120, 18), (130, 18))
     assert is_yellow(editor.seen(0)[18, 125])  # an unfinished frame is not written

@@ -22,7 +22,7 @@ from starlette.routing import Mount, Route
 from starlette.staticfiles import StaticFiles
 
 from pipeline import params
-from pipeline.conditions import things
+from pipeline.conditions import objects
 from pipeline.conditions.edges import Edges
 from pipeline.conditions.face import Face
 from pipeline.conditions.preprocessing import Preprocessing
@@ -49,7 +49,7 @@ FILM = "() => document.getElementById('film').toDataURL()"
 
 def exported(root: Path, has: set[str], **about: object) -> Path:
     trained = Trained(root, has, foreground=False)
-    example = Example(trained.maps, frames_per_second=15.0, things=things.choose([trained.maps] if "labels" in has else [], PALETTE))
+    example = Example(trained.maps, frames_per_second=15.0, objects=objects.choose([trained.maps] if "labels" in has else [], PALETTE))
     write(trained.generator, example, root / "model", {"name": "mine", **about})
     return root / "model"
 
@@ -143,7 +143,7 @@ def test_a_click_adds_a_car_of_the_training(chromium, street, serve):
     np.testing.assert_array_equal(added - added.min(axis=0), np.argwhere(np.ones((10, 12))))
     draw(page, (0.2, 0.25), (0.2 - 2 / WIDTH, 0.25))  # moves it, and adds no second one
     np.testing.assert_array_equal(np.argwhere((labels(page) == CAR) & (before != CAR)), added - np.array([0, 2]))
-    # Whoever has chosen the brush wants to paint the next thing, too. Without a choice, a class has the tool that fits.
+    # Whoever has chosen the brush wants to paint the next object, too. Without a choice, a class has the tool that fits.
     tool = {name: page.get_by_role("radio", name=name) for name in ("Add", "Brush", "Move")}
     tool["Brush"].click()
     page.get_by_role("radio", name=PALETTE.names()[CAR], exact=True).click()
@@ -155,7 +155,7 @@ def test_a_click_adds_a_car_of_the_training(chromium, street, serve):
     page.close()
 
 
-def test_things_can_be_moved_and_areas_filled(chromium, street, serve):
+def test_objects_can_be_moved_and_areas_filled(chromium, street, serve):
     page = opened(chromium, serve(application(street, None)))
     pause(page)
     before = labels(page)
@@ -356,7 +356,7 @@ def test_a_drawn_area_has_the_texture_of_its_class(chromium, street, serve):
     page.close()
 
 
-def test_a_drawn_thing_has_the_details_of_a_known_one(chromium, street, serve):
+def test_a_drawn_object_has_the_details_of_a_known_one(chromium, street, serve):
     """They are stretched to its size."""
     label, lines = np.zeros((2, HEIGHT, WIDTH), np.uint8)
     label[4:9, 10:17] = CAR
@@ -378,7 +378,7 @@ def test_a_drawn_thing_has_the_details_of_a_known_one(chromium, street, serve):
 
 
 @pytest.mark.parametrize(("heights", "expected"), [((8, 6, 4), (6, 8, 13)), ((8, 4, 8), (8, 8, 8))])
-def test_an_added_thing_is_larger_in_front_if_those_of_the_video_are(chromium, street, serve, heights, expected):
+def test_an_added_object_is_larger_in_front_if_those_of_the_video_are(chromium, street, serve, heights, expected):
     """Cars of 8, 6 and 4 rows that end at rows 16, 12 and 8 would vanish at row 0."""
     label = np.zeros((3, HEIGHT, WIDTH), np.uint8)
     for frame, bottom, height in zip(label, (16, 12, 8), heights, strict=True):
@@ -401,7 +401,7 @@ def test_an_added_thing_is_larger_in_front_if_those_of_the_video_are(chromium, s
     page.close()
 
 
-def test_an_added_thing_stays_behind_a_nearer_one_when_it_is_picked_up(chromium, street, serve):
+def test_an_added_object_stays_behind_a_nearer_one_when_it_is_picked_up(chromium, street, serve):
     label = np.zeros((3, HEIGHT, WIDTH), np.uint8)
     for frame, bottom in zip(label, (16, 12, 8), strict=True):
         frame[bottom // 2 : bottom, 10:18] = CAR

@@ -118,7 +118,7 @@ def test_the_included_street_begins_with_a_rendered_one():
     """
     folder = REPOSITORY / "pretrained/street"
     included, rendered = examples.Example.load(folder), examples.without_dataset(TrainedModel(str(folder), None).kind, *examples.SIZE)
-    for one, other in ((included.maps, rendered.maps), (included.things, rendered.things)):
+    for one, other in ((included.maps, rendered.maps), (included.objects, rendered.objects)):
         assert all((one[name] == other[name]).mean() > 0.999 for name in other) and one.keys() == other.keys()
 
 

@@ -3,7 +3,7 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from pipeline.conditions import things
+from pipeline.conditions import objects
 from pipeline.io.palettes import Class
 from tests.pipeline.dataset.mapped_clips import CAR, PALETTE, ROAD
 
@@ -17,30 +17,30 @@ def maps(*boxes: tuple[int, int, int, int]) -> dict[str, np.ndarray]:
     return {"label": label, "instance": instance, "edge": np.full((1, 40, 60, 1), 255, np.uint8)}
 
 
-def test_the_largest_whole_thing_of_each_clip_can_be_added():
+def test_the_largest_whole_object_of_each_clip_can_be_added():
     cut, row, small, whole, larger = (0, 0, 20, 20), (30, 2, 4, 40), (2, 30, 3, 4), (5, 30, 8, 10), (20, 30, 8, 12)
     holey = maps((2, 25, 30, 30))
     holey["instance"][0, 10:15, 30:35] = 0
-    found = things.choose([maps(cut, row, small), maps(whole, larger, cut), maps(whole), holey], PALETTE)
+    found = objects.choose([maps(cut, row, small), maps(whole, larger, cut), maps(whole), holey], PALETTE)
     assert [[int(np.sum(one > 0)) for one in values] for values in found.values()] == [[96, 80]] * 3
     assert (found["label"][0, 20:28, 30:42] == CAR).all() and found["edge"].shape == (2, 40, 60, 1)
 
 
-def test_things_that_another_one_touches_come_last():
+def test_objects_that_another_one_touches_come_last():
     covered, in_front, alone = (2, 10, 12, 12), (6, 22, 12, 14), (25, 10, 12, 12)
-    found = things.choose([maps(covered, in_front, alone)], PALETTE)
+    found = objects.choose([maps(covered, in_front, alone)], PALETTE)
     assert (found["label"][0, 25:37, 10:22] == CAR).all()
 
 
-def test_a_group_of_people_is_not_one_thing():
+def test_a_group_of_people_is_not_one_object():
     people = replace(PALETTE, classes=tuple(replace(c, name="person") if c.id == CAR else c for c in PALETTE.classes))
     group = maps((5, 5, 14, 18), (20, 30, 14, 8))
-    assert [(one > 0).sum() for one in things.choose([group], people)["instance"]] == [14 * 8]
-    assert [(one > 0).sum() for one in things.choose([group], PALETTE)["instance"]] == [14 * 18]  # a wide car
+    assert [(one > 0).sum() for one in objects.choose([group], people)["instance"]] == [14 * 8]
+    assert [(one > 0).sum() for one in objects.choose([group], PALETTE)["instance"]] == [14 * 18]  # a wide car
 
 
-def test_without_things_nothing_can_be_added():
-    assert things.choose([maps(), {"label": np.zeros((1, 4, 4), np.uint8)}], PALETTE) == {}
+def test_without_objects_nothing_can_be_added():
+    assert objects.choose([maps(), {"label": np.zeros((1, 4, 4), np.uint8)}], PALETTE) == {}
 
 
 TABLE, HAND = 5, 6
@@ -62,10 +62,10 @@ def kitchen(t: int) -> dict[str, np.ndarray]:
 @pytest.mark.parametrize(
     ("choice", "areas"), [("largest", [172] * 3 + [60] * 3), ("whole", [14 * 11, 12 * 9]), ("whole_among_largest", [])]
 )
-def test_only_whole_things_are_offered_and_the_largest_first(choice, areas):
-    found = things.choose(map(kitchen, range(8)), KITCHEN, choice=choice)
+def test_only_whole_objects_are_offered_and_the_largest_first(choice, areas):
+    found = objects.choose(map(kitchen, range(8)), KITCHEN, choice=choice)
     assert [(one > 0).sum() for one in found.get("instance", ())] == areas
 
 
-def test_a_thing_that_is_hardly_ever_seen_is_not_offered():
-    assert things.choose([kitchen(7)], KITCHEN, choice="whole") == {}
+def test_a_object_that_is_hardly_ever_seen_is_not_offered():
+    assert objects.choose([kitchen(7)], KITCHEN, choice="whole") == {}

@@ -4,7 +4,7 @@ import pandas as pd
 from pipeline import params
 from pipeline.conditions.maps import Maps
 from pipeline.io import arrays, palettes
-from pipeline.training.added_things import MOST_COVERED, SCALES, cut_out, random_things, with_things
+from pipeline.training.added_objects import MOST_COVERED, SCALES, cut_out, random_objects, with_objects
 from pipeline.training.augmentation import borders
 from pipeline.training.windows import Windows
 from tests.pipeline.dataset.mapped_clips import TRAINING
@@ -16,30 +16,30 @@ def added(height, width, most, seed):
     """Adds a grey car of this size to a frame of 60x40 pixels."""
     car = np.zeros((1, 40, 60), np.uint8)
     car[:, 1 : height + 1, 2 : width + 2] = 1
-    things = cut_out({"instance": car, "label": CAR * car, "rgb": 200 * car[..., None].repeat(3, axis=-1), "edge": 0 * car[..., None]})
-    return random_things(np.random.default_rng(seed), things, most, (40, 60))
+    objects = cut_out({"instance": car, "label": CAR * car, "rgb": 200 * car[..., None].repeat(3, axis=-1), "edge": 0 * car[..., None]})
+    return random_objects(np.random.default_rng(seed), objects, most, (40, 60))
 
 
-def test_things_get_all_sizes_and_keep_their_shape_and_colour():
-    things = [thing for seed in range(100) for thing in added(10, 20, 2, seed) if not thing.is_drawn]
-    height, width = np.array([[np.ptp(at) + 1 for at in thing.pixels.nonzero()] for thing in things]).T
+def test_objects_get_all_sizes_and_keep_their_shape_and_colour():
+    objects = [obj for seed in range(100) for obj in added(10, 20, 2, seed) if not obj.is_drawn]
+    height, width = np.array([[np.ptp(at) + 1 for at in obj.pixels.nonzero()] for obj in objects]).T
     np.testing.assert_allclose([width.min() / 20, width.max() / 20], SCALES, atol=0.1)
     np.testing.assert_allclose(height, width / 2, atol=1)
-    np.testing.assert_allclose(np.concatenate([thing.values["rgb"] for thing in things]), 200, atol=0.1)
+    np.testing.assert_allclose(np.concatenate([obj.values["rgb"] for obj in objects]), 200, atol=0.1)
 
 
-def test_a_drawn_thing_has_the_border_that_the_page_draws():
-    thing = next(thing for seed in range(100) for thing in added(10, 20, 1, seed) if thing.is_drawn)
-    label, edge = with_things(np.zeros((1, 40, 60)), "label", [thing]), with_things(np.zeros((1, 40, 60, 1)), "edge", [thing])
+def test_a_drawn_object_has_the_border_that_the_page_draws():
+    obj = next(obj for seed in range(100) for obj in added(10, 20, 1, seed) if obj.is_drawn)
+    label, edge = with_objects(np.zeros((1, 40, 60)), "label", [obj]), with_objects(np.zeros((1, 40, 60, 1)), "edge", [obj])
     np.testing.assert_array_equal(edge[..., 0], 255 * borders(label))
 
 
-def test_large_things_fit_into_the_frame_and_leave_some_of_it_free():
+def test_large_objects_fit_into_the_frame_and_leave_some_of_it_free():
     for seed in range(30):
-        assert sum(thing.pixels.mean() for thing in added(38, 15, 12, seed)[:-1]) < MOST_COVERED
+        assert sum(obj.pixels.mean() for obj in added(38, 15, 12, seed)[:-1]) < MOST_COVERED
 
 
-def test_frames_labels_and_flow_show_the_same_added_things(tmp_path):
+def test_frames_labels_and_flow_show_the_same_added_objects(tmp_path):
     car, clip = np.zeros((8, 32, 32), np.uint8), tmp_path / "a"
     car[:, 4:12, 4:12] = 1
     clip.mkdir()

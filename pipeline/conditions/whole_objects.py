@@ -1,4 +1,4 @@
-"""Tells whole things from scraps: a cup from a cup behind a hand, and a person from the hand."""
+"""Tells whole objects from scraps: a cup from a cup behind a hand, and a person from the hand."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -9,34 +9,35 @@ import scipy  # loads ndimage on first use, which is slow
 from jaxtyping import Bool
 
 from pipeline.io.palettes import Palette
+from pipeline.vision.boxes import Box
 
 LEAST_PIXELS = 40
 LONGEST = 3.0
-"""Longer things, such as a row of cars, are mostly several."""
+"""Longer objects, such as a row of cars, are mostly several."""
 PEOPLE, WIDEST = {"person", "pedestrian", "rider"}, 0.8
 """People who are wider, relative to their height, are mostly a group."""
 MOST_COVERED = 1.02
-"""Pixels of a thing and of its holes, relative to the thing alone."""
+"""Pixels of an object and of its holes, relative to the object alone."""
 
 LEAST_SHARE, LEAST_SIZE = 0.004, 0.4
-"""Area of a whole thing, relative to the frame, and to the usual area of the largest one of its class in a frame."""
+"""Area of a whole object, relative to the frame, and to the usual area of the largest one of its class in a frame."""
 LEAST_SEEN = 5
 """A class must be seen this often, or its usual shape is unknown."""
 MOST_TOUCHED, MOST_HIDDEN = 0.05, 0.002
-"""Other things may touch this share of the outline of a whole thing. If they touch more, as the table behind a cup does, only a little
+"""Other objects may touch this share of the outline of a whole object. If they touch more, as the table behind a cup does, only a little
 of them may lie within its convex hull, relative to its area."""
 LEAST_TYPICAL, LESS_TYPICAL = 0.6, 0.04
-"""IoU of a whole thing with the usual shape of its class, and how far below the median it may be."""
+"""IoU of a whole object with the usual shape of its class, and how far below the median it may be."""
 SHAPE = 24
 """Shapes are compared in squares of this side."""
 FAR_AWAY = 0.2
-"""A thing is not offered if its area is below this share of the largest one of its class."""
+"""An object is not offered if its area is below this share of the largest one of its class."""
 SAME_COLOURS = 0.7
-"""If the histograms of their colours overlap by more, two things are taken to be the same."""
+"""If the histograms of their colours overlap by more, two objects are taken to be the same."""
 
 
 @dataclass(frozen=True, eq=False)
-class Thing:
+class ObjectView:
     label: int
     excerpt: int
     frame: dict[str, np.ndarray]
@@ -45,11 +46,11 @@ class Thing:
     """Its id in the instances."""
     area: int
     is_single: bool
-    """Whether it can be one thing: not cut off at the sides or below, without holes, and no group of several."""
+    """Whether it can be one object: not cut off at the sides or below, without holes, and no group of several."""
     touched: float
-    """The share of its outline at which another thing lies, which could cover a part of it."""
+    """The share of its outline at which another object lies, which could cover a part of it."""
     is_free: bool
-    """False if another thing or the top of the picture hides a part of it."""
+    """False if another object or the top of the picture hides a part of it."""
     shape: Bool[np.ndarray, "side side"]
 
     def alone(self) -> dict[str, np.ndarray]:
@@ -60,53 +61,53 @@ class Thing:
         return maps
 
 
-def surely_whole(things: list[Thing]) -> list[Thing]:
-    """Takes all things of a class. What a hand covers, or a wrong label adds, differs from frame to frame. A whole shape comes again."""
-    largest = {id(thing.frame): thing.area for thing in sorted(things, key=lambda thing: thing.area)}
-    least_area = max(LEAST_SHARE * things[0].frame["instance"].size, LEAST_SIZE * np.median([*largest.values()]))
-    if len(large := [thing for thing in things if thing.is_single and thing.area >= least_area]) < LEAST_SEEN:
+def surely_whole(objects: list[ObjectView]) -> list[ObjectView]:
+    """Takes all objects of a class. What a hand covers, or a wrong label adds, differs from frame to frame. A whole shape comes again."""
+    largest = {id(obj.frame): obj.area for obj in sorted(objects, key=lambda obj: obj.area)}
+    least_area = max(LEAST_SHARE * objects[0].frame["instance"].size, LEAST_SIZE * np.median([*largest.values()]))
+    if len(large := [obj for obj in objects if obj.is_single and obj.area >= least_area]) < LEAST_SEEN:
         return []
-    usual = np.mean([thing.shape for thing in large], axis=0) >= 0.5
-    typical = [(thing.shape & usual).sum() / max(1, (thing.shape | usual).sum()) for thing in large]
+    usual = np.mean([obj.shape for obj in large], axis=0) >= 0.5
+    typical = [(obj.shape & usual).sum() / max(1, (obj.shape | usual).sum()) for obj in large]
     least = max(LEAST_TYPICAL, np.median(typical) - LESS_TYPICAL)
-    return [thing for thing, value in zip(large, typical, strict=True) if value >= least and thing.is_free]
+    return [obj for obj, value in zip(large, typical, strict=True) if value >= least and obj.is_free]
 
 
-def different(things: list[Thing], most: int) -> list[Thing]:
-    """Takes the largest view of each thing. The others mostly lack something, such as a foot."""
-    chosen = dict[Thing, np.ndarray]()
-    for thing in sorted(things, key=lambda thing: -thing.area):
-        if len(chosen) == most or (chosen and thing.area < FAR_AWAY * next(iter(chosen)).area):
+def different(objects: list[ObjectView], most: int) -> list[ObjectView]:
+    """Takes the largest view of each object. The others mostly lack something, such as a foot."""
+    chosen = dict[ObjectView, np.ndarray]()
+    for obj in sorted(objects, key=lambda obj: -obj.area):
+        if len(chosen) == most or (chosen and obj.area < FAR_AWAY * next(iter(chosen)).area):
             break
-        colours = thing.frame["rgb"][thing.frame["instance"] == thing.number] >> 6
-        shares = np.bincount(colours @ np.array([16, 4, 1]), minlength=64) / thing.area
+        colours = obj.frame["rgb"][obj.frame["instance"] == obj.number] >> 6
+        shares = np.bincount(colours @ np.array([16, 4, 1]), minlength=64) / obj.area
         if all(np.minimum(shares, other).sum() <= SAME_COLOURS for other in chosen.values()):
-            chosen[thing] = shares
+            chosen[obj] = shares
     return [*chosen]
 
 
-def things_in(maps: dict[str, np.ndarray], excerpt: int, palette: Palette) -> Iterator[Thing]:
+def objects_in(maps: dict[str, np.ndarray], excerpt: int, palette: Palette) -> Iterator[ObjectView]:
     """Takes the maps of some frames."""
-    names = {c.id: c.name for c in palette.classes if c.thing and c.name != "building"}  # those of the built-in street count as things
+    names = {c.id: c.name for c in palette.classes if c.thing and c.name != "building"}  # those of the built-in street count as objects
     for t, instance in enumerate(maps.get("instance", ())):
         frame, boxes = {name: values[t] for name, values in maps.items()}, scipy.ndimage.find_objects(instance)
-        is_thing = np.isin(frame["label"], [*names])  # without the windows of a car
-        for number in np.unique(instance[is_thing & (instance > 0)]).tolist():
+        is_object = np.isin(frame["label"], [*names])  # without the windows of a car
+        for number in np.unique(instance[is_object & (instance > 0)]).tolist():
             rows, columns = boxes[number - 1]
             near = tuple(slice(max(0, side.start - 1), side.stop + 1) for side in (rows, columns))
-            inside, others = instance[near] == number, is_thing[near] & (instance[near] != number)
-            label, area = int(np.bincount(frame["label"][near][inside & is_thing[near]]).argmax()), int(inside.sum())
+            inside, others = instance[near] == number, is_object[near] & (instance[near] != number)
+            label, area = int(np.bincount(frame["label"][near][inside & is_object[near]]).argmax()), int(inside.sum())
             at_border = columns.start == 0 or columns.stop == instance.shape[1] or rows.stop == instance.shape[0]
             is_single = not at_border and _is_single(inside, widest=WIDEST if {*names[label].split(" or ")} & PEOPLE else LONGEST)
             touched = others[scipy.ndimage.binary_dilation(inside) & ~inside].mean() if is_single else 1.0
             hidden = (scipy.ndimage.binary_erosion(_hull(inside)) & others).sum() / area  # without the steps of slanted outlines
             is_free = bool(rows.start > 0 and (touched <= MOST_TOUCHED or hidden <= MOST_HIDDEN))
-            yield Thing(label, excerpt, frame, number, area, is_single, float(touched), is_free, _shape(inside))
+            yield ObjectView(label, excerpt, frame, number, area, is_single, float(touched), is_free, _shape(inside))
 
 
 def _is_single(inside: Bool[np.ndarray, "h w"], widest: float) -> bool:
     """`widest`: width / height."""
-    _, _, width, height = cv2.boundingRect(inside.view(np.uint8))
+    _, _, width, height = Box.of(inside)
     has_holes = scipy.ndimage.binary_fill_holes(inside).sum() > MOST_COVERED * inside.sum()
     return bool(inside.sum() >= LEAST_PIXELS and not has_holes and 1 / LONGEST <= width / height <= widest)
 
@@ -117,8 +118,8 @@ def _hull(inside: Bool[np.ndarray, "h w"]) -> Bool[np.ndarray, "h w"]:
 
 
 def _shape(inside: Bool[np.ndarray, "h w"]) -> Bool[np.ndarray, "side side"]:
-    """Scales a thing until it fits into the middle of a square."""
-    left, top, width, height = cv2.boundingRect(inside.view(np.uint8))
+    """Scales an object until it fits into the middle of a square."""
+    left, top, width, height = Box.of(inside)
     scale = SHAPE / max(width, height)
     shift = [(SHAPE - 1) / 2 - scale * (start + (side - 1) / 2) for start, side in ((left, width), (top, height))]
     return cv2.warpAffine(inside.astype(np.float32), np.column_stack([scale * np.eye(2), shift]), (SHAPE, SHAPE)) > 0.5

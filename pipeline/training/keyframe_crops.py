@@ -1,4 +1,4 @@
-"""Training windows of an edit: small crops of its keys, turned and scaled at random, so that few keys show many views."""
+"""Training windows of an edit: small crops of its keyframes, turned and scaled at random, so that few keyframes show many views."""
 
 from functools import cached_property
 
@@ -15,9 +15,9 @@ DEGREES, ZOOM = 15.0, 1.22
 """The largest rotation, and the largest factor by which a crop is enlarged or shrunk."""
 
 
-class KeyCrops(Windows):
+class KeyframeCrops(Windows):
     @cached_property
-    def _keys(self) -> list[tuple[np.ndarray, ...]]:
+    def _keyframes(self) -> list[tuple[np.ndarray, ...]]:
         """The frame, its edit, and where the network is needed."""
         stored = {"picture": "picture", "frames": "rgb", "need": "need"}
         folders = [self.clips / clip for clip in self.index["clip"]]
@@ -30,7 +30,7 @@ class KeyCrops(Windows):
         return single_frames({"picture": picture, "real": real})
 
     def _crop(self, random: np.random.Generator) -> list[np.ndarray]:
-        *images, need = self._keys[random.integers(len(self._keys))]
+        *images, need = self._keyframes[random.integers(len(self._keyframes))]
         size = np.array(images[0].shape[1::-1])
         crop = np.array(self.p.augmentation.crop or size)
         centre = random.uniform(crop / 4, size - crop / 4)

@@ -12,11 +12,11 @@ from models.feature_encoder import FEATURES
 from pipeline.conditions.appearance_ids import appearance_ids, classes
 
 VARIANTS = 8
-"""In a table of `look_tables`, the things of a class have this many different appearances, by the last digits of their ids."""
+"""In a table of `appearance_tables`, the objects of a class have this many different appearances, by the last digits of their ids."""
 
 
 @dataclass(frozen=True)
-class Looks:
+class Appearances:
     """Each instance keeps its features in all frames."""
 
     features: Float32[np.ndarray, "id features"]
@@ -25,7 +25,7 @@ class Looks:
     @classmethod
     def sample(
         cls, mixtures: dict[str, Any], frames: Iterable[tuple[UInt8[np.ndarray, "h w"], UInt16[np.ndarray, "h w"]]], seed: int
-    ) -> "Looks":
+    ) -> "Appearances":
         """`frames`: the labels and instances of the whole video. The samples depend only on the seed, the class and the id."""
         found = classes(frames)["label"]
         ids = found.index.tolist()
@@ -39,9 +39,10 @@ class Looks:
         return np.moveaxis(self.features[appearance_ids(label, instance)], -1, -3)
 
 
-def look_tables(mixtures: dict[str, Any], num_labels: int, number: int) -> Float32[np.ndarray, "number rows features"]:
-    """Returns looks for videos whose instances are not known yet. Row `label * VARIANTS + id % VARIANTS` of a table has the features of a
-    thing; the last rows are for void.
+def appearance_tables(mixtures: dict[str, Any], num_labels: int, number: int) -> Float32[np.ndarray, "number rows features"]:
+    """Returns appearances for videos whose instances are not known yet.
+
+    Row `label * VARIANTS + id % VARIANTS` of a table has the features of an object; the last rows are for void.
     """
     tables = np.zeros((number, num_labels + 1, VARIANTS, FEATURES), np.float32)
     for seed, label, variant in np.ndindex(number, num_labels, VARIANTS):
@@ -53,7 +54,7 @@ def look_tables(mixtures: dict[str, Any], num_labels: int, number: int) -> Float
 def from_table(
     table: Float[Tensor, "rows features"], label: UInt8[Tensor, "t h w"], instance: Integer[Tensor, "t h w"]
 ) -> Float[Tensor, "t features h w"]:
-    """Looks up each pixel in one of `look_tables`."""
+    """Looks up each pixel in one of `appearance_tables`."""
     return table[label.long().clamp(max=len(table) // VARIANTS - 1) * VARIANTS + instance % VARIANTS].movedim(-1, 1)
 
 

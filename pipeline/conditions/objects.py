@@ -1,4 +1,4 @@
-"""Cars, people and other things of the training, which somebody can add to the map with a click. Trainings add them, too."""
+"""Cars, people and other objects of the training, which somebody can add to the map with a click. Trainings add them, too."""
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from pathlib import Path
@@ -7,7 +7,7 @@ from typing import Literal
 import numpy as np
 
 from pipeline.conditions.maps import Maps
-from pipeline.conditions.whole_things import Thing, different, surely_whole, things_in
+from pipeline.conditions.whole_objects import ObjectView, different, objects_in, surely_whole
 from pipeline.io import arrays
 from pipeline.io.palettes import Palette
 
@@ -16,9 +16,9 @@ CLIPS, FRAMES = 24, 3
 LEAST_EXCERPTS = 8
 """If there are fewer clips, they are searched in several places."""
 MORE_FRAMES = 144
-"""About this many frames in all are searched for whole things: a juggler is seldom free of the ball."""
+"""About this many frames in all are searched for whole objects: a juggler is seldom free of the ball."""
 EACH = 3
-"""Maximum number of things of a class. A short training learns few things better than many."""
+"""Maximum number of objects of a class. A short training learns few objects better than many."""
 
 Choice = Literal["largest", "whole", "whole_among_largest"]
 """`largest` also takes scraps, as trainings without `whole_things` do. `whole_among_largest` then leaves the scraps out."""
@@ -33,26 +33,26 @@ def of_clips(clips: Path, names: Sequence[str], maps_of: Callable[[str], Maps], 
 
 
 def choose(clips: Iterable[dict[str, np.ndarray]], palette: Palette, each: int = EACH, choice: Choice = "largest") -> dict[str, np.ndarray]:
-    """Takes maps of some frames of each clip. Returns maps with one thing in each frame.
+    """Takes maps of some frames of each clip. Returns maps with one object in each frame.
 
-    To choose whole things, the maps need `rgb`. The largest whole thing comes first.
+    To choose whole objects, the maps need `rgb`. The largest whole object comes first.
     """
-    seen = [thing for excerpt, maps in enumerate(clips) for thing in things_in(maps, excerpt, palette)]
-    chosen = list[Thing]()
-    for label in dict.fromkeys(thing.label for thing in seen if thing.is_single):
-        same = [thing for thing in seen if thing.label == label]
-        single = sorted((thing for thing in same if thing.is_single), key=lambda thing: -thing.area * (1 - thing.touched))
+    seen = [obj for excerpt, maps in enumerate(clips) for obj in objects_in(maps, excerpt, palette)]
+    chosen = list[ObjectView]()
+    for label in dict.fromkeys(obj.label for obj in seen if obj.is_single):
+        same = [obj for obj in seen if obj.label == label]
+        single = sorted((obj for obj in same if obj.is_single), key=lambda obj: -obj.area * (1 - obj.touched))
         best = _one_of_each_excerpt(single)[:each]
         chosen += best if choice == "largest" else different([one for one in surely_whole(same) if choice == "whole" or one in best], each)
-    maps = [thing.alone() for thing in (chosen if choice == "largest" else sorted(chosen, key=lambda thing: -thing.area))]
+    maps = [obj.alone() for obj in (chosen if choice == "largest" else sorted(chosen, key=lambda obj: -obj.area))]
     return {name: np.stack([one[name] for one in maps]) for name in maps[0]} if maps else {}
 
 
-def _one_of_each_excerpt(things: list[Thing]) -> list[Thing]:
-    """Keeps the first thing of each excerpt, so that they come from different parts of the footage."""
-    first: dict[int, Thing] = {}
-    for thing in things:
-        first.setdefault(thing.excerpt, thing)
+def _one_of_each_excerpt(objects: list[ObjectView]) -> list[ObjectView]:
+    """Keeps the first object of each excerpt, so that they come from different parts of the footage."""
+    first: dict[int, ObjectView] = {}
+    for obj in objects:
+        first.setdefault(obj.excerpt, obj)
     return [*first.values()]
 
 
