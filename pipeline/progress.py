@@ -42,6 +42,11 @@ def notice(line: str) -> None:
     print(line, file=STDERR, flush=True)
 
 
+def notice_all(lines: Iterable[str]) -> None:
+    for line in lines:
+        notice(line)
+
+
 class Bar(tqdm):  # type: ignore[misc]  # tqdm has no types
     seconds_left: float | None = None
     """Set it if later items take longer than earlier ones. Otherwise, it is computed from the speed."""

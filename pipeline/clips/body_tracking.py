@@ -78,7 +78,8 @@ def _keypoints(rgb: UInt8[np.ndarray, "h w 3"], points: Float32[np.ndarray, "39 
         if body[palm, 2].all():
             keypoints[place] = _hand(rgb, *body[palm, :2])
     x, y = (body[EYES[1], :2] - body[EYES[0], :2]).tolist()
-    (left, top), (right, bottom) = body[HEAD, :2].min(axis=0).tolist(), body[HEAD, :2].max(axis=0).tolist()
+    left, top = body[HEAD, :2].min(axis=0).tolist()
+    right, bottom = body[HEAD, :2].max(axis=0).tolist()
     face = face_mesh.landmarks(rgb, Face(left, top, right, bottom, atan2(y, x)))
     if face is not None:
         pupils = face[36:42].mean(axis=0), face[42:48].mean(axis=0)  # the middle of each eye, because the mesh has no pupils

@@ -55,9 +55,8 @@ def own_flicker(frame: UInt8[np.ndarray, "h w 3"], earlier: UInt8[np.ndarray, "h
     """Like `warping_error`, but along the optical flow between these very frames, and in all pixels. Large frames are shrunk."""
     size = fitting_size(frame.shape[1::-1], warping.SIDE)
     frame, earlier = resized(frame, size), resized(earlier, size)
-    moved = warping.warped(
-        earlier.astype(np.float32), warping.optical_flow(warping.small_grey(frame), warping.small_grey(earlier)), cv2.INTER_CUBIC
-    )
+    flow = warping.optical_flow(warping.small_grey(frame), warping.small_grey(earlier))
+    moved = warping.warped(earlier.astype(np.float32), flow, cv2.INTER_CUBIC)
     return float(np.square((frame - moved) / 255).mean())
 
 

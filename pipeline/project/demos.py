@@ -68,7 +68,7 @@ def _add_colouring(name: str, path: Path) -> None:
     coloured, grey = video.Video(path), path.with_suffix(".grey.mp4")
     frames = (cv2.cvtColor(cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY), cv2.COLOR_GRAY2RGB) for rgb in coloured)
     video.write_mp4(grey, frames, str(coloured.frames_per_second), crf=12)
-    for t in (round(place * (len(coloured) - 1)) for place in new_edit.PLACES):
+    for t in (round(share * (len(coloured) - 1)) for share in new_edit.POSITIONS):
         visualize.save(paths.keys(name) / f"frame_{t:04d}.png", next(coloured.read(range(t, t + 1))))
     new_edit.run(name, grey, paths.keys(name), quick=True, truth=path)
 

@@ -23,7 +23,7 @@ from pipeline.io.recording import FrameFolder
 from pipeline.io.store import Store
 from pipeline.io.video.writing import lost_in_picture
 from pipeline.params.file import load, parse
-from pipeline.progress import notice
+from pipeline.progress import notice_all
 from pipeline.project import demos, edit_params, new_edit, recipes
 from pipeline.project.create import create_if_missing
 from pipeline.web import local_page
@@ -77,8 +77,7 @@ def application(dataset: str, folder: Path) -> Starlette:
     if not isinstance(source, params.Edit) or not source.keys:
         raise InputError(f"{dataset} is not an edit with keyframes: to edit its footage, run `vid2vid edit VIDEO`")
     recording = new_edit.open_footage(Path(source.path).expanduser(), accurate=source.accurate_colours)
-    for line in lost_in_picture(recording, is_prores=False):
-        notice(line)
+    notice_all(lost_in_picture(recording, is_prores=False))
     footage, train = CachedFootage(recording, machine.device), all_params.entry(dataset).train
     about = {
         "name": dataset,

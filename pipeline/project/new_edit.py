@@ -21,11 +21,11 @@ from pipeline.io.images.pixels import Picture, fitting_size
 from pipeline.io.recording import USUAL_RATE, FrameFolder, Recording, files_of, frame_at, open_recording
 from pipeline.io.video.writing import losses
 from pipeline.params.file import load
-from pipeline.progress import notice, track
+from pipeline.progress import notice, notice_all, track
 from pipeline.project import new_dataset, new_things, recipes
 
-PLACES = (0.1, 0.5, 0.9)
-"""Where the keyframes of a shot are."""
+POSITIONS = (0.1, 0.5, 0.9)
+"""Where the keyframes of a shot are, as shares of its length."""
 SHORT_SHOT = 20
 """A shot with fewer frames gets one keyframe."""
 SCENE_THRESHOLD = 3.0
@@ -44,8 +44,7 @@ def run(
     things = new_things.find(masks or {}, recording)
     if things:
         outputs.require_new_folder("the folder for the masks", paths.things(name))
-    for line in losses(recording, is_prores=any(thing.do == "cut_out" for thing in things.values())):
-        notice(line)
+    notice_all(losses(recording, is_prores=any(thing.do == "cut_out" for thing in things.values())))
 
     folder: Path | None = paths.keys(name)
     if edited is None and things:
@@ -132,7 +131,7 @@ def _is_edited_throughout(edited: Recording, recording: Recording) -> bool:
     """A folder with all frames may also have only a few edited ones."""
     if not isinstance(edited, FrameFolder):
         return True
-    if len(edited) != len(recording) or len(edited) <= len(PLACES):
+    if len(edited) != len(recording) or len(edited) <= len(POSITIONS):
         return False
     some = [round(share * (len(edited) - 1)) for share in (0.13, 0.37, 0.61, 0.83, 0.94)]
     return sum(bool(read_keyframe(edited.path / edited.files[t], recording, t).keyframe.changed.any()) for t in some) > len(some) / 2
@@ -145,7 +144,7 @@ def _choose_keyframes(folder: Path, recording: Recording) -> str:
         is_clear = ~is_clear
     shots = [[t for t in shot if is_clear[t]] for shot in stored_survey(recording, SCENE_THRESHOLD, ignore_flashes=True).shots]
     shots = [shot for shot in shots if shot]
-    chosen = [shot[round(place * (len(shot) - 1))] for shot in shots for place in (PLACES if len(shot) >= SHORT_SHOT else [0.5])]
+    chosen = [shot[round(share * (len(shot) - 1))] for shot in shots for share in (POSITIONS if len(shot) >= SHORT_SHOT else [0.5])]
     names = [_write_frame(folder, recording, t).name for t in chosen]
     listed = ", ".join(names) if len(names) <= 6 else f"{len(names)} frames of {len(shots)} shots"
     return f"{folder}/ has {listed}: edit one or more in any program, and save them there"
@@ -153,8 +152,7 @@ def _choose_keyframes(folder: Path, recording: Recording) -> str:
 
 def _copy_keyframes(edited: Path, folder: Path, recording: Recording) -> str:
     files, notices = find_keyframes(edited, files_of(raw_files.names(edited)), recording)
-    for line in notices:
-        notice(line)
+    notice_all(notices)
     if not files:
         raise InputError(f"--edited: {edited} has no edited frame of this footage, with the number of its frame in its name")
     if folder.resolve() != edited.resolve():

@@ -13,7 +13,7 @@ from pipeline.errors import InputError
 from pipeline.io import folders, outputs
 from pipeline.io.images.files import images_among
 from pipeline.io.recording import Recording
-from pipeline.progress import notice
+from pipeline.progress import notice, notice_all
 
 DONE = {"remove": "removed", "cut_out": "cut out", "blur": "blurred"}
 
@@ -41,8 +41,7 @@ def find(given: Mapping[str, Sequence[Path]], recording: Recording) -> dict[str,
         things[name].files.extend(files)
     for name, thing in things.items():
         masks = read_masks(by_frame(thing.files, recording, may_shift=True), recording.size)
-        for line in too_large(masks, name):
-            notice(line)
+        notice_all(too_large(masks, name))
         if not any(mask.any() for mask in masks.values()):
             raise InputError(f"{thing.files[0]} is empty: make {name} white and all else black, or all else transparent")
     return things

@@ -6,7 +6,6 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-import cv2
 import numpy as np
 
 from pipeline.clips.edit_parts import StoredPart
@@ -15,7 +14,7 @@ from pipeline.editing.layers import Drawn
 from pipeline.editing.things.effects import hidden_by
 from pipeline.editing.things.pixels import as_rgba, on_chessboard
 from pipeline.io import arrays, manifest
-from pipeline.io.images.pixels import hiding
+from pipeline.io.images.pixels import as_png, hiding
 from pipeline.io.video import Video
 from pipeline.io.video.writing import writing_video
 from pipeline.prefetch import ahead
@@ -82,4 +81,4 @@ class EditResult:
 def _save_masks(folder: Path, number: int, frame: Drawn) -> None:
     for name, matte in frame.mattes.items():
         (folder / name).mkdir(parents=True, exist_ok=True)
-        (folder / name / f"frame_{number:04d}.png").write_bytes(cv2.imencode(".png", matte)[1].tobytes())
+        (folder / name / f"frame_{number:04d}.png").write_bytes(as_png(matte))

@@ -33,7 +33,7 @@ from pipeline.io.images.files import images_among
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.io.recording import Recording, files_of, frame_at, open_recording
 from pipeline.io.video import Video
-from pipeline.progress import notice, track
+from pipeline.progress import notice, notice_all, track
 from pipeline.vision.shots import Shot, pixel_hash
 
 
@@ -65,8 +65,7 @@ def write_clips(item: Item, root: Path, out: Path, p: params.Clips, made_by: dic
     keyframe_times, read_keyframe_at, notices = _keyframes(item, recording, truth)
     masks, actions = settings.get("masks", []), dict(settings.get("things", []))
     things, about_things = read_things(item.folders.get("things", Path()), masks, actions, recording)
-    for line in about_things:
-        notice(line)
+    notice_all(about_things)
     numbers = [recording.numbers[t] for t in keyframe_times]
     if unknown := sorted(settings.get("carry_at", {}).keys() - {*numbers}):
         raise InputError(f"source.carry_at names frame {unknown[0]}, which has no keyframe: these are at {', '.join(map(str, numbers))}")
@@ -117,8 +116,7 @@ class _Clips:
         edit = Edit.of(keyframes, shot, things=[FollowedThing(thing, shot) for thing in self.marked.things] if self.marked else ())
         edit.things.require_colours()
         found = [f"the keyframe at frame {shot.numbers[t]} has {edit.described(t)}" for t in keyframes]
-        for line in found:
-            notice(line)
+        notice_all(found)
         if edit.is_only_look:
             return self.write_look([*edit.look_keyframes], edit.look_keyframes.__getitem__, shot.frames, found=found)
         self.write_keyframes([*edit.look_keyframes], edit.look_keyframes.__getitem__, shot.frames)
@@ -193,8 +191,7 @@ def _keyframes(item: Item, recording: Recording, truth: Recording | None) -> tup
     folder = item.folders.get("keys", Path())
     files, notices = find_keyframes(folder, item.parameters["keys"], recording)
     strokes = find_strokes(folder, item.parameters["keys"], recording)
-    for line in notices:
-        notice(line)
+    notice_all(notices)
     if not files and not strokes and "things" not in item.parameters:
         raise InputError(f"{folder} has no edited frame yet: edit at least one of them, save it there, and run again")
 

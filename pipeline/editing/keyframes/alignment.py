@@ -114,7 +114,7 @@ def _scale_and_shift(saved: Picture, frame: Picture) -> tuple[Float32[np.ndarray
 
 
 def _agreeing(given: np.ndarray, wanted: np.ndarray, matrix: np.ndarray) -> UInt8[np.ndarray, "h w"]:
-    """Returns 1 where the edges of the keyframe are most like those of the frame. Painted places would pull the keyframe aside."""
+    """Returns 1 where the edges of the keyframe are most like those of the frame. Painted regions would pull the keyframe aside."""
     expected = cv2.warpAffine(wanted, matrix, given.shape[::-1], borderMode=cv2.BORDER_REPLICATE)
     error = cv2.GaussianBlur(np.abs(given - expected), (0, 0), 3)
     return (error <= np.quantile(error, AGREEING)).astype(np.uint8)

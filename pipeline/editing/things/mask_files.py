@@ -38,15 +38,13 @@ BLACK = (0, 0, 0)
 
 def read_things(folder: Path, files: Sequence[str], settings: Mapping[str, Any], recording: Recording) -> tuple[list[Thing], list[str]]:
     """Returns the things of `source.things`, and notices. `files` are the images in the folder, which has a subfolder for each thing."""
-    things, notices = [], []
+    things, notices, numbers = [], [], recording.numbers
     for name, values in settings.items():
         if not (own := [folder / file for file in files if file.startswith(f"{name}/")]):
             raise InputError(f"source.things names {name}, but {folder / name} has no mask: save one there, as in frame_0010.png")
         done = params.Thing.model_validate(values)
-        if not (frames := frames_between(done.frames, recording.numbers)):
-            raise InputError(
-                f"source.things.{name}.frames has none of the frames, which are {recording.numbers[0]} to {recording.numbers[-1]}"
-            )
+        if not (frames := frames_between(done.frames, numbers)):
+            raise InputError(f"source.things.{name}.frames has none of the frames, which are {numbers[0]} to {numbers[-1]}")
         things.append(Thing(name, done, read_masks(by_frame(own, recording), recording.size), frames))
         notices += too_large(things[-1].masks, name)
     for name in sorted({file.partition("/")[0] for file in files} - settings.keys()):

@@ -90,3 +90,9 @@ def with_change(original: np.ndarray, before: np.ndarray, after: np.ndarray, pai
 def painted_share(change: np.ndarray) -> Float32[np.ndarray, "h w"]:
     """Returns 0 for pixels that have not changed, up to 1 for those that have been painted over."""
     return np.minimum(strength(change) / np.float32(REPLACED), 1)
+
+
+def as_png(image: np.ndarray) -> bytes:
+    """Takes a mask, RGB or RGBA."""
+    ordered = image if image.ndim == 2 else image[..., [2, 1, 0, 3][: image.shape[2]]]
+    return cv2.imencode(".png", ordered)[1].tobytes()

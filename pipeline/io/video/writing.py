@@ -22,7 +22,7 @@ from pipeline.io.video.display import BT709
 from pipeline.io.video.encoding import encoding
 from pipeline.io.video.planes import H264, PRORES, UNSPECIFIED, Format
 from pipeline.io.video.sound import Sound
-from pipeline.progress import notice
+from pipeline.progress import notice, notice_all
 
 FORMATS = (".mp4", ".mov")
 
@@ -118,8 +118,7 @@ def _conversion(
         return plain, as_levels
     source = original.format
     is_edit = shows_original and size == (original.height, original.width)
-    for line in lost_in_picture(original, is_prores=is_prores) if is_edit else ():
-        notice(line)
+    notice_all(lost_in_picture(original, is_prores=is_prores) if is_edit else ())
     has_planes_to_keep = source.subsampling and (is_prores or not source.has_alpha)
     has_more_than_rgb = is_prores and (source.bits > 8 or source.has_alpha)
     if is_edit and (has_planes_to_keep or has_more_than_rgb):

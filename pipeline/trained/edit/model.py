@@ -33,7 +33,7 @@ from pipeline.io.recording import Recording
 from pipeline.io.store import Store
 from pipeline.io.video.writing import checked_frames
 from pipeline.prefetch import behind
-from pipeline.progress import notice, track
+from pipeline.progress import notice, notice_all, track
 from pipeline.trained.folder import PREPROCESSING_FILE
 from pipeline.trained.model import GivenMaps, Model, Options, StoredClip
 from pipeline.trained.video_maps import rereadable
@@ -98,16 +98,13 @@ class EditModel(Model):
             if found:
                 notice(f"keyframes that are used: {len(found)} of {len(keyframes)}, in frames {format_frames(found)}")
             elsewhere = None if found or things else self._for_other_footage(keyframes, shots[0])
+            missing = [keyframe for keyframe in keyframes.values() if not any(keyframe is one for one in found.values())]
             for shot in shots:
                 own_keyframes = {t: keyframe.transferred_to(shot.frame(t)) for t, keyframe in found.items() if t in shot.frames}
                 if found and not own_keyframes and not things:
                     notice(f"frames {shot.frames[0]} to {shot.frames[-1]} stay as they are, because their shot has no keyframe")
                 original_shots = {keyframe.shot for keyframe in own_keyframes.values() if keyframe.shot >= 0}
-                cut_off = [
-                    keyframe
-                    for keyframe in keyframes.values()
-                    if keyframe.shot in original_shots and not any(keyframe is one for one in found.values())
-                ]
+                cut_off = [keyframe for keyframe in missing if keyframe.shot in original_shots]
                 followed = [FollowedThing(thing, shot) for thing in things]
                 edit = replace(elsewhere, shot=shot) if elsewhere else Edit.of(own_keyframes, shot, cut_off, followed)
                 for t, drawn in zip(shot.frames, _rendered(edit, network, shot.frames, Warnings(followed)), strict=True):
@@ -157,8 +154,7 @@ def _rendered(edit: Edit, network: Network, frames: range, warnings: Warnings) -
     for t, drawn in zip(frames, track(edit.render(network, frames), "drawing", len(frames)), strict=True):
         warnings.check(drawn, t, numbers[t])
         yield drawn
-    for line in warnings:
-        notice(line)
+    notice_all(warnings)
 
 
 def _reader(frames: Iterable[Picture]) -> Callable[[range], Iterable[Picture]]:

@@ -24,6 +24,7 @@ from pipeline.editing.paint.decal import Decal, Region
 from pipeline.errors import InputError
 from pipeline.io import images
 from pipeline.io.images.files import images_among
+from pipeline.io.images.pixels import as_png
 from pipeline.vision.masks import Mask, deepest_point
 from pipeline.web.edit import drawing
 from pipeline.web.edit.drawing import Point
@@ -133,7 +134,7 @@ class Changes:
         files.keyframes_folder.mkdir(parents=True, exist_ok=True)
         note_draft(files.keyframes_folder, drawn.rgb)
         with files.changing() as step:
-            step.files = dict.fromkeys(files.of_frame(files.keyframes_folder, t)) | {file: drawing.png(drawn.rgb)}
+            step.files = dict.fromkeys(files.of_frame(files.keyframes_folder, t)) | {file: as_png(drawn.rgb)}
         return {"path": str(file.absolute())}
 
     def add_keyframe(self, t: int, name: str, content: Base64Bytes) -> dict[str, int]:
@@ -194,7 +195,7 @@ class Changes:
 
     def _put_strokes(self, step: UndoStep, t: int, strokes: Strokes) -> None:
         file = self._files.stroke_files().get(t) or self._files.new_file(self._files.keyframes_folder, t, ENDING)
-        step.files[file] = drawing.png(strokes) if strokes[..., 3].any() else None
+        step.files[file] = as_png(strokes) if strokes[..., 3].any() else None
 
     def _require_thing(self, thing: str) -> None:
         if thing not in self._files.source().things:
@@ -218,7 +219,7 @@ class Changes:
                 thing = next(name for n in count(1) if not (files.things_folder / (name := f"thing-{n}")).exists())
                 step.things[thing] = {"do": "mask"}
             folder = files.things_folder / thing
-            step.files = dict.fromkeys(files.of_frame(folder, t)) | {files.new_file(folder, t): drawing.png(mask)}
+            step.files = dict.fromkeys(files.of_frame(folder, t)) | {files.new_file(folder, t): as_png(mask)}
         return {"thing": thing, "outline": drawing.outline(mask)}
 
     def _region(self, name: str) -> Region:

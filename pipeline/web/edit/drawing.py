@@ -55,12 +55,6 @@ def erased(strokes: Strokes, mask: Mask) -> Strokes:
     return np.dstack([strokes[..., :3] * (alpha[..., None] > 0), alpha])
 
 
-def png(image: np.ndarray) -> bytes:
-    """Takes a mask, RGB or RGBA."""
-    ordered = image if image.ndim == 2 else image[..., [2, 1, 0, 3][: image.shape[2]]]
-    return cv2.imencode(".png", ordered)[1].tobytes()
-
-
 def outline(matte: Mask) -> list[list[int]]:
     """Returns each contour as x, y, x, y, ..."""
     contours, _ = cv2.findContours(cv2.threshold(matte, 127, 1, cv2.THRESH_BINARY)[1], cv2.RETR_LIST, cv2.CHAIN_APPROX_SIMPLE)

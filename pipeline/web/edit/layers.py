@@ -17,11 +17,11 @@ from pipeline.editing.look.layer import Look, Network
 from pipeline.editing.paint.decal import Region
 from pipeline.editing.paint.tracks import follow_outwards
 from pipeline.editing.things.thing import FollowedThing, Thing
+from pipeline.io.images.pixels import as_png
 from pipeline.io.recording import Recording
 from pipeline.vision.removal.background import Background, Fill
 from pipeline.vision.shots import Shot, Track, pixel_hash
 from pipeline.vision.tracking.mask_track import MaskTrack
-from pipeline.web.edit.drawing import png
 from pipeline.web.edit.files import EditFiles
 from pipeline.web.edit.jobs import Job, Jobs, Priority
 from pipeline.web.edit.so_far import FollowedSoFar, LookSoFar, padded, rough_fill
@@ -180,7 +180,7 @@ class ShotLayers:
             layers = self.edit.layers(fill=self._fill(), look=look, tracks={})
             drawn = render(layers[: layers.index(look) + 1], shot, shot.frames)
             for t, frame in zip(shot.frames, job.checking(drawn, len(shot.frames)), strict=True):
-                (folder / "next.png").write_bytes(png(frame.rgb))  # without a loss, because drafts are made of it
+                (folder / "next.png").write_bytes(as_png(frame.rgb))  # without a loss, because drafts are made of it
                 (folder / "next.png").rename(folder / f"{t}.png")
             return folder
 

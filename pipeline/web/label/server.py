@@ -1,6 +1,5 @@
 """The local web server of `vid2vid label`."""
 
-import io
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
@@ -8,7 +7,6 @@ from typing import Any
 import cv2
 import numpy as np
 from jaxtyping import UInt8
-from PIL import Image
 from starlette.applications import Starlette
 from starlette.concurrency import run_in_threadpool
 from starlette.requests import Request
@@ -17,6 +15,7 @@ from starlette.routing import Mount, Route
 from starlette.staticfiles import StaticFiles
 
 from pipeline.io import palettes
+from pipeline.io.images.pixels import as_png
 from pipeline.io.palettes import VOID, Class, colours, of_tools
 from pipeline.web.label.follow import Follower
 from pipeline.web.label.footage import Frames
@@ -94,9 +93,7 @@ def application(name: str, pictures: Pictures, after: str, save: Callable[[Pictu
 
 
 def _png(rgb: UInt8[np.ndarray, "h w 3"]) -> Response:
-    file = io.BytesIO()
-    Image.fromarray(rgb).save(file, "png")
-    return Response(file.getvalue(), media_type="image/png")
+    return Response(as_png(rgb), media_type="image/png")
 
 
 def _described(id_: int, colour: colours.Colour, **more: str) -> dict[str, Any]:

@@ -6,10 +6,10 @@ const TOOLS = {
   add: ['Add', 'Click the map to add one from the training. Drag it to its place.'],
   brush: ['Brush', 'Draw here: the video follows.'],
   fill: ['Fill', 'Click an area to give it the chosen class.'],
-  move: ['Move', 'Drag a car, a person or another thing to its new place, or out of the picture.'],
-  copy: ['Copy', 'Drag a car, a person or another thing to put one more there.'],
+  move: ['Move', 'Drag a car, a person or another object to its new place, or out of the picture.'],
+  copy: ['Copy', 'Drag a car, a person or another object to put one more there.'],
 };
-const BACKGROUND = 'This is background, which cannot be moved. Drag a car, a person or another thing.';
+const BACKGROUND = 'This is background, which cannot be moved. Drag a car, a person or another object.';
 const NOT_WHOLE = 'Add needs one that is large and fully visible in the video. You can draw one, but it will be blurred.';
 
 // Calls `started` when a stroke begins, and `changed` after each change of the painting. Returns what is chosen.
@@ -40,10 +40,10 @@ export function drawWith({ canvas, ring, painting, size, hint, toolbar, palette,
     const adds = painting.stock.some(one => one.id === id);
     if (painting.stock.length) toolbar.firstChild.disabled = !adds;
     if (chosen.tool !== 'fill') chooseTool(adds ? draws : 'brush');
-    if (painting.lines && painting.things.has(id) && !adds) hint.textContent = NOT_WHOLE;
+    if (painting.lines && painting.countable.has(id) && !adds) hint.textContent = NOT_WHOLE;
   };
   const sorted = inOrder(painting), chooseClass = radios(palette, sorted.map(c => [c.id, [swatch(c.colour), c.name]]), 'id', fitTool);
-  const visible = painting.stock[0] ?? sorted.find(c => c.foreground); // the best thing, or a class that shows at once in the video
+  const visible = painting.stock[0] ?? sorted.find(c => c.foreground); // the best object, or a class that shows at once in the video
   chooseClass((visible ?? painting.classes[0]).id);
 
   const at = place => pixel(place, painting.width, painting.height);
@@ -54,13 +54,13 @@ export function drawWith({ canvas, ring, painting, size, hint, toolbar, palette,
     began(from) {
       const start = at(from), adds = chosen.tool === 'add' && !painting.isAdded(start); // what has been added is moved
       const lifts = !adds && ['add', 'move', 'copy'].includes(chosen.tool);
-      const misses = lifts && !painting.thingPixels(start);
+      const misses = lifts && !painting.objectPixels(start);
       hint.textContent = misses ? BACKGROUND : TOOLS[chosen.tool][1];
       if (misses) return false;
       started();
       painting.remember();
       stroke = { from };
-      if (chosen.tool === 'brush') stroke.thing = painting.thingAt(start, chosen.id);
+      if (chosen.tool === 'brush') stroke.object = painting.objectAt(start, chosen.id);
       if (chosen.tool === 'fill') painting.fill(start, chosen.id);
       if (lifts) stroke.lifted = painting.lift(start, chosen.tool === 'copy');
       if (adds) {
@@ -70,7 +70,7 @@ export function drawWith({ canvas, ring, painting, size, hint, toolbar, palette,
       return true;
     },
     moved(from, to) {
-      if (chosen.tool === 'brush') painting.line(from, to, size.valueAsNumber / 2, chosen.id, stroke.thing);
+      if (chosen.tool === 'brush') painting.line(from, to, size.valueAsNumber / 2, chosen.id, stroke.object);
       if (stroke.lifted) painting.put(stroke.lifted, Math.round(to[0] - stroke.from[0]), Math.round(to[1] - stroke.from[1]));
       changed();
     },

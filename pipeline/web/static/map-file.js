@@ -1,5 +1,5 @@
 // Saves maps as PNG images in the colours of the classes, and opens them again. `vid2vid synthesize --maps` reads them, too.
-// The numbers of the things and the edges follow after the image, where other programs ignore them.
+// The numbers of the objects and the edges follow after the image, where other programs ignore them.
 
 const PNG_END = [0x49, 0x45, 0x4e, 0x44, 0xae, 0x42, 0x60, 0x82];
 
@@ -22,7 +22,7 @@ export async function toFile(canvas, instances, lines = '') {
 
 const through = (stream, blob) => new Response(blob.stream().pipeThrough(stream)).arrayBuffer();
 
-// Returns the numbers of the things and the edges, as far as the file has them.
+// Returns the numbers of the objects and the edges, as far as the file has them.
 export async function readMore(file, count) {
   const bytes = new Uint8Array(await file.arrayBuffer());
   const end = 8 + bytes.findIndex((_, at) => PNG_END.every((one, place) => bytes[at + place] === one));

@@ -1,34 +1,34 @@
-// The map that people draw on: a class id for each pixel, and the number of the thing that it belongs to.
+// The map that people draw on: a class id for each pixel, and the number of the object that it belongs to.
 
 import { boxAt, boxesOf, stockOf } from './stock.js';
 import { textureOf } from './textures.js';
 
-const FIRST_NEW_THING = 20000; // higher than the ids in examples
+const FIRST_NEW_OBJECT = 20000; // higher than the ids in examples
 const UNDO_STEPS = 60;
 const BACKGROUND = 0.1; // Areas that cover more of the map, such as the sky, cannot be moved.
-const [DRAWN, MOVED, MOVED_LINE] = [1, 2, 3]; // where the example is covered. MOVED_LINE: by an edge that has moved with its thing
+const [DRAWN, MOVED, MOVED_LINE] = [1, 2, 3]; // where the example is covered. MOVED_LINE: by an edge that has moved with its object
 
 export class Painting {
   // `frames` has the ids (and instances) of the example, one array for each frame, and `lines` its edges if the model needs them.
-  // `things` has maps with one thing in each frame, which can be added.
-  constructor(width, height, classes, frames, lines, things = {}) {
+  // `objects` has maps with one object in each frame, which can be added.
+  constructor(width, height, classes, frames, lines, objects = {}) {
     Object.assign(this, { width, height, classes, frames, lines, example: frames });
     this.ids = frames[0].ids.slice();
     this.instances = frames[0].instances.slice();
     this.drawn = new Uint8Array(width * height); // not 0: a person has drawn or moved it, so the example does not change it
-    this.removed = new Set(); // things of the example that somebody has moved or dragged out of the picture
+    this.removed = new Set(); // objects of the example that somebody has moved or dragged out of the picture
     this.time = 0;
     this.undone = [];
     this.done = [];
-    this.nextThing = FIRST_NEW_THING;
-    this.things = new Set(classes.filter(c => c.thing).map(c => c.id));
+    this.nextObject = FIRST_NEW_OBJECT;
+    this.countable = new Set(classes.filter(c => c.thing).map(c => c.id));
     this.parts = this.findParts();
-    this.stock = stockOf(things, frames, width, this.things);
+    this.stock = stockOf(objects, frames, width, this.countable);
     this.textures = new Map(); // by class
-    this.fromStock = new Map(); // number -> original and middle of each thing that somebody has added, and has not drawn on
+    this.fromStock = new Map(); // number -> original and middle of each object that somebody has added, and has not drawn on
   }
 
-  // Classes that belong to things, such as the windows of a house: they keep the number of the thing that they are drawn on.
+  // Classes that belong to objects, such as the windows of a house: they keep the number of the object that they are drawn on.
   findParts() {
     const inside = new Map();
     for (const { ids, instances } of this.frames)
@@ -36,7 +36,7 @@ export class Painting {
         const [part, all] = inside.get(id) ?? [0, 0];
         inside.set(id, [part + (instances[at] > 0), all + 1]);
       });
-    return new Set([...inside].filter(([id, [part, all]]) => !this.things.has(id) && part > all / 2).map(([id]) => id));
+    return new Set([...inside].filter(([id, [part, all]]) => !this.countable.has(id) && part > all / 2).map(([id]) => id));
   }
 
   // Shows frame `time` of the example wherever nobody has drawn.
@@ -45,7 +45,7 @@ export class Painting {
     let { ids, instances } = this.frames[time % this.frames.length];
     if (this.removed.size) {
       [ids, instances] = [ids.slice(), instances.slice()];
-      this.close({ ids, instances }, instances.map(thing => this.removed.has(thing)));
+      this.close({ ids, instances }, instances.map(object => this.removed.has(object)));
     }
     for (let at = 0; at < this.ids.length; at++)
       if (!this.drawn[at]) [this.ids[at], this.instances[at]] = [ids[at], instances[at]];
@@ -86,42 +86,42 @@ export class Painting {
   open(ids, { instances, lines }) {
     this.remember();
     this.begin([{ ids, instances: instances ?? this.numbered(ids), lines }]);
-    this.nextThing = this.instances.reduce((most, one) => Math.max(most, one + 1), this.nextThing);
+    this.nextObject = this.instances.reduce((most, one) => Math.max(most, one + 1), this.nextObject);
   }
 
-  // Makes each connected area of a countable class a thing.
+  // Makes each connected area of a countable class an object.
   numbered(ids) {
     const instances = new Int32Array(ids.length);
     for (let at = 0; at < ids.length; at++)
-      if (this.things.has(ids[at]) && !instances[at]) {
-        const thing = this.nextThing++;
-        this.area(at, next => ids[next] === ids[at]).forEach((inside, one) => inside && (instances[one] = thing));
+      if (this.countable.has(ids[at]) && !instances[at]) {
+        const object = this.nextObject++;
+        this.area(at, next => ids[next] === ids[at]).forEach((inside, one) => inside && (instances[one] = object));
       }
     return instances;
   }
 
-  // The number of the thing that a new stroke or area belongs to. It goes on with a thing of the same class under its start.
-  thingAt(at, id) {
-    if (!this.things.has(id)) return 0;
-    return this.ids[at] === id && this.instances[at] ? this.instances[at] : this.nextThing++;
+  // The number of the object that a new stroke or area belongs to. It goes on with an object of the same class under its start.
+  objectAt(at, id) {
+    if (!this.countable.has(id)) return 0;
+    return this.ids[at] === id && this.instances[at] ? this.instances[at] : this.nextObject++;
   }
 
-  set(at, id, thing) {
+  set(at, id, object) {
     this.ids[at] = id;
-    if (!this.parts.has(id)) this.instances[at] = thing;
+    if (!this.parts.has(id)) this.instances[at] = object;
     this.drawn[at] = DRAWN;
-    this.fromStock.delete(thing);
+    this.fromStock.delete(object);
   }
 
   // Draws a line with round ends.
-  line([x0, y0], [x1, y1], radius, id, thing) {
+  line([x0, y0], [x1, y1], radius, id, object) {
     const length = (x1 - x0) ** 2 + (y1 - y0) ** 2;
     const [left, right] = [Math.min(x0, x1) - radius, Math.max(x0, x1) + radius];
     const [top, bottom] = [Math.min(y0, y1) - radius, Math.max(y0, y1) + radius];
     for (let y = Math.max(0, Math.floor(top)); y <= Math.min(this.height - 1, bottom); y++)
       for (let x = Math.max(0, Math.floor(left)); x <= Math.min(this.width - 1, right); x++) {
         const along = length && Math.max(0, Math.min(1, ((x - x0) * (x1 - x0) + (y - y0) * (y1 - y0)) / length));
-        if ((x - x0 - along * (x1 - x0)) ** 2 + (y - y0 - along * (y1 - y0)) ** 2 <= radius ** 2) this.set(y * this.width + x, id, thing);
+        if ((x - x0 - along * (x1 - x0)) ** 2 + (y - y0 - along * (y1 - y0)) ** 2 <= radius ** 2) this.set(y * this.width + x, id, object);
       }
   }
 
@@ -141,29 +141,29 @@ export class Painting {
   }
 
   fill(start, id) {
-    const [old, instance, thing] = [this.ids[start], this.instances[start], this.thingAt(start, id)];
-    this.area(start, at => this.ids[at] === old && this.instances[at] === instance).forEach((inside, at) => inside && this.set(at, id, thing));
+    const [old, instance, object] = [this.ids[start], this.instances[start], this.objectAt(start, id)];
+    this.area(start, at => this.ids[at] === old && this.instances[at] === instance).forEach((inside, at) => inside && this.set(at, id, object));
   }
 
-  // Returns the pixels of the thing at `start`, or of the area if it is no thing. Returns null for the background.
-  thingPixels(start) {
-    const thing = this.instances[start], id = this.ids[start];
-    const inside = thing ? this.instances.map(one => one === thing) : this.area(start, at => this.ids[at] === id);
-    return thing || inside.reduce((sum, one) => sum + one, 0) < BACKGROUND * inside.length ? inside : null;
+  // Returns the pixels of the object at `start`, or of the area if it is no object. Returns null for the background.
+  objectPixels(start) {
+    const object = this.instances[start], id = this.ids[start];
+    const inside = object ? this.instances.map(one => one === object) : this.area(start, at => this.ids[at] === id);
+    return object || inside.reduce((sum, one) => sum + one, 0) < BACKGROUND * inside.length ? inside : null;
   }
 
-  // Takes the thing at `start` out of the map, to be put elsewhere.
+  // Takes the object at `start` out of the map, to be put elsewhere.
   lift(start, copy) {
-    const thing = this.instances[start], inside = this.thingPixels(start), pixels = this.cutOut(inside, this.ids, this.lines && this.edges());
+    const object = this.instances[start], inside = this.objectPixels(start), pixels = this.cutOut(inside, this.ids, this.lines && this.edges());
     if (!copy) {
-      const gap = inside.map((there, at) => there && !thing && !this.drawn[at]);
-      if (thing) this.removed.add(thing);
+      const gap = inside.map((there, at) => there && !object && !this.drawn[at]);
+      if (object) this.removed.add(object);
       inside.forEach((there, at) => there && (this.drawn[at] = 0)); // what is below a drawing comes back
       this.show();
       this.close(this, gap);
       gap.forEach((there, at) => there && (this.drawn[at] = DRAWN));
     }
-    return { pixels, ...(!copy && this.fromStock.get(thing)), thing: copy && thing ? this.nextThing++ : thing, below: this.snapshot() };
+    return { pixels, ...(!copy && this.fromStock.get(object)), object: copy && object ? this.nextObject++ : object, below: this.snapshot() };
   }
 
   cutOut(inside, ids, lines) {
@@ -174,13 +174,13 @@ export class Painting {
     return pixels;
   }
 
-  // Returns another thing of class `id` each time, to be put somewhere.
+  // Returns another object of class `id` each time, to be put somewhere.
   lend(id) {
-    const thing = this.nextThing++, known = this.like(thing, id);
-    return { known, middle: known.box.middle, thing, below: this.snapshot() };
+    const object = this.nextObject++, known = this.like(object, id);
+    return { known, middle: known.box.middle, object, below: this.snapshot() };
   }
 
-  // Returns the pixels of a thing of the stock, stretched to this box. Added things that stand lower are nearer, and hide it.
+  // Returns the pixels of an object of the stock, stretched to this box. Added objects that stand lower are nearer, and hide it.
   stretched({ box: own, ids, inside, lines, horizon }, box) {
     const pixels = [], added = boxesOf(this.instances, this.width, at => horizon !== null && this.isAdded(at));
     const isHidden = (x, y) => added.get(this.instances[y * this.width + x])?.bottom > box.bottom;
@@ -192,11 +192,11 @@ export class Painting {
     return pixels;
   }
 
-  isAdded(at) { return this.instances[at] >= FIRST_NEW_THING; }
+  isAdded(at) { return this.instances[at] >= FIRST_NEW_OBJECT; }
 
-  like(thing, id) {
+  like(object, id) {
     const known = this.stock.filter(one => one.id === id);
-    return known[Math.abs(thing - FIRST_NEW_THING) % known.length]; // the first one is the best
+    return known[Math.abs(object - FIRST_NEW_OBJECT) % known.length]; // the first one is the best
   }
 
   // Fills a gap in a map: what is left and right of it grows into it.
@@ -213,22 +213,22 @@ export class Painting {
       }
   }
 
-  // Puts a lifted thing down, `right` and `down` from where it was. One of the stock gets the size that suits its place.
-  put({ pixels, known, middle, thing, below }, right, down) {
+  // Puts a lifted object down, `right` and `down` from where it was. One of the stock gets the size that suits its place.
+  put({ pixels, known, middle, object, below }, right, down) {
     Object.assign(this, { ids: below.ids.slice(), instances: below.instances.slice(), drawn: below.drawn.slice() });
     if (known) {
       middle = [middle[0] + right, middle[1] + down];
-      this.fromStock.set(thing, { known, middle });
+      this.fromStock.set(object, { known, middle });
       [pixels, right, down] = [this.stretched(known, boxAt(known, middle)), 0, 0];
     }
     for (const { x, y, id, covered } of pixels)
       if (x + right >= 0 && x + right < this.width && y + down >= 0 && y + down < this.height) {
         const at = (y + down) * this.width + x + right;
-        [this.ids[at], this.instances[at], this.drawn[at]] = [id, thing, covered];
+        [this.ids[at], this.instances[at], this.drawn[at]] = [id, object, covered];
       }
   }
 
-  // Returns a function that gives the line at a pixel that somebody has drawn. A thing has those of a known one, stretched to its size.
+  // Returns a function that gives the line at a pixel that somebody has drawn. An object has those of a known one, stretched to its size.
   details() {
     const boxes = boxesOf(this.instances, this.width);
     const isDrawn = at => this.drawn[at] === DRAWN || (this.frames !== this.example && !this.frames[0].lines); // or from a file without edges
@@ -246,7 +246,7 @@ export class Painting {
     return this.textures.get(id);
   }
 
-  // Edges for models that need them beside labels: those of the example, and those of things that somebody has moved. What is drawn has
+  // Edges for models that need them beside labels: those of the example, and those of objects that somebody has moved. What is drawn has
   // borders and details.
   edges() {
     const lines = this.frames === this.example ? this.lines[this.time % this.lines.length] : this.frames[0].lines;

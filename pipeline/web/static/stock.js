@@ -1,8 +1,8 @@
-// The things of the training that somebody can add, and how large they are at each place.
+// The objects of the training that somebody can add, and how large they are at each place.
 
 const [SMALLEST, LARGEST] = [0.6, 1.8]; // relative to the real size. Trainings see sizes from 0.6 to 2.
 const LEAST_CORRELATION = 0.7;
-const EVERY = 4; // Things are measured in every n-th frame of the example.
+const EVERY = 4; // Objects are measured in every n-th frame of the example.
 
 // The smallest box around some pixels.
 class Box {
@@ -25,16 +25,16 @@ class Box {
   }
 }
 
-// Returns the box of each thing in a map, by its number. `counts` chooses pixels.
+// Returns the box of each object in a map, by its number. `counts` chooses pixels.
 export function boxesOf(instances, width, counts = () => true) {
   const boxes = new Map();
-  instances.forEach((thing, at) => {
-    if (thing && counts(at)) boxes.set(thing, (boxes.get(thing) ?? new Box()).add(at % width, Math.floor(at / width)));
+  instances.forEach((object, at) => {
+    if (object && counts(at)) boxes.set(object, (boxes.get(object) ?? new Box()).add(at % width, Math.floor(at / width)));
   });
   return boxes;
 }
 
-// `things` has maps with one thing in each frame. `frames` are those of the example, and `countable` the ids of the classes of things.
+// `objects` has maps with one object in each frame. `frames` are those of the example, and `countable` the ids of the classes of objects.
 export function stockOf({ label = [], instance, edge }, frames, width, countable) {
   const stock = label.map((ids, n) => {
     const [box] = boxesOf(instance[n], width).values(), inside = instance[n];
@@ -50,7 +50,7 @@ export function stockOf({ label = [], instance, edge }, frames, width, countable
   return stock;
 }
 
-// Nearer things are taller. Returns the row of the horizon, or null if their height does not depend on their place.
+// Nearer objects are taller. Returns the row of the horizon, or null if their height does not depend on their place.
 function horizonOf(boxes) {
   const mean = of => boxes.reduce((sum, box) => sum + of(box), 0) / boxes.length;
   const bottom = mean(box => box.bottom), height = mean(box => box.height);
@@ -59,7 +59,7 @@ function horizonOf(boxes) {
   return boxes.length > 2 && correlation > LEAST_CORRELATION ? bottom - (height * variance) / covariance : null;
 }
 
-// Returns the box of a thing of the stock that has its middle at this place.
+// Returns the box of an object of the stock that has its middle at this place.
 export function boxAt({ box, horizon }, [x, y]) {
   const [, own] = box.middle, below = Math.max(own - horizon, box.height); // near the horizon, the true size would change too abruptly
   const nearer = horizon === null ? 1 : 1 + (y - own) / below;

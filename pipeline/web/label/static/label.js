@@ -3,17 +3,12 @@
 import { inOrder } from './drawing.js';
 import { Labels, NO_LABEL } from './labels.js';
 import { toImage } from './map-file.js';
+import { $, say } from './page.js';
 import { followPen, pixel } from './pen.js';
 
 const CLICK = 2; // A pointer that moves by fewer pixels has clicked.
 const SHORT_NAME = 8; // Longer names get a row of their own.
 const FAINT = 150; // how opaque the classes are that are not chosen, of 255
-
-const $ = id => document.getElementById(id);
-const say = (text, problem = false) => {
-  $('message').textContent = text;
-  $('message').classList.toggle('problem', problem);
-};
 
 async function ask(path, options) {
   const answer = await fetch(path, options).catch(() => null);

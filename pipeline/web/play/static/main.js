@@ -6,17 +6,13 @@ import { drawWith, partNumber } from './drawing.js';
 import { Film, save } from './film.js';
 import { readMap, readMore, toFile, toImage } from './map-file.js';
 import { Model } from './model.js';
+import { $, say } from './page.js';
 import { Painting } from './painting.js';
 
 const LINES = [{ id: 255, name: 'line', colour: [255, 255, 255] }, { id: 0, name: 'no line', colour: [0, 0, 0] }];
 const STILL = 'The map stands still while you draw. Play moves it on.';
 const SETTLED = 45; // frames after which a video of a still map has no more changes
 
-const $ = id => document.getElementById(id);
-const say = (text, problem = false) => {
-  $('message').textContent = text;
-  $('message').classList.toggle('problem', problem);
-};
 const attempt = action => async (...given) => {
   try {
     await action(...given);
@@ -33,7 +29,7 @@ const { about, arrays } = model, { width, height } = about;
 const paintable = 'label' in about.inputs || about.inputs.edge?.shape[2] === 1;
 const classes = 'label' in about.inputs ? about.classes : LINES;
 const drawnMaps = (arrays.label ?? arrays.edge ?? arrays.pose ?? arrays.landmarks).map((ids, t) => ({ ids, instances: paintable && (arrays.instance?.[t] ?? new Int32Array(width * height)) }));
-const painting = paintable && new Painting(width, height, classes, drawnMaps, arrays.label && arrays.edge, model.things);
+const painting = paintable && new Painting(width, height, classes, drawnMaps, arrays.label && arrays.edge, model.objects);
 const film = new Film($('film'), width, height, about.people ? 'generated' : '');
 const camera = new Camera();
 const map = $('map').getContext('2d', { willReadFrequently: true });

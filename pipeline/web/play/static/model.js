@@ -5,17 +5,17 @@ const ARRAYS = { uint8: Uint8Array, int32: Int32Array, float32: Float32Array };
 
 export class Model {
   static async open(say) {
-    const about = await (await fetch('model.json')).json(), arrays = {}, things = {};
+    const about = await (await fetch('model.json')).json(), arrays = {}, objects = {};
     const read = async (file, { type, shape }, count) => {
       const all = new ARRAYS[type](await unpacked(file)), size = shape.reduce((a, b) => a * b, 1);
       return Array.from({ length: count }, (_, t) => all.slice(t * size, (t + 1) * size));
     };
     for (const [name, input] of Object.entries(about.inputs)) {
       arrays[name] = await read(`${name}.bin`, input, input.count);
-      if (about.things && name !== 'looks') things[name] = await read(`things_${name}.bin`, input, about.things);
+      if (about.things && name !== 'looks') objects[name] = await read(`things_${name}.bin`, input, about.things);
     }
     const run = about.server ? inPython(about) : await inBrowser(about, arrays, say);
-    return Object.assign(new Model(), { about, arrays, things, run });
+    return Object.assign(new Model(), { about, arrays, objects, run });
   }
 
   // `video`: a new number begins a new video. Returns the RGB values of the frame.

@@ -17,11 +17,12 @@ from starlette.testclient import TestClient
 from pipeline import paths, visualize
 from pipeline.clips import edit_shots
 from pipeline.io import manifest
+from pipeline.io.images.pixels import as_png
 from pipeline.params.file import load
 from pipeline.project import edit_page
 from pipeline.vision.removal import background
 from pipeline.web import guard
-from pipeline.web.edit import drawing, state
+from pipeline.web.edit import state
 from pipeline.web.edit.jobs import Job, Jobs, Priority
 from tests.conftest import change_params
 from tests.pipeline.editing.scene import RED, painted, save
@@ -92,7 +93,7 @@ def test_only_things_of_the_data_set_can_be_changed(client, method, thing):
 def test_a_keyframe_that_is_a_link_to_the_footage_is_not_written_through(client):
     before = contents("shot")
     (keyframe := paths.keys("shot") / "frame_0002.png").symlink_to(Path("shot/a/take2_0002.png").absolute())
-    content = base64.b64encode(drawing.png(painted(EMPTY[2]))).decode()
+    content = base64.b64encode(as_png(painted(EMPTY[2]))).decode()
     assert change(client, "add_keyframe", t=2, name="../mine.png", content=content).json()["t"] == 2
     assert contents("shot") == before and tuple(np.asarray(Image.open(keyframe))[40, 90]) == RED
     assert not contents("temporary")

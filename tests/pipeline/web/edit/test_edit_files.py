@@ -14,6 +14,7 @@ from pipeline.editing.paint.decal import Region
 from pipeline.editing.paint.tracks import follow_outwards, follow_regions
 from pipeline.errors import InputError
 from pipeline.io import video
+from pipeline.io.images.pixels import as_png
 from pipeline.params import yaml_file
 from pipeline.project import edit_page
 from pipeline.project.edit_params import put_nested
@@ -72,7 +73,7 @@ def test_strokes_over_a_keyframe_reach_the_result_and_the_model_in_their_frames(
     name = edit_page.find_or_add(str(save(Path("shot"), EMPTY[:5])))
     save(paths.keys(name), {2: painted(EMPTY[2])})
     strokes = drawing.in_colour(drawing.line([(90.0, 40.0), (130.0, 40.0)], 8.0, (160, 96)), "#00ff00")
-    (paths.keys(name) / "frame_0002.strokes.png").write_bytes(drawing.png(strokes))
+    (paths.keys(name) / "frame_0002.strokes.png").write_bytes(as_png(strokes))
     limit = {"key": 2, "at": [90, 40], "frames": [1, 4], "strokes": True}
     change_params(paths.PARAMS, {"machine": {"workers": 1}, "datasets": {name: {"source": {"places": [limit]}}}})
     made = result()

@@ -411,7 +411,7 @@ def test_an_added_object_stays_behind_a_nearer_one_when_it_is_picked_up(chromium
             const { Painting } = await import('./painting.js');
             const empty = { ids: Uint8Array.from(maps[0], () => road), instances: new Int32Array(width * height) };
             const painting = new Painting(width, height, classes, [empty], null, { label: maps, instance: maps });
-            const put = (thing, down) => (painting.put(thing, 0, down), Array.from(painting.instances));
+            const put = (one, down) => (painting.put(one, 0, down), Array.from(painting.instances));
             return [put(painting.lend(car), 0), put(painting.lend(car), 0), put(painting.lift(6 * width + 12, false), 0)];
         }""",
         [label.reshape(3, -1).tolist(), PALETTE.as_attributes()["classes"], WIDTH, HEIGHT, ROAD, CAR],
