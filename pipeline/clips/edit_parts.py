@@ -1,4 +1,4 @@
-"""The test clips of an edit. In place of frames, each has part.zip: its keyframes, and which frames of the footage it stands for."""
+"""The test clips of an edit. In place of frames, each has part.zip: its keyframes and masks, and which frames it stands for."""
 
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -19,7 +19,7 @@ FILE = "part.zip"
 
 
 def write(clip: Path, frames: range, keyframes: Keyframes, attributes: dict[str, Any], marked: MarkedFootage | None = None) -> None:
-    """A part of a look has the keyframe at its first frame and that after its last frame. Other layers have all keyframes of a whole shot.
+    """A part of a look has the keyframe at its first frame and that after its last frame. Any other part is a shot with all its keyframes.
 
     `marked`: the things of the whole footage, if it has any.
     """

@@ -9,14 +9,13 @@ import numpy as np
 from pipeline import fingerprint, paths
 from pipeline.clips import scene_cuts
 from pipeline.editing.things.footage import THUMBNAIL, Thumbnails
-from pipeline.errors import InputError
 from pipeline.io.folders import version_of
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.io.recording import FrameFolder, Recording
 from pipeline.io.store import Store
 from pipeline.prefetch import ahead
 from pipeline.progress import track
-from pipeline.vision.shots import code_of, load_track, pixel_hash, save_track
+from pipeline.vision.shots import code_of, load_arrays, pixel_hash, save_arrays
 
 VERSION = 1
 """Raise it when a change of the code changes cuts or decoded pixels, so that stored surveys are not used."""
@@ -56,18 +55,15 @@ class Survey:
 
 def stored_survey(recording: Recording, threshold: float | None, ignore_flashes: bool, progress: Progress | None = None) -> Survey:
     """Reads the footage, unless the store has a survey of the same files. Each subfolder of a folder of frames begins a shot."""
-    store, files = Store(paths.store()), _file_versions(recording)
-    parts = {"survey": VERSION, "files": files, "settings": [threshold, ignore_flashes, recording.accurate], **code_of(__name__)}
-    key = fingerprint.key_of(parts | fingerprint.library_versions(fingerprint.reached_modules(__name__)))
-    if stored := load_track(store, key):
-        return Survey(**stored)
     folders = [PurePosixPath(file).parent for file in recording.files] if isinstance(recording, FrameFolder) else []
     new_folders = [t for t in range(1, len(folders)) if folders[t] != folders[t - 1]]
+    settings = [threshold, ignore_flashes, recording.accurate, new_folders]
+    store, key = Store(paths.store()), _cache_key(recording, settings)
+    if stored := load_arrays(store, key):
+        return Survey(**stored)
     frames = progress(recording, len(recording)) if progress else track(recording, "finding cuts", len(recording))
     survey = Survey.of(frames, threshold, ignore_flashes, new_folders)
-    if _file_versions(recording) != files:
-        raise InputError(f"{recording.path} has changed while it was read: start again")
-    save_track(store, key, vars(survey))
+    save_arrays(store, key, vars(survey))  # if a file has changed meanwhile, this key is never asked for again
     return survey
 
 
@@ -75,5 +71,7 @@ def files_in(recording: Recording) -> list[Path]:
     return [recording.path / name for name in recording.files] if isinstance(recording, FrameFolder) else [recording.path]
 
 
-def _file_versions(recording: Recording) -> list[tuple[str, tuple[int, int]]]:
-    return [(str(file.resolve()), version_of(file)) for file in files_in(recording)]
+def _cache_key(recording: Recording, settings: object) -> str:
+    files = [(str(file.resolve()), version_of(file)) for file in files_in(recording) if file.exists()]
+    libraries = fingerprint.library_versions(fingerprint.reached_modules(__name__))
+    return fingerprint.key_of({"survey": VERSION, "files": files, "settings": settings, **libraries, **code_of(__name__)})

@@ -1,4 +1,4 @@
-"""Decides which layers carry the keyframes of a shot: each part of a keyframe gets the simplest layer that reproduces it.
+"""Builds the layers of a shot from its things and keyframes. Each part of a keyframe gets the simplest layer that reproduces it.
 
 A grade is a LUT. A local change is paint if it can be followed as a surface. Only the rest needs the look's network.
 """
@@ -51,7 +51,7 @@ class Edit:
     luts: dict[int, LUT] = field(default_factory=dict)
     regions: list[Region] = field(default_factory=list)
     look_keyframes: dict[int, Keyframe] = field(default_factory=dict)
-    """The rest. The network is trained on these keyframes, and on nothing else."""
+    """What the grade and the paint do not explain. The network is trained on these, and on nothing else."""
     has_look: bool = False
     """Also true if the keyframes of the look are in frames that have been cut off."""
     incomplete: set[int] = field(default_factory=set)

@@ -27,8 +27,9 @@ class Drawn:
     mattes: dict[str, np.ndarray] = field(default_factory=dict)
     """The soft mask of each thing, by its name."""
     cleared: Picture | None = None
+    """The frame without the removed things."""
     invented: float = 0.0
-    """The frame without the removed things, and the share of their hole that no frame shows."""
+    """The share of their hole that is inpainted, because no frame shows it."""
     alpha: np.ndarray | None = None
     """From 0 to 255, if something is cut out. `rgb` is not multiplied by it."""
     hidden: np.ndarray | None = None

@@ -14,7 +14,7 @@ from pipeline.editing.layers import Drawn
 from pipeline.editing.things.effects import hidden_by
 from pipeline.editing.things.pixels import as_rgba, on_chessboard
 from pipeline.io import arrays, manifest
-from pipeline.io.images.pixels import as_png, hiding
+from pipeline.io.images.pixels import as_png, with_hidden
 from pipeline.io.video import Video
 from pipeline.io.video.writing import writing_video
 from pipeline.prefetch import ahead
@@ -29,10 +29,10 @@ class EditResult:
         self.frames = range(self.parts[0].frames.start, self.parts[-1].frames.stop)
         self.recording = self.parts[0].recording(root)
         """With the reader that the stages have used."""
-        self.footage = self.recording
+        self._accurate = self.recording
         """With the accurate reader. That of older data sets is too dark."""
         if isinstance(self.recording, Video) and not self.recording.accurate:
-            self.footage = self.recording.with_other_reader()
+            self._accurate = self.recording.with_other_reader()
         self.has_alpha = "alpha" in self.files[0]
 
     def __iter__(self) -> Iterator[Drawn]:
@@ -45,8 +45,8 @@ class EditResult:
 
     def timing(self) -> dict[str, Any]:
         """Returns options for `writing_video`. Of a pair of videos, only the end is edited, so it cannot have their sound."""
-        is_whole_video = isinstance(self.footage, Video) and len(self.frames) == len(self.footage)
-        return {"like": self.footage} if is_whole_video else {"frames_per_second": self.parts[0].attributes["frames_per_second"]}
+        is_whole_video = isinstance(self._accurate, Video) and len(self.frames) == len(self._accurate)
+        return {"like": self._accurate} if is_whole_video else {"frames_per_second": self.parts[0].attributes["frames_per_second"]}
 
     def write(self, out: Path, crf: int, on_frame: Callable[[int, Drawn], None]) -> None:
         """Writes result.mp4, result.mov if something is cut out, and the masks. `on_frame` gets each frame of result.mp4."""
@@ -54,21 +54,21 @@ class EditResult:
         options = {**self.timing(), "crf": crf, "generated": has_look, "edited": True}
         with (
             writing_video(out / "result.mp4", **options) as append,
-            writing_video(out / "result.mov", **options | {"like": self.footage}) if self.has_alpha else nullcontext() as append_cut_out,
+            writing_video(out / "result.mov", **options | {"like": self._accurate}) if self.has_alpha else nullcontext() as append_cut_out,
         ):
             for t, frame in zip(track(self.frames, "result.mp4", len(self.frames)), ahead(self._for_writing()), strict=True):
                 if append_cut_out and frame.alpha is not None:
                     rgba = as_rgba(frame.rgb, frame.alpha)
-                    append_cut_out(hiding(rgba, frame.hidden))
+                    append_cut_out(with_hidden(rgba, frame.hidden))
                     frame = replace(frame, rgb=on_chessboard(rgba))
-                append(hiding(frame.rgb, frame.hidden))
-                _save_masks(out / "masks", self.footage.numbers[t], frame)
+                append(with_hidden(frame.rgb, frame.hidden))
+                _save_masks(out / "masks", self._accurate.numbers[t], frame)
                 on_frame(t, frame)
 
     def _for_writing(self) -> Iterator[Drawn]:
-        """Adds where nothing of the footage may stay, and corrects frames that were read too dark."""
+        """Sets `hidden`, the pixels that are blurred, removed or cut away. Also corrects frames that were read too dark."""
         things = self.parts[0].things()
-        accurate = None if self.footage is self.recording else self.footage.read(self.frames)
+        accurate = None if self._accurate is self.recording else self._accurate.read(self.frames)
         for t, frame in zip(self.frames, self, strict=True):
             filmed, rgb, hidden = frame.filmed, frame.rgb, hidden_by(things, frame.mattes, t)
             if accurate:

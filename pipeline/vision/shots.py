@@ -2,6 +2,7 @@
 
 import hashlib
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -15,7 +16,7 @@ Track = dict[str, np.ndarray]
 """Where something is in each frame of a shot, as small arrays by name."""
 
 LOST = 0.5
-"""The coverage of a frame says how sure a track is there, from 0 to 1. Below this, somebody should check the frame."""
+"""The confidence of a track is stored and shown as "coverage", from 0 to 1. Below this, somebody should check the frame."""
 CHUNK = 24
 """Frames that are in memory at once while a shot is read backwards."""
 
@@ -36,6 +37,11 @@ class Shot:
     checkpoint: Callable[[], None] = field(default=lambda: None, compare=False)
     """Long loops that read no frames call it in each step. It may wait, or raise an exception to cancel them."""
 
+    @property
+    def is_surveyed(self) -> bool:
+        """False while the cuts of the footage are not known yet."""
+        return bool(self.content)
+
     def frame(self, t: int) -> Picture:
         return next(iter(self.read(range(t, t + 1))))
 
@@ -53,17 +59,17 @@ class Shot:
         return text if self.shows_progress else ""
 
 
-def load_track(store: Store | None, key: str) -> Track | None:
+def load_arrays(store: Store | None, key: str) -> dict[str, np.ndarray] | None:
     if store is None or not store.has(key):
         return None
     with np.load(store.path(key) / "track.npz") as file:
         return dict(file)
 
 
-def save_track(store: Store | None, key: str, track: Track) -> None:
+def save_arrays(store: Store | None, key: str, arrays: dict[str, np.ndarray]) -> None:
     if store is not None:
-        with store.writing(key) as folder:
-            np.savez_compressed(folder / "track.npz", allow_pickle=False, **track)
+        with suppress(OSError), store.writing(key) as folder:  # a read-only or full store only costs time
+            np.savez_compressed(folder / "track.npz", allow_pickle=False, **arrays)
 
 
 def pixel_hash(image: np.ndarray) -> str:

@@ -4,6 +4,7 @@ Each keyframe of a look is a training clip of one frame: frames.zip has the edit
 both at the size of the clips. need.zip says where to train most. Paint and grades need no training, and so have no training clips.
 
 Test clips are shots, or the parts between the keyframes of a look (edit_parts.py). They have frames only if there is a truth.
+In settings and stored files, keyframes are called `keys`, and the limits of painted regions `places`.
 """
 
 from collections.abc import Callable
@@ -84,7 +85,7 @@ def write_clips(item: Item, root: Path, out: Path, p: params.Clips, made_by: dic
                 clips.write_part(held_out, {})
         elif things or (own and _has_layers(settings)):
             keyframes = {t: with_settings(read_keyframe_at(t), t, settings, recording) for t in own}
-            clips.write_layers(keyframes, edit_parts.shot_of(recording, shot, survey.content(shot), made_by.get("device", "cpu")))
+            clips.write_shot(keyframes, edit_parts.shot_of(recording, shot, survey.content(shot), made_by.get("device", "cpu")))
         else:
             clips.write_look(own, read_keyframe_at, shot)
     return sorted(clips.rows, key=lambda row: row["split"] == "test")
@@ -111,8 +112,8 @@ class _Clips:
     marked: MarkedFootage | None = None
     rows: list[dict[str, Any]] = field(default_factory=list)
 
-    def write_layers(self, keyframes: dict[int, Keyframe], shot: Shot) -> None:
-        """Takes the keyframes of a shot apart. Only the rest is trained on."""
+    def write_shot(self, keyframes: dict[int, Keyframe], shot: Shot) -> None:
+        """Writes the test clip of a shot, and training clips for its look."""
         edit = Edit.of(keyframes, shot, things=[FollowedThing(thing, shot) for thing in self.marked.things] if self.marked else ())
         edit.things.require_colours()
         found = [f"the keyframe at frame {shot.numbers[t]} has {edit.described(t)}" for t in keyframes]

@@ -21,7 +21,7 @@ from pipeline.fingerprint import key_of
 from pipeline.prefetch import ahead
 from pipeline.vision.camera import camera_motion
 from pipeline.vision.masks import dilated
-from pipeline.vision.shots import CHUNK, Shot, Track, code_of, load_track, pixel_hash, save_track
+from pipeline.vision.shots import CHUNK, Shot, Track, code_of, load_arrays, pixel_hash, save_arrays
 from pipeline.vision.warping import grid, is_inside, sampled
 
 TRACK_VERSION = 1
@@ -46,20 +46,20 @@ LARGE, KEEPS_EDGES = 0.02, 0.6
 
 def follow_regions(regions: Sequence[Region], shot: Shot) -> dict[str, Track]:
     """Returns the track of each region, by its name. Those that are not in the shot's store are followed together, and stored."""
-    tracks = {region.name: track for region in regions if (track := load_track(shot.store, _cache_key(region, shot)))}
+    tracks = {region.name: track for region in regions if (track := load_arrays(shot.store, _cache_key(region, shot)))}
     if missing := [region for region in regions if region.name not in tracks]:
         runs = _Run(missing, shot, step=-1), _Run(missing, shot, step=1)
         for run in runs:
             run.advance(len(run.frames), shot.title("following paint"))
         for region, track in zip(missing, _joined(*runs), strict=True):
-            save_track(shot.store, _cache_key(region, shot), track)
+            save_arrays(shot.store, _cache_key(region, shot), track)
             tracks[region.name] = track
     return tracks
 
 
 def follow_outwards(region: Region, shot: Shot) -> Iterator[tuple[range, Track]]:
     """Yields more and more frames around the keyframe, with their track so far. The last is that of `follow_regions`, and is stored."""
-    if track := load_track(shot.store, _cache_key(region, shot)):
+    if track := load_arrays(shot.store, _cache_key(region, shot)):
         yield shot.frames, track
         return
     runs, done = (_Run([region], shot, step=-1), _Run([region], shot, step=1)), 0
@@ -69,7 +69,7 @@ def follow_outwards(region: Region, shot: Shot) -> Iterator[tuple[range, Track]]
             run.advance(number, "")
         done += number
         yield range(max(region.t - done + 1, shot.frames.start), min(region.t + done, shot.frames.stop)), _joined(*runs)[0]
-    save_track(shot.store, _cache_key(region, shot), _joined(*runs)[0])
+    save_arrays(shot.store, _cache_key(region, shot), _joined(*runs)[0])
 
 
 def _cache_key(region: Region, shot: Shot) -> str:

@@ -1,4 +1,4 @@
-"""The layers of things. The lowest gives the matte of each thing, and the others remove it, colour it, blur it or cut it out."""
+"""The layers of things. The bottom one computes the matte of each thing, and the others remove it, colour it, blur it or cut it out."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -40,9 +40,9 @@ class Remove:
         if not active:
             return frame
         rgb, invented = self.fill(t, frame.filmed)
-        if staying := [thing for thing in self.things if thing not in active]:  # they are only removed in other frames
-            to_active, to_staying = (cv2.distanceTransform(~union(group, t), cv2.DIST_L2, 3) for group in (active, staying))
-            rgb = np.where((to_active <= to_staying)[..., None], rgb, frame.rgb)
+        if inactive := [thing for thing in self.things if thing not in active]:  # they are only removed in other frames
+            to_active, to_inactive = (cv2.distanceTransform(~union(group, t), cv2.DIST_L2, 3) for group in (active, inactive))
+            rgb = np.where((to_active <= to_inactive)[..., None], rgb, frame.rgb)
         return replace(frame, rgb=rgb, cleared=rgb, invented=invented)
 
 

@@ -28,7 +28,7 @@ MOST_GREY = 0.3
 """A file is refused if more than this share of its pixels is neither black nor white."""
 NEARLY_ALL = 0.9
 SUSPICIOUS = 0.75
-"""A mask that covers more of the frame gets a notice. Bars may take the rest."""
+"""A mask that covers more of the frame gets a notice. It is below 1 to allow for letterbox bars."""
 AREA = 0.01
 """A colour that has more than this share of the pixels is that of an area, not of an outline."""
 
@@ -42,11 +42,12 @@ def read_things(folder: Path, files: Sequence[str], settings: Mapping[str, Any],
     for name, values in settings.items():
         if not (own := [folder / file for file in files if file.startswith(f"{name}/")]):
             raise InputError(f"source.things names {name}, but {folder / name} has no mask: save one there, as in frame_0010.png")
-        done = params.Thing.model_validate(values)
-        if not (frames := frames_between(done.frames, numbers)):
+        checked = params.Thing.model_validate(values)
+        if not (frames := frames_between(checked.frames, numbers)):
             raise InputError(f"source.things.{name}.frames has none of the frames, which are {numbers[0]} to {numbers[-1]}")
-        things.append(Thing(name, done, read_masks(by_frame(own, recording), recording.size), frames))
-        notices += too_large(things[-1].masks, name)
+        masks = read_masks(by_frame(own, recording), recording.size)
+        things.append(Thing(name, checked, masks, frames))
+        notices += too_large(masks, name)
     for name in sorted({file.partition("/")[0] for file in files} - settings.keys()):
         advice = "add it to source.things in params.yaml" if (folder / name).is_dir() else "move it into the folder of its thing"
         notices.append(f"nothing is done with {folder.name}/{name}: {advice}")

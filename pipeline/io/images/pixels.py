@@ -33,7 +33,8 @@ class HidingFrame(np.ndarray):
         return super().__array_wrap__(array, context) if array.ndim else array[()]
 
 
-def hiding(rgb: np.ndarray, hidden: Bool[np.ndarray, "h w"] | None) -> np.ndarray:
+def with_hidden(rgb: np.ndarray, hidden: Bool[np.ndarray, "h w"] | None) -> np.ndarray:
+    """Attaches the mask for the writer. The pixels stay as they are."""
     if hidden is None:
         return rgb
     frame = rgb.view(HidingFrame)

@@ -14,7 +14,7 @@ from jaxtyping import UInt8
 
 from pipeline.errors import InputError
 from pipeline.io import outputs
-from pipeline.io.images.pixels import HidingFrame, Levels, as_levels, hidden_in, hiding
+from pipeline.io.images.pixels import HidingFrame, Levels, as_levels, hidden_in, with_hidden
 from pipeline.io.images.stored import StoredImage
 from pipeline.io.recording import FrameFolder, Recording, read_video
 from pipeline.io.video import Video, planes, sound
@@ -133,10 +133,10 @@ def _conversion_with_alpha(path: Path, original: Recording | None, size: tuple[i
     if path.suffix.lower() != ".mov":
         notice(f"{path.name} shows what is cut out on black: a .mov file keeps the alpha channel")
         format, convert = _conversion(path, original, (*size, 3), True)
-        return format, lambda rgba: convert(hiding(rgba[..., :3] * (rgba[..., 3:] / np.float32(255)), hidden_in(rgba)))
+        return format, lambda rgba: convert(with_hidden(rgba[..., :3] * (rgba[..., 3:] / np.float32(255)), hidden_in(rgba)))
     result = replace(original.format, has_alpha=True).as_prores()
     add_changes = _adding_changes(original, result)
-    return result, lambda rgba: planes.with_opacity(add_changes(hiding(rgba[..., :3], hidden_in(rgba))), rgba[..., 3], result)
+    return result, lambda rgba: planes.with_opacity(add_changes(with_hidden(rgba[..., :3], hidden_in(rgba))), rgba[..., 3], result)
 
 
 def _adding_changes(original: Recording, result: Format) -> Callable[[Levels], Any]:

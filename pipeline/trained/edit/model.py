@@ -28,7 +28,7 @@ from pipeline.errors import InputError
 from pipeline.frame_lists import format_frames
 from pipeline.io import arrays
 from pipeline.io.images import on_black
-from pipeline.io.images.pixels import Picture, hiding
+from pipeline.io.images.pixels import Picture, with_hidden
 from pipeline.io.recording import Recording
 from pipeline.io.store import Store
 from pipeline.io.video.writing import checked_frames
@@ -42,12 +42,13 @@ from pipeline.vision.shots import Shot
 
 class EditModel(Model):
     def write_clip(self, clip: StoredClip, out: Path, p: params.Synthesize, made_by: dict[str, Any]) -> None:
-        """Writes `frames.zip` at the size of the footage, with coverages and mattes, and a .cube file for each grade."""
+        """Writes `frames.zip` at the size of the footage, with each thing's matte and the confidence, and a .cube file for each grade."""
         part = StoredPart(clip.folder)
         shot, network = part.shot(clip.root, self.device), self.network(part.attributes["side"])
         edit = Edit.of(part.keyframes(), shot, things=[FollowedThing(thing, shot) for thing in part.things()])
         edit.has_look |= part.attributes["is_pair"]  # it has no keyframes: the network works alone
-        coverage, invented, attributes = list[dict[str, float]](), list[float](), dict(made_by)
+        coverage, invented = list[dict[str, float]](), list[float]()
+        attributes = dict(made_by)
         warnings = Warnings(edit.things.followed)
         with arrays.writing(out / "frames.zip", attributes, fast=True) as writer, behind(writer.append) as save:
             for drawn in _rendered(edit, network, part.frames, warnings):
@@ -79,11 +80,11 @@ class EditModel(Model):
         else:
             both = zip(self._drawn(recording), recording.stored(), strict=True)
             results = ((at_full_depth(drawn, image.colours()), drawn) for drawn, (_, image) in both)
-        return (hiding(rgb if drawn.alpha is None else as_rgba(rgb, drawn.alpha), drawn.hidden) for rgb, drawn in results)
+        return (with_hidden(rgb if drawn.alpha is None else as_rgba(rgb, drawn.alpha), drawn.hidden) for rgb, drawn in results)
 
     def _translate(self, frames: Iterable[Picture], options: Options) -> Iterator[Picture]:
         """What is cut out is shown on black."""
-        return (hiding(one.rgb if one.alpha is None else on_black(one.rgb, one.alpha), one.hidden) for one in self._drawn(frames))
+        return (with_hidden(one.rgb if one.alpha is None else on_black(one.rgb, one.alpha), one.hidden) for one in self._drawn(frames))
 
     def _drawn(self, frames: Iterable[Picture]) -> Iterator[Drawn]:
         """Yields each frame edited, at its own size."""

@@ -3,12 +3,14 @@
 1. Measure how the background moves, in small frames: background_motion.py.
 2. Sweep forwards and backwards, to find the frames that show each hidden pixel: source_search.py, source_map.py.
 3. Sample these at full size, and blend them into each frame: filling.py, patches.py.
-4. Invent what no frame shows once, and carry it along like a filmed source: ../inpainting.py.
+4. Inpaint, once, what no frame shows, and carry it along like a filmed source: ../inpainting.py.
 """
 
+import shutil
 import tempfile
-import zipfile
+import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TypeVar
@@ -17,7 +19,7 @@ import numpy as np
 
 from pipeline.fingerprint import key_of
 from pipeline.io.images.pixels import Picture
-from pipeline.io.store import Store
+from pipeline.io.outputs import link_or_copy
 from pipeline.progress import track
 from pipeline.vision.boxes import Box
 from pipeline.vision.masks import Mask, grown
@@ -30,7 +32,6 @@ T = TypeVar("T")
 
 VERSION = 1
 """Raise it when a change of the code changes backgrounds, so that stored ones are not used."""
-FILE = "patches.npz"
 
 
 @dataclass(frozen=True)
@@ -46,7 +47,7 @@ class Hole:
 
 
 Fill = Callable[[int, Picture], tuple[Picture, float]]
-"""Takes a frame's number and picture. Returns it without the hole, and the share of the hole that no frame and no plate shows."""
+"""Takes a frame's index and picture. Returns it without the hole, and the share of the hole that no frame and no plate shows."""
 
 
 class Background:
@@ -54,41 +55,47 @@ class Background:
 
     def __init__(self, hole: Hole, shot: Shot) -> None:
         self._first = shot.frames.start
-        key = _cache_key(hole, shot)
-        with tempfile.TemporaryDirectory(prefix="vid2vid-") as scratch:
-            store = shot.store or Store(Path(scratch) / "store")
-            if not store.has(key):
-                with store.writing(key) as folder:
-                    _write_patches(folder / FILE, _patches(hole, shot, Path(scratch)), self._first)
-            self._patches = np.load(store.path(key) / FILE)  # the open file can still be read after it has been deleted
+        self._folder = Path(tempfile.mkdtemp(prefix="vid2vid-"))  # its own links to the files outlive `vid2vid store prune`
+        delete = weakref.finalize(self, shutil.rmtree, self._folder, ignore_errors=True)
+        try:
+            key = _cache_key(hole, shot)
+            if shot.store and shot.store.has(key):
+                shot.store.link(key, self._folder)
+            else:
+                self._find(hole, shot, key)
+        except BaseException:
+            delete()
+            raise
 
     def fill(self, t: int, rgb: Picture) -> tuple[Picture, float]:
         """See `Fill`."""
-        n = t - self._first
-        if f"box_{n}" not in self._patches:
+        if not self._file(t).is_file():
             return rgb, 0.0
-        box, area = Box(*self._patches[f"box_{n}"].tolist()), self._patches[f"area_{n}"]
         result = rgb.copy()
-        result[box.slices][area] = self._patches[f"rgb_{n}"]
-        return result, float(self._patches[f"invented_{n}"])
+        with np.load(self._file(t)) as stored:
+            result[Box(*stored["box"]).slices][stored["area"]] = stored["rgb"]
+            return result, float(stored["invented"])
+
+    def _find(self, hole: Hole, shot: Shot, key: str) -> None:
+        with tempfile.TemporaryDirectory(prefix="vid2vid-") as scratch:
+            for t, patch in _patches(hole, shot, Path(scratch)):
+                if patch:
+                    np.savez_compressed(self._file(t), box=patch.box, area=patch.area, rgb=patch.rgb[patch.area], invented=patch.invented)
+        if shot.store:
+            with suppress(OSError), shot.store.writing(key) as entry:  # a read-only or full store only costs time
+                for file in self._folder.iterdir():
+                    link_or_copy(file, entry / file.name)
+
+    def _file(self, t: int) -> Path:
+        return self._folder / f"{t - self._first}.npz"
 
 
 def _cache_key(hole: Hole, shot: Shot) -> str:
-    """Frames count from the start of the shot, which may be another one in a trimmed copy."""
+    """Frames count from the start of the shot, so that a trimmed copy has the same key."""
     masks = [hole.mask, hole.others] if hole.others else [hole.mask]
-    hashes = [[pixel_hash(np.packbits(mask(t) > 0)) for mask in masks] for t in _tracked(shot.frames, shot, "reading the masks")]
+    hashes = [[pixel_hash(np.packbits(mask(t) > 0)) for mask in masks] for t in _with_progress(shot.frames, shot, "reading the masks")]
     plates = [(t - shot.frames.start, *map(pixel_hash, plate)) for t, plate in sorted(hole.plates.items())]
     return key_of({"footage": shot.content, "background": VERSION, "masks": hashes, "plates": plates, **code_of(__name__)})
-
-
-def _write_patches(path: Path, patches: Iterable[tuple[int, FilledHole | None]], first: int) -> None:
-    """Writes an .npz file one array at a time, so that memory does not grow with the shot."""
-    with zipfile.ZipFile(path, "w", zipfile.ZIP_DEFLATED, compresslevel=1) as archive:
-        for t, patch in patches:
-            arrays = {"box": patch.box, "area": patch.area, "rgb": patch.rgb[patch.area], "invented": patch.invented} if patch else {}
-            for name, values in arrays.items():
-                with archive.open(f"{name}_{t - first}.npy", "w") as file:
-                    np.save(file, np.asarray(values))
 
 
 def _whole_window(hole: Hole, t: int, rgb: Picture) -> Window:
@@ -105,14 +112,14 @@ def _whole_window(hole: Hole, t: int, rgb: Picture) -> Window:
     return Window(Box(0, 0, width, height), mask.shape, rgb, mask, others, painted)
 
 
-def _tracked(items: Iterable[T], shot: Shot, title: str) -> Iterator[T]:
+def _with_progress(items: Iterable[T], shot: Shot, title: str) -> Iterator[T]:
     for item in track(items, shot.title(title), len(shot.frames)):
         shot.checkpoint()
         yield item
 
 
 def _read(hole: Hole, shot: Shot, title: str) -> Iterator[tuple[int, Window]]:
-    for t, rgb in _tracked(zip(shot.frames, shot.read(shot.frames), strict=True), shot, title):
+    for t, rgb in _with_progress(zip(shot.frames, shot.read(shot.frames), strict=True), shot, title):
         yield t, _whole_window(hole, t, rgb)
 
 
@@ -122,7 +129,7 @@ def _patches(hole: Hole, shot: Shot, folder: Path) -> Iterator[tuple[int, Filled
         return
     search = SourceSearch(shot.frames, folder)
     search.measure_motion(_read(hole, shot, "following the background"))
-    search.find_sources(lambda steps: _tracked(steps, shot, "finding the background"))
+    search.find_sources(lambda steps: _with_progress(steps, shot, "finding the background"))
     filling = Filling(search, folder)
     filling.collect(_read(hole, shot, "collecting the background"))
-    yield from _tracked(filling.patches(), shot, "filling in the background")
+    yield from _with_progress(filling.patches(), shot, "filling in the background")

@@ -19,7 +19,7 @@ GROWTH = 1 / 170
 FEATHER = 1 / 280
 RING = 1 / 140
 """As shares of the frame's longer side. The mask grows to cover motion blur and its own errors. Around that, the patch fades out.
-A ring around both tells the light."""
+A ring around both is used to match the brightness."""
 MIN_WIDTH = 2
 """In pixels, for each of the three."""
 AGE_POWER = 2.0

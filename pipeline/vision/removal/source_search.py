@@ -16,9 +16,9 @@ from pipeline.vision.removal.source_map import SourceMap, View, sweep
 from pipeline.vision.warping import SIDE, Flow, inverse
 
 AROUND_HOLE = 7
-"""In small pixels. Sources are kept this far around the hole, which covers the ring of a patch."""
+"""In pixels of the small frames. Sources are kept this far around the hole, which covers the ring of a patch."""
 AROUND_SOURCES = 4
-"""In small pixels. Interpolation reads this far around the sources."""
+"""In pixels of the small frames. Interpolation reads this far around the sources."""
 
 
 class SourceSearch:
@@ -59,7 +59,7 @@ class SourceSearch:
         return self._flows[t] if step > 0 else inverse(self._flows[t + 1])
 
     def unseen(self, t: int) -> int:
-        """How many small pixels of the hole have no source."""
+        """How many pixels of the hole in the small frame have no source."""
         view = self.views[t]
         return int((view.hole & view.hidden & ~self.earlier[t].found & ~self.later[t].found).sum())
 

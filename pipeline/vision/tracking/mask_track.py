@@ -1,7 +1,7 @@
 """The outline of an object in each frame of a shot, from masks in one or more frames.
 
-From each mask, one run goes forwards and one backwards. A run ends halfway to the next mask, or at the end of the shot.
-An empty mask says that the object is not there. It starts no run, and the run of its neighbour goes all the way up to it.
+From each mask, one sweep goes forwards and one backwards. A sweep ends halfway to the next mask, or at the end of the shot.
+An empty mask says that the object is not there. It starts no sweep, and the sweep of its neighbour goes all the way up to it.
 """
 
 from collections.abc import Iterator, Mapping
@@ -16,7 +16,7 @@ from pipeline import weights
 from pipeline.fingerprint import key_of
 from pipeline.io.images.pixels import Picture
 from pipeline.vision.masks import Mask
-from pipeline.vision.shots import CHUNK, LOST, Shot, code_of, load_track, pixel_hash, save_track
+from pipeline.vision.shots import CHUNK, LOST, Shot, code_of, load_arrays, pixel_hash, save_arrays
 from pipeline.vision.tracking.coarse_mask import CoarseMask, packed, unpacked
 from pipeline.vision.tracking.matte import matte
 
@@ -29,12 +29,12 @@ DROPPED = 0.25
 
 
 @dataclass
-class Propagation:
+class Sweep:
     marked: int
     """The frame of its mask."""
     frames: range
     """Away from the mask, without the mask's own frame."""
-    own: int
+    nearest: int
     """How many of the frames are nearest to this mask. The others are nearer to an empty one."""
     found: list[CoarseMask] = field(default_factory=list)
     is_unbroken: bool = True
@@ -55,8 +55,8 @@ class MaskTrack:
         self._masks = dict(sorted(masks.items()))
         self._shot = shot
         self._shape = next(iter(masks.values())).shape
-        self._runs = [] if still else _plan(self._masks, shot.frames)
-        followed = {t for run in self._runs for t in run.frames}
+        self._sweeps = [] if still else _plan(self._masks, shot.frames)
+        followed = {t for sweep in self._sweeps for t in sweep.frames}
         self._known: dict[int, Mask | CoarseMask] = {t: self._masks[self._nearest(t)] for t in shot.frames if t not in followed}
 
     def follow(self) -> Iterator[int]:
@@ -64,13 +64,13 @@ class MaskTrack:
 
         It can be abandoned at any time. The next call goes on from there.
         """
-        for run in self._runs:
-            if not run.is_finished:
-                self._load(run)
+        for sweep in self._sweeps:
+            if not sweep.is_finished:
+                self._load(sweep)
         yield from sorted(self._known, key=lambda t: abs(t - self._nearest(t)))
-        while unfinished := [run for run in self._runs if not run.is_finished]:
-            for run in unfinished:
-                yield from self._advance(run)
+        while unfinished := [sweep for sweep in self._sweeps if not sweep.is_finished]:
+            for sweep in unfinished:
+                yield from self._advance(sweep)
 
     def __contains__(self, t: int) -> bool:
         return t in self._known
@@ -94,59 +94,59 @@ class MaskTrack:
     def _nearest(self, t: int) -> int:
         return min(self._masks, key=lambda marked: abs(marked - t))
 
-    def _advance(self, run: Propagation) -> Iterator[int]:
-        """Follows the next chunk of a run. The run is in a valid state whenever this reads a frame or yields."""
-        if run.tracker is None:
-            run.tracker = start_tracker(self._shot.frame(run.marked), _inside(self._masks[run.marked]), self._shot.device)
-        chunk = run.frames[run.steps : run.steps + CHUNK]
+    def _advance(self, sweep: Sweep) -> Iterator[int]:
+        """Follows the next chunk of a sweep. The sweep is in a valid state whenever this reads a frame or yields."""
+        if sweep.tracker is None:
+            sweep.tracker = start_tracker(self._shot.frame(sweep.marked), _inside(self._masks[sweep.marked]), self._shot.device)
+        chunk = sweep.frames[sweep.steps : sweep.steps + CHUNK]
         for _, rgb in zip(chunk, self._shot.in_order(chunk), strict=True):
-            found = run.tracker.step(rgb)
-            run.steps += 1
-            if run.steps == len(run.frames):
-                found += run.tracker.finish()
-            frames = self._add(run, found)
-            if run.is_finished:
-                save_track(self._shot.store, next(self._keys(run)), packed(run.found))
+            found = sweep.tracker.step(rgb)
+            sweep.steps += 1
+            if sweep.steps == len(sweep.frames):
+                found += sweep.tracker.finish()
+            frames = self._add(sweep, found)
+            if sweep.is_finished:
+                save_arrays(self._shot.store, next(self._keys(sweep)), packed(sweep.found))
             yield from frames
 
-    def _add(self, run: Propagation, found: list[CoarseMask]) -> range:
-        """Appends to a run, and returns the frames that are known by that."""
-        frames = run.frames[len(run.found) :][: len(found)]
+    def _add(self, sweep: Sweep, found: list[CoarseMask]) -> range:
+        """Appends to a sweep, and returns the newly known frames."""
+        frames = sweep.frames[len(sweep.found) :][: len(found)]
         for t, coarse in zip(frames, found, strict=True):
-            run.found.append(coarse)
-            run.is_unbroken &= coarse.is_visible and coarse.coverage >= LOST
-            if len(run.found) <= run.own or run.is_unbroken:
+            sweep.found.append(coarse)
+            sweep.is_unbroken &= coarse.is_visible and coarse.coverage >= LOST
+            if len(sweep.found) <= sweep.nearest or sweep.is_unbroken:
                 self._known[t] = coarse
             else:
                 self._known[t] = CoarseMask.absent(DROPPED if coarse.is_visible else 1.0)
-        if run.is_finished:
-            run.tracker = None
+        if sweep.is_finished:
+            sweep.tracker = None
         return frames
 
-    def _keys(self, run: Propagation) -> Iterator[str]:
-        """Yields the key of this run, and then those of all longer runs from its mask."""
+    def _keys(self, sweep: Sweep) -> Iterator[str]:
+        """Yields the key of this sweep, and then those of all longer sweeps from its mask."""
         shot = self._shot
         start = {
             "footage": shot.content,
-            "mask": pixel_hash(self._masks[run.marked]),
-            "frame": run.marked - shot.frames.start,
+            "mask": pixel_hash(self._masks[sweep.marked]),
+            "frame": sweep.marked - shot.frames.start,
             "weights": weights.named(WEIGHTS).sha256,
             "code": [code_of(__name__), code_of(TRACKER)],
         }
-        for length in range(len(run.frames), len(shot.frames)):
-            yield key_of({**start, "direction": run.frames.step, "length": length, "outlines": TRACK_VERSION})
+        for length in range(len(sweep.frames), len(shot.frames)):
+            yield key_of({**start, "direction": sweep.frames.step, "length": length, "outlines": TRACK_VERSION})
 
-    def _load(self, run: Propagation) -> None:
-        """Takes the start of a longer run only if following would give the same.
+    def _load(self, sweep: Sweep) -> None:
+        """Loads a stored sweep, or the start of a longer one.
 
-        An object that is found again is followed backwards, and is unsure there. A run that ends in these frames would not have found it.
+        The longer one is not used if our last frame is visible but unsure: it may come from tracking backwards after a redetection.
         """
-        tracks = (load_track(self._shot.store, key) for key in self._keys(run))
+        tracks = (load_arrays(self._shot.store, key) for key in self._keys(sweep))
         if self._shot.store and (track := next(filter(None, tracks), None)):
             found = unpacked(track)
-            last = found[len(run.frames) - 1]
-            if len(found) == len(run.frames) or not last.is_visible or last.coverage >= LOST:
-                self._add(run, found[len(run.found) : len(run.frames)])
+            last = found[len(sweep.frames) - 1]
+            if len(found) == len(sweep.frames) or not last.is_visible or last.coverage >= LOST:
+                self._add(sweep, found[len(sweep.found) : len(sweep.frames)])
 
 
 def start_tracker(rgb: Picture, pixels: Bool[np.ndarray, "h w"], device: str) -> Any:
@@ -158,17 +158,17 @@ def _inside(mask: Mask) -> Bool[np.ndarray, "h w"]:
     return np.asarray(mask > mask.max() // 2)
 
 
-def _plan(masks: dict[int, Mask], frames: range) -> list[Propagation]:
+def _plan(masks: dict[int, Mask], frames: range) -> list[Sweep]:
     """A frame halfway between two masks belongs to the earlier one."""
-    runs = []
+    sweeps = []
     for marked in (t for t, mask in masks.items() if mask.any()):
         for step, end in ((1, frames.stop), (-1, frames.start - 1)):
             away = range(marked + step, end, step)
             neighbour = next((t for t in away if t in masks), None)
             if neighbour is None:
-                runs.append(Propagation(marked, away, own=len(away)))
+                sweeps.append(Sweep(marked, away, nearest=len(away)))
                 continue
             between = range(marked + step, neighbour, step)
             own = (len(between) + (step == 1)) // 2
-            runs.append(Propagation(marked, between[:own] if masks[neighbour].any() else between, own))
-    return [run for run in runs if run.frames]
+            sweeps.append(Sweep(marked, between[:own] if masks[neighbour].any() else between, own))
+    return [sweep for sweep in sweeps if sweep.frames]

@@ -22,7 +22,7 @@ PLAUSIBLE = 0.15
 For a click on a shirt, SAM expects 0.9 for the shirt and 0.3 for the person. For a ball in a hand, it expects less than 0.1 for the person.
 """
 ONE_PIECE = 0.8
-"""An candidate is in one piece if its largest part has this share of its area. All the skin of a person is not."""
+"""A candidate is in one piece if its largest component has this share of its area. This rejects masks such as a face and two hands."""
 MASK_LOGIT = 3.0
 """How sure SAM is told to be of a mask that a click corrects. With more, it ignores the click."""
 CRUMB = 0.05
@@ -37,6 +37,7 @@ class Selector:
     @torch.inference_mode()
     def __init__(self, rgb: Picture, device: str = "cpu") -> None:
         self._rgb = rgb
+        self._frame = Box(0, 0, rgb.shape[1], rgb.shape[0])
         self._model = load(device)
         scale = (SELECTION_PIXELS / (rgb.shape[0] * rgb.shape[1])) ** 0.5
         height, width = (32 * max(round(side * scale / 32), 1) for side in rgb.shape[:2])
@@ -47,11 +48,11 @@ class Selector:
         """Returns the whole object at this pixel."""
         click = self._click(x, y)
         logits = without_specks(self._segment((click,), None).cpu().numpy(), [click[:2]])
-        return matte(self._rgb, CoarseMask.of(Box(0, 0, *self._rgb.shape[1::-1]), logits, 1.0))
+        return matte(self._rgb, CoarseMask.of(self._frame, logits, 1.0))
 
     @torch.inference_mode()
     def corrected(self, mask: Mask, x: float, y: float) -> Mask:
-        """A click outside the mask adds to it, and one inside takes away. Only the piece at the click changes, so mending is kept."""
+        """A click outside the mask adds to it, and one inside takes away. Only the piece at the click changes: corrections stay."""
         height, width = mask.shape
         pixel = min(max(round(y), 0), height - 1), min(max(round(x), 0), width - 1)
         if not mask.any():
@@ -61,9 +62,8 @@ class Selector:
             part = self._part_at(mask > 127, pixel)
             return _without_crumbs(mask * ~part, _piece_at(mask > 127, pixel))
         rows, columns = self._features.coarse.shape[:2]
-        prompt = torch.from_numpy((resized_by_side(mask, 4 * columns, 4 * rows) / np.float32(127.5) - 1) * MASK_LOGIT).to(
-            self._model.device
-        )
+        logits = MASK_LOGIT * (resized_by_side(mask, 4 * columns, 4 * rows) / np.float32(127.5) - 1)
+        prompt = torch.from_numpy(logits).to(self._model.device)
         candidate = self._matte(self._segment((self._click(*deepest_point(mask)), self._click(x, y)), prompt))
         if candidate[pixel] < 128:  # SAM keeps the mask, so take what it finds for this click alone
             candidate = self(x, y)
@@ -82,7 +82,7 @@ class Selector:
         return (x + 0.5) / self._rgb.shape[1], (y + 0.5) / self._rgb.shape[0], True
 
     def _matte(self, logits: Float[Tensor, "h w"]) -> Mask:
-        return matte(self._rgb, CoarseMask.of(Box(0, 0, *self._rgb.shape[1::-1]), logits.cpu().numpy(), 1.0))
+        return matte(self._rgb, CoarseMask.of(self._frame, logits.cpu().numpy(), 1.0))
 
     def _segment(self, clicks: tuple[Click, ...], before: Tensor | None) -> Float[Tensor, "h w"]:
         """Corrects the mask `before`. Without one, returns the largest plausible candidate."""

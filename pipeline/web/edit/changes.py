@@ -28,7 +28,7 @@ from pipeline.io.images.pixels import as_png
 from pipeline.vision.masks import Mask, deepest_point
 from pipeline.web.edit import drawing
 from pipeline.web.edit.drawing import Point
-from pipeline.web.edit.files import UndoStep, setting
+from pipeline.web.edit.files import FileChanges, setting
 from pipeline.web.edit.preview import Preview
 from pipeline.web.edit.selection import Selection
 from pipeline.web.edit.so_far import FollowedSoFar
@@ -167,7 +167,7 @@ class Changes:
     def _setting(self, name: str) -> Any:
         return setting(self._files.source(), name)
 
-    def _delete_keyframe(self, step: UndoStep, t: int) -> None:
+    def _delete_keyframe(self, step: FileChanges, t: int) -> None:
         """Also deletes the limits of its regions."""
         found = [self._preview.keyframe_files[t]] if t in self._preview.keyframe_files else []
         step.files = dict.fromkeys([*found, *self._files.of_frame(self._files.keyframes_folder, t)])
@@ -175,7 +175,7 @@ class Changes:
         if limits != self._setting("places"):
             step.settings["places"] = limits
 
-    def _move_limits(self, step: UndoStep, erasers: dict[int, Mask]) -> None:
+    def _move_limits(self, step: FileChanges, erasers: dict[int, Mask]) -> None:
         """A limit names a painted pixel. If that is erased, each remaining piece of the region gets the limit."""
         for region in (region for layers in self._preview.shots for region in layers.edit.regions):
             limits = step.settings.get("places", self._setting("places"))
@@ -193,7 +193,7 @@ class Changes:
             if new[..., 3].any():
                 self._put_strokes(step, t, drawing.over(new, self._strokes(t)))
 
-    def _put_strokes(self, step: UndoStep, t: int, strokes: Strokes) -> None:
+    def _put_strokes(self, step: FileChanges, t: int, strokes: Strokes) -> None:
         file = self._files.stroke_files().get(t) or self._files.new_file(self._files.keyframes_folder, t, ENDING)
         step.files[file] = as_png(strokes) if strokes[..., 3].any() else None
 
@@ -219,7 +219,8 @@ class Changes:
                 thing = next(name for n in count(1) if not (files.things_folder / (name := f"thing-{n}")).exists())
                 step.things[thing] = {"do": "mask"}
             folder = files.things_folder / thing
-            step.files = dict.fromkeys(files.of_frame(folder, t)) | {files.new_file(folder, t): as_png(mask)}
+            step.files = dict.fromkeys(files.of_frame(folder, t))  # None deletes the older masks of this frame
+            step.files[files.new_file(folder, t)] = as_png(mask)
         return {"thing": thing, "outline": drawing.outline(mask)}
 
     def _region(self, name: str) -> Region:

@@ -29,7 +29,7 @@ Versions = dict[Path, tuple[int, int]]
 
 
 @dataclass(frozen=True)
-class EditFiles:
+class SavedEdit:
     source: params.Edit
     things: list[Thing]
     strokes: dict[int, Strokes]
@@ -39,7 +39,7 @@ class EditFiles:
 
 
 @dataclass
-class UndoStep:
+class FileChanges:
     """The content of files, or None for a missing one, and values of settings. `things` has only those that change; None deletes one."""
 
     files: dict[Path, bytes | None] = field(default_factory=dict)
@@ -52,7 +52,7 @@ class Files:
         """`set_source` writes some settings of the data set's source to params.yaml."""
         self.dataset, self.recording, self._set_source = dataset, recording, set_source
         self.lock = RLock()
-        self.undoable, self.redoable = list[UndoStep](), list[UndoStep]()
+        self.undoable, self.redoable = list[FileChanges](), list[FileChanges]()
         self._own = set[bytes]()
         """The hashes of what this page has written."""
         self._cache: dict[str, tuple[Any, Any]] = {}
@@ -72,7 +72,7 @@ class Files:
                 found[file] = folders.version_of(file)
         return found
 
-    def read(self) -> EditFiles:
+    def read(self) -> SavedEdit:
         with self.lock:
             source, versions = self.source(), self.versions()
             masks = {file: version for file, version in versions.items() if file.is_relative_to(self.things_folder)}
@@ -84,7 +84,7 @@ class Files:
             keyframes = {
                 file: one for file, one in versions.items() if file.is_relative_to(self.keyframes_folder) and not are_strokes(file.name)
             }
-            return EditFiles(source, things, strokes, keyframes, notices)
+            return SavedEdit(source, things, strokes, keyframes, notices)
 
     def stroke_files(self) -> dict[int, Path]:
         names = [file.relative_to(self.keyframes_folder).as_posix() for file in _images_in(self.keyframes_folder)]
@@ -103,11 +103,11 @@ class Files:
         return folder / f"frame_{self.recording.numbers[t]:04d}{ending}"
 
     @contextmanager
-    def changing(self) -> Iterator[UndoStep]:
+    def changing(self) -> Iterator[FileChanges]:
         """Yields a step to fill. It is applied at the end of the block."""
         with self.lock:
-            yield (step := UndoStep())
-            if step != UndoStep():
+            yield (step := FileChanges())
+            if step != FileChanges():
                 self.undoable = [*self.undoable[1 - MOST_STEPS :], self._apply(step)]
                 self.redoable = []
 
@@ -117,20 +117,20 @@ class Files:
     def redo(self) -> None:
         self._go(self.redoable, self.undoable)
 
-    def _go(self, steps: list[UndoStep], back: list[UndoStep]) -> None:
+    def _go(self, steps: list[FileChanges], back: list[FileChanges]) -> None:
         with self.lock:
             if steps:
                 back.append(self._apply(steps[-1]))
                 steps.pop()
 
-    def _apply(self, step: UndoStep) -> UndoStep:
+    def _apply(self, step: FileChanges) -> FileChanges:
         """Returns the step that undoes it. In this order, a kill never leaves the setting of a thing without its mask."""
         own_folders = self.keyframes_folder.resolve(), self.things_folder.resolve()
         if outside := [file for file in step.files if not any(map(file.parent.resolve().is_relative_to, own_folders))]:
             raise InputError(f"{outside[0]} is not in the folders of {self.dataset}, so the page does not change it")
         files = {file: file.read_bytes() if file.is_file() else None for file in step.files}
         things = setting(self.source(), "things")
-        before = UndoStep(
+        before = FileChanges(
             files, {name: setting(self.source(), name) for name in step.settings}, {name: things.get(name) for name in step.things}
         )
         things = {name: values for name, values in (things | step.things).items() if values}

@@ -64,6 +64,7 @@ class CachedFootage:
     def shots(self, source: params.Edit, job: Job) -> list[Shot]:
         self.require_same(range(len(self.recording)))
         survey = stored_survey(self.recording, source.scene_threshold, source.ignore_flashes, job.checking)
+        self.require_same(range(len(self.recording)))
         return [replace(self.whole(), frames=shot, store=Store(paths.store()), content=survey.content(shot)) for shot in survey.shots]
 
 

@@ -117,8 +117,12 @@ class Jobs:
             self._quiet_until = max(self._quiet_until, time.monotonic() + seconds_after)
             self._pauses.remove(token)
 
+    @property
+    def is_paused(self) -> bool:
+        return bool(self._pauses)
+
     def must_wait(self, job: Job) -> bool:
-        if job.priority > Priority.PAINT and (self._pauses or time.monotonic() < self._quiet_until):
+        if job.priority > Priority.PAINT and (self.is_paused or time.monotonic() < self._quiet_until):
             return True
         return any(other.is_running and other.priority < job.priority for other in self)
 

@@ -16,17 +16,18 @@ from pipeline.editing.layers import Drawn, render
 from pipeline.editing.look.layer import Look, Network
 from pipeline.editing.paint.decal import Region
 from pipeline.editing.paint.tracks import follow_outwards
+from pipeline.editing.things.effects import Mattes
 from pipeline.editing.things.thing import FollowedThing, Thing
 from pipeline.io.images.pixels import as_png
 from pipeline.io.recording import Recording
 from pipeline.vision.removal.background import Background, Fill
 from pipeline.vision.shots import Shot, Track, pixel_hash
 from pipeline.vision.tracking.mask_track import MaskTrack
-from pipeline.web.edit.files import EditFiles
+from pipeline.web.edit.files import SavedEdit
 from pipeline.web.edit.jobs import Job, Jobs, Priority
 from pipeline.web.edit.so_far import FollowedSoFar, LookSoFar, padded, rough_fill
 
-BEFORE_CUTS = 12
+FRAMES_UNTIL_SURVEYED = 12
 """Until the cuts are known, layers are followed this many frames in each direction."""
 
 
@@ -45,7 +46,7 @@ class Context:
 
 
 class ShotLayers:
-    def __init__(self, shot: Shot, saved: EditFiles, keyframes: Mapping[int, Job], context: Context, earlier: "ShotLayers | None") -> None:
+    def __init__(self, shot: Shot, saved: SavedEdit, keyframes: Mapping[int, Job], context: Context, earlier: "ShotLayers | None") -> None:
         """`keyframes`: the jobs that have read them. The split and the background of `earlier` stay until new ones are ready."""
         self.shot, self._context, self._want = shot, context, context.jobs.want
         self._id = shot.content, shot.frames
@@ -65,10 +66,10 @@ class ShotLayers:
         self.paint = {region.name: self._paint(region) for region in self.edit.regions}
         self._painted = {region.name: (pixel_hash(region.edited[region.mask > 0]), region.frames) for region in self.edit.regions}
 
-        self._holes = self._masks_of(self.edit.things.removed)
-        self._background: Job | None = _if_done(self._find_background()) if self._holes else None
-        self._has_background = not self._holes or self._background is not None
-        if not self._has_background and earlier and earlier._holes == self._holes:
+        self._removed_ids = self._track_ids(self.edit.things.removed)
+        self._background: Job | None = _if_done(self._find_background()) if self._removed_ids else None
+        self._has_background = not self._removed_ids or self._background is not None
+        if not self._has_background and earlier and earlier._removed_ids == self._removed_ids:
             self._background = earlier._background
         self._look = self._draw_look()
 
@@ -106,7 +107,7 @@ class ShotLayers:
     def _look_so_far(self) -> LookSoFar:
         return LookSoFar(self._look.result if self._look else None, self.edit.look_keyframes if self.is_split else self.keyframes)
 
-    def _with_strokes(self, saved: EditFiles, settings: dict[str, Any]) -> Edit:
+    def _with_strokes(self, saved: SavedEdit, settings: dict[str, Any]) -> Edit:
         keyframes = dict(self.keyframes)
         for t in saved.strokes.keys() & self.shot.frames:
             keyframe = keyframes.get(t) or with_settings(Keyframe.unedited(self.shot.frame(t)), t, settings, self._context.recording)
@@ -114,7 +115,7 @@ class ShotLayers:
         edit = replace(self.of_keyframes, things=replace(self.of_keyframes.things, followed=self.things))
         return edit.with_strokes(dict(sorted(keyframes.items())))
 
-    def _masks_of(self, some: Sequence[FollowedThing]) -> Hashable:
+    def _track_ids(self, some: Sequence[FollowedThing]) -> Hashable:
         return tuple(_id_of(thing.job) for thing in self.things if thing in some)
 
     def _cancellable_shot(self, job: Job) -> Shot:
@@ -127,19 +128,19 @@ class ShotLayers:
             for done, _ in enumerate(job.checking(track.follow(), len(self.shot.frames))):
                 if not done:  # the stored frames come first
                     job.reused = sum(t in track for t in self.shot.frames) / len(self.shot.frames)
-                if not self.shot.content and not thing.settings.still and done > 2 * BEFORE_CUTS * len(thing.masks):
+                if not self.shot.is_surveyed and not thing.settings.still and done > 2 * FRAMES_UNTIL_SURVEYED * len(thing.masks):
                     break
             return track
 
         job_id = "thing", self._id, thing.settings.still, tuple((t, pixel_hash(mask)) for t, mask in thing.masks.items())
-        priority = Priority.THING if self.shot.content else Priority.BEFORE_CUTS
+        priority = Priority.THING if self.shot.is_surveyed else Priority.BEFORE_CUTS
         return FollowedSoFar(thing, self.shot, self._want(job_id, f"Following {thing.name}", priority, follow) if thing.masks else None)
 
     def _paint(self, region: Region) -> Job:
         def follow(job: Job) -> tuple[range, Track]:
             for frames, track in follow_outwards(region, self._cancellable_shot(job)):
                 job.result, job.progress = (frames, track), len(frames) / len(self.shot.frames)
-                if not self.shot.content and len(frames) > BEFORE_CUTS:
+                if not self.shot.is_surveyed and len(frames) > FRAMES_UNTIL_SURVEYED:
                     break
             return frames, track
 
@@ -147,7 +148,7 @@ class ShotLayers:
 
     def _after_things(self, job_id: Hashable, title: str, priority: Priority, work: Callable[[Job], Any]) -> Job | None:
         """Returns None until the cuts are known, and the things have been followed."""
-        is_ready = self.shot.content and all(thing.is_done for thing in self.things)
+        is_ready = self.shot.is_surveyed and all(thing.is_done for thing in self.things)
         return self._want((self._id, job_id), title, priority, work) if is_ready else None
 
     def _split_keyframes(self, keyframes: tuple[Hashable, ...]) -> Job | None:
@@ -164,7 +165,7 @@ class ShotLayers:
 
         things = self.edit.things
         plates = tuple((t, *map(pixel_hash, plate)) for t, plate in things.plates.items())
-        job_id = "background", self._holes, self._masks_of(things.staying), plates
+        job_id = "background", self._removed_ids, self._track_ids(things.staying), plates
         return self._after_things(job_id, "Finding what is behind it", Priority.BACKGROUND, find) if self.is_split else None
 
     def _draw_look(self) -> Job | None:
@@ -178,13 +179,14 @@ class ShotLayers:
             job.result, shot = folder, self._cancellable_shot(job)
             look = Look(network, self.edit.look_keyframes, shot)
             layers = self.edit.layers(fill=self._fill(), look=look, tracks={})
-            drawn = render(layers[: layers.index(look) + 1], shot, shot.frames)
+            up_to_look = [layer for layer in layers[: layers.index(look) + 1] if not isinstance(layer, Mattes)]
+            drawn = render(up_to_look, shot, shot.frames)
             for t, frame in zip(shot.frames, job.checking(drawn, len(shot.frames)), strict=True):
                 (folder / "next.png").write_bytes(as_png(frame.rgb))  # without a loss, because drafts are made of it
                 (folder / "next.png").rename(folder / f"{t}.png")
             return folder
 
-        if not self.edit.has_look or (self._holes and not self._background):
+        if not self.edit.has_look or (self._removed_ids and not self._background):
             return None
         keyframes = tuple((t, pixel_hash(keyframe.edited)) for t, keyframe in self.edit.look_keyframes.items())
         job_id = "look", keyframes, _id_of(self._background), self._context.trainings

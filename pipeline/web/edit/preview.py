@@ -24,7 +24,7 @@ from pipeline.io import manifest
 from pipeline.io.images.pixels import Picture, fitting_size, resized
 from pipeline.io.video.writing import lost_in_picture
 from pipeline.web.edit.drawing import outline
-from pipeline.web.edit.files import EditFiles, Files, Versions
+from pipeline.web.edit.files import Files, SavedEdit, Versions
 from pipeline.web.edit.footage import CachedFootage
 from pipeline.web.edit.jobs import Job, Priority
 from pipeline.web.edit.layers import Context, ShotLayers
@@ -46,7 +46,7 @@ class Preview:
         self.files, self.footage, self.context, self.jobs = files, footage, context, context.jobs
         self.playhead = 0
         """Frames near it are drawn first."""
-        self.saved: EditFiles = files.read()
+        self.saved: SavedEdit = files.read()
         self.shots: list[ShotLayers] = []
         self.keyframe_files: dict[int, Path] = {}
         """The edited keyframes, by their frame."""
@@ -99,12 +99,12 @@ class Preview:
         self._training = training
         self.refresh()
 
-    def is_preparing(self) -> bool:
-        """Returns whether jobs still compute what the pipeline will find in the store: cuts, tracks and backgrounds."""
+    def is_preparing(self, least: Priority) -> bool:
+        """Returns whether jobs with at least this priority are running or due. The pipeline finds their results in the store."""
         with self._lock:
             if self._jobs_seen != self.jobs.finished:
                 self._compose()
-            return any(job.is_running and job.priority <= Priority.BACKGROUND for job in self.jobs)
+            return any(job.is_running and job.priority <= least for job in self.jobs) or self._jobs_seen != self.jobs.finished
 
     def layers_at(self, t: int) -> ShotLayers:
         return next(layers for layers in self.shots if t in layers.shot.frames)
@@ -173,7 +173,7 @@ class Preview:
                     before, seen, watched = seen, self.files.versions(), time.monotonic()
                     self.footage.require_same([min(self.playhead, len(self.stamps) - 1)])
                     has_settled, has_changed = seen == before, seen != self.versions
-                    if self._training_hash() != self._training:  # also that of a run in a terminal
+                    if not self.jobs.is_paused and self._training_hash() != self._training:  # a run in a terminal has trained
                         self.after_run()
                     elif has_settled and has_changed:
                         self.refresh()

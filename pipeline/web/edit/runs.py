@@ -10,6 +10,8 @@ from subprocess import PIPE, STDOUT
 from threading import Lock, Thread
 
 from pipeline import progress
+from pipeline.errors import InputError
+from pipeline.web.edit.jobs import Priority
 from pipeline.web.edit.preview import Preview
 
 STAGES = ("clips", "train", "synthesize", "evaluate", "report")
@@ -22,7 +24,7 @@ class PipelineRun:
         """`last_stage`: train or report. `after` is called when the process has ended."""
         self.last_stage, self.state = last_stage, "running"
         """running, done, failed or cancelled"""
-        self.stage, self.detail, self.progress = "", "Waiting until all is followed", 0.0
+        self.stage, self.detail, self.progress = "", "Waiting for the preview to finish", 0.0
         self.lines: list[str] = []
         """What it has printed, without progress bars."""
         self.versions = preview.versions
@@ -44,7 +46,7 @@ class PipelineRun:
         status = 1
         try:
             status = self._status_of_pipeline()
-        except OSError as error:
+        except (InputError, OSError) as error:
             self.lines.append(f"the pipeline cannot be started: {error}")
         finally:
             try:
@@ -53,7 +55,8 @@ class PipelineRun:
                 self.state = "cancelled" if self._is_cancelled else "failed" if status else "done"
 
     def _status_of_pipeline(self) -> int:
-        while not self._is_cancelled and self._preview.is_preparing():
+        needed = Priority.BACKGROUND if self.last_stage == "report" else Priority.THING
+        while not self._is_cancelled and self._preview.is_preparing(needed):
             time.sleep(0.1)
         command = [sys.executable, "-m", "pipeline", "run", self._preview.files.dataset, "--stage", self.last_stage]
         variables = os.environ | {progress.LOG_INTERVAL: "0.5", "PYTHONUNBUFFERED": "1"}

@@ -10,7 +10,6 @@ import numpy as np
 from pipeline.editing.keyframes.keyframe import Keyframes
 from pipeline.editing.layers import Drawn
 from pipeline.editing.things.thing import FollowedThing, Thing, union
-from pipeline.io import images
 from pipeline.io.images.pixels import Picture, fitting_size, resized
 from pipeline.vision.masks import Mask, composited
 from pipeline.vision.shots import Shot, Track
@@ -67,7 +66,7 @@ class LookSoFar:
 
     def draw(self, t: int, frame: Drawn) -> Drawn:
         if file := self.file(t):
-            return replace(frame, rgb=images.read_layer(file)[0])
+            return replace(frame, rgb=cv2.cvtColor(np.asarray(cv2.imread(str(file))), cv2.COLOR_BGR2RGB))
         return replace(frame, rgb=self.keyframes[t].edited) if t in self.keyframes else frame
 
 

@@ -105,8 +105,8 @@ def test_a_trimmed_copy_keeps_the_grade_of_a_keyframe_that_is_cut_off():
 
 
 def test_a_region_is_followed_once_whatever_its_colour(tmp_path, monkeypatch):
-    followed, save = [], tracks.save_track
-    monkeypatch.setattr(tracks, "save_track", lambda *arguments: followed.append(1) or save(*arguments))
+    followed, save = [], tracks.save_arrays
+    monkeypatch.setattr(tracks, "save_arrays", lambda *arguments: followed.append(1) or save(*arguments))
     shot, blue = replace(SHOT, store=Store(tmp_path), content="wall"), cv2.rectangle(WALL.copy(), (80, 30), (100, 50), (9, 9, 250), -1)
     for picture in (painted(WALL), blue, with_dot(blue)):
         list(edit_of({1: picture}, shot=shot).render(no_network, shot.frames))

@@ -14,7 +14,7 @@ export function colourOf(layer) {
 
 export const setThing = (layer, values) => change('set_thing', { thing: layer.name, settings: { ...layer.settings, ...values } });
 
-export function remove(layer) {
+export function deleteLayer(layer) {
   if (layer.kind === 'thing') change('delete_thing', { thing: layer.name });
   if (layer.kind === 'paint') change('delete_region', { region: layer.name });
   if (layer.kind === 'key') change('delete_keyframe', { t: layer.marks[0] });
@@ -80,7 +80,7 @@ function row(layer) {
     { ariaCurrent: String(isSelected), tabIndex: 0, onclick: select, onkeydown: event => void (event.key === 'Enter' && select(event)) },
     element('i', { style: `background: ${colourOf(layer)}` }),
     element('span', {}, element('b', {}, title), element('small', {}, detail)),
-    element('button', { className: 'icon', textContent: '✕', title: 'Delete', ariaLabel: `Delete ${title}`, onclick: () => remove(layer) }),
+    element('button', { className: 'icon', textContent: '✕', title: 'Delete', ariaLabel: `Delete ${title}`, onclick: () => deleteLayer(layer) }),
     layer.note && element('span', { className: 'unsure' }, layer.note),
     layer.unsure.length && unsureButton(layer),
     isSelected && layer.kind !== 'key' && rangeFields(layer),

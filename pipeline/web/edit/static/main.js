@@ -1,6 +1,6 @@
 // Joins the parts of the page: the buttons around the picture, the messages, and the keyboard.
 
-import { limit, remove } from './layers.js';
+import { deleteLayer, limit } from './layers.js';
 import { $, about, change, element, fill, last, model, onChange, poll, post, seek, selectedLayer, update } from './model.js';
 import { cancelLogo, placeLogo } from './pictures.js';
 import { save } from './saving.js';

@@ -8,7 +8,7 @@ import pytest
 
 from pipeline.errors import InputError
 from pipeline.io import video
-from pipeline.io.images.pixels import hidden_in, hiding
+from pipeline.io.images.pixels import hidden_in, with_hidden
 
 HEIGHT, WIDTH = 33, 47
 
@@ -135,5 +135,5 @@ def test_a_video_can_be_pickled_while_it_is_read(tmp_path):
 
 def test_a_frame_that_hides_something_computes_like_any_array():
     hidden = np.eye(4, dtype=bool)
-    frame = hiding(np.full((4, 4, 3), 7, np.uint8), hidden)
+    frame = with_hidden(np.full((4, 4, 3), 7, np.uint8), hidden)
     assert json.dumps(frame.mean()) == "7.0" and hidden_in(frame // 2) is hidden and hidden_in(frame[:2]) is None

@@ -10,6 +10,7 @@ import pytest
 import vid2vid
 from pipeline import paths
 from pipeline.__main__ import main
+from pipeline.clips.edit_shots import stored_survey
 from pipeline.editing.paint.decal import Region
 from pipeline.editing.paint.tracks import follow_outwards, follow_regions
 from pipeline.errors import InputError
@@ -106,3 +107,13 @@ def test_only_work_that_is_no_longer_wanted_is_cancelled():
         time.sleep(0.001)
     assert kept.is_running and outdated.problem == "cancelled"
     jobs.stop()
+
+
+def test_stored_cuts_follow_links_that_are_sorted_into_subfolders(project):
+    files = sorted(save(Path("cache"), EMPTY).iterdir())
+    for name, folders in (("flat", "aaaaaaaa"), ("sorted", "aaaaabbb")):
+        for file, folder in zip(files, folders, strict=True):
+            Path(name, folder).mkdir(parents=True, exist_ok=True)
+            Path(name, folder, file.name).symlink_to(file.absolute())
+    shots = [stored_survey(vid2vid.read_video(name), 3.0, ignore_flashes=True).shots for name in ("flat", "sorted")]
+    assert shots == [[range(8)], [range(5), range(5, 8)]]
