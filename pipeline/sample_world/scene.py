@@ -114,7 +114,7 @@ class World:
         panels = [panel for prop in props for panel in prop.panels]
         props_of_panels = [prop for prop in props for _ in prop.panels]
         self.panels = _columns(props_of_panels) | _columns(panels)
-        """The fields of Object and of Panel by name. Each is an array with one entry for each panel."""
+        """The fields of Prop and of Panel by name. Each is an array with one entry for each panel."""
         self.panels["texture"] = np.array([atlas.names.index(panel.texture) for panel in panels])
 
     def to_image(self, time: int, width: int, height: int) -> Float[np.ndarray, "panels 3 3"]:

@@ -1,6 +1,6 @@
 """Follows the pixels of a keyframe through the frames around it by optical flow, and says how far that can be trusted.
 
-Everything here works on small grey frames: see pipeline/warping.py.
+Everything here works on small grey frames: see vision/warping.py.
 """
 
 from collections.abc import Iterable, Iterator

@@ -150,7 +150,7 @@ class MaskTrack:
 
 
 def start_tracker(rgb: Picture, pixels: Bool[np.ndarray, "h w"], device: str) -> Any:
-    """The module is imported by its name, like a back-end. So PyTorch and the device only count in the keys of data sets with objects."""
+    """The module is imported by its name, like a back-end. So PyTorch and the device only count in the keys of data sets with things."""
     return import_module(TRACKER).Tracker(rgb, pixels, device)
 
 
