@@ -146,6 +146,10 @@ def test_paint_follows_and_is_limited_erased_and_undone(editor):
     page.reload()
     editor.changing(page.get_by_label("Delete Paint").click)
     assert list(paths.keys("shot").iterdir()) == []
+    editor.changing(page.keyboard.press, "Control+z")
+    page.locator("#layers > *").first.click(position={"x": 60, "y": 10})
+    editor.changing(page.keyboard.press, "Delete")
+    assert list(paths.keys("shot").iterdir()) == []
 
 
 def test_a_logo_is_placed_by_its_corners_in_a_picked_colour(editor, tmp_path):
