@@ -8,7 +8,7 @@ export DO_NOT_TRACK = 1
 unexport PYTHONDONTWRITEBYTECODE  # without compiled files, each stage would compile its imports again
 
 .DEFAULT_GOAL := help
-.PHONY: help install demo demo-edit demo-remove demo-portrait demo-face demo-person tables train-demo pretrained smoke camvid test test-fast test-slow test-all check format server test-detectron2 gpu-check release-hashes
+.PHONY: help install demo demo-street demo-edit demo-remove demo-portrait demo-face demo-person tables train-demo pretrained smoke camvid test test-fast test-slow test-all check format server test-detectron2 gpu-check release-hashes
 
 help:  ## list the targets
 	@grep -E '^[a-z0-9-]+:.*##' Makefile | sed -E 's/:.*## /\t/' | expand -t 18
@@ -26,6 +26,10 @@ install: .venv/installed  ## install Python 3.11 and all packages into .venv
 
 demo: install  ## run the whole pipeline on rendered streets: reports/sample-street/index.html
 	@vid2vid demo
+
+demo-street: install  ## make a highway from labels, as sharp as its real video: reports/demo-street/index.html; VIDEO=FILE takes your copy
+	@test -z "$(VIDEO)" || vid2vid weights add demo-street "$(VIDEO)"
+	@vid2vid demo-street
 
 demo-edit: install  ## colour a grey video from three coloured frames, in minutes: reports/demo-edit/index.html
 	@vid2vid demo-edit

@@ -213,6 +213,7 @@ stages:
         - models
         - pipeline/clips
         - pipeline/conditions
+        - pipeline/detail
         - pipeline/editing
         - pipeline/extraction
         - pipeline/io
@@ -259,6 +260,7 @@ stages:
         - models
         - pipeline/clips
         - pipeline/conditions
+        - pipeline/detail
         - pipeline/editing
         - pipeline/extraction
         - pipeline/io

@@ -1,13 +1,14 @@
 """Makes the README's pictures.
 
 `python -m docs.picture street` uses the included model, and `python -m docs.picture NAME [--video]` the test clips of a finished data set.
-`python -m docs.picture demo-edit` and `demo-portrait` use the results of these demos.
+`python -m docs.picture demo-street`, `demo-edit` and `demo-portrait` use the results of these demos.
 """
 
 import sys
 from collections.abc import Sequence
 from pathlib import Path
 
+import cv2
 import numpy as np
 from PIL import Image
 
@@ -17,11 +18,16 @@ from pipeline.io import arrays, palettes
 from pipeline.io.split_table import read_index
 from pipeline.io.video import Video
 from pipeline.synthesis.pretrained import synthesize
+from pipeline.trained import examples
+from pipeline.trained.loading import load
+from pipeline.vision.boxes import Box
 
 FOLDER = Path(__file__).parent
 GAP = 4
 STREETS = (3, 5)
 """Seeds."""
+VANISHING_POINT, CAR_POSITION = (110, 67), (-14, 25)
+"""In pixels of the highway's maps: where its lanes meet, and from there to the bottom of the added car."""
 
 
 def street() -> None:
@@ -33,6 +39,28 @@ def street() -> None:
         made = synthesize("pretrained/street", labels, [frame.instance for frame in drawn])
         columns.append([palettes.load("sample_street").paint(np.stack(labels)), made])
     animate("street", columns, num_frames=60, frames_per_second=15)
+
+
+def highway() -> None:
+    """The maps of the test clip with a car that pulls away in front of the camera, and the film that is made of them."""
+    model = load("demo-street")
+    example = examples.of_dataset(model.name, model.kind)
+    maps, car = example.maps, {name: values[0] for name, values in example.objects.items()}
+    box, num_frames = Box.of(car["instance"]), len(maps["label"])
+    for t, nearness in enumerate(np.linspace(1.25, 0.9, num_frames)):
+        size = np.round(box.size * nearness).astype(int)
+        bottom_middle = np.array(VANISHING_POINT) + nearness * np.array(CAR_POSITION)
+        place = Box(*np.round(bottom_middle - size * (0.5, 1)).astype(int), *size).slices
+        added = {name: cv2.resize(values[box.slices], size, interpolation=cv2.INTER_NEAREST_EXACT) for name, values in car.items()}
+        inside = added["instance"] > 0
+        added |= {"instance": inside * 20_000, "edge": added["edge"][..., None]}
+        for name, values in maps.items():
+            values[t][place][inside] = added[name][inside]
+    frames = []
+    for label, rgb in zip(maps["label"], model.generate(maps, full_size=True), strict=True):
+        drawn = cv2.resize(model.kind.draw({"label": label}), rgb.shape[1::-1], interpolation=cv2.INTER_NEAREST_EXACT)
+        frames.append(grid([[drawn], [rgb]]))
+    frames[0].save(FOLDER / "demo-street.webp", save_all=True, append_images=frames[1:], duration=60, loop=0, quality=70)
 
 
 def edit() -> None:
@@ -81,7 +109,7 @@ def grid(columns: list[list[np.ndarray]]) -> Image.Image:
 
 
 if __name__ == "__main__":
-    if special := {"street": street, "demo-edit": edit, "demo-portrait": portrait}.get(sys.argv[1]):
+    if special := {"street": street, "demo-street": highway, "demo-edit": edit, "demo-portrait": portrait}.get(sys.argv[1]):
         special()
     else:
         test_clip(sys.argv[1], as_video="--video" in sys.argv)

@@ -18,7 +18,7 @@ GROUPS = {
     "Train a model on your footage": ("new", "run", "label", "catalog", "check", "describe", "export-dataset"),
     "Use a model": ("synthesize", "play", "predict", "export", "import"),
     "Compare videos": ("score", "grid", "study"),
-    "Try an example": ("demo", "demo-remove", "demo-edit", "demo-portrait", "demo-face", "demo-person"),
+    "Try an example": ("demo", "demo-street", "demo-remove", "demo-edit", "demo-portrait", "demo-face", "demo-person"),
     "Manage a project": ("server", "update", "store", "weights", "scan", "stage"),
 }
 """How `--help` lists the commands."""
@@ -79,6 +79,7 @@ def _add_pipeline(commands: Any) -> None:
     """Commands that run stages."""
     for name, dataset, help in (
         ("demo", "sample-street", "run the whole pipeline on rendered streets, in minutes"),
+        ("demo-street", "demo-street", "make a highway from labels, as sharp as its real video, in ten minutes"),
         ("demo-edit", "demo-edit", "colour a grey video from three coloured frames, in minutes"),
         ("demo-remove", "demo-remove", "remove a walking woman from a video, with one mask"),
         ("demo-portrait", "demo-portrait", "make a portrait, as sharp as its real video, in minutes"),

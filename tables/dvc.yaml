@@ -20,6 +20,7 @@ stages:
         - models
         - pipeline/clips
         - pipeline/conditions
+        - pipeline/detail
         - pipeline/editing
         - pipeline/extraction
         - pipeline/io
@@ -59,6 +60,7 @@ stages:
         - models
         - pipeline/clips
         - pipeline/conditions
+        - pipeline/detail
         - pipeline/editing
         - pipeline/evaluation
         - pipeline/extraction

@@ -170,6 +170,10 @@ CASES = {
         ["synthesize --model portrait --video face.mp4 --out portrait.mp4"],
         prepare=lambda: video.write_mp4(Path("face.mp4"), video.Video(weights.path_of("demo-face")).read(range(280, 286)), "25/1", 18),
     ),
+    "place": Case(
+        ["train", "synthesize", "evaluate"],
+        {**GIVEN, "clips": {"full_size": [128, 64]}, "train": {**SHORT, "steps": 1}, "evaluate": {"pairs": 1}},
+    ),
     "hed": Case(["edges"], {**TWO_FRAMES, "edges": {"backend": "hed"}}),
     "raft": Case(
         ["optical_flow"],

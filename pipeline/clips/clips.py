@@ -1,17 +1,19 @@
 """Cuts source videos into clips. All have the same frame size; training clips also have the same length."""
 
 from collections.abc import Iterator
+from functools import partial
 from itertools import chain, islice, pairwise
 from pathlib import Path
 from typing import Any
 
 from pipeline import params, paths
-from pipeline.clips import clip_files
+from pipeline.clips import clip_files, large_frames
 from pipeline.clips.fit import fit
 from pipeline.clips.sources import Footage, Item, SourceFrame, module_of, open_item
 from pipeline.clips.splits import TestFrames
 from pipeline.errors import InputError
 from pipeline.io import arrays, manifest
+from pipeline.io.images.pixels import Picture
 from pipeline.progress import notice
 from pipeline.vision.boxes import Box
 
@@ -33,7 +35,8 @@ def run_item(item: Item, root: Path, out: Path, p: params.Clips, made_by: dict[s
     rows: list[dict[str, Any]] = []
     left_out: list[dict[str, Any]] = []
     next_frame = 0  # of `footage.frames`, which is read in order
-    for split, frames in plan_cuts(footage, item.parameters["test_frames"], p, item.name):
+    planned = plan_cuts(footage, item.parameters["test_frames"], p, item.name)
+    for number, (split, frames) in enumerate(planned):
         first = footage.numbers[frames.start] if footage.numbers else frames.start
         about: dict[str, Any] = {"clip": f"{item.name}_{first:06d}", "split": split, "num_frames": len(frames)}
         try:
@@ -47,6 +50,9 @@ def run_item(item: Item, root: Path, out: Path, p: params.Clips, made_by: dict[s
         if footage.box:
             whole = next(clip)
             clip, about["box"] = chain([whole], clip), tuple(footage.box)
+        if p.full_size:
+            chosen = range(len(frames)) if split == "test" else _reference_frames(planned[number:], p.reference_every)
+            clip = large_frames.stored_on_the_way(clip, out / about["clip"], chosen, partial(_at_full_size, p=p, name=item.name))
         fitted = (fit_to_clip(frame, p, item.name, boxes[t] if boxes else None) for t, frame in enumerate(clip))
         labelled = clip_files.write(fitted, out / about["clip"], footage, {**made_by, **about, "source_kind": item.kind})
         if footage.box:
@@ -64,7 +70,19 @@ def fit_to_clip(frame: SourceFrame, p: params.Clips, name: str, box: Box | None 
     box = box or centre_crop(frame.rgb.shape[1], frame.rgb.shape[0], p.crop, name)
     if max(p.width / box.width, p.height / box.height) > MOST_ENLARGED:
         notice(f"frames are enlarged to {p.width}x{p.height}, because the footage, or the face in it, is smaller: see clips.width")
-    return fit(frame, box, p.width, p.height)
+    return fit(frame, box, p.width, p.height, p.full_size)
+
+
+def _reference_frames(remaining: list[tuple[str, range]], every: int) -> range:
+    """Returns which frames of the first of these clips are stored at full size. They are counted back from the last training frame."""
+    frames_left = sum(len(frames) for split, frames in remaining if split == "train")
+    return range((frames_left - 1) % every, len(remaining[0][1]), every)
+
+
+def _at_full_size(frame: SourceFrame, p: params.Clips, name: str) -> Picture:
+    assert p.full_size
+    box = centre_crop(frame.rgb.shape[1], frame.rgb.shape[0], p.crop, name)
+    return fit(SourceFrame(frame.rgb), box, p.full_size[0], p.full_size[1], p.full_size).rgb
 
 
 def plan_cuts(footage: Footage, test_frames: TestFrames, p: params.Clips, name: str) -> list[tuple[str, range]]:

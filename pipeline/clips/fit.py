@@ -1,5 +1,7 @@
 """Crops and scales a frame together with its ground truth."""
 
+from collections.abc import Sequence
+
 import cv2
 import numpy as np
 from jaxtyping import Bool, Float, Float32, UInt8
@@ -8,10 +10,17 @@ from pipeline.clips.sources import Bars, SourceFrame
 from pipeline.vision.boxes import Box
 
 
-def fit(frame: SourceFrame, box: Box, width: int, height: int) -> SourceFrame:
-    """Crops a frame to `box`, scales it until it covers `width` x `height`, and cuts off the rest evenly on both sides."""
+def fit(frame: SourceFrame, box: Box, width: int, height: int, full_size: Sequence[int] | None = None) -> SourceFrame:
+    """Crops a frame to `box`, scales it until it covers `width` x `height`, and cuts off the rest evenly on both sides.
+
+    With `full_size`, the result shows what a frame of that width and height would show, squeezed if its shape differs.
+    """
     scale = max(width / box.width, height / box.height)
     size = (max(width, round(box.width * scale)), max(height, round(box.height * scale)))
+    if full_size:
+        shown = np.multiply(full_size, min(box.size / full_size))
+        box = Box.around(box.size / 2, shown, (box.height, box.width)).moved(box.left, box.top)
+        size = width, height
     ratio = np.array([size[0] / box.width, size[1] / box.height], np.float32)
     left, top = (size[0] - width) // 2, (size[1] - height) // 2
 
@@ -40,9 +49,11 @@ def fit(frame: SourceFrame, box: Box, width: int, height: int) -> SourceFrame:
     )
 
 
-def scaled(rgb: UInt8[np.ndarray, "h w 3"], width: int, height: int) -> UInt8[np.ndarray, "height width 3"]:
+def scaled(
+    rgb: UInt8[np.ndarray, "h w 3"], width: int, height: int, full_size: Sequence[int] | None = None
+) -> UInt8[np.ndarray, "height width 3"]:
     """Like `fit`, for a whole picture."""
-    return fit(SourceFrame(rgb), Box(0, 0, rgb.shape[1], rgb.shape[0]), width, height).rgb
+    return fit(SourceFrame(rgb), Box(0, 0, rgb.shape[1], rgb.shape[0]), width, height, full_size).rgb
 
 
 def with_bars(rgb: UInt8[np.ndarray, "h w 3"], bars: Bars) -> UInt8[np.ndarray, "height width 3"]:

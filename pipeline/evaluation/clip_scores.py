@@ -1,24 +1,27 @@
 """Compares the generated videos of the test clips with the real ones.
 
 For comparison, the same scores are computed for two trivial methods (repeat the first frame; paint each label in its mean colour) and
-for the real video.
+for the real video. With `clips.full_size`, also for the enlarged frames of the generator, and for the frozen last frame of the training.
 """
 
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
+import cv2
 import numpy as np
 from jaxtyping import UInt8
 
 from pipeline import params, progress
+from pipeline.clips import large_frames
 from pipeline.errors import InputError
 from pipeline.evaluation.frame_metrics import rounded
 from pipeline.evaluation.metric_names import REAL
-from pipeline.evaluation.scoring import ReadFrame, RealClip, Videos, WholeClip, real_clips, score
+from pipeline.evaluation.scoring import LargeClip, ReadFrame, RealClip, Videos, WholeClip, real_clips, score
 from pipeline.extraction.segmenter.iou import confusion, mean_iou
 from pipeline.extraction.segmenter.network import Segmenter
 from pipeline.io import arrays
+from pipeline.io.images.pixels import resized
 from pipeline.io.palettes import Palette
 from pipeline.io.split_table import read_index
 
@@ -36,19 +39,25 @@ def score_test_clips(
     device: str,
 ) -> dict[str, Any]:
     """Returns the content of metrics.json. The paths are the folders of the stages."""
-    test = [WholeClip.of(clip) for clip in real_clips(clips, optical_flow, dataset, synthesize)]
+    test = [LargeClip.of(WholeClip.of(clip)) for clip in real_clips(clips, optical_flow, dataset, synthesize)]
     colours = mean_colours(_training_frames(clips, segmentation, dataset)) if segmentation else None
 
     def videos(clip: RealClip) -> dict[str, ReadFrame]:
         """Returns the video of each method."""
+        first = clip.rgb(0)
+        size = first.shape[1], first.shape[0]
         found: dict[str, ReadFrame] = {
             "vid2vid": clip.synthesized(synthesize),
-            "copy_first_frame": lambda t: clip.rgb(0),
+            "copy_first_frame": lambda t: first,
             REAL: clip.rgb,
         }
         if segmentation and colours is not None:
             label = _labels(segmentation, clip.name)
-            found["mean_colour_per_label"] = lambda t: colours[label[clip.times[t]]]
+            found["mean_colour_per_label"] = lambda t: resized(colours[label[clip.times[t]]], size)
+        if isinstance(clip, LargeClip):
+            small, last = clip.generated(synthesize), _last_training_frame(clips, dataset, clip.frames.attributes["sequence"])
+            found["enlarged"] = lambda t: cv2.resize(small(t), size, interpolation=cv2.INTER_CUBIC)
+            found["last_training_frame"] = lambda t: last
         return found
 
     return score_all(videos, test, segmentation, segmentation_model, p, device)
@@ -82,6 +91,14 @@ def _training_frames(clips: Path, segmentation: Path, dataset: Path) -> Iterator
         yield from ((rgb[t], label[t]) for t in range(row["start"], row["start"] + row["num_frames"]))
 
 
+def _last_training_frame(clips: Path, dataset: Path, sequence: str) -> UInt8[np.ndarray, "h w 3"]:
+    """Returns the last large frame of this sequence, or else of the whole training."""
+    rows = read_index(dataset, "train").to_dict("records")
+    stored = [row for row in rows if large_frames.numbers(clips / row["clip"])]
+    last = ([row for row in stored if row["sequence"] == sequence] or stored)[-1]
+    return large_frames.read(clips / last["clip"])[-1]
+
+
 def _labels(segmentation: Path, clip: str) -> arrays.ArrayView:
     return arrays.reading(segmentation / clip / "segmentation.zip")["label"]
 
@@ -112,7 +129,7 @@ def _mean_ious(
         chosen = np.linspace(0, len(clip.times) - 1, min(num_frames, len(clip.times))).round().astype(int).tolist()
         for method, video in videos(clip).items():
             for t in chosen:
-                found = model.predict(video(t)[None])[0]
+                found = model.predict(resized(video(t), label.shape[:0:-1])[None])[0]
                 counted = confusion(model.palette.learned_labels(label[clip.times[t]]), found, model.palette.num_labels)
                 counts[method] = counts.get(method, 0) + counted
     return {method: mean_iou(counted) for method, counted in counts.items()}

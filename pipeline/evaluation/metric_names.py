@@ -25,6 +25,7 @@ class Metric:
 
 METRICS = (  # the most important first
     Metric("resnet_distance", "distance", "lower", "How different the frames look to a trained network, ResNet-50. 0: the same."),
+    Metric("frechet_distance", "Fréchet distance", "lower", "How unreal the details look, wherever they are. Any real frame scores well."),
     Metric("flow_distance", "motion distance", "lower", "How different the movements are. 0: the same. 1: a still picture."),
     Metric("warping_error", "flicker", "lower", "How much colours change between frames. Blurred video also has little."),
     Metric("own_flicker", "flicker along its own motion", "lower", "How much colours change, if the video may move in its own way."),
@@ -59,6 +60,8 @@ UNEDITED = "unedited"
 """The footage before an edit."""
 METHOD_LABELS = {
     "vid2vid": "vid2vid",
+    "enlarged": "generated frames, enlarged",
+    "last_training_frame": "last training frame, frozen",
     "copy_first_frame": "copy first frame",
     "mean_colour_per_label": "mean colour per label",
     UNEDITED: "unedited footage",

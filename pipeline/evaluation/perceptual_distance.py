@@ -13,6 +13,7 @@ from torch import Tensor
 from torch.nn import functional as F
 
 from models.perceptual import IMAGENET_DEVIATION, IMAGENET_MEAN
+from pipeline.evaluation.video_fid import frechet_distance
 from pipeline.weights.resnet50 import resnet50
 
 LAYERS = 5
@@ -56,3 +57,22 @@ def distance(differences: Float64[np.ndarray, "2 layers"]) -> float:
     """Returns the relative difference, averaged over the layers."""
     difference, real = differences
     return float((difference / real).mean())
+
+
+class FeatureCloud:
+    """The features of all places in some frames, wherever they are, as in SIFID (Shaham et al. 2019)."""
+
+    LAYER = 2
+    """Its features see textures and small parts, such as leaves and windows."""
+
+    def __init__(self) -> None:
+        self._places = list[np.ndarray]()
+
+    def add(self, features: Features) -> None:
+        self._places.append(features[self.LAYER].movedim(1, -1).flatten(0, 2).cpu().numpy())
+
+    def distance_to(self, real: "FeatureCloud") -> float | None:
+        """Returns the Fréchet distance, divided by the total variance of the real features. None if they do not vary."""
+        ours, theirs = (np.concatenate(cloud._places, dtype=np.float64) for cloud in (self, real))
+        variance = float(theirs.var(axis=0, ddof=1).sum())
+        return frechet_distance(theirs, ours) / variance if variance else None

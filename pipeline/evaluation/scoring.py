@@ -11,14 +11,16 @@ import numpy as np
 from jaxtyping import Float64, UInt8
 
 from pipeline import params, progress
+from pipeline.clips import large_frames
 from pipeline.clips.figure.screen import Scene, real_frames
 from pipeline.errors import InputError
 from pipeline.evaluation import motion_distance, perceptual_distance
 from pipeline.evaluation.frame_metrics import gradient_energy, own_flicker, psnr, rounded, squared_error, warping_error
 from pipeline.evaluation.metric_names import METRICS, REAL
-from pipeline.evaluation.perceptual_distance import FrameFeatures
+from pipeline.evaluation.perceptual_distance import FeatureCloud, FrameFeatures
 from pipeline.evaluation.video_fid import VideoNetwork, frechet_distance
 from pipeline.io import arrays
+from pipeline.io.images.pixels import resized
 from pipeline.io.split_table import read_index
 
 ReadFrame = Callable[[int], np.ndarray]
@@ -75,6 +77,27 @@ class WholeClip(RealClip):
         """
         scene = Scene.of(clip.folder)
         return cls(clip.name, clip.times, clip.given, clip.folder, None, replace(scene, bars=())) if scene else clip
+
+
+@dataclass(frozen=True)
+class LargeClip(RealClip):
+    """A clip with `clips.full_size`, whose frames are compared at that size."""
+
+    def rgb(self, t: int) -> UInt8[np.ndarray, "h w 3"]:
+        return large_frames.read(self.folder)[self.times[t]]
+
+    def synthesized(self, stage: Path) -> ReadFrame:
+        rgb = large_frames.read(stage / self.name)
+        return lru_cache(2)(lambda t: rgb[self.given + t])
+
+    def generated(self, stage: Path) -> ReadFrame:
+        """Opens the generator's own, small frames."""
+        return super().synthesized(stage)
+
+    @classmethod
+    def of(cls, clip: RealClip) -> RealClip:
+        """Returns other clips as they are."""
+        return cls(clip.name, clip.times, clip.given, clip.folder, clip.optical_flow) if large_frames.numbers(clip.folder) else clip
 
 
 Videos = Callable[[RealClip], Mapping[str, ReadFrame]]
@@ -164,6 +187,7 @@ def _distances(videos: Mapping[str, ReadFrame], clip: RealClip, network: FrameFe
     """Compares `pairs` pairs of frames, spread evenly over the clip. All frames would take too long."""
     differences = {method: np.zeros((2, perceptual_distance.LAYERS)) for method in videos}
     movements = {method: np.zeros(2) for method in videos}
+    clouds = {method: FeatureCloud() for method in videos} if isinstance(clip, LargeClip) else {}
     spacing = min(motion_distance.SPACING, len(clip.times) - 1)
     possible = len(clip.times) - spacing
     chosen = min(pairs, possible)
@@ -176,10 +200,13 @@ def _distances(videos: Mapping[str, ReadFrame], clip: RealClip, network: FrameFe
             features, movement = (real_features, real_movement) if method == REAL else (network(fake), motion_distance.movement(fake))
             differences[method] += perceptual_distance.differences(features, real_features)
             movements[method] += motion_distance.differences(movement, real_movement)
+            if clouds:
+                clouds[method].add(features)
     return {
         method: {
             "resnet_distance": perceptual_distance.distance(differences[method]),
             "flow_distance": motion_distance.distance(movements[method]),
+            **({"frechet_distance": clouds[method].distance_to(clouds[REAL])} if clouds else {}),
         }
         for method in videos
     }
@@ -197,6 +224,9 @@ def _frame_scores(video: ReadFrame, clip: RealClip, stride: int) -> dict[str, fl
             own_errors.append(own_flicker(fake, video(t - 1)))
         if motion and t >= stride:
             optical_flow, confidence = motion[f"optical_flow_{stride}"][time], motion[f"confidence_{stride}"][time]
+            if (size := fake.shape[1::-1]) != confidence.shape[::-1]:  # with `clips.full_size`
+                scale = np.divide(size, confidence.shape[::-1], dtype=np.float32)
+                optical_flow, confidence = resized(optical_flow * scale, size).astype(np.float16), resized(confidence, size)
             warping_errors.append(warping_error(fake, video(t - stride), optical_flow=optical_flow, confidence=confidence))
     energy, real_energy = np.mean(energies, axis=0)
     known = [error for error in warping_errors if error is not None]

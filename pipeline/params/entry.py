@@ -68,6 +68,8 @@ def _problems_of_maps(e: Entry) -> Iterator[str]:
         yield f"segmentation.backend is given, but {e.source.kind} does not have the labels of every frame"
     if e.segmentation_model.pretrained_weights and has_labels(e.source):
         yield "segmentation_model.pretrained_weights is for footage without label images, which can have other classes"
+    if e.clips.full_size and (not e.segmentation.backend or e.task != "maps" or isinstance(e.source, FaceForensics)):
+        yield "clips.full_size is for models of label maps that show the whole frame, such as streets: set it to null"
     if e.instances.backend and not e.segmentation.backend:
         yield "instances.backend needs label maps, but segmentation.backend is null: set instances.backend to null too"
     if e.instances.backend == "given" and e.source.kind not in ("sample_street", "apolloscape", "paired"):
@@ -99,7 +101,9 @@ def _problems_of_maps(e: Entry) -> Iterator[str]:
 
 
 def _problems_of_edit(e: Entry) -> Iterator[str]:
-    return _problems_of_single_frames(e, "an edit", ("segmentation", "instances", "edges", "pose", "optical_flow"))
+    if e.clips.full_size:
+        yield "clips.full_size must be null for an edit, which has the size of its footage anyway"
+    yield from _problems_of_single_frames(e, "an edit", ("segmentation", "instances", "edges", "pose", "optical_flow"))
 
 
 def _problems_of_single_frames(e: Entry, what: str, unused: tuple[str, ...]) -> Iterator[str]:

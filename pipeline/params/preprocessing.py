@@ -1,10 +1,23 @@
 """Settings of the stages from `clips` to `dataset`."""
 
+from collections.abc import Sequence
 from typing import Annotated, Any, ClassVar, Literal
 
 from pydantic import Field, NonNegativeFloat, PositiveFloat, model_validator
 
 from pipeline.params.section import Ascending, Count, CountOrZero, Few, Fraction, Pixels, Section, Size
+
+MOST_REFERENCES = 48
+"""Real frames that a model of label maps holds. Each takes memory, and time in every search."""
+LARGEST_RESULT = 4096
+"""Pixels a side. The references of a model then take 1.3 GB of memory."""
+
+FullSize = Annotated[list[Annotated[int, Field(ge=16, le=LARGEST_RESULT)]], Field(min_length=2, max_length=2)]
+
+
+def has_similar_shape(size: Sequence[int], other: Sequence[int]) -> bool:
+    """Returns whether squeezing one width and height to the other changes shapes by at most a tenth."""
+    return 1 / 1.1 <= size[0] / size[1] * other[1] / other[0] <= 1.1
 
 
 class Clips(Section):
@@ -17,11 +30,27 @@ class Clips(Section):
     """Frames per training clip. Frames at the end of a shot that do not fill a clip are dropped. Each test clip is a whole shot."""
     stride: Count | None
     """Frames between the starts of two training clips; null = same as `frames`."""
+    full_size: FullSize | None = None
+    """Size of the results of a model of label maps, usually that of the footage. The model then holds real frames of this size, whose
+    pixels replace those that it generates. The clips show the same picture, squeezed by up to a tenth. null = results have the
+    size of the clips."""
+    reference_every: Count = 4
+    """With `full_size`, every nth training frame is stored at that size, and always the last of a sequence. The model takes up to 48."""
 
     @model_validator(mode="after")
     def _clips_do_not_overlap(self) -> "Clips":
         if self.stride is not None and self.stride < self.frames:
             raise ValueError(f"stride is {self.stride}, less than frames: clips must not overlap")
+        return self
+
+    @model_validator(mode="after")
+    def _full_size_is_larger(self) -> "Clips":
+        if self.full_size and (self.full_size[0] < self.width or self.full_size[1] < self.height):
+            raise ValueError(f"full_size is {self.full_size}, smaller than the clips of {self.width}x{self.height}: set it to null")
+        if self.full_size and not has_similar_shape(self.full_size, (self.width, self.height)):
+            raise ValueError(
+                f"full_size is {self.full_size}, but the clips of {self.width}x{self.height} have another shape: change either"
+            )
         return self
 
 

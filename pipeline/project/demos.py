@@ -1,6 +1,7 @@
 """The demos, such as `make demo-edit`: data sets with real videos, which are downloaded when they are first needed."""
 
-from dataclasses import dataclass
+import shutil
+from dataclasses import dataclass, field
 from itertools import islice
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -9,7 +10,7 @@ from typing import Literal
 import cv2
 
 from pipeline import paths, visualize, weights
-from pipeline.io import video
+from pipeline.io import outputs, video
 from pipeline.io.images.pixels import resized
 from pipeline.io.recording import frame_at
 from pipeline.params.file import load
@@ -23,17 +24,19 @@ class Demo:
     task: new_from_footage.Task | Literal["edit", "portrait"]
     video: str
     """Its name in weights.csv."""
-    frames: range
-    rows: slice
-    columns: slice
+    frames: range | None = None
+    """None = the file is used as it is."""
+    rows: slice = field(default_factory=lambda: slice(None))
+    columns: slice = field(default_factory=lambda: slice(None))
     size: tuple[int, int] | None = None
     """Width and height to scale it to."""
 
 
 DEMOS = {
-    "demo-edit": Demo("edit", "demo-person", range(55, 155), slice(None), slice(None), (960, 540)),
-    "demo-remove": Demo("edit", "demo-person", range(55, 155), slice(None), slice(None), (960, 540)),
-    "demo-portrait": Demo("portrait", "demo-face", range(388), slice(None), slice(None)),
+    "demo-street": Demo("street", "demo-street"),
+    "demo-edit": Demo("edit", "demo-person", range(55, 155), size=(960, 540)),
+    "demo-remove": Demo("edit", "demo-person", range(55, 155), size=(960, 540)),
+    "demo-portrait": Demo("portrait", "demo-face", range(388)),
     "demo-face": Demo("face", "demo-face", range(230, 388), slice(0, 360), slice(0, 640)),
     "demo-person": Demo("person", "demo-person", range(55, 174), slice(500, 970), slice(0, 1500)),
 }
@@ -46,12 +49,7 @@ def add_missing(name: str) -> None:
     """Writes the video to data/NAME.mp4 and adds the data set to params.yaml, unless they are there."""
     demo, path = DEMOS[name], paths.DATA / f"{name}.mp4"
     if not path.is_file():
-        source = weights.path_of(demo.video)
-        frames = islice(video.frames(source), demo.frames.start, demo.frames.stop)
-        cropped = (rgb[demo.rows, demo.columns] for rgb in frames)
-        scaled = (resized(rgb, demo.size) if demo.size else rgb for rgb in cropped)
-        path.parent.mkdir(exist_ok=True)
-        video.write_mp4(path, scaled, video.properties(source).frames_per_second, crf=18)
+        _write_footage(demo, path)
     if name in load(paths.PARAMS).datasets():
         return
     if name == "demo-remove":
@@ -60,7 +58,23 @@ def add_missing(name: str) -> None:
         return _add_colouring(name, path)
     if demo.task == "portrait":
         return new_portrait.run(name, path, quick=True)
-    new_from_footage.run(name, path, demo.task, quick=True)
+    labeller = name if demo.task == "street" else None  # not the model of another street in this project
+    new_from_footage.run(name, path, demo.task, quick=True, weights_from=labeller)
+
+
+def _write_footage(demo: Demo, path: Path) -> None:
+    if not weights.named(demo.video).comes_when_needed:
+        weights.fetch([demo.video])
+    source = weights.path_of(demo.video)
+    path.parent.mkdir(exist_ok=True)
+    if demo.frames is None:
+        with outputs.replacing(path) as copy:
+            shutil.copyfile(source, copy)
+        return
+    frames = islice(video.frames(source), demo.frames.start, demo.frames.stop)
+    cropped = (rgb[demo.rows, demo.columns] for rgb in frames)
+    scaled = (resized(rgb, demo.size) if demo.size else rgb for rgb in cropped)
+    video.write_mp4(path, scaled, video.properties(source).frames_per_second, crf=18)
 
 
 def _add_colouring(name: str, path: Path) -> None:

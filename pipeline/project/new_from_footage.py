@@ -1,6 +1,6 @@
 """`vid2vid new PATH --task TASK`: looks at the footage, and adds a data set with settings that suit it."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from itertools import chain
 from math import ceil, sqrt
@@ -16,7 +16,9 @@ from pipeline.engine.stages import has_own_model
 from pipeline.errors import InputError
 from pipeline.io import palettes
 from pipeline.io.file_order import gaps
+from pipeline.io.images.pixels import fitting_size
 from pipeline.params.file import Params, load
+from pipeline.params.preprocessing import LARGEST_RESULT, MOST_REFERENCES, has_similar_shape
 from pipeline.params.sources import cuts_out
 from pipeline.progress import notice
 from pipeline.project import edit_params, footage_source, new_dataset
@@ -31,6 +33,9 @@ MOST_CUTS = 5
 
 BOX_PIXELS = 1.25
 """The box of a cut-out person may have more pixels than a frame, because the generator has no branch for a background."""
+
+LEAST_SHRINKING = 1.25
+"""Footage that is at least this many times as wide and high as the clips gives results of its own size."""
 
 DINOV2 = {"architecture": "dinov2"}
 LIGHT_LINES = {"light_lines": True}
@@ -67,10 +72,13 @@ def run(name: str, path: Path, task: Task, *, quick: bool, weights_from: str | N
             frame_size(ASPECT, int(min(BOX_PIXELS * recipe.pixels, height**2 * ASPECT))),
         )
         maps |= {"pose": {"backend": "given"}, "train": {"generator": {"warping": False}, "optimizer": "muon"}}
+    sizes: dict[str, Any] = {"width": frame[0], "height": frame[1]}
+    if task == "street" and maps["segmentation"].get("backend", "trained"):
+        sizes |= _full_size(clips.crop or [width, height], frame, _training_frames(footage, test_frames, clips))
     chosen = footage_source.with_face(source, all_params) if task == "face" else source
     settings = {
         "source": {"kind": chosen.kind, **chosen.model_dump(exclude_defaults=True)},
-        "clips": {**clips.model_dump(exclude_none=True), "width": frame[0], "height": frame[1]},
+        "clips": {**clips.model_dump(exclude_none=True, exclude_defaults=True), **sizes},
         **maps,
         "train": {**recipe.train, **maps.get("train", {})},
     }
@@ -78,6 +86,17 @@ def run(name: str, path: Path, task: Task, *, quick: bool, weights_from: str | N
     if gpu:
         use_gpu()
     _print_choices(name, footage, test_frames)
+
+
+def _full_size(footage: Sequence[int], frame: tuple[int, int], training_frames: int) -> dict[str, Any]:
+    """Returns the settings that give results the width and height of the footage, if the clips are much smaller."""
+    if min(footage[0] / frame[0], footage[1] / frame[1]) < LEAST_SHRINKING or not has_similar_shape(footage, frame):
+        return {}
+    return {"full_size": [*fitting_size(tuple(footage), LARGEST_RESULT)], "reference_every": ceil(training_frames / MOST_REFERENCES)}
+
+
+def _training_frames(footage: Mapping[str, Footage], test_frames: int, clips: params.Clips) -> int:
+    return sum(len(part) for name, one in footage.items() for split, part in plan_cuts(one, test_frames, clips, name) if split == "train")
 
 
 def _can_cut_out(source: params.Videos | params.Frames, files: list[str], footage: Mapping[str, Footage]) -> bool:
@@ -117,6 +136,8 @@ def _print_choices(name: str, footage: Mapping[str, Footage], test_frames: int) 
     )
     if cuts_out(entry.source):
         lines["training"] += ", of a box around the person; results have the real background, at the size of the footage"
+    if size := entry.clips.full_size:
+        lines["results"] = f"{size[0]}x{size[1]}, made of real pixels of the training frames, which the model holds"
     lines["testing"] = f"the last {test_frames} frames" + (" of each sequence" if len(footage) > 1 else "")
     lines["time"] = expected_time(entry, sum(len(frames) for _, frames in planned), all_params.machine)
     print(f"{paths.PARAMS} has {name} now:")
@@ -156,8 +177,7 @@ def fitting_clips(footage: Mapping[str, Footage], recipe: Recipe, shared: params
             test_frames += missing if is_short else ceil(missing / frames) * frames
             if test_frames <= num_frames // 2:
                 with suppress(InputError):  # no shot for training is long enough
-                    planned = [clip for name, one in footage.items() for clip in plan_cuts(one, test_frames, clips, name)]
-                    options.append((sum(len(part) for split, part in planned if split == "train"), clips, test_frames))
+                    options.append((_training_frames(footage, test_frames, clips), clips, test_frames))
         if options:
             used, clips, test_frames = max(options, key=lambda option: option[0])
             stride = ceil(clips.frames * used / recipe.train_frames) if used > recipe.train_frames else None

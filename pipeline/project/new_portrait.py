@@ -30,7 +30,7 @@ def run(name: str, path: Path, *, quick: bool) -> None:
     side = max(32, min(footage.box.width, LARGEST))
     settings = {
         "source": {"kind": source.kind, **source.model_dump(exclude_defaults=True), "test_frames": test_frames},
-        "clips": {**clips.model_dump(exclude_none=True), "width": side, "height": side},
+        "clips": {**clips.model_dump(exclude_none=True, exclude_defaults=True), "width": side, "height": side},
         "segmentation": {"backend": None, "weights_from": name},
         **{stage: {"backend": None} for stage in ("instances", "optical_flow")},
         "edges": {"backend": "face_landmarks", "smooth": 0.7},  # more would hide blinks

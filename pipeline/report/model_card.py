@@ -14,12 +14,16 @@ from jinja2 import Environment, StrictUndefined
 from PIL import Image
 
 from pipeline import paths, visualize
+from pipeline.clips import large_frames
 from pipeline.conditions.maps import MapKind, Maps
+from pipeline.detail.references import References
 from pipeline.evaluation.metric_names import METRICS
 from pipeline.io import arrays, manifest, outputs
+from pipeline.io.images.pixels import fitting_size, resized
 from pipeline.io.split_table import read_index
 from pipeline.params.tasks import Task
 from pipeline.trained import examples
+from pipeline.trained.folder import REFERENCES
 
 CARD = Path(__file__).with_name("model_card.md.j2")
 COLUMNS = 4
@@ -37,6 +41,8 @@ def write(dataset: str, task: Task, kind: MapKind, folder: Path, licence: str | 
     metrics = paths.stage(dataset, "evaluate") / "metrics.json"
     scores = json.loads(metrics.read_text()) if metrics.is_file() else {"vid2vid": {}}
     seen = manifest.clips(paths.stage(dataset, "clips"), "train")
+    has_place = task == "maps" and (folder / REFERENCES).is_file()
+    width, height = References.load(folder / REFERENCES).size if has_place else example.size
     values = {
         "name": dataset,
         "licence": licence,
@@ -45,12 +51,13 @@ def write(dataset: str, task: Task, kind: MapKind, folder: Path, licence: str | 
         "maps": " and ".join(kind.names()),
         "frames": sum(row["num_frames"] for row in seen),
         "seconds": sum(row["num_frames"] / float(Fraction(row["frames_per_second"])) for row in seen),
-        "width": example.size[0],
-        "height": example.size[1],
+        "width": width,
+        "height": height,
         "classes": list(kind.palette.names().values()) if kind.palette else [],
         "metrics": [metric for metric in METRICS if scores["vid2vid"].get(metric.key) is not None],
         "scores": scores,
         "has_photographs": task == "portrait",
+        "has_place": has_place,
         "has_background": task == "cut_out",
         "shows_person": kind.shows_person,
     }
@@ -74,7 +81,9 @@ def _picture(dataset: str, generated: Path) -> np.ndarray:
     """Returns frames of the first test clip: maps, generated frames and real frames below each other."""
     clip = read_index(paths.stage(dataset, "dataset"), "test").to_dict("records")[0]
     name, start = clip["clip"], clip["start"]
-    made, real = (arrays.reading(folder / name / "frames.zip")["rgb"] for folder in (generated, paths.stage(dataset, "clips")))
+    file = large_frames.FILE if large_frames.numbers(generated / name) else "frames.zip"
+    made, real = (arrays.reading(folder / name / file)["rgb"] for folder in (generated, paths.stage(dataset, "clips")))
+    size = fitting_size(made.shape[2:0:-1], 640) if file == large_frames.FILE else made.shape[2:0:-1]
     maps, times = Maps.of_clip(dataset, name), np.linspace(0, len(made) - 1, COLUMNS).round().astype(int).tolist()
     rows = [[maps.picture(start + t) for t in times], [made[t] for t in times], [real[start + t] for t in times]]
-    return np.concatenate([visualize.side_by_side(row, gap=0)[..., :3] for row in rows])
+    return np.concatenate([visualize.side_by_side([resized(one, size) for one in row], gap=0)[..., :3] for row in rows])

@@ -6,6 +6,7 @@ The page can be opened from disk. It has no dates, host names or paths, so that 
 import json
 import shutil
 from collections.abc import Hashable, Mapping
+from dataclasses import replace
 from fractions import Fraction
 from pathlib import Path
 from typing import Any
@@ -14,6 +15,7 @@ import numpy as np
 import pandas as pd
 
 from pipeline import params, paths, visualize
+from pipeline.clips import large_frames
 from pipeline.clips.figure.screen import Scene, real_frames
 from pipeline.clips.fit import with_bars
 from pipeline.conditions.maps import Maps
@@ -63,6 +65,7 @@ def run(
             "given_frames": arrays.reading(synthesize / longest_first[0]["clip"] / "frames.zip").attributes["given_frames"],
             "clips": [_write_videos(row, clips, maps, synthesize, media, p.crf) for row in longest_first[: p.clips]],
             "live": "what you draw" if kind.palette else "what a camera sees",
+            "has_references": bool(large_frames.numbers(clips / clip)),
             "takes_video": not kind.palette,
             "classes": _classes(dataset, kind.palette) if kind.palette else [],
         }
@@ -91,11 +94,15 @@ def _write_videos(row: Mapping[Hashable, Any], clips: Path, maps: Maps, synthesi
     made = arrays.reading(synthesize / name / "frames.zip")["rgb"]  # begins with frame `first` of the clip
     clip_maps, scene, filmed = maps.of(name), Scene.of(clips / name), real_frames(clips / name)
     whole, placed = (scene.whole, scene.on_black) if scene else (lambda rgb, t: rgb,) * 2
-    videos = (
+    videos: tuple[Video, ...] = (
         Video("made", "made by vid2vid", lambda t: whole(made[t], first + t)),
         Video("maps", f"from these {' and '.join(clip_maps.kind.names())}", lambda t: placed(clip_maps.picture(first + t), first + t)),
         Video("real", name_of_real(real), lambda t: with_bars(filmed[first + t], scene.bars if scene else ())),
     )
+    if large_frames.numbers(clips / name):
+        result, footage = large_frames.read(synthesize / name), large_frames.read(clips / name)
+        small = Video("small", "the network's own frames", lambda t: made[t])
+        videos = (replace(videos[0], frame=lambda t: result[t]), videos[1], small, replace(videos[2], frame=lambda t: footage[first + t]))
     stills = [videos[0].frame(t) for t in np.linspace(0, num_frames - 1, STILLS).round().astype(int).tolist()]
     visualize.save(media / f"{name}.stills.png", visualize.side_by_side(stills))
     rate = Fraction(real.attributes["frames_per_second"])

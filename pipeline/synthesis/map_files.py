@@ -20,7 +20,7 @@ import numpy as np
 from pipeline import params
 from pipeline.clips import clip_files
 from pipeline.clips.fit import fit, scaled
-from pipeline.clips.sources import Footage, Item, SourceFrame, image_files, pairing
+from pipeline.clips.sources import Footage, Item, image_files, pairing
 from pipeline.conditions.edges import Edges
 from pipeline.conditions.instances import Instances
 from pipeline.conditions.maps import MapKind, Maps
@@ -56,12 +56,21 @@ LEAST_EDGE = 32
 """Thin lines become grey when they are scaled down. Brighter pixels than this are a line."""
 
 
-def store(folder: Path, out: Path, trained_on: MapKind, size: tuple[int, int] | None, min_pixels: int, palette: str = "") -> Maps:
+def store(
+    folder: Path,
+    out: Path,
+    trained_on: MapKind,
+    size: tuple[int, int] | None,
+    min_pixels: int,
+    palette: str = "",
+    full_size: tuple[int, int] | None = None,
+) -> Maps:
     """Converts the files in `folder` to the format of the stages, in the folder `out`.
 
     `trained_on`: the maps that the generator needs. Without instance files, each connected region of at least `min_pixels` in a
     countable class becomes an instance. `size`: width and height to scale the maps to; None = their own size.
     `palette`: that of the label images; by default the model's, unless they only look like a street in another.
+    `full_size`: see `clips.full_size`.
     """
     files = _files(folder, trained_on, out)
     images = next(files[name] for name in IMAGE_FOLDERS if name in files)  # without images/, a folder of maps stands in
@@ -69,10 +78,11 @@ def store(folder: Path, out: Path, trained_on: MapKind, size: tuple[int, int] | 
     width, height = size or own_size
     if (width, height) != own_size:
         print(f"{folder}: the maps are scaled from {own_size[0]}x{own_size[1]} to {width}x{height}, as in the training")
+    shown_as = full_size if (width, height) != own_size else None  # maps of the size of the clips are squeezed already
     footage, clip = _open(images, files, _palette_of(files.get("labels", []), trained_on.palette, palette)), out / "clip"
     if footage.palette and trained_on.palette and footage.palette != trained_on.palette:
         footage = _converted(footage, footage.palette, trained_on.palette)
-    frames = (_fitted(frame, width, height) for frame in footage.frames)
+    frames = (fit(frame, Box(0, 0, frame.rgb.shape[1], frame.rgb.shape[0]), width, height, shown_as) for frame in footage.frames)
     clip_files.write(frames, clip, footage, made_by={"width": width, "height": height})
     if trained_on.palette and trained_on.has(Instances) and "labels" in files and "instances" not in files:
         tracker, still = Tracker(), np.zeros((height, width, 2), np.float32)  # an object keeps its id, and so its appearance
@@ -84,7 +94,7 @@ def store(folder: Path, out: Path, trained_on: MapKind, size: tuple[int, int] | 
     elif "edges" in files:
         with arrays.writing(out / "edges.zip", {}) as writer:
             for file, rgb in zip(files["edges"], image_files.sequence(Path(), files["edges"]), strict=True):
-                lines = scaled(_light_on_black(Path(file), rgb), width, height)[..., :1] > LEAST_EDGE
+                lines = scaled(_light_on_black(Path(file), rgb), width, height, shown_as)[..., :1] > LEAST_EDGE
                 writer.append("edge", np.where(lines, 255, 0).astype(np.uint8))
     elif "labels" in files and trained_on.has(Edges):
         notice(f"{folder} has no edges, so the borders of the classes are used: the video will have less detail")
@@ -179,7 +189,3 @@ def _open(frames: list[str], files: dict[str, list[str]], palette: Palette | Non
     of_instances = [Path(file) for file in files.get("instances", [])]
     instances = InstanceImages(of_instances, zero_is_object=background_of(of_instances, 0) == NO_OBJECT)
     return image_files.footage(Item("maps", "maps", tuple(frames), parameters, truth), Path(), {"instance": instances.read})
-
-
-def _fitted(frame: SourceFrame, width: int, height: int) -> SourceFrame:
-    return fit(frame, Box(0, 0, frame.rgb.shape[1], frame.rgb.shape[0]), width, height)

@@ -34,6 +34,7 @@ from pipeline.trained.generate import generate_first_frames
 from pipeline.trained.generator import TrainedImageGenerator
 from pipeline.trained.loading import load
 from pipeline.trained.map_model import MapModel
+from pipeline.trained.place_model import PlaceModel
 
 
 @outputs.cleaning_up()
@@ -97,8 +98,10 @@ def run(
             stored = trained.find_maps(original, Path(temporary), face)
         elif maps:
             size = (entry.clips.width, entry.clips.height) if entry and model == trained.name else None
+            size = trained.references.clip_size if isinstance(trained, PlaceModel) else size
             instances = entry.instances if entry else all_params.shared(params.Instances)
-            stored = map_files.store(maps, Path(temporary), trained.kind, size, instances.min_pixels, palette or _usual_palette(trained))
+            palette = palette or _usual_palette(trained)
+            stored = map_files.store(maps, Path(temporary), trained.kind, size, instances.min_pixels, palette, trained.full_size)
             if not (frames_per_second := frames_per_second or (map_files.STILL_RATE if maps.is_file() else None)):
                 raise InputError("--frames-per-second is needed for a folder of maps")
         else:

@@ -16,6 +16,7 @@ from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 from pipeline.progress import notice
 from pipeline.trained.map_model import MapModel
+from pipeline.trained.model import StoredClip
 
 
 class PosesInScene(Maps):
@@ -62,10 +63,10 @@ class CutOutModel(MapModel):
         made = super()._generate_video(maps, seed, first_frames)
         return map(maps.scene.whole, made, count()) if isinstance(maps, PosesInScene) else made
 
-    def _whole_frames(self, clip: Path) -> Callable[[Picture, int], Picture]:
-        scene = Scene.of(clip)
+    def _shown(self, clip: StoredClip, frames: range, made: Iterator[Picture], out: Path) -> Iterator[Picture]:
+        scene = Scene.of(clip.folder)
         assert scene, "each clip of a cut-out person has a scene"
-        return scene.whole
+        return map(scene.whole, made, count(frames.start))
 
 
 def _held(keypoints: np.ndarray) -> np.ndarray:

@@ -1,7 +1,7 @@
 """Where the parts of a trained model are. An exported model has all of them in one folder:
 
 generator.safetensors, generator.json   the weights, and the conditions that they see: see generator.py
-references.npz                          the real frames that a portrait is made of
+references.npz                          the real frames that a portrait is made of, or a place with `clips.full_size`
 finding.json                            the preprocessing: how these are found in a video
 usual.npz                               the training statistics: the face or body, to which those of other videos are fitted; the scene of a
                                         cut-out person; the keyframes of an edit; the frame rate of a portrait
@@ -133,7 +133,9 @@ class ModelFolder:
         if (self.networks / REFERENCES).is_file():
             with outputs.replacing(out / REFERENCES) as file:
                 shutil.copyfile(self.networks / REFERENCES, file)
-            notice(f"{out / REFERENCES} holds photographs of a real person: only share the model with their consent")
+            of_place = "the place, with the people and number plates that were there: only share the model if you may publish them"
+            of_person = "a real person: only share the model with their consent"
+            notice(f"{out / REFERENCES} holds photographs of {of_place if kind.palette else of_person}")
         if not preprocessing:
             return notice(f"{out} takes maps, but no video: that needs the data set of the model, with its clips")
         if statistics:

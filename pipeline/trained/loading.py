@@ -5,7 +5,7 @@ from pathlib import Path
 from pipeline import launch
 from pipeline.errors import InputError
 from pipeline.params.tasks import Task
-from pipeline.trained.folder import ModelFolder
+from pipeline.trained.folder import REFERENCES, ModelFolder
 from pipeline.trained.model import Model
 
 
@@ -29,6 +29,10 @@ def open_networks(networks: Path, task: Task, device: str) -> Model:
 def _model_of(folder: ModelFolder, task: Task, device: str) -> Model:
     """Imports only the class of this task, because torch takes seconds. The imports are statements, so that fingerprint.py finds them."""
     match task:
+        case "maps" if (folder.networks / REFERENCES).is_file():
+            from pipeline.trained.place_model import PlaceModel
+
+            return PlaceModel(folder, task, device)
         case "maps":
             from pipeline.trained.map_model import MapModel
 

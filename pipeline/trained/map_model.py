@@ -1,6 +1,6 @@
-"""A model that generates frames from maps, such as labels, edges or poses. Portraits and cut-out people are special cases of it."""
+"""A model that generates frames from maps, such as labels, edges or poses. Places, portraits and cut-out people build on it."""
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from fractions import Fraction
 from pathlib import Path
 from typing import Any
@@ -26,12 +26,19 @@ from pipeline.weights import load_once
 
 
 class MapModel(Model):
+    @property
+    def full_size(self) -> tuple[int, int] | None:
+        """Width and height of the results, if real pixels give them the size of the footage: see place_model.py."""
+        return None
+
     def _translate(self, frames: Iterable[Picture], options: Options) -> Iterator[Picture]:
         with arrays.temporary_folder() as temporary:
             maps = self.find_maps(frames, temporary, options.face)
             yield from self.frames_of(maps, "the video", seed=options.seed)
 
-    def generate(self, maps: GivenMaps, *, seed: int = 0) -> Iterator[Picture]:
+    def generate(self, maps: GivenMaps, *, seed: int = 0, full_size: bool = False) -> Iterator[Picture]:
+        if full_size:
+            raise InputError(f"{self.name} holds no real frames, so it has no full size: set clips.full_size, and train it again")
         checked: Iterable[FrameMaps] = self._checked(maps)
         if self.generator.mixtures:  # the appearances are chosen for the whole video
             checked = list(checked)
@@ -51,7 +58,7 @@ class MapModel(Model):
         self.folder.require_same_classes(self.kind)
         video_maps.require_finders(preprocessing, self.folder.labeller, self.name)
         self.folder.training_statistics(self.kind)  # report a damaged file before the work
-        video_maps.write_clip(frames, self.kind, preprocessing, out, face)
+        video_maps.write_clip(frames, self.kind, preprocessing, out, face, self.full_size)
         maps = video_maps.find_maps(out, preprocessing, self.folder.labeller, self.device)
         is_found = len(maps.missing()) < len(maps)
         return self._fit(maps, preprocessing, out) if is_found else maps
@@ -96,7 +103,6 @@ class MapModel(Model):
             return
         first = frames[: self.generator.network.past_frames]
         made = self._generate_clip(clip, frames, self._first_frames(clip, first, p))
-        whole_frame = self._whole_frames(clip.folder)
 
         real = arrays.reading(clip.folder / "frames.zip").attributes
         attributes = {name: real[name] for name in ("clip", "sequence", "split", "frames_per_second")}
@@ -108,9 +114,14 @@ class MapModel(Model):
             behind(writer.append) as save,
             behind(encode) as show,
         ):
-            for t, rgb in enumerate(made, start=frames.start):
-                save("rgb", rgb)
-                show(whole_frame(rgb, t))
+
+            def saved() -> Iterator[Picture]:
+                for rgb in made:
+                    save("rgb", rgb)
+                    yield rgb
+
+            for rgb in self._shown(clip, frames, saved(), out):
+                show(rgb)
 
     def _first_frames(self, clip: StoredClip, first: range, p: params.Synthesize) -> np.ndarray | None:
         """Returns None if the generator begins by itself."""
@@ -128,6 +139,6 @@ class MapModel(Model):
             flows = (stored[t] for t in frames)
         return generate(self.generator, read_one_by_one(clip.maps, frames, self.generator), self.device, first_frames, flows)
 
-    def _whole_frames(self, clip: Path) -> Callable[[Picture, int], Picture]:
-        """Returns a function that turns generated frame `t` of the clip in this folder into what video.mp4 shows."""
-        return lambda rgb, t: rgb
+    def _shown(self, clip: StoredClip, frames: range, made: Iterator[Picture], out: Path) -> Iterator[Picture]:
+        """Turns these generated frames of the clip into what video.mp4 shows. `out` is the folder of the result."""
+        return made

@@ -95,10 +95,11 @@ class Model(ABC):
     def _translate(self, frames: Iterable[Picture], options: Options) -> Iterator[Picture]: ...
 
     @abstractmethod
-    def generate(self, maps: GivenMaps, *, seed: int = 0) -> Iterator[Picture]:
+    def generate(self, maps: GivenMaps, *, seed: int = 0, full_size: bool = False) -> Iterator[Picture]:
         """Yields a frame for the maps of each frame: a dictionary such as {"label": ..., "edge": ...}, or the only map that is needed.
 
-        `maps` may also be one dictionary with the maps of all frames.
+        `maps` may also be one dictionary with the maps of all frames. Frames have the size of the maps. With `full_size`, they have that
+        of the footage, which needs a model with `clips.full_size`. Portraits and edits always have that size.
         """
 
     @abstractmethod

@@ -2,7 +2,7 @@
 
 import importlib
 import inspect
-from collections.abc import Iterable, Iterator, Sized
+from collections.abc import Iterable, Iterator, Sequence, Sized
 from itertools import chain
 from pathlib import Path
 
@@ -18,8 +18,18 @@ from pipeline.io.video.writing import checked_frames
 from pipeline.progress import notice, track
 
 
-def write_clip(frames: Iterable[Picture], kind: MapKind, preprocessing: Preprocessing, out: Path, face: int | None = None) -> None:
-    """Crops and scales all frames for the model, and writes them to frames.zip in the folder `out`. `face`: see `Model.translate`."""
+def write_clip(
+    frames: Iterable[Picture],
+    kind: MapKind,
+    preprocessing: Preprocessing,
+    out: Path,
+    face: int | None = None,
+    full_size: Sequence[int] | None = None,
+) -> None:
+    """Crops and scales all frames for the model, and writes them to frames.zip in the folder `out`.
+
+    `face`: see `Model.translate`. `full_size`: see `clips.full_size`.
+    """
     cuts: tuple[int, ...] = ()
     if preprocessing.face_crop:
         from pipeline.trained.face_crops import cropped_to_face  # slow to import
@@ -35,8 +45,8 @@ def write_clip(frames: Iterable[Picture], kind: MapKind, preprocessing: Preproce
     first = next(remaining)
     aspect_ratio = preprocessing.width / preprocessing.height if preprocessing.face_crop else first.shape[1] / first.shape[0]
     sizes = {one.frame_size(aspect_ratio, preprocessing) for one in kind}
-    size = sizes.pop() if len(sizes) == 1 else (preprocessing.width, preprocessing.height)
-    arrays.write(out / "frames.zip", {"cuts": cuts}, rgb=(scaled(rgb, *size) for rgb in chain([first], remaining)))
+    size = sizes.pop() if len(sizes) == 1 and not full_size else (preprocessing.width, preprocessing.height)
+    arrays.write(out / "frames.zip", {"cuts": cuts}, rgb=(scaled(rgb, *size, full_size) for rgb in chain([first], remaining)))
 
 
 def _without_bars(frames: Iterable[Picture]) -> Iterator[Picture]:

@@ -23,8 +23,9 @@ from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError, is_out_of_memory
 from pipeline.io.split_table import read_index
 from pipeline.params.tasks import Task
-from pipeline.trained.generator import Network
-from pipeline.training import appearance, diagnostics, memory_probe, setup
+from pipeline.trained.folder import REFERENCES
+from pipeline.trained.generator import Network, TrainedGenerator
+from pipeline.training import appearance, diagnostics, memory_probe, place_references, setup
 from pipeline.training.batch import StepInput, batches, carry, start_of_sequence
 from pipeline.training.devices import Devices
 from pipeline.training.keyframe_crops import KeyframeCrops
@@ -77,6 +78,7 @@ def run(
     devices = Devices(device)
     training_clips, validation_clips = hold_out(read_index(dataset, "train"), p.validation)
     kind = maps.of(training_clips["clip"].iloc[0]).kind
+    large_frames = place_references.stored_frames(clips, training_clips) if stage == "train" else []  # `tables` compares networks alone
     network, reader = OWN_NETWORKS.get(task, (network, Windows))
     may_need_much_memory = devices.device.type == "cuda" and reader is Windows and not image
     if may_need_much_memory and not devices.any(paths.training_state(work).is_file()):
@@ -106,6 +108,10 @@ def run(
                 appearance.fit(networks, clips, maps, training_clips, device)
             if isinstance(windows, PortraitWindows):
                 windows.references.save(networks)
+        if large_frames:
+            generator = TrainedGenerator(paths.networks(out), device)
+            references = place_references.collect(large_frames, clips, maps, generator, device, with_edges=not p.augmentation.drop_edges)
+            references.save(paths.networks(out) / REFERENCES)
     devices.wait()
 
 

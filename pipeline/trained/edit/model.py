@@ -69,7 +69,7 @@ class EditModel(Model):
             if not any(lut is other for earlier, other in edit.luts.items() if earlier < t):
                 (out / f"grade_{shot.numbers[t]:04d}.cube").write_text(lut.as_cube())
 
-    def generate(self, maps: GivenMaps, *, seed: int = 0) -> Iterator[Picture]:
+    def generate(self, maps: GivenMaps, *, seed: int = 0, full_size: bool = False) -> Iterator[Picture]:
         """The maps of an edit are the frames themselves."""
         return self.translate(one["picture"] for one in self._checked(maps))
 

@@ -39,7 +39,7 @@ class PortraitModel(MapModel):
         made = self.animation.frames(landmarks[n] for n in np.maximum(found.cumsum() - 1, 0))  # a missing face is held
         yield from track(in_whole_frame(made, references) if options.whole_frame else made, "generating", len(theirs))
 
-    def generate(self, maps: GivenMaps, *, seed: int = 0) -> Iterator[Picture]:
+    def generate(self, maps: GivenMaps, *, seed: int = 0, full_size: bool = False) -> Iterator[Picture]:
         """The map of a frame is the person's own 68 landmarks, as x and y in pixels of the result."""
         each = maps["landmarks"] if isinstance(maps, Mapping) else (one["landmarks"] if isinstance(one, Mapping) else one for one in maps)
         return self.animation.frames(face_shape.from_pixels(_checked(points), self.animation.side) for points in each)

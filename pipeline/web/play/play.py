@@ -17,6 +17,7 @@ from pipeline.synthesis import pretrained
 from pipeline.trained.folder import ModelFolder
 from pipeline.trained.generator import TrainedGenerator
 from pipeline.trained.onnx.run_model import Model
+from pipeline.trained.place_model import PlaceModel
 from pipeline.trained.portrait.model import PortraitModel
 from pipeline.web import local_page
 from pipeline.web.play import page
@@ -37,16 +38,16 @@ def play(model: str, size: str | None, port: int | None, browser: bool) -> None:
         with TemporaryDirectory() as described:
             live = LivePortrait(trained.name, trained.model.animation, Path(described), trained.folder.training_statistics(trained.kind))
             return local_page.serve(application(Path(described), live.camera, Player(live)), listener, does, browser)
+    place = trained.model if isinstance(trained.model, PlaceModel) else None
     if exported := trained.exported():
-        return local_page.serve(
-            application(exported, trained.camera(exported), Player(Model(exported), trained.backdrop())), listener, does, browser
-        )
+        player = Player(Model(exported), trained.backdrop())
+        return local_page.serve(application(exported, trained.camera(exported), player, place), listener, does, browser)
     with TemporaryDirectory() as described:
         folder = Path(described)
         player = Player(trained.start(folder), trained.backdrop())
         Thread(target=_convert, args=(player, model, _size(size)), daemon=True).start()
         does += ", and faster in a minute or two, when the model is converted to ONNX"
-        local_page.serve(application(folder, trained.camera(folder), player), listener, does, browser)
+        local_page.serve(application(folder, trained.camera(folder), player, place), listener, does, browser)
 
 
 def _convert(player: Player, model: str, size: tuple[int, int] | None) -> None:

@@ -1,24 +1,29 @@
 """The local web server of `vid2vid play`: the page, the exported model's files, and the model itself, run by ONNX Runtime."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from fractions import Fraction
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from threading import Event, Lock
 
 import numpy as np
 from starlette.applications import Starlette
 from starlette.concurrency import run_in_threadpool
 from starlette.requests import Request
-from starlette.responses import JSONResponse, Response
+from starlette.responses import JSONResponse, Response, StreamingResponse
 from starlette.routing import Mount, Route
 from starlette.staticfiles import StaticFiles
 
 from pipeline.conditions.condition import Camera
 from pipeline.errors import InputError
+from pipeline.io.video.encoding import encoding
 from pipeline.trained.onnx.run_model import Model
 from pipeline.trained.onnx.step_module import StepByStep
+from pipeline.trained.place_model import PlaceModel
 from pipeline.web.local_page import guarded, reading_request
 from pipeline.web.play.portrait import LivePortrait
 
+FILM_CRF = 18
 KEPT_VIDEOS = 8
 """Each open page has a video of its own. Those that nobody has continued for longest are forgotten."""
 
@@ -46,14 +51,29 @@ class Player:
         return (self.finish(rgb) if self.finish else rgb).tobytes()
 
 
-def application(folder: Path, camera: Camera | None, player: Player | None = None) -> Starlette:
-    """`folder` has an exported model, or only its description if there is a `player`, whose model can change at any time."""
+def rendered(place: PlaceModel, maps: np.ndarray, frames_per_second: float, seed: int) -> Iterator[bytes]:
+    """Yields a byte when a frame is finished, and then an mp4 of all frames, at the size of the footage."""
+    frames = place.generate({one.name: maps[one.name] for one in place.kind}, seed=seed, full_size=True)
+    with TemporaryDirectory() as folder:
+        file = Path(folder) / "film.mp4"
+        with encoding(file, Fraction(frames_per_second).limit_denominator(1001), FILM_CRF, generated=True) as append:
+            for rgb in frames:
+                append(rgb)
+                yield b"."
+        yield file.read_bytes()
+
+
+def application(folder: Path, camera: Camera | None, player: Player | None = None, place: PlaceModel | None = None) -> Starlette:
+    """`folder` has an exported model, or only its description if there is a `player`, whose model can change at any time.
+
+    `place`: the trained model, if it can render a film at the size of its footage.
+    """
     player = player or Player(Model(folder))
     described = player.model.about["inputs"]
     inputs = np.dtype([(name, one["type"], tuple(one["shape"])) for name, one in described.items()])
 
     def about(_request: Request) -> Response:
-        return JSONResponse({**player.model.about, "server": True, "camera": camera is not None})
+        return JSONResponse({**player.model.about, "server": True, "camera": camera is not None, "full_size": place and place.full_size})
 
     async def frame(request: Request) -> Response:
         """Takes the maps of a frame in the order of model.json. Returns the frame."""
@@ -75,6 +95,18 @@ def application(folder: Path, camera: Camera | None, player: Player | None = Non
             return Response(str(problem), 422)
         return Response(await run_in_threadpool(player.frame, request.query_params.get("video", ""), maps) + drawing.tobytes())
 
-    answers = [Route("/model.json", about), Route("/frame", frame, methods=["POST"]), Route("/picture", picture, methods=["POST"])]
+    async def film(request: Request) -> Response:
+        """Takes the maps of all frames, one after the other. Returns what `rendered` yields."""
+        if not place:
+            raise InputError("this model holds no real frames, so it has no film at the size of its footage: see clips.full_size")
+        with reading_request():
+            maps, look = np.frombuffer(await request.body(), inputs), abs(int(request.query_params["look"]))
+        if not len(maps):
+            raise InputError("the film has no frames: reload the page")
+        return StreamingResponse(
+            rendered(place, maps, player.model.about["frames_per_second"], look), media_type="application/octet-stream"
+        )
+
+    answers = [Route("/model.json", about), *(Route(f"/{one.__name__}", one, methods=["POST"]) for one in (frame, picture, film))]
     files = StaticFiles(directory=folder, packages=[("pipeline.web.play", "static"), ("pipeline.web", "static")], html=True)
     return guarded([*answers, Mount("/", files)])

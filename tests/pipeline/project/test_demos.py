@@ -12,7 +12,7 @@ from pipeline.project import demos
 from tests.conftest import REPOSITORY
 
 
-@pytest.mark.parametrize("name", demos.DEMOS)
+@pytest.mark.parametrize("name", [name for name, demo in demos.DEMOS.items() if demo.frames])
 def test_the_videos_have_the_chosen_parts(name):
     demo = demos.DEMOS[name]
     found = video.properties(weights.path_of(demo.video))
@@ -32,3 +32,12 @@ def test_the_data_set_is_added_once_with_the_chosen_part_of_the_video(project, m
     part = np.stack(list(video.frames(paths.DATA / "demo.mp4")))
     assert (entry.clips.width, entry.clips.height, part.shape) == (64, 48, (40, 48, 64, 3))
     assert part.mean(axis=(1, 2, 3)) == pytest.approx(4 * np.arange(10, 50), abs=3)
+
+
+def test_the_street_takes_a_copy_that_the_user_gives(project, shared_data, monkeypatch):
+    monkeypatch.setenv("V2V_WEIGHTS", str(project / "weights"))
+    shutil.copy(REPOSITORY / "params.yaml", paths.PARAMS)
+    monkeypatch.setattr(demos.new_from_footage, "run", lambda *arguments, **options: None)
+    weights.add("demo-street", copy := shared_data / "clips/street/highway_960x540.mp4")
+    demos.add_missing("demo-street")
+    assert (paths.DATA / "demo-street.mp4").read_bytes() == copy.read_bytes()

@@ -62,8 +62,8 @@ function showMap() {
   now.shown = now.time;
 }
 
-function mapsNow() {
-  const t = now.time % drawnMaps.length, maps = Object.fromEntries(Object.entries(arrays).filter(([name]) => name !== 'looks').map(([name, all]) => [name, all[t]]));
+function mapsNow(time = now.time) {
+  const t = time % drawnMaps.length, maps = Object.fromEntries(Object.entries(arrays).filter(([name]) => name !== 'looks').map(([name, all]) => [name, all[t]]));
   if (!paintable) return maps;
   if (!arrays.label) return { edge: painting.ids };
   maps.label = painting.ids;
@@ -139,6 +139,33 @@ function advance() {
   now.time++;
   if (now.time % drawnMaps.length === 0) now.video++; // the street begins again, so the video does, too
   painting && painting.show(now.time);
+}
+
+// The whole example with what has been drawn, moved or erased.
+function mapsOfExample() {
+  const frames = drawnMaps.map((_, time) => {
+    painting.show(time);
+    return structuredClone(mapsNow(time));
+  });
+  painting.show(now.time);
+  return frames;
+}
+
+async function renderFilm() {
+  const frames = mapsOfExample(), [progress, video] = [$('progress'), $('rendered-video')];
+  setDriving(false); // the film needs the processor
+  Object.assign(progress, { max: frames.length, value: 0, hidden: false });
+  $('render').disabled = true;
+  try {
+    const mp4 = await model.film(frames, now.look, done => (progress.value = done));
+    URL.revokeObjectURL(video.src);
+    video.src = URL.createObjectURL(mp4);
+    Object.assign($('save-film'), { href: video.src, download: `${about.name}-film.mp4` });
+    $('rendered').hidden = false;
+    $('rendered').scrollIntoView({ behavior: 'smooth', block: 'nearest' });
+  } finally {
+    [progress.hidden, $('render').disabled] = [true, false];
+  }
 }
 
 async function useCamera(file) {
@@ -227,6 +254,9 @@ $('record').onclick = attempt(async () => {
   changed();
   await saving;
 });
+$('render').hidden = !about.full_size;
+$('render').title = `Makes the example with your changes from real pixels, at ${about.full_size?.join('×')}`;
+$('render').onclick = attempt(renderFilm);
 $('save-picture').onclick = () => film.savePicture(`${about.name}-generated`);
 for (const look of (arrays.looks ?? []).keys()) $('look').append(new Option(look + 1, look));
 $('looks').hidden = !arrays.looks;

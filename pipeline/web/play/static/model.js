@@ -28,6 +28,22 @@ export class Model {
     const answer = await post(`picture?video=${session}-${video}&height=${height}`, data);
     return [answer.subarray(0, answer.length / 2), answer.subarray(answer.length / 2)];
   }
+
+  // Returns an mp4 of these maps at the size of the footage. Before it, the server sends a byte for each finished frame.
+  async film(frames, look, progress) {
+    const names = Object.keys(this.about.inputs), looks = this.arrays.looks?.[look];
+    const response = await request(`film?look=${look}`, joined(frames.flatMap(maps => names.map(name => maps[name] ?? looks))));
+    const reader = response.body.getReader(), parts = [];
+    const next = () => reader.read().catch(() => {
+      throw new Error('The film could not be finished: see the terminal of `vid2vid play`.');
+    });
+    for (let received = 0, part = await next(); !part.done; part = await next()) {
+      parts.push(part.value);
+      received += part.value.length;
+      progress(Math.min(received, frames.length));
+    }
+    return new Blob(parts).slice(frames.length, undefined, 'video/mp4');
+  }
 }
 
 const session = Math.random().toString(36).slice(2);
@@ -37,13 +53,15 @@ export async function unpacked(file) {
   return new Response(response.body.pipeThrough(new DecompressionStream('deflate'))).arrayBuffer();
 }
 
-async function post(address, body) {
+async function request(address, body) {
   const response = await fetch(address, { method: 'POST', body }).catch(() => {
     throw new Error('The model has stopped: start `vid2vid play` again, and reload this page.');
   });
   if (!response.ok) throw new Error(await response.text());
-  return new Uint8Array(await response.arrayBuffer());
+  return response;
 }
+
+const post = async (address, body) => new Uint8Array(await (await request(address, body)).arrayBuffer());
 
 function inPython(about) {
   return (maps, video) => post(`frame?video=${session}-${video}`, joined(Object.keys(about.inputs).map(name => maps[name])));

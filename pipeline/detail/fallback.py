@@ -1,0 +1,58 @@
+"""Shows the enlarged frame where real pixels would make it worse.
+
+That is so where they have the wrong class. It is also so in a place that the references do not show, if the generator is a good one: it
+has drawn windows where the labels ask for them, and the real pixels have theirs elsewhere.
+"""
+
+import numpy as np
+from jaxtyping import Float32
+
+from pipeline.detail.guides import CLASS_LEVELS, CLASSES, SHAPES, Guide, blurred, enlarged, ramp, squared_difference
+from pipeline.detail.references import References
+from pipeline.io.images.pixels import Picture, resized
+from pipeline.vision.masks import Colours, Weight, mixed
+
+# Each pair of numbers is a ramp: the enlarged frame begins to show at the first, and has taken over at the second.
+GOOD_GENERATOR = 0.25, 0.45
+"""The share of the real detail that the generator gets right."""
+UNKNOWN_PLACE = 65.0, 90.0
+"""In squared levels: the mean of what the generator has drawn, but the real pixels do not show."""
+UNKNOWN_REGION = 5.0, 25.0
+"""The same for a region of such a frame. The sky stays real."""
+VISIBLE_DIFFERENCE = 2000.0, 4000.0
+"""In squared levels: how different a wrong class must look. Classes that were found in the footage can look alike."""
+AGREEMENT = 120.0
+"""In squared levels. Where real pixels in doubt differ this much from the generated frame, half of their detail is left out."""
+
+
+def trust_in_generator(references: References) -> float:
+    """Returns a number from 0 to 1."""
+    pairs = zip(references.layouts, references.colours, strict=True)
+    error, detail = np.sum([[_fine(layout.rgb - real).mean(), _fine(real).mean()] for layout, real in pairs], axis=0)
+    return float(ramp(1 - float(error / (detail + 1e-6)), *GOOD_GENERATOR))
+
+
+def doubt(shown: Guide, wanted: Guide, visible: Weight, trust: float) -> Weight:
+    """Returns 1 where the generated frame is better. `shown`: the guide of the real pixels. `visible`: 0 behind objects."""
+    misfit = _fine(shown[..., SHAPES] - wanted[..., SHAPES]) * visible
+    of_frame = trust * ramp(float(misfit.sum() / (visible.sum() + 1)), *UNKNOWN_PLACE)
+    of_region = np.maximum(ramp(blurred(misfit, 10), *UNKNOWN_REGION), 1 - visible)
+    of_classes, of_shapes = (blurred(squared_difference(shown[..., part], wanted[..., part]) * visible, 1) for part in (CLASSES, SHAPES))
+    wrong_class = ramp(of_classes / CLASS_LEVELS**2, 0.5, 1) * ramp(of_shapes, *VISIBLE_DIFFERENCE)
+    return np.maximum(of_frame * of_region, wrong_class)
+
+
+def with_generated(picture: Colours, generated: Picture, doubt: Weight) -> Colours:
+    """In doubt, a large picture only adds what is finer than the generated frame, as far as it agrees with that."""
+    if not doubt.any():
+        return picture
+    size, small = (picture.shape[1], picture.shape[0]), generated.astype(np.float32)
+    missing = small - resized(picture, small.shape[1::-1])
+    agreement = 1 / (1 + blurred(_fine(missing), 1) / AGREEMENT)
+    detailed = mixed(enlarged(small, size), picture + enlarged(missing, size), resized(agreement, size))
+    return mixed(picture, detailed, resized(doubt, size))
+
+
+def _fine(colours: Colours) -> Float32[np.ndarray, "h w"]:
+    """Returns the squared detail. The colour of a whole area does not count, because labels do not say it."""
+    return squared_difference(colours, blurred(colours, 2))

@@ -1,0 +1,123 @@
+"""Turns small generated frames into large ones. As in the paper, a frame is
+
+    foreground * objects + (1 - foreground) * ((1 - occlusion) * warped + occlusion * fresh)
+
+`warped` mixes the keyframes of the background before and after it, moved by optical flow. `fresh` are patches.
+Only the frames from one keyframe to the next are in memory.
+"""
+
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
+from itertools import accumulate, islice
+
+import cv2
+import numpy as np
+from jaxtyping import Float32
+
+from pipeline.detail import fallback, motion
+from pipeline.detail.background import Keyframe, Painter, zoom_of
+from pipeline.detail.guides import Layout, SmallFrame, blurred, ramp, squared_difference
+from pipeline.detail.objects import Objects
+from pipeline.detail.references import References
+from pipeline.io.images.pixels import Picture, as_levels, resized
+from pipeline.vision.masks import Colours, Weight, grown, mixed
+from pipeline.vision.warping import Flow, inverse, stays_inside, warped
+
+KEYFRAME_EVERY = 6
+CHANGED = 900.0
+"""In squared levels. Where the generated frame differs this much from that of a warped keyframe, the other keyframe is preferred."""
+THIN_CHANGED, ALL_CHANGED = 600.0, 8000.0
+"""The same for where patches replace both: for thin things, such as the markings of a road, and for all others."""
+
+
+@dataclass(frozen=True)
+class Step:
+    generated: Picture
+    layout: Layout
+    flow: Flow
+    """Of the background, to the frame before."""
+
+
+@dataclass(frozen=True)
+class Warped:
+    """The background of a frame, as the keyframes have it."""
+
+    picture: Colours
+    occlusion: Weight
+    """1 where it is wrong, because the flow has missed something."""
+    doubt: Weight
+
+    @classmethod
+    def of(cls, keyframe: Keyframe) -> "Warped":
+        return cls(keyframe.picture.astype(np.float32), np.zeros_like(keyframe.doubt), keyframe.doubt)
+
+
+def film(references: References, frames: Iterable[SmallFrame]) -> Iterator[Picture]:
+    """Yields a frame at the size of the references for each small one."""
+    steps = _steps(references, frames)
+    if not (first := next(steps, None)):
+        return
+    painter, objects = Painter(references), Objects(references)
+
+    def finished(step: Step, background: Warped) -> Picture:
+        without_view = ramp(blurred(objects.place(step.layout).astype(np.float32), 0.8), 0.1, 0.5)
+        fresh = np.maximum(background.occlusion * ~step.layout.near_objects, without_view)
+        picture = painter.patched(background.picture, step.layout, fresh)
+        objects.draw(picture)
+        return as_levels(fallback.with_generated(picture, step.generated, background.doubt))
+
+    last = painter.keyframe(first.layout)
+    yield finished(first, Warped.of(last))
+    while group := list(islice(steps, KEYFRAME_EVERY)):
+        to_last = list(accumulate((step.flow for step in group), _chained))
+        to_next = list(accumulate((inverse(step.flow) for step in group[:0:-1]), _chained))[::-1]
+        following = painter.keyframe(group[-1].layout, last, to_last[-1])
+        for n, step in enumerate(group[:-1]):
+            share = (n + 1) / len(group)
+            yield finished(step, _between(step.layout.background(), (last, to_last[n], 1 - share), (following, to_next[n], share)))
+        yield finished(group[-1], Warped.of(following))
+        last = following
+
+
+def _steps(references: References, frames: Iterable[SmallFrame]) -> Iterator[Step]:
+    camera = motion.Camera(references.motion)
+    before: tuple[SmallFrame, Layout] | None = None
+    for frame in frames:
+        layout = references.layout(frame)
+        if not before:
+            flow = np.zeros((*layout.label.shape, 2), np.float32)
+        elif frame.filmed is None or before[0].filmed is None:
+            flow = camera.flow(layout, before[1])
+        else:
+            flow = motion.measured(frame.filmed, before[0].filmed, layout.objects | before[1].objects)
+        yield Step(frame.rgb, layout, flow)
+        before = frame, layout
+
+
+def _chained(further: Flow, first: Flow) -> Flow:
+    return first + warped(further, first)
+
+
+def _between(layout: Layout, *sides: tuple[Keyframe, Flow, float]) -> Warped:
+    """Mixes two keyframes, each with the flow to it and its share. The one that fits better, and is stretched less, counts more."""
+    pictures, doubts, errors, weights = [], [], [], []
+    thin = _thin(layout)
+    for keyframe, flow, share in sides:
+        outside = blurred((~stays_inside(flow)).astype(np.float32), 1)
+        change = blurred(squared_difference(warped(keyframe.layout.shapes, flow), layout.shapes), 1)
+        thin_change = blurred(np.square(warped(_thin(keyframe.layout), flow) - thin), 1)
+        errors.append(change / ALL_CHANGED + thin_change / THIN_CHANGED + 2 * outside)
+        weights.append(share**2 * np.exp(-2 * zoom_of(flow)) / (1 + blurred(change, 3) / CHANGED + 8 * outside) ** 3)
+        pictures.append(warped(keyframe.picture, flow, cv2.INTER_CUBIC).astype(np.float32))
+        doubts.append(warped(keyframe.doubt, flow))
+    of_second = weights[1] / (weights[0] + weights[1])
+    is_wrong = (1 - of_second) * errors[0] + of_second * errors[1] > 1
+    occlusion = cv2.blur(grown(is_wrong, 2).astype(np.float32), (3, 3)).round(3)
+    picture = mixed(pictures[0], pictures[1], resized(of_second, pictures[0].shape[1::-1]))
+    return Warped(picture, occlusion, (1 - of_second) * doubts[0] + of_second * doubts[1])
+
+
+def _thin(layout: Layout) -> Float32[np.ndarray, "h w"]:
+    """Returns how much lighter or darker each pixel is than most of those around it. That is 0 at the border of a large area."""
+    grey = as_levels(layout.rgb.mean(axis=-1))
+    return grey.astype(np.float32) - cv2.medianBlur(grey, 7)
