@@ -26,7 +26,7 @@ FOLDER = Path(__file__).parent
 GAP = 4
 STREETS = (3, 5)
 """Seeds."""
-VANISHING_POINT, CAR_POSITION = (110, 67), (-14, 25)
+VANISHING_POINT, CAR_POSITION = (110, 67), (-52, 27)
 """In pixels of the highway's maps: where its lanes meet, and from there to the bottom of the added car."""
 
 
@@ -42,7 +42,7 @@ def street() -> None:
 
 
 def highway() -> None:
-    """The maps of the test clip with a car that pulls away in front of the camera, and the film that is made of them."""
+    """The maps of the test clip with a car that pulls away in the next lane, and the film that is made of them."""
     model = load("demo-street")
     example = examples.of_dataset(model.name, model.kind)
     maps, car = example.maps, {name: values[0] for name, values in example.objects.items()}

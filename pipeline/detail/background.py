@@ -12,7 +12,7 @@ import cv2
 import numpy as np
 from jaxtyping import Float32
 
-from pipeline.detail import fallback
+from pipeline.detail.fallback import Judge
 from pipeline.detail.guides import OBJECTS, SHAPES, Guide, Layout, blurred, enlarged, ramp, squared_difference
 from pipeline.detail.patches import PatchSearch
 from pipeline.detail.pieces import PieceSearch
@@ -65,19 +65,25 @@ class Keyframe:
 
 @dataclass(frozen=True)
 class Candidate:
+    """Real pixels that a part of the keyframe could take."""
+
     guide: Guide
     cost_factor: Float32[np.ndarray, "h w"] | float
     """Infinite where it has no pixels."""
     large: Callable[[Box], np.ndarray]
+    """Returns them for a box of the large frame."""
     wear: Float32[np.ndarray, "h w"] | float = 0.0
 
 
-class Painter:
+class Compositor:
+    """Puts real pixels together, for one film."""
+
     def __init__(self, references: References) -> None:
         self.references = references
         self._pieces, self._patches = PieceSearch(references), PatchSearch(references)
-        self._trust = fallback.trust_in_generator(references)
-        self._freedom = Freedom(*(weak + self._trust * (good - weak) for weak, good in zip(WEAK_GENERATOR, GOOD_GENERATOR, strict=True)))
+        self._judge = Judge(references)
+        trust = self._judge.trust
+        self._freedom = Freedom(*(weak + trust * (good - weak) for weak, good in zip(WEAK_GENERATOR, GOOD_GENERATOR, strict=True)))
 
     def keyframe(self, layout: Layout, last: Keyframe | None = None, flow: Flow | None = None) -> Keyframe:
         """`flow` leads from this frame to the `last` keyframe."""
@@ -91,15 +97,15 @@ class Painter:
         wanted = layout.guide(colours)
         candidates += self._piece_candidates(wanted, layout, visible > 0)
         patches = self._patches.cover(wanted, np.ones_like(layout.objects))
+        of_patches = patches.large(self.references)
         candidates.append(Candidate(patches.small(self.references.guides), PATCH_COST, lambda box: of_patches[box.slices]))
 
         weights = _choose(candidates, wanted, visible, self._freedom.patch_penalty * self.references.generator_error)
-        of_patches = patches.only_in(grown(weights[-1] > 0, 1)).large(self.references)
         shown = np.einsum("nhw,nhwc->hwc", weights, np.stack([one.guide for one in candidates]))
         wear = np.sum([weight * one.wear for one, weight in zip(candidates, weights, strict=True)], axis=0)
         picture = self._composed(candidates, weights)
         picture += self._freedom.colour_share * self._missing(picture, layout, visible, COLOUR_SIGMA)
-        return Keyframe(as_levels(picture), layout, shown, wear, fallback.doubt(shown, wanted, visible, self._trust))
+        return Keyframe(as_levels(picture), layout, shown, wear, self._judge.doubt(shown, wanted, visible))
 
     def patched(self, picture: Colours, layout: Layout, opacity: Weight) -> Colours:
         """Lays patches over a large frame. Where they do not fit, it is the enlarged frame."""

@@ -4,6 +4,9 @@ That is so where they have the wrong class. It is also so in a place that the re
 has drawn windows where the labels ask for them, and the real pixels have theirs elsewhere.
 """
 
+from collections import deque
+from statistics import median
+
 import numpy as np
 from jaxtyping import Float32
 
@@ -21,25 +24,35 @@ UNKNOWN_REGION = 5.0, 25.0
 """The same for a region of such a frame. The sky stays real."""
 VISIBLE_DIFFERENCE = 2000.0, 4000.0
 """In squared levels: how different a wrong class must look. Classes that were found in the footage can look alike."""
+
+REMEMBERED = 5
+"""The median of this many keyframes decides about the place, so that detail does not come and go."""
 AGREEMENT = 120.0
 """In squared levels. Where real pixels in doubt differ this much from the generated frame, half of their detail is left out."""
 
 
-def trust_in_generator(references: References) -> float:
-    """Returns a number from 0 to 1."""
-    pairs = zip(references.layouts, references.colours, strict=True)
-    error, detail = np.sum([[_fine(layout.rgb - real).mean(), _fine(real).mean()] for layout, real in pairs], axis=0)
-    return float(ramp(1 - float(error / (detail + 1e-6)), *GOOD_GENERATOR))
+class Judge:
+    """Decides for the keyframes of one film where the generated frame is better."""
+
+    def __init__(self, references: References) -> None:
+        pairs = zip(references.layouts, references.colours, strict=True)
+        error, detail = np.sum([[_fine(layout.rgb - real).mean(), _fine(real).mean()] for layout, real in pairs], axis=0)
+        self.trust = float(ramp(1 - float(error / (detail + 1e-6)), *GOOD_GENERATOR))
+        """In the generator, from 0 to 1."""
+        self._misfits = deque[float](maxlen=REMEMBERED)
+
+    def doubt(self, shown: Guide, wanted: Guide, visible: Weight) -> Weight:
+        """Returns 1 where real pixels are worse. `shown`: their guide. `visible`: 0 behind objects."""
+        misfit = _fine(shown[..., SHAPES] - wanted[..., SHAPES]) * visible
+        self._misfits.append(float(misfit.sum() / (visible.sum() + 1)))
+        of_place = self.trust * ramp(median(self._misfits), *UNKNOWN_PLACE)
+        of_region = np.maximum(ramp(blurred(misfit, 10), *UNKNOWN_REGION), 1 - visible)
+        return np.maximum(of_place * of_region, _wrong_class(shown, wanted, visible))
 
 
-def doubt(shown: Guide, wanted: Guide, visible: Weight, trust: float) -> Weight:
-    """Returns 1 where the generated frame is better. `shown`: the guide of the real pixels. `visible`: 0 behind objects."""
-    misfit = _fine(shown[..., SHAPES] - wanted[..., SHAPES]) * visible
-    of_frame = trust * ramp(float(misfit.sum() / (visible.sum() + 1)), *UNKNOWN_PLACE)
-    of_region = np.maximum(ramp(blurred(misfit, 10), *UNKNOWN_REGION), 1 - visible)
+def _wrong_class(shown: Guide, wanted: Guide, visible: Weight) -> Weight:
     of_classes, of_shapes = (blurred(squared_difference(shown[..., part], wanted[..., part]) * visible, 1) for part in (CLASSES, SHAPES))
-    wrong_class = ramp(of_classes / CLASS_LEVELS**2, 0.5, 1) * ramp(of_shapes, *VISIBLE_DIFFERENCE)
-    return np.maximum(of_frame * of_region, wrong_class)
+    return ramp(of_classes / CLASS_LEVELS**2, 0.5, 1) * ramp(of_shapes, *VISIBLE_DIFFERENCE)
 
 
 def with_generated(picture: Colours, generated: Picture, doubt: Weight) -> Colours:

@@ -15,7 +15,7 @@ import numpy as np
 from jaxtyping import Float32
 
 from pipeline.detail import fallback, motion
-from pipeline.detail.background import Keyframe, Painter, zoom_of
+from pipeline.detail.background import Compositor, Keyframe, zoom_of
 from pipeline.detail.guides import Layout, SmallFrame, blurred, ramp, squared_difference
 from pipeline.detail.objects import Objects
 from pipeline.detail.references import References
@@ -57,21 +57,21 @@ def film(references: References, frames: Iterable[SmallFrame]) -> Iterator[Pictu
     steps = _steps(references, frames)
     if not (first := next(steps, None)):
         return
-    painter, objects = Painter(references), Objects(references)
+    compositor, objects = Compositor(references), Objects(references)
 
     def finished(step: Step, background: Warped) -> Picture:
         without_view = ramp(blurred(objects.place(step.layout).astype(np.float32), 0.8), 0.1, 0.5)
         fresh = np.maximum(background.occlusion * ~step.layout.near_objects, without_view)
-        picture = painter.patched(background.picture, step.layout, fresh)
+        picture = compositor.patched(background.picture, step.layout, fresh)
         objects.draw(picture)
         return as_levels(fallback.with_generated(picture, step.generated, background.doubt))
 
-    last = painter.keyframe(first.layout)
+    last = compositor.keyframe(first.layout)
     yield finished(first, Warped.of(last))
     while group := list(islice(steps, KEYFRAME_EVERY)):
         to_last = list(accumulate((step.flow for step in group), _chained))
         to_next = list(accumulate((inverse(step.flow) for step in group[:0:-1]), _chained))[::-1]
-        following = painter.keyframe(group[-1].layout, last, to_last[-1])
+        following = compositor.keyframe(group[-1].layout, last, to_last[-1])
         for n, step in enumerate(group[:-1]):
             share = (n + 1) / len(group)
             yield finished(step, _between(step.layout.background(), (last, to_last[n], 1 - share), (following, to_next[n], share)))

@@ -34,10 +34,6 @@ class Patches:
     shifts: Float32[np.ndarray, "n 2"]
     """From each patch to its source."""
 
-    def only_in(self, area: Area) -> "Patches":
-        used = _touches(area, self.corners)
-        return Patches(self.corners[used], self.references[used], self.shifts[used])
-
     def laid(self, images: np.ndarray | list[np.ndarray], scale: np.ndarray) -> np.ndarray:
         """Lays the patches of these images of the references on each other. `scale`: their pixels for one of a guide."""
         height, width, channels = images[0].shape

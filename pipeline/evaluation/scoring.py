@@ -137,7 +137,8 @@ def score(videos: Videos, clips: list[RealClip], p: params.Evaluate, device: str
     for clip in progress.track(clips, "scores", len(clips)):
         by_method = videos(clip)
         distances = _distances(by_method, clip, network, p.pairs)
-        for method, video in by_method.items():
+        bar = "videos at full size" if isinstance(clip, LargeClip) else ""  # each takes seconds
+        for method, video in progress.track(by_method.items(), bar, len(by_method)):
             values = {**distances[method], **_frame_scores(video, clip, p.stride)}
             rows.append({"clip": clip.name, "method": method, "frames": len(clip.times), **rounded(values)})
     methods = dict.fromkeys(row["method"] for row in rows)  # without duplicates, in order

@@ -63,14 +63,13 @@ def add_missing(name: str) -> None:
 
 
 def _write_footage(demo: Demo, path: Path) -> None:
-    if not weights.named(demo.video).comes_when_needed:
-        weights.fetch([demo.video])
-    source = weights.path_of(demo.video)
     path.parent.mkdir(exist_ok=True)
     if demo.frames is None:
+        weights.fetch([demo.video])  # it is in no Python package, so `path_of` would not download it
         with outputs.replacing(path) as copy:
-            shutil.copyfile(source, copy)
+            shutil.copyfile(weights.path_of(demo.video), copy)
         return
+    source = weights.path_of(demo.video)
     frames = islice(video.frames(source), demo.frames.start, demo.frames.stop)
     cropped = (rgb[demo.rows, demo.columns] for rgb in frames)
     scaled = (resized(rgb, demo.size) if demo.size else rgb for rgb in cropped)
