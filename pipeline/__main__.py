@@ -79,7 +79,7 @@ def _add_pipeline(commands: Any) -> None:
     """Commands that run stages."""
     for name, dataset, help in (
         ("demo", "sample-street", "run the whole pipeline on rendered streets, in minutes"),
-        ("demo-street", "demo-street", "make a highway from labels, as sharp as its real video, in ten minutes"),
+        ("demo-street", "demo-street", "make a highway from labels, as sharp as its real video, in a quarter of an hour"),
         ("demo-edit", "demo-edit", "colour a grey video from three coloured frames, in minutes"),
         ("demo-remove", "demo-remove", "remove a walking woman from a video, with one mask"),
         ("demo-portrait", "demo-portrait", "make a portrait, as sharp as its real video, in minutes"),

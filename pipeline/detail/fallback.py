@@ -1,6 +1,6 @@
 """Shows the enlarged frame where real pixels would make it worse.
 
-That is so where they have the wrong class. It is also so in a place that the references do not show, if the generator is a good one: it
+That is so where they have the wrong class. It is also so in a place that the references do not show, above all with a good generator: it
 has drawn windows where the labels ask for them, and the real pixels have theirs elsewhere.
 """
 
@@ -13,6 +13,7 @@ from jaxtyping import Float32
 from pipeline.detail.guides import CLASS_LEVELS, CLASSES, SHAPES, Guide, blurred, enlarged, ramp, squared_difference
 from pipeline.detail.references import References
 from pipeline.io.images.pixels import Picture, resized
+from pipeline.progress import notice
 from pipeline.vision.masks import Colours, Weight, mixed
 
 # Each pair of numbers is a ramp: the enlarged frame begins to show at the first, and has taken over at the second.
@@ -20,6 +21,8 @@ GOOD_GENERATOR = 0.25, 0.45
 """The share of the real detail that the generator gets right."""
 UNKNOWN_PLACE = 65.0, 90.0
 """In squared levels: the mean of what the generator has drawn, but the real pixels do not show."""
+FOREIGN_PLACE = 280.0, 340.0
+"""The same for where even a weak generator is better."""
 UNKNOWN_REGION = 5.0, 25.0
 """The same for a region of such a frame. The sky stays real."""
 VISIBLE_DIFFERENCE = 2000.0, 4000.0
@@ -45,7 +48,10 @@ class Judge:
         """Returns 1 where real pixels are worse. `shown`: their guide. `visible`: 0 behind objects."""
         misfit = _fine(shown[..., SHAPES] - wanted[..., SHAPES]) * visible
         self._misfits.append(float(misfit.sum() / (visible.sum() + 1)))
-        of_place = self.trust * ramp(median(self._misfits), *UNKNOWN_PLACE)
+        usual = median(self._misfits)
+        of_place = np.maximum(self.trust * ramp(usual, *UNKNOWN_PLACE), ramp(usual, *FOREIGN_PLACE))
+        if of_place > 0.5:
+            notice("The references do not show a place like this, so parts of the film stay soft: train on more footage of it")
         of_region = np.maximum(ramp(blurred(misfit, 10), *UNKNOWN_REGION), 1 - visible)
         return np.maximum(of_place * of_region, _wrong_class(shown, wanted, visible))
 

@@ -47,6 +47,8 @@ class Fit:
 NEW_FIT = {"upright": Fit(0.72, 1.3, limbs=0.06), "rigid": Fit(0.65, 1.3)}
 KEPT_FIT = {"upright": Fit(0.6, 1.5, limbs=0.1), "rigid": Fit(0.45, 2.2)}
 """The view of the frame before needs less. People change their outline; that of a car only changes by errors of the labels."""
+SLIVER = {"upright": 1, "rigid": 3}
+"""In pixels: the radius of the largest part that a view may lack. Thicker ones get patches."""
 
 
 @dataclass(frozen=True)
@@ -137,8 +139,8 @@ class Objects:
         without_view = layout.objects.copy()
         for one in placed:
             lacking = one.outline.area & np.any([self._matte(one.outline, view) < 0.5 for view in one.views], axis=0)
-            limbs = dilated(eroded(lacking.astype(np.uint8), 1), 2) > 0  # without slivers along the outline
-            without_view &= ~one.outline.area | (lacking & limbs & (one.outline.kind == "upright"))
+            radius = SLIVER[one.outline.kind]
+            without_view &= ~one.outline.area | (lacking & (dilated(eroded(lacking.astype(np.uint8), radius), radius + 1) > 0))
         return without_view
 
     def draw(self, picture: Colours) -> None:
