@@ -12,7 +12,7 @@ import cv2
 import numpy as np
 from jaxtyping import Float32
 
-from pipeline.detail.fallback import Judge
+from pipeline.detail.fallback import Fallback
 from pipeline.detail.guides import OBJECTS, SHAPES, Guide, Layout, blurred, enlarged, ramp, squared_difference
 from pipeline.detail.patches import PatchSearch
 from pipeline.detail.pieces import PieceSearch
@@ -28,8 +28,8 @@ PATCH_COST = 5.0
 """The misfit of patches counts this many times. They always fit better than a piece, but look less real."""
 CARRIED_COST = 0.8
 """The same for the last keyframe, while it is sharp. What stays does not flicker."""
-WEAR_OF_KEYFRAME, WEAR_OF_ZOOM = 0.1, 4.0
-"""Each warp blurs the picture a little, and so does zooming in. The misfit counts e^wear times as much."""
+BLUR_PER_KEYFRAME, BLUR_PER_ZOOM = 0.1, 4.0
+"""Each warp adds blur, and so does zooming in. The sum multiplies the misfit by exp(warp_blur)."""
 FLOOR = 30.0
 """In squared levels. Misfits below this are all alike."""
 FRESH_MISFIT = 1500.0
@@ -38,17 +38,17 @@ COLOUR_SIGMA = 5.0
 """Real pixels take a share of the generated colour, blurred over so many pixels. That hides the seams between references."""
 
 
-class Freedom(NamedTuple):
+class Blending(NamedTuple):
     """How far real pixels may differ from the generated frame."""
 
     patch_penalty: float
-    """In errors of the generator: what patches cost in addition, so that a piece wins although it fits worse."""
+    """The extra cost of patches, as a multiple of `References.generator_error`. It favours whole pieces."""
     colour_share: float
     fresh_sigma: float
     """Patches of a single frame only add what is finer than this. The generated frame is steadier than they are."""
 
 
-WEAK_GENERATOR, GOOD_GENERATOR = Freedom(3.0, 0.3, 4.0), Freedom(0.7, 0.6, 0.8)
+WEAK_GENERATOR, GOOD_GENERATOR = Blending(3.0, 0.3, 4.0), Blending(0.7, 0.6, 0.8)
 
 
 @dataclass(frozen=True)
@@ -58,7 +58,7 @@ class Keyframe:
     """Without its objects."""
     shown: Guide
     """The guide of the real pixels in the picture."""
-    wear: Float32[np.ndarray, "h w"]
+    warp_blur: Float32[np.ndarray, "h w"]
     doubt: Weight
     """1 where the enlarged frame is better."""
 
@@ -72,7 +72,7 @@ class Candidate:
     """Infinite where it has no pixels."""
     large: Callable[[Box], np.ndarray]
     """Returns them for a box of the large frame."""
-    wear: Float32[np.ndarray, "h w"] | float = 0.0
+    warp_blur: Float32[np.ndarray, "h w"] | float = 0.0
 
 
 class Compositor:
@@ -81,9 +81,9 @@ class Compositor:
     def __init__(self, references: References) -> None:
         self.references = references
         self._pieces, self._patches = PieceSearch(references), PatchSearch(references)
-        self._judge = Judge(references)
-        trust = self._judge.trust
-        self._freedom = Freedom(*(weak + trust * (good - weak) for weak, good in zip(WEAK_GENERATOR, GOOD_GENERATOR, strict=True)))
+        self._fallback = Fallback(references)
+        trust = self._fallback.trust
+        self._blending = Blending(*(weak + trust * (good - weak) for weak, good in zip(WEAK_GENERATOR, GOOD_GENERATOR, strict=True)))
 
     def keyframe(self, layout: Layout, last: Keyframe | None = None, flow: Flow | None = None) -> Keyframe:
         """`flow` leads from this frame to the `last` keyframe."""
@@ -100,12 +100,12 @@ class Compositor:
         of_patches = patches.large(self.references)
         candidates.append(Candidate(patches.small(self.references.guides), PATCH_COST, lambda box: of_patches[box.slices]))
 
-        weights = _choose(candidates, wanted, visible, self._freedom.patch_penalty * self.references.generator_error)
+        weights = _choose(candidates, wanted, visible, self._blending.patch_penalty * self.references.generator_error)
         shown = np.einsum("nhw,nhwc->hwc", weights, np.stack([one.guide for one in candidates]))
-        wear = np.sum([weight * one.wear for one, weight in zip(candidates, weights, strict=True)], axis=0)
+        warp_blur = np.sum([weight * one.warp_blur for one, weight in zip(candidates, weights, strict=True)], axis=0)
         picture = self._composed(candidates, weights)
-        picture += self._freedom.colour_share * self._missing(picture, layout, visible, COLOUR_SIGMA)
-        return Keyframe(as_levels(picture), layout, shown, wear, self._judge.doubt(shown, wanted, visible))
+        picture += self._blending.colour_share * self._missing(picture, layout, visible, COLOUR_SIGMA)
+        return Keyframe(as_levels(picture), layout, shown, warp_blur, self._fallback.doubt(shown, wanted, visible))
 
     def patched(self, picture: Colours, layout: Layout, opacity: Weight) -> Colours:
         """Lays patches over a large frame. Where they do not fit, it is the enlarged frame."""
@@ -114,7 +114,7 @@ class Compositor:
         wanted, size = layout.guide(layout.rgb), self.references.size
         patches = self._patches.cover(wanted, grown(opacity > 0, 1))
         fresh = patches.large(self.references)
-        fresh += self._missing(fresh, layout, opacity, self._freedom.fresh_sigma)
+        fresh += self._missing(fresh, layout, opacity, self._blending.fresh_sigma)
         misfit = blurred(squared_difference(patches.small(self.references.guides)[..., SHAPES], layout.shapes) * opacity, 1.5)
         fresh = mixed(enlarged(layout.rgb, size), fresh, resized(ramp(misfit, 2 * FRESH_MISFIT, FRESH_MISFIT), size))
         return mixed(picture, fresh, resized(opacity, size))
@@ -155,9 +155,9 @@ def _regions(layout: Layout) -> list[Area]:
 
 
 def _carried(last: Keyframe, flow: Flow) -> Candidate:
-    wear = warped(last.wear, flow) + WEAR_OF_KEYFRAME + WEAR_OF_ZOOM * zoom_of(flow)
-    factor = np.where(stays_inside(flow), CARRIED_COST * np.exp(np.minimum(wear, 10)), np.inf).astype(np.float32)
-    return Candidate(warped(last.shown, flow), factor, lambda box: warped(last.picture, flow, cv2.INTER_CUBIC)[box.slices], wear)
+    warp_blur = warped(last.warp_blur, flow) + BLUR_PER_KEYFRAME + BLUR_PER_ZOOM * zoom_of(flow)
+    factor = np.where(stays_inside(flow), CARRIED_COST * np.exp(np.minimum(warp_blur, 10)), np.inf).astype(np.float32)
+    return Candidate(warped(last.shown, flow), factor, lambda box: warped(last.picture, flow, cv2.INTER_CUBIC)[box.slices], warp_blur)
 
 
 def zoom_of(flow: Flow) -> Float32[np.ndarray, "h w"]:

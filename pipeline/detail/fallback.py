@@ -19,12 +19,12 @@ from pipeline.vision.masks import Colours, Weight, mixed
 # Each pair of numbers is a ramp: the enlarged frame begins to show at the first, and has taken over at the second.
 GOOD_GENERATOR = 0.25, 0.45
 """The share of the real detail that the generator gets right."""
-UNKNOWN_PLACE = 65.0, 90.0
+FRAME_MISFIT = 65.0, 90.0
 """In squared levels: the mean of what the generator has drawn, but the real pixels do not show."""
-FOREIGN_PLACE = 280.0, 340.0
-"""The same for where even a weak generator is better."""
-UNKNOWN_REGION = 5.0, 25.0
-"""The same for a region of such a frame. The sky stays real."""
+LARGE_FRAME_MISFIT = 280.0, 340.0
+"""Above this misfit, the enlarged frame is used even if the generator is weak."""
+REGION_MISFIT = 5.0, 25.0
+"""The misfit from which a region of such a frame is replaced. The sky stays real."""
 VISIBLE_DIFFERENCE = 2000.0, 4000.0
 """In squared levels: how different a wrong class must look. Classes that were found in the footage can look alike."""
 
@@ -34,7 +34,7 @@ AGREEMENT = 120.0
 """In squared levels. Where real pixels in doubt differ this much from the generated frame, half of their detail is left out."""
 
 
-class Judge:
+class Fallback:
     """Decides for the keyframes of one film where the generated frame is better."""
 
     def __init__(self, references: References) -> None:
@@ -48,11 +48,11 @@ class Judge:
         """Returns 1 where real pixels are worse. `shown`: their guide. `visible`: 0 behind objects."""
         misfit = _fine(shown[..., SHAPES] - wanted[..., SHAPES]) * visible
         self._misfits.append(float(misfit.sum() / (visible.sum() + 1)))
-        usual = median(self._misfits)
-        of_place = np.maximum(self.trust * ramp(usual, *UNKNOWN_PLACE), ramp(usual, *FOREIGN_PLACE))
+        recent = median(self._misfits)
+        of_place = np.maximum(self.trust * ramp(recent, *FRAME_MISFIT), ramp(recent, *LARGE_FRAME_MISFIT))
         if of_place > 0.5:
             notice("The references do not show a place like this, so parts of the film stay soft: train on more footage of it")
-        of_region = np.maximum(ramp(blurred(misfit, 10), *UNKNOWN_REGION), 1 - visible)
+        of_region = np.maximum(ramp(blurred(misfit, 10), *REGION_MISFIT), 1 - visible)
         return np.maximum(of_place * of_region, _wrong_class(shown, wanted, visible))
 
 

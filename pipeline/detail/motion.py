@@ -16,10 +16,10 @@ from pipeline.vision.warping import Flow, optical_flow
 
 SMOOTHING = 2.0
 """In pixels. A rough flow would tear the picture."""
-USUAL_SMOOTHING = 8.0
+MEAN_SMOOTHING = 8.0
 """Asphalt has little texture, so its flow must come from further away."""
 STIFFNESS = np.array([0.5, 0.3, 0.3])
-"""In squared levels: what it costs to change the usual speed by all of it, and to shift the picture by a pixel across or down."""
+"""L2 penalties, in squared levels: on the relative change of the speed, and on a shift in x and in y, in pixels."""
 INERTIA = 0.6
 """The share of its speed and turn that the camera keeps from one frame to the next. Found labels flicker."""
 
@@ -35,7 +35,7 @@ def measured(frame: Picture, before: Picture, objects: Area) -> Flow:
 
 
 @dataclass(frozen=True)
-class UsualMotion:
+class MeanFlow:
     """How each class moves at each pixel, on average over the references. In a drive, everything moves outwards, and near things faster."""
 
     classes: UInt8[np.ndarray, " n"]
@@ -43,7 +43,7 @@ class UsualMotion:
     """The last one is for all other classes."""
 
     @classmethod
-    def of(cls, examples: Iterable[tuple[Layout, Flow, Picture]]) -> "UsualMotion":
+    def of(cls, examples: Iterable[tuple[Layout, Flow, Picture]]) -> "MeanFlow":
         """Takes frames with their flow and their real pixels. The flow counts where they have texture, which is where it can be seen."""
         sums: dict[int, np.ndarray] = {}
         for layout, flow, real in examples:
@@ -52,7 +52,7 @@ class UsualMotion:
             weighted = np.dstack([flow * texture[..., None], texture])
             for label in np.unique(layout.label).tolist():
                 sums[label] = sums.get(label, 0) + weighted * (layout.label == label)[..., None]
-        totals = [blurred(total, USUAL_SMOOTHING) for total in (*sums.values(), np.sum([*sums.values()], axis=0))]
+        totals = [blurred(total, MEAN_SMOOTHING) for total in (*sums.values(), np.sum([*sums.values()], axis=0))]
         overall = totals[-1][..., :2] / (totals[-1][..., 2:] + 1e-9)
         prior = 0.1 * totals[-1][..., 2:] + 1e-9  # where a class was seldom, it moves as the others do
         flows = [(total[..., :2] + prior * overall) / (total[..., 2:] + prior) for total in totals]
@@ -65,21 +65,21 @@ class UsualMotion:
 
 
 class Camera:
-    """Finds the flow from labels alone. It is the usual motion, at the speed and with the turn that the borders of the classes show."""
+    """Finds the flow from labels alone. It is the mean flow, at the speed and with the turn that the borders of the classes show."""
 
-    def __init__(self, usual: UsualMotion) -> None:
-        self._usual = usual
+    def __init__(self, mean: MeanFlow) -> None:
+        self._mean = mean
         self._change: np.ndarray | None = None
 
     def flow(self, frame: Layout, before: Layout) -> Flow:
         now, earlier = frame.background(), before.background()
-        usual = self._usual.for_labels(now.label)
+        mean = self._mean.for_labels(now.label)
         visible = ~(frame.near_objects | before.near_objects)
         if np.array_equal(now.label, earlier.label) or not visible.any():
-            return np.zeros_like(usual)  # the camera stands
+            return np.zeros_like(mean)  # the camera stands
         points = alignment.some_points(visible)
         x, y = points.astype(int).T
-        basis = np.concatenate([usual[y, x, :, None], np.broadcast_to(np.eye(2), (len(points), 2, 2))], axis=-1)
-        change = alignment.fit(earlier.classes, now.classes, points=points, start=points + usual[y, x], basis=basis, stiffness=STIFFNESS)
+        basis = np.concatenate([mean[y, x, :, None], np.broadcast_to(np.eye(2), (len(points), 2, 2))], axis=-1)
+        change = alignment.fit(earlier.classes, now.classes, points=points, start=points + mean[y, x], basis=basis, stiffness=STIFFNESS)
         self._change = change if self._change is None else INERTIA * self._change + (1 - INERTIA) * change
-        return (usual * (1 + self._change[0]) + self._change[1:]).astype(np.float32)
+        return (mean * (1 + self._change[0]) + self._change[1:]).astype(np.float32)

@@ -78,8 +78,8 @@ class Outline:
     def kind(self) -> str:
         return "upright" if self.size[1] > 1.3 * self.size[0] else "rigid"
 
-    def neck(self) -> int:
-        """Returns the column near its middle where it is lowest."""
+    def split_column(self) -> int:
+        """Returns the column near the centre with the fewest pixels of the object. Two cars that touch are split there."""
         left, right = self.corners[:, 0].astype(int)
         columns = np.arange(left + 1, right)
         from_middle = 2 * (columns - left) / (right - left) - 1
@@ -159,7 +159,7 @@ class Objects:
         for part in outline.divided(sorted(cuts), rgb):
             found = [self._with_view(part)]
             if not found[0] and part.size[0] > 1.5 * part.size[1]:
-                found = [self._with_view(half) for half in part.divided([part.neck()], rgb)]
+                found = [self._with_view(half) for half in part.divided([part.split_column()], rgb)]
             placed += filter(None, found)
         return placed
 

@@ -12,7 +12,7 @@ from jaxtyping import Float32, UInt8
 
 from pipeline.detail import motion
 from pipeline.detail.guides import SIDE, Layout, SmallFrame, squared_difference
-from pipeline.detail.motion import UsualMotion
+from pipeline.detail.motion import MeanFlow
 from pipeline.errors import unreadable
 from pipeline.io.images.pixels import Picture, fitting_size, resized
 
@@ -36,7 +36,7 @@ class References:
     frames: list[SmallFrame]
     object_classes: list[int]
     """The ids of the classes that move on their own, such as cars."""
-    motion: UsualMotion
+    motion: MeanFlow
 
     @classmethod
     def of(cls, examples: Iterable[Example], object_classes: Sequence[int]) -> "References":
@@ -47,7 +47,7 @@ class References:
             moving.append((layout, motion.measured(after, before, layout.objects), after))
             pictures.append(example.picture)
             frames.append(example.frame)
-        return cls(pictures, frames, list(object_classes), UsualMotion.of(moving))
+        return cls(pictures, frames, list(object_classes), MeanFlow.of(moving))
 
     @property
     def size(self) -> tuple[int, int]:
@@ -105,8 +105,8 @@ class References:
         with unreadable(f"{file} is damaged: train or export the model again"), np.load(file) as stored:
             frames = list(map(SmallFrame, stored["generated"], stored["label"], stored["instance"]))
             pictures = [_decoded(stored[f"jpeg_{n}"]) for n in range(len(frames))]
-            usual = UsualMotion(stored["moving_classes"], stored["usual_flows"].astype(np.float32))
-            return cls(pictures, frames, stored["object_classes"].tolist(), usual)
+            mean_flow = MeanFlow(stored["moving_classes"], stored["usual_flows"].astype(np.float32))
+            return cls(pictures, frames, stored["object_classes"].tolist(), mean_flow)
 
 
 def _decoded(jpeg: np.ndarray) -> Picture:

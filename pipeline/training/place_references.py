@@ -23,7 +23,8 @@ WARM_UP = 3
 
 def stored_frames(clips: Path, rows: pd.DataFrame) -> list[tuple[str, int]]:
     """Returns the clip and the number of each large frame in these rows of the data set."""
-    frames = [(name, t) for name in rows["clip"] for t in large_frames.numbers(clips / name)]
+    used = {row["clip"]: range(row["start"], row["start"] + row["num_frames"]) for row in rows.to_dict("records")}
+    frames = [(name, t) for name in used for t in large_frames.numbers(clips / name) if t in used[name]]
     if not frames and (clips / rows["clip"].iloc[0] / large_frames.FILE).is_file():
         raise InputError("none of the training clips that are used has a frame at clips.full_size: lower clips.reference_every")
     return frames
@@ -34,7 +35,7 @@ def collect(
 ) -> References:
     """Takes at most MOST_REFERENCES of the stored frames, evenly spread.
 
-    Leave out the edges if the generator has learned to do without. Maps that people draw have few, and then find their like.
+    Pass `with_edges=False` if the training used `drop_edges`. Drawn maps have few edges, so they match such references better.
     """
     assert generator.kind.palette
     chosen = [frames[n] for n in np.unique(np.linspace(0, len(frames) - 1, MOST_REFERENCES).round().astype(int))]
