@@ -1,7 +1,7 @@
 """Shows the enlarged frame where real pixels would make it worse.
 
-That is so where they have the wrong class. It is also so in a place that the references do not show, above all with a good generator: it
-has drawn windows where the labels ask for them, and the real pixels have theirs elsewhere.
+This happens where they have the wrong class, and in a place that the references do not show. There, a good generator draws windows where
+the labels ask for them, but the real pixels have windows elsewhere.
 """
 
 from collections import deque
@@ -41,7 +41,7 @@ class Fallback:
         pairs = zip(references.layouts, references.colours, strict=True)
         error, detail = np.sum([[_fine(layout.rgb - real).mean(), _fine(real).mean()] for layout, real in pairs], axis=0)
         self.trust = float(ramp(1 - float(error / (detail + 1e-6)), *GOOD_GENERATOR))
-        """In the generator, from 0 to 1."""
+        """0 for a weak generator, up to 1 for a good one."""
         self._misfits = deque[float](maxlen=REMEMBERED)
 
     def doubt(self, shown: Guide, wanted: Guide, visible: Weight) -> Weight:

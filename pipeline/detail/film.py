@@ -27,7 +27,7 @@ KEYFRAME_EVERY = 6
 CHANGED = 900.0
 """In squared levels. Where the generated frame differs this much from that of a warped keyframe, the other keyframe is preferred."""
 THIN_CHANGED, ALL_CHANGED = 600.0, 8000.0
-"""The same for where patches replace both: for thin things, such as the markings of a road, and for all others."""
+"""In squared levels. Above these differences, patches replace both keyframes. The first is for thin things, such as road markings."""
 
 
 @dataclass(frozen=True)
@@ -35,7 +35,7 @@ class Step:
     generated: Picture
     layout: Layout
     flow: Flow
-    """Of the background, to the frame before."""
+    """The optical flow of the background, from this frame to the one before."""
 
 
 @dataclass(frozen=True)

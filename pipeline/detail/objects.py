@@ -20,7 +20,7 @@ SMALLEST = 12
 THUMBNAIL = 16
 """Outlines and colours are compared in a square of this side."""
 CHANGE_COST = 0.25
-"""What another view must gain, in units of overlap. So an object keeps its view."""
+"""The cost of changing to another view, in units of overlap. It keeps an object the same from frame to frame."""
 COLOUR_LEVELS = 150.0
 """A mean difference of colours that costs as much as no overlap."""
 MOST_ZOOM = 3.0
@@ -29,7 +29,7 @@ FADE_FRAMES = 3
 JITTER = 2.0
 """In pixels. Smaller movements of a box are smoothed, because found labels tremble."""
 RIGID_GAIN = 0.3
-"""The share of a movement that the corners of a car follow in one frame, beyond that of its centre."""
+"""The box of a car follows this share of a change of its size in one frame."""
 
 
 @dataclass(frozen=True)
@@ -46,7 +46,7 @@ class Fit:
 
 NEW_FIT = {"upright": Fit(0.72, 1.3, limbs=0.06), "rigid": Fit(0.65, 1.3)}
 KEPT_FIT = {"upright": Fit(0.6, 1.5, limbs=0.1), "rigid": Fit(0.45, 2.2)}
-"""The view of the frame before needs less. People change their outline; that of a car only changes by errors of the labels."""
+"""Looser limits for keeping the view of the frame before. They are loosest for cars, whose outlines mostly change by label errors."""
 SLIVER = {"upright": 1, "rigid": 3}
 """In pixels: the radius of the largest part that a view may lack. Thicker ones get patches."""
 
