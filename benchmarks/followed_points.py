@@ -6,6 +6,7 @@ frame is shown all the time.
 """
 
 import argparse
+from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -14,6 +15,8 @@ from jaxtyping import Float
 
 from benchmarks.measure import print_table
 from pipeline import params, paths
+from pipeline.clips.figure import boxes
+from pipeline.clips.figure.screen import Scene
 from pipeline.conditions.body_fit import body_points
 from pipeline.conditions.maps import Maps
 from pipeline.io import arrays, manifest
@@ -37,7 +40,7 @@ def errors(dataset: str, clip: str, entry: params.Entry) -> tuple[float, float]:
     """Returns the error of the generated video, and that of the first real frame."""
     stage, generated = "pose" if entry.pose.backend else "edges", paths.stage(dataset, "synthesize") / clip
     with TemporaryDirectory() as folder:
-        (Path(folder) / "frames.zip").symlink_to((generated / "frames.zip").resolve())
+        write_frames(generated, paths.stage(dataset, "clips") / clip, Path(folder) / "frames.zip")
         model = ModelFolder.find(dataset)
         preprocessing = model.preprocessing(Maps.of_clip(dataset, clip).kind)
         assert preprocessing
@@ -49,6 +52,16 @@ def errors(dataset: str, clip: str, entry: params.Entry) -> tuple[float, float]:
     given = points(paths.stage(dataset, stage) / clip, stage)[begins - first :][: len(found)]
     height = float(np.nanmean(np.nanmax(given[..., 1], axis=1) - np.nanmin(given[..., 1], axis=1)))
     return mean_distance(found, given) / height, mean_distance(given[:1], given) / height
+
+
+def write_frames(generated: Path, clip: Path, out: Path) -> None:
+    """Of a cut-out person, the box is cut out of the finished frames."""
+    made, scene = arrays.reading(generated / "frames.zip"), Scene.of(clip)
+    if not scene:
+        return out.symlink_to((generated / "frames.zip").resolve())
+    first = made.attributes["first_frame"] - arrays.reading(clip / "frames.zip").attributes["first_frame"]
+    whole, (length, height, width, _) = replace(scene, bars=()).made(generated, first), made["rgb"].shape
+    arrays.write(out, made.attributes, rgb=(boxes.cut(whole(t), scene.boxes[first + t], width, height) for t in range(length)))
 
 
 def mean_distance(some: Float[np.ndarray, "_ n 2"], others: Float[np.ndarray, "t n 2"]) -> float:

@@ -138,6 +138,7 @@ def _add_data_sets(commands: Any) -> None:
     new.add_argument("--edited", type=Path, metavar="PATH", help="for an edit: a folder of edited frames, or the whole edited video")
     for option, what_is_done in (("--remove", "remove"), ("--cut-out", "cut out"), ("--blur", "blur")):
         about = f"for an edit: {what_is_done} the thing in this mask, or folder of masks; may be repeated"
+        about += ". For a person: their mask in one frame, if it is not found from the pose" * (option == "--cut-out")
         new.add_argument(option, type=Path, action="append", default=[], metavar="MASK", help=about)
     new.add_argument("--frames", default="", metavar="FOLDER", help="the folder of the frames in PATH, if there is a choice")
     new.add_argument("--labels", default="", metavar="FOLDER", help="the folder of the label images in PATH, if there is a choice")

@@ -55,8 +55,11 @@ def new(
     **masks: list[Path],
 ) -> None:
     """`masks`: the files of --remove, --cut-out and --blur."""
+    person_masks = masks.pop("cut_out", []) if task == "person" else []
     if any(masks.values()) and task != "edit":
-        raise InputError("--remove, --cut-out and --blur only work with --task edit")
+        raise InputError("--remove, --cut-out and --blur only work with --task edit, and --cut-out also with --task person")
+    if len(person_masks) > 1 or not all(file.is_file() for file in person_masks):
+        raise InputError(f"--cut-out {person_masks[-1]}: --task person takes one file, with a mask of the person in one frame")
     if (edited and task != "edit") or (weights_from and task in ("edit", "portrait")):
         raise InputError("--edited only works with --task edit, and --weights-from only with --task street or --like")
     if (frames or labels or (palette and not like)) and task in (None, "edit", "portrait"):
@@ -75,7 +78,8 @@ def new(
     elif path and task == "portrait":
         new_portrait.run(name, path, quick=quick)
     elif path and task:
-        new_from_footage.run(name, path, task, quick=quick, weights_from=weights_from, choices=Choices(frames, labels, palette))
+        choices = Choices(frames, labels, palette, *person_masks)
+        new_from_footage.run(name, path, task, quick=quick, weights_from=weights_from, choices=choices)
         if task == "face":
             print("For the video of one person, --task portrait is faster, and as sharp as the footage.")
     else:

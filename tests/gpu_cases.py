@@ -69,6 +69,11 @@ def street_mask() -> None:
     visualize.save(Path("marked.things/car/0.png"), mask)
 
 
+def walk_video() -> None:
+    frames = video.Video(weights.path_of("demo-person")).read(range(120, 122))
+    video.write_mp4(Path("walk.mp4"), [rgb[500:972:2, :1496:2].copy() for rgb in frames], "25/1", 18)
+
+
 def maskrcnn() -> torch.nn.Module:
     """All its boxes cover the frame, so only one is left. A hundred masks would take seconds."""
     network = maskrcnn_of_cars()
@@ -169,6 +174,16 @@ CASES = {
         },
         ["synthesize --model portrait --video face.mp4 --out portrait.mp4"],
         prepare=lambda: video.write_mp4(Path("face.mp4"), video.Video(weights.path_of("demo-face")).read(range(280, 286)), "25/1", 18),
+    ),
+    "person": Case(
+        ["clips"],
+        {
+            **FOOTAGE,
+            "source": {**FOOTAGE["source"], "path": "walk.mp4", "cut_out": True, "real_pixels": True},
+            **{stage: {"backend": None} for stage in ("segmentation", "instances")},
+            "pose": {"backend": "given"},
+        },
+        prepare=walk_video,
     ),
     "place": Case(
         ["train", "synthesize", "evaluate"],

@@ -36,11 +36,14 @@ def test_a_moving_camera_gets_the_settings_for_the_whole_picture(project, capsys
     assert "The camera moves" in capsys.readouterr().err and not load(paths.PARAMS).entry("pan").source.cut_out
 
 
-def test_a_person_is_cut_out_and_put_back(project, monkeypatch):
+@pytest.mark.parametrize("real_pixels", [True, False])
+def test_a_person_is_cut_out_and_put_back(project, monkeypatch, real_pixels):
     filmed = walking(range(70, 170))[::2]
     video.write_mp4(Path("ben.mp4"), [with_bars(rgb, BARS) for rgb in filmed], "25/1", 14)
     main(["new", "ben.mp4", "--task", "person", "--name", "ben", "--quick"])
     changes = {"clips": {"width": 72, "height": 96}, "train": {"earlier_phases": [], "steps": 1}, "evaluate": {"pairs": 1}}
+    assert load(paths.PARAMS).entry("ben").source.real_pixels
+    changes["source"] = {"real_pixels": real_pixels}
     change_params(paths.PARAMS, {"machine": {"workers": 1, "threads": 1}, "datasets": {"ben": changes}})
     run("ben", *in_order(["report"]))
 
@@ -51,8 +54,14 @@ def test_a_person_is_cut_out_and_put_back(project, monkeypatch):
     assert cv2.PSNR(scene.whole(last, -1)[16:-8], filmed[-1]) > cv2.PSNR(scene.background, filmed[-1]) + 1
     assert json.loads((paths.stage("ben", "evaluate") / "metrics.json").read_text())["vid2vid"]["psnr"] > 18
     assert next(video.frames(paths.stage("ben", "synthesize") / clip.name / "video.mp4")).shape == (260, 748, 3)
+    whole = scene.made(paths.stage("ben", "synthesize") / clip.name, 0)(0)
+    assert (
+        np.array_equal(whole, scene.whole(arrays.reading(paths.stage("ben", "synthesize") / clip.name / "frames.zip")["rgb"][0], 0))
+        != real_pixels
+    )
 
     main(["export", "ben", "model"])
+    assert Path("model/references.npz").is_file() == ("photographs of the person" in Path("model/README.md").read_text()) == real_pixels
     made = list(vid2vid.load("model").translate([rgb[:, ::-1].copy() for rgb in filmed[20:26]]))
     changed = (made[-1] != with_bars(scene.background, BARS)).any(axis=(0, 2))
     assert len(made) == 6 and 20 < changed.sum() < 250

@@ -36,6 +36,8 @@ def run_item(item: Item, root: Path, out: Path, p: params.Clips, made_by: dict[s
     left_out: list[dict[str, Any]] = []
     next_frame = 0  # of `footage.frames`, which is read in order
     planned = plan_cuts(footage, item.parameters["test_frames"], p, item.name)
+    if footage.for_clips:
+        footage = footage.for_clips([frames for _, frames in planned], made_by.get("device", "cpu"))
     for number, (split, frames) in enumerate(planned):
         first = footage.numbers[frames.start] if footage.numbers else frames.start
         about: dict[str, Any] = {"clip": f"{item.name}_{first:06d}", "split": split, "num_frames": len(frames)}

@@ -97,19 +97,23 @@ class References:
             "moving_classes": self.motion.classes,
             "usual_flows": self.motion.flows.astype(np.float16),
         }
-        values |= {f"jpeg_{n}": cv2.imencode(".jpg", picture[..., ::-1], JPEG)[1] for n, picture in enumerate(self.pictures)}
+        values |= {f"jpeg_{n}": encoded(picture) for n, picture in enumerate(self.pictures)}
         np.savez_compressed(file, **values)
 
     @classmethod
     def load(cls, file: Path) -> "References":
         with unreadable(f"{file} is damaged: train or export the model again"), np.load(file) as stored:
             frames = list(map(SmallFrame, stored["generated"], stored["label"], stored["instance"]))
-            pictures = [_decoded(stored[f"jpeg_{n}"]) for n in range(len(frames))]
+            pictures = [decoded(stored[f"jpeg_{n}"]) for n in range(len(frames))]
             mean_flow = MeanFlow(stored["moving_classes"], stored["usual_flows"].astype(np.float32))
             return cls(pictures, frames, stored["object_classes"].tolist(), mean_flow)
 
 
-def _decoded(jpeg: np.ndarray) -> Picture:
+def encoded(picture: Picture) -> np.ndarray:
+    return cv2.imencode(".jpg", picture[..., ::-1], JPEG)[1]
+
+
+def decoded(jpeg: np.ndarray) -> Picture:
     picture = cv2.imdecode(jpeg, cv2.IMREAD_COLOR_RGB)
     if picture is None:
         raise ValueError("a picture is not a JPEG")

@@ -14,6 +14,7 @@ from typing import Any
 
 from pipeline import fingerprint, params, paths, weights
 from pipeline.clips import raw_files
+from pipeline.clips.figure import OUTLINE
 from pipeline.clips.sources import items_of
 from pipeline.conditions.maps import Maps
 from pipeline.engine import preflight, store_admin
@@ -26,6 +27,7 @@ from pipeline.io import manifest
 from pipeline.io.store import Store
 from pipeline.params.file import Params
 from pipeline.params.section import MOST_THREADS
+from pipeline.params.sources import has_real_person
 from pipeline.vision.tracking.mask_track import TRACKER
 
 
@@ -142,13 +144,14 @@ def job_maker(stage: Stage, dataset: str, all_params: Params, store: Store) -> M
     sections = _sections(stage, entry)
     chosen = _chosen_modules(stage, entry, sections)
     follows_things = params.has_things(entry.source) and stage.name in ("clips", "synthesize")
-    modules = fingerprint.reached_modules(stage.module, *chosen, *([TRACKER] if follows_things else []))
+    follows_person = has_real_person(entry.source) and stage.name == "clips"
+    modules = fingerprint.reached_modules(stage.module, *chosen, *[TRACKER] * follows_things, *[OUTLINE] * follows_person)
     edited, libraries = fingerprint.edited(modules), fingerprint.library_versions(modules)
     installed, of_project = (  # parts of the key
         version_in_key(stage.name, chosen[0].split(".")[-1] if chosen else "", stage.version_for(entry.task, number))
         for number in (stage.version, all_params.version(stage.name, stage.version))
     )
-    uses_threads = stage.per == "dataset" or follows_things
+    uses_threads = stage.per == "dataset" or follows_things or follows_person
     threads = machine.threads if uses_threads else 1
     uses_torch = "torch" in installed.get("libraries", libraries)
     shared = {

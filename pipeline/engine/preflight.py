@@ -15,7 +15,7 @@ from pipeline.errors import InputError
 from pipeline.extraction import backends
 from pipeline.fingerprint import reached
 from pipeline.params.file import Params
-from pipeline.params.sources import cuts_out
+from pipeline.params.sources import cuts_out, has_real_person
 from pipeline.params.tasks import require_ability
 from pipeline.progress import notice
 from pipeline.weights import hub
@@ -64,7 +64,7 @@ def _unnamed_weights(dataset: str, all_params: Params) -> Iterator[str]:
     labelled_by = all_params.entry(entry.segmentation.weights_from)
     if entry.task != "edit":
         yield "resnet50.a1_in1k"  # for the scores
-    if params.has_things(entry.source):
+    if params.has_things(entry.source) or has_real_person(entry.source):
         yield "sam2.1-hiera-tiny"
     if entry.edges.backend == "hed":
         yield "hed-bsds500"

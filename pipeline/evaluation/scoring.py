@@ -66,8 +66,8 @@ class WholeClip(RealClip):
         return real_frames(self.folder)[self.times[t]]
 
     def synthesized(self, stage: Path) -> ReadFrame:
-        box = super().synthesized(stage)
-        return lru_cache(2)(lambda t: self.scene.whole(box(t), self.times[t]))
+        made = self.scene.made(stage / self.name, self.times.start - self.given)
+        return lru_cache(2)(lambda t: made(self.given + t))
 
     @classmethod
     def of(cls, clip: RealClip) -> RealClip:

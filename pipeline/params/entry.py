@@ -8,7 +8,18 @@ from pydantic import Field, model_validator
 
 from pipeline.params import preprocessing, results
 from pipeline.params.section import Section
-from pipeline.params.sources import Cityscapes, Edit, FaceForensics, Paired, SampleStreet, Source, cuts_out, has_labels
+from pipeline.params.sources import (
+    Cityscapes,
+    Edit,
+    FaceForensics,
+    Paired,
+    SampleStreet,
+    Source,
+    Videos,
+    cuts_out,
+    has_labels,
+    has_real_person,
+)
 from pipeline.params.tasks import Task
 from pipeline.params.training import Train, TrainImageGenerator
 
@@ -96,6 +107,10 @@ def _problems_of_maps(e: Entry) -> Iterator[str]:
         yield "pose.backend is given, but the source has no poses"
     if cuts_out(e.source) and e.pose.backend != "given":
         yield "source.cut_out finds the poses itself: set pose.backend to given"
+    if has_real_person(e.source) and not cuts_out(e.source):
+        yield "source.real_pixels is for a person who is cut out: set it to false, or source.cut_out to true"
+    if isinstance(e.source, Videos) and e.source.mask and not e.source.real_pixels:
+        yield "source.mask is only used with source.real_pixels: set that to true, or remove the mask"
     if e.evaluate.stride not in e.optical_flow.strides:
         yield f"evaluate.stride is {e.evaluate.stride}: it must be one of optical_flow.strides {e.optical_flow.strides}"
 

@@ -105,6 +105,10 @@ class Videos(VideoFiles):
     """Files or folders for testing."""
     cut_out: bool = False
     """Clips show only the person, in a box that follows them; results put them before the real background. For one video of one shot."""
+    real_pixels: bool = False
+    """With `cut_out`: SAM 2 follows the outline, and results are made of real frames of the person, which the model holds."""
+    mask: str | None = None
+    """With `real_pixels`: a mask of the person, with the number of its frame in its name; null = it is found from the pose."""
 
 
 class FaceForensics(VideoFiles):
@@ -276,6 +280,8 @@ def other_paths(source: Source) -> dict[str, Path]:
             del named["keys"]
     if isinstance(source, Frames) and source.palette and source.palette.endswith(".palette.yaml"):
         named = {"palette": source.palette}  # `vid2vid new` has written it, and DVC must see edits
+    if isinstance(source, Videos) and source.mask:
+        named = {"mask": source.mask}
     return {setting: paths.raw(path) for setting, path in named.items() if path}
 
 
@@ -285,6 +291,10 @@ def has_things(source: Source) -> bool:
 
 def cuts_out(source: Source) -> bool:
     return isinstance(source, Videos) and source.cut_out
+
+
+def has_real_person(source: Source) -> bool:
+    return isinstance(source, Videos) and source.real_pixels
 
 
 def has_labels(source: Source) -> bool:

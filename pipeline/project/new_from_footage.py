@@ -68,10 +68,12 @@ def run(name: str, path: Path, task: Task, *, quick: bool, weights_from: str | N
     source = source.model_copy(update={"test_frames": test_frames})
     if task == "person" and _can_cut_out(source, files, footage):
         source, frame = (
-            source.model_copy(update={"cut_out": True, "restore_bars": source.cut_bars}),
+            source.model_copy(update={"cut_out": True, "real_pixels": True, "restore_bars": source.cut_bars}),
             frame_size(ASPECT, int(min(BOX_PIXELS * recipe.pixels, height**2 * ASPECT))),
         )
         maps |= {"pose": {"backend": "given"}, "train": {"generator": {"warping": False}, "optimizer": "muon"}}
+    if choices and choices.mask:
+        source = _with_mask(source, choices.mask, *footage.values())
     sizes: dict[str, Any] = {"width": frame[0], "height": frame[1]}
     if task == "street" and maps["segmentation"].get("backend", "trained"):
         sizes |= _full_size(clips.crop or [width, height], frame, _training_frames(footage, test_frames, clips))
@@ -86,6 +88,13 @@ def run(name: str, path: Path, task: Task, *, quick: bool, weights_from: str | N
     if gpu:
         use_gpu()
     _print_choices(name, footage, test_frames)
+
+
+def _with_mask(source: params.Videos | params.Frames, mask: Path, *footage: Footage) -> params.Videos | params.Frames:
+    if not cuts_out(source):
+        raise InputError(f"--cut-out {mask}: the person cannot be cut out of this footage, so leave the option out")
+    videos.given_mask(mask, paths.raw(source.path), footage[0])  # reports a wrong file now
+    return source.model_copy(update={"mask": str(paths.as_setting(mask))})
 
 
 def _full_size(footage: Sequence[int], frame: tuple[int, int], training_frames: int) -> dict[str, Any]:
@@ -135,7 +144,7 @@ def _print_choices(name: str, footage: Mapping[str, Footage], test_frames: int) 
         f"{num_clips} {'clip' if num_clips == 1 else 'clips'} of {entry.clips.frames} frames, at {entry.clips.width}x{entry.clips.height}"
     )
     if cuts_out(entry.source):
-        lines["training"] += ", of a box around the person; results have the real background, at the size of the footage"
+        lines["training"] += ", of a box around the person; results are made of real frames, which the model holds"
     if size := entry.clips.full_size:
         lines["results"] = f"{size[0]}x{size[1]}, made of real pixels of the training frames, which the model holds"
     lines["testing"] = f"the last {test_frames} frames" + (" of each sequence" if len(footage) > 1 else "")

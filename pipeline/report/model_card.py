@@ -57,6 +57,7 @@ def write(dataset: str, task: Task, kind: MapKind, folder: Path, licence: str | 
         "metrics": [metric for metric in METRICS if scores["vid2vid"].get(metric.key) is not None],
         "scores": scores,
         "has_photographs": task == "portrait",
+        "has_real_person": task == "cut_out" and (folder / REFERENCES).is_file(),
         "has_place": has_place,
         "has_background": task == "cut_out",
         "shows_person": kind.shows_person,

@@ -16,7 +16,7 @@ import pandas as pd
 
 from pipeline import params, paths, visualize
 from pipeline.clips import large_frames
-from pipeline.clips.figure.screen import Scene, real_frames
+from pipeline.clips.figure.screen import PERSON_FILE, Scene, real_frames
 from pipeline.clips.fit import with_bars
 from pipeline.conditions.maps import Maps
 from pipeline.evaluation.metric_names import METHOD_LABELS, METRICS, REAL
@@ -66,6 +66,7 @@ def run(
             "clips": [_write_videos(row, clips, maps, synthesize, media, p.crf) for row in longest_first[: p.clips]],
             "live": "what you draw" if kind.palette else "what a camera sees",
             "has_references": bool(large_frames.numbers(clips / clip)),
+            "has_real_person": (synthesize / clip / PERSON_FILE).is_file(),
             "takes_video": not kind.palette,
             "classes": _classes(dataset, kind.palette) if kind.palette else [],
         }
@@ -93,9 +94,9 @@ def _write_videos(row: Mapping[Hashable, Any], clips: Path, maps: Maps, synthesi
     real = arrays.reading(clips / name / "frames.zip")
     made = arrays.reading(synthesize / name / "frames.zip")["rgb"]  # begins with frame `first` of the clip
     clip_maps, scene, filmed = maps.of(name), Scene.of(clips / name), real_frames(clips / name)
-    whole, placed = (scene.whole, scene.on_black) if scene else (lambda rgb, t: rgb,) * 2
+    placed = scene.on_black if scene else lambda rgb, t: rgb
     videos: tuple[Video, ...] = (
-        Video("made", "made by vid2vid", lambda t: whole(made[t], first + t)),
+        Video("made", "made by vid2vid", scene.made(synthesize / name, first) if scene else lambda t: made[t]),
         Video("maps", f"from these {' and '.join(clip_maps.kind.names())}", lambda t: placed(clip_maps.picture(first + t), first + t)),
         Video("real", name_of_real(real), lambda t: with_bars(filmed[first + t], scene.bars if scene else ())),
     )

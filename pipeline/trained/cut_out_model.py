@@ -1,22 +1,34 @@
-"""The model of a cut-out person. It generates a box around them, before a screen of one colour, and puts that into their scene."""
+"""The model of a cut-out person. It generates a box around them, before a screen of one colour, and puts that into their scene.
+
+If it has references, real frames replace the generated person: see pipeline.trained.person/.
+"""
 
 from collections.abc import Callable, Iterator
-from itertools import count
+from contextlib import ExitStack
+from dataclasses import replace
+from functools import cached_property
+from itertools import chain, count
 from pathlib import Path
 
 import numpy as np
 
 from pipeline import paths
-from pipeline.clips.figure import boxes, screen
+from pipeline.clips.figure import boxes, screen, skeleton
 from pipeline.clips.figure.screen import Scene
+from pipeline.clips.fit import with_bars
 from pipeline.conditions.maps import Maps
 from pipeline.conditions.pose import fit_poses
 from pipeline.conditions.preprocessing import Preprocessing
+from pipeline.frame_lists import format_frames
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 from pipeline.progress import notice
+from pipeline.trained.folder import REFERENCES
 from pipeline.trained.map_model import MapModel
 from pipeline.trained.model import StoredClip
+from pipeline.trained.person.bending import film
+from pipeline.trained.person.choice import choose
+from pipeline.trained.person.references import References
 
 
 class PosesInScene(Maps):
@@ -28,6 +40,11 @@ class PosesInScene(Maps):
 
 
 class CutOutModel(MapModel):
+    @cached_property
+    def references(self) -> References | None:
+        file = self.folder.networks / REFERENCES
+        return References.load(file) if file.is_file() else None
+
     def maps_of_clip(self, clip: str) -> Maps:
         maps = super().maps_of_clip(clip)
         scene = Scene.of(paths.stage(self.name, "clips") / clip)
@@ -61,12 +78,36 @@ class CutOutModel(MapModel):
     def _generate_video(self, maps: Maps, seed: int, first_frames: np.ndarray | None) -> Iterator[Picture]:
         """Poses from files have no scene, so their frames show the box and the screen."""
         made = super()._generate_video(maps, seed, first_frames)
-        return map(maps.scene.whole, made, count()) if isinstance(maps, PosesInScene) else made
+        if not isinstance(maps, PosesInScene):
+            return made
+        return (with_bars(rgb, maps.scene.bars) for rgb in self._whole(maps, maps.scene, range(len(maps)), made))
 
     def _shown(self, clip: StoredClip, frames: range, made: Iterator[Picture], out: Path) -> Iterator[Picture]:
         scene = Scene.of(clip.folder)
         assert scene, "each clip of a cut-out person has a scene"
-        return map(scene.whole, made, count(frames.start))
+        with ExitStack() as stack:
+            writer = self.references and stack.enter_context(arrays.writing(out / screen.PERSON_FILE, {}, fast=True))
+            for rgb in self._whole(clip.maps, scene, frames, made):
+                if writer:
+                    writer.append("rgb", rgb)
+                yield with_bars(rgb, scene.bars)
+
+    def _whole(self, maps: Maps, scene: Scene, frames: range, made: Iterator[Picture]) -> Iterator[Picture]:
+        """Puts the generated boxes of these frames into the scene, without its bars."""
+        scene = replace(scene, boxes=scene.boxes[frames.start : frames.stop], bars=())
+        if not self.references:
+            return map(scene.whole, made, count())
+        first = next(made)
+        keypoints = _held(maps.files()["pose"]["keypoints"].take(frames)[:, 0])
+        keypoints[..., :2] = boxes.out_of(keypoints[..., :2], scene.boxes, *first.shape[1::-1])
+        people = skeleton.of_frames(keypoints)
+        choices = choose(self.references, people)
+        if soft := [t for t, choice in enumerate(choices) if choice.fit.min() < 0.5]:
+            notice(
+                f"{len(soft)} of {len(choices)} frames have a pose that was never filmed, so a part of the person is soft there: "
+                f"{format_frames(soft, most=10)}"
+            )
+        return film(self.references, scene, people, choices, chain([first], made))
 
 
 def _held(keypoints: np.ndarray) -> np.ndarray:

@@ -1,7 +1,7 @@
 """Where the parts of a trained model are. An exported model has all of them in one folder:
 
 generator.safetensors, generator.json   the weights, and the conditions that they see: see generator.py
-references.npz                          the real frames that a portrait is made of, or a place with `clips.full_size`
+references.npz                          the real frames that a portrait, a place or a cut-out person is made of
 finding.json                            the preprocessing: how these are found in a video
 usual.npz                               the training statistics: the face or body, to which those of other videos are fitted; the scene of a
                                         cut-out person; the keyframes of an edit; the frame rate of a portrait

@@ -25,6 +25,7 @@ from pipeline.io.split_table import read_index
 from pipeline.params.tasks import Task
 from pipeline.trained.folder import REFERENCES
 from pipeline.trained.generator import Network, TrainedGenerator
+from pipeline.trained.person.references import References as PersonReferences
 from pipeline.training import appearance, diagnostics, memory_probe, place_references, setup
 from pipeline.training.batch import StepInput, batches, carry, start_of_sequence
 from pipeline.training.devices import Devices
@@ -112,6 +113,8 @@ def run(
             generator = TrainedGenerator(paths.networks(out), device)
             references = place_references.collect(large_frames, clips, maps, generator, device, with_edges=not p.augmentation.drop_edges)
             references.save(paths.networks(out) / REFERENCES)
+        if stage == "train" and (person := PersonReferences.of([clips / name for name in training_clips["clip"]])):
+            person.save(paths.networks(out) / REFERENCES)
     devices.wait()
 
 

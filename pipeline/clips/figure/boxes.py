@@ -6,6 +6,7 @@ import scipy  # loads ndimage on first use, which is slow
 from jaxtyping import Float, Float32
 
 from pipeline.io.keypoints import MIDDLE_OF_HIPS, NECK
+from pipeline.vision.boxes import Box
 
 PersonBox = Float[np.ndarray, "3"]
 ASPECT = 0.75
@@ -38,6 +39,13 @@ def into(box: PersonBox, width: int, height: int) -> Float[np.ndarray, "2 3"]:
     """Returns the affine map from the whole frame to a picture of the box. A picture of another shape shows its middle."""
     scale = max(height, width / ASPECT) / box[2]
     return np.array([[scale, 0, (width - 1) / 2 - scale * box[0]], [0, scale, (height - 1) / 2 - scale * box[1]]])
+
+
+def window(box: PersonBox, shape: tuple[int, ...]) -> Box:
+    """Returns the pixels of the box that are inside a frame of this shape."""
+    reach = box[2] * np.array([ASPECT, 1]) / 2
+    (left, top), (right, bottom) = np.array([box[:2] - reach, box[:2] + reach]).round().astype(int).clip(0, shape[1::-1]).tolist()
+    return Box(left, top, right - left, bottom - top)
 
 
 def cut(image: np.ndarray, box: PersonBox, width: int, height: int) -> np.ndarray:

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import cv2
 import numpy as np
-from jaxtyping import Float32
+from jaxtyping import Float, Float32
 
 from pipeline.clips.body_tracking import People
 from pipeline.clips.figure import boxes, screen
@@ -85,15 +85,30 @@ class CutOut:
         return list(map(Seen, homographies, people))
 
     @cached_property
+    def boxes(self) -> Float[np.ndarray, "t 3"]:
+        return boxes.following(np.stack([one.keypoints for one in self.seen]))
+
+    @property
+    def size(self) -> tuple[int, int]:
+        """Width and height of the frames."""
+        return self._stabilizer.size
+
+    @cached_property
+    def box_size(self) -> tuple[int, int]:
+        """Width and height of the pictures of the box: about its usual size."""
+        height = 8 * round(min(float(np.median(self.boxes[:, 2])), LARGEST) / 8)
+        return round(height * boxes.ASPECT), height
+
+    @cached_property
     def scene(self) -> screen.Scene:
-        around, colours = boxes.following(np.stack([one.keypoints for one in self.seen])), [np.zeros((1, 3), np.uint8)]
+        around, colours = self.boxes, [np.zeros((1, 3), np.uint8)]
         with_person = np.flatnonzero([one.keypoints.any() for one in self.seen[: self.train_frames]])  # others may show a part of them
         chosen = set(with_person[np.linspace(0, len(with_person) - 1, BACKGROUND_FRAMES).astype(int)].tolist())
 
         def frames() -> Iterator[tuple[Picture, np.ndarray]]:
             for t, rgb in enumerate(track(islice(self.read(), self.train_frames), "finding the background", self.train_frames)):
                 if t in chosen:
-                    homography, size = self.seen[t].homography, self._stabilizer.size
+                    homography, size = self.seen[t].homography, self.size
                     square, probability, matrix = _square(rgb, homography, around[t], 256)
                     colours.append(square[probability > 0.9][::20])
                     free = cv2.warpAffine(probability, matrix, size, flags=cv2.INTER_LINEAR | cv2.WARP_INVERSE_MAP) < 0.1
@@ -103,9 +118,8 @@ class CutOut:
         return screen.Scene(background(frames()), screen.screen_for(np.concatenate(colours)), around, self.bars)
 
     def in_boxes(self) -> Iterator[tuple[Picture, Float32[np.ndarray, "people 137 3"]]]:
-        """Yields the person before the screen, and their keypoints. The pictures have about the usual size of the box."""
-        height = 8 * round(min(float(np.median(self.scene.boxes[:, 2])), LARGEST) / 8)
-        width = round(height * boxes.ASPECT)
+        """Yields the person before the screen, and their keypoints."""
+        width, height = self.box_size
         for rgb, seen, box in zip(ahead(self.read()), self.seen, self.scene.boxes, strict=False):
             square, probability, _ = _square(rgb, seen.homography, box, height)
             top, left = (len(square) - height) // 2, (len(square) - width) // 2

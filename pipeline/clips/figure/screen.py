@@ -3,7 +3,7 @@
 Networks learn the screen at once, and all stages and exported models can treat these frames as any others.
 """
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -16,6 +16,7 @@ from pipeline.clips.fit import with_bars
 from pipeline.clips.sources import Bars
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture, as_levels
+from pipeline.vision.boxes import Box
 
 Colour = UInt8[np.ndarray, "3"]
 SCREENS = np.array([(40, 200, 40), (200, 40, 200), (40, 40, 200)], np.uint8)
@@ -23,6 +24,8 @@ SCREENS = np.array([(40, 200, 40), (200, 40, 200), (40, 40, 200)], np.uint8)
 SURE = 0.15, 0.75
 """A pixel is all person below the first share of the screen's colour, and all background above the second."""
 FILE = "scene.zip"
+PERSON_FILE = "person.zip"
+"""With `source.real_pixels`. In a training clip: see tracked.py. In a synthesized clip: the whole frames, without bars."""
 BOX_DECIMALS = 3
 """Boxes are stored with this precision."""
 
@@ -50,12 +53,27 @@ def before_screen(rgb: Picture, cover: Float32[np.ndarray, "h w"], screen: Colou
 
 def keyed(rgb: Picture, behind: Picture, screen: Colour) -> Picture:
     """Replaces the screen, and takes its colour out of the person's outline."""
+    colours, cover = _unmixed(rgb, screen)
+    return cv2.blendLinear(colours, behind, cover, 1 - cover)
+
+
+def layer(rgb: Picture, box: boxes.PersonBox, window: Box, screen: Colour) -> Float32[np.ndarray, "h w 4"]:
+    """Returns a picture of the box in a window of the whole frame: its colours, multiplied by its matte, and that matte."""
+    back = cv2.invertAffineTransform(boxes.into(box, *rgb.shape[1::-1]))
+    back[:, 2] -= window.left, window.top
+    large = cv2.warpAffine(rgb, back, (window.width, window.height), flags=cv2.INTER_CUBIC, borderValue=screen.tolist())
+    colours, cover = _unmixed(large, screen)
+    return cv2.cvtColor(colours, cv2.COLOR_RGB2RGBA) * cover[..., None]
+
+
+def _unmixed(rgb: Picture, screen: Colour) -> tuple[Picture, Float32[np.ndarray, "h w"]]:
+    """Returns the colours of the person, and how much of each pixel they cover."""
     share = share_of(screen, rgb).clip(0, SURE[1])[..., None]
     cover = np.interp(share[..., 0], SURE, (1, 0)).astype(np.float32)
     colours, high = (rgb - share * screen) / (1 - share), screen == screen.max()
     near_outline = 1 - cv2.erode(cover, np.ones((max(3, len(rgb) // 80 | 1),) * 2, np.uint8))
     spill = near_outline * _spill(screen, colours)
-    return cv2.blendLinear(as_levels(colours - spill[..., None] * high.astype(np.float32)), behind, cover, 1 - cover)
+    return as_levels(colours - spill[..., None] * high.astype(np.float32)), cover
 
 
 def laid_over(background: Picture, rgb: Picture, box: boxes.PersonBox, screen: Colour) -> Picture:
@@ -97,6 +115,12 @@ class Scene:
 
     def whole(self, rgb: Picture, t: int) -> Picture:
         return with_bars(laid_over(self.background, rgb, self.boxes[t], self.screen), self.bars)
+
+    def made(self, synthesized: Path, first: int) -> Callable[[int], Picture]:
+        """Opens the whole frames of a synthesized clip. `first` is the frame of this scene with which it begins."""
+        if (synthesized / PERSON_FILE).is_file():
+            return lambda t: with_bars(arrays.reading(synthesized / PERSON_FILE)["rgb"][t], self.bars)
+        return lambda t: self.whole(arrays.reading(synthesized / "frames.zip")["rgb"][t], first + t)
 
     def on_black(self, rgb: Picture, t: int) -> Picture:
         """For the drawing of a pose."""

@@ -104,6 +104,8 @@ class Footage:
     """If frames of the file are left out, the number that each of the others has in it."""
     bars: Bars = ()
     """The bars that were cut off, if results are to get them back."""
+    for_clips: Callable[[list[range], str], "Footage"] | None = None
+    """For a source whose frames take long. Takes the frames of all clips and the device, and returns footage that has only these."""
 
 
 def items_of(source: params.Source, files: list[str]) -> list[Item]:

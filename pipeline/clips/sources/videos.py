@@ -14,16 +14,18 @@ from pipeline.clips.sources import Footage, Item, SourceFrame, item_name
 from pipeline.errors import InputError
 from pipeline.io import folders, video
 from pipeline.io.video.files import videos_among
+from pipeline.vision.masks import Mask
 
 if TYPE_CHECKING:
     from pipeline.clips.figure.cut_out import CutOut
+    from pipeline.clips.figure.tracked import Tracked
 
 FASTEST = 31
 """Frames per second. Of faster videos, every second or third frame is enough."""
 
 
 def items(source: params.Videos, files: list[str]) -> list[Item]:
-    found = video_files(files, folders.root(paths.raw(source.path)))
+    found = video_files([file for file in files if not file.startswith("/")], folders.root(paths.raw(source.path)))
     for name in source.test_videos:
         if not any(PurePosixPath(file).is_relative_to(name) for file in found):
             there = ", ".join(found[:10]) or "no videos"
@@ -33,9 +35,17 @@ def items(source: params.Videos, files: list[str]) -> list[Item]:
     default: dict[str, splits.TestFrames] = {file: "all" if file in test else source.test_frames for file in found}
     if source.cut_out and len(found) > 1:
         raise InputError(f"source.cut_out is for one video, but {source.path} has {len(found)}: name that file, or set it to false")
-    own = {"cut_out": True} if source.cut_out else {}
+    own = source.model_dump(include={"cut_out", "real_pixels", "mask"}, exclude_defaults=True)
+    hashed = {"mask": dict(enumerate(file for file in files if file.startswith("/mask/")))} if source.mask else {}
     return [
-        Item(item_name(PurePosixPath(file).with_suffix("").as_posix()), source.kind, (file,), parameters(source, file, test_frames) | own)
+        Item(
+            item_name(PurePosixPath(file).with_suffix("").as_posix()),
+            source.kind,
+            (file,),
+            parameters(source, file, test_frames) | own,
+            hashed,
+            folders={setting: path.absolute() for setting, path in params.other_paths(source).items()},
+        )
         for file, test_frames in splits.test_frames(source, default).items()
     ]
 
@@ -49,8 +59,33 @@ def open_item(item: Item, root: Path) -> Footage:
     if not item.parameters.get("cut_out"):
         return footage
     person = cut_out_of(item, footage)
-    frames = (SourceFrame(rgb, keypoints=keypoints) for rgb, keypoints in person.in_boxes())
-    return replace(footage, frames=frames, truth=frozenset({"keypoints"}), write_more=person.write)
+
+    def of(cut: "CutOut | Tracked") -> Footage:
+        frames = (SourceFrame(rgb, keypoints=keypoints) for rgb, keypoints in cut.in_boxes())
+        return replace(footage, frames=frames, truth=frozenset({"keypoints"}), write_more=cut.write)
+
+    def tracked(clips: list[range], device: str) -> Footage:
+        from pipeline.clips.figure.tracked import Tracked  # slow to import
+
+        given = given_mask(item.folders["mask"], path, footage) if "mask" in item.folders else None
+        return of(Tracked(person, clips, given, device))
+
+    return replace(of(person), for_clips=tracked if item.parameters.get("real_pixels") else None)
+
+
+def given_mask(file: Path, path: Path, footage: Footage) -> tuple[int, Mask]:
+    """Returns a frame of the footage, and the mask for it. The name of the file has the number of that frame in the video at `path`."""
+    from pipeline.editing.keyframes.files import likeliest_numbers  # slow to import
+    from pipeline.editing.things.mask_files import read_mask
+
+    whole, numbers = video.properties(path), footage.numbers or range(footage.num_frames)
+    speed = Fraction(footage.frames_per_second) / Fraction(whole.frames_per_second)
+    wanted = [round(number * speed) for number in likeliest_numbers(file.name)[:1]]
+    if not wanted or wanted[0] not in numbers:
+        raise InputError(f"{file} needs the number of its frame in its name, 0 to {whole.num_frames - 1}: rename it, as in mask_0012.png")
+    top, bottom, left, right = footage.bars or (0, 0, 0, 0)
+    mask = read_mask(file, (whole.width, whole.height))
+    return numbers.index(wanted[0]), mask[top : whole.height - bottom, left : whole.width - right].copy()
 
 
 def cut_out_of(item: Item, footage: Footage) -> "CutOut":

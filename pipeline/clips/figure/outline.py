@@ -1,0 +1,76 @@
+"""SAM 2 finds the outline of a person in pictures of their box."""
+
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+
+import cv2
+import numpy as np
+import torch
+
+from pipeline.clips.figure.skeleton import END, HEAD, OF_HEAD, START, Skeleton, pixels_of
+from pipeline.io.images.pixels import Picture
+from pipeline.vision import shadows
+from pipeline.vision.boxes import Box
+from pipeline.vision.masks import Area, dilated, eroded
+from pipeline.vision.tracking.coarse_mask import CoarseMask
+from pipeline.vision.tracking.matte import without_specks
+from pipeline.vision.tracking.memory_bank import MemoryBank, load, resized_by_side
+
+SIZE = 576, 768
+"""Width and height at which SAM sees the picture of the first mask."""
+SURE = 2.0
+"""A mask is sure if few of its logits are nearer to 0 than this."""
+STILL, MOVING = 10, 30
+"""In levels: a pixel is background if it differs less from it than the first, and something else if more than the second."""
+REACH = 0.1
+"""Relative to the person's height: how far from the bones moving pieces are looked at. Those mostly on the bones are the person."""
+THINNEST = 0.01
+"""Relative to the person's height: corrections are at least twice as thick. Thinner ones come from noise, or from blurred edges."""
+
+
+@torch.inference_mode()
+def first_mask(rgb: Picture, person: Skeleton, device: str) -> tuple[float, Area]:
+    """Clicks on the head and on each bone. Returns how sure SAM is, and its answer that is most like the skeleton."""
+    model, (height, width) = load(device), rgb.shape[:2]
+    middles = (person.points[START] + person.points[END]) / 2
+    middles[HEAD] = person.points[OF_HEAD].mean()
+    is_seen = person.points[START] != person.points[END]
+    clicks = [(float(point.real + 0.5) / width, float(point.imag + 0.5) / height, True) for point in middles[is_seen]]
+    logits = model.segment(model.encode_image(resized_by_side(rgb, *SIZE)), clicks).logits.cpu().numpy()
+    masks = [CoarseMask.of(Box(0, 0, width, height), without_specks(one), 1.0).pixels(rgb.shape) for one in logits]
+    body = person.area(rgb.shape)
+    best = int(np.argmax([(mask & body).sum() / max(1, (mask | body).sum()) for mask in masks]))
+    return float((logits[best] > SURE).sum() / max(1, (logits[best] > -SURE).sum())), masks[best]
+
+
+def held_against(mask: Area, rgb: Picture, background: Picture, is_known: Area, person: Skeleton) -> Area:
+    """Corrects a mask: what never moves is not the person, and what moves at their bones is. `is_known`: where the background was seen."""
+    difference = cv2.GaussianBlur(cv2.absdiff(rgb, background).max(axis=-1), (0, 0), 1)
+    depth = person.distances(pixels_of(rgb.shape)).min(axis=0)
+    radius = max(1, round(THINNEST * person.height))
+
+    def thick(area: Area) -> Area:
+        return dilated(eroded(area.astype(np.uint8), radius), radius) > 0
+
+    still = thick(mask & is_known & (difference < STILL) & (depth > -2 * THINNEST))
+    count, pieces = cv2.connectedComponents(thick(~mask & is_known & (difference > MOVING) & (depth < REACH)).astype(np.uint8))
+    on_bones = np.bincount(pieces[depth < 0], minlength=count) > np.bincount(pieces.ravel(), minlength=count) / 2
+    moving = on_bones[pieces] & (pieces > 0)
+    kept = mask & ~(dilated(still.astype(np.uint8), radius).astype(bool) & (difference < MOVING)) | moving
+    return shadows.touching(kept, depth < 0)
+
+
+def followed(marked: Picture, mask: Area, frames: Iterable[tuple[int, Picture, Skeleton]], device: str) -> Iterator[CoarseMask]:
+    """Yields the outline in each frame. Its coverage is 0 if it does not fit the pose, and else 1.
+
+    After a gap in the frame numbers, or an outline that does not fit, SAM starts again from the marked picture.
+    """
+    memory = first = MemoryBank(marked, mask, device)
+    expected = 0
+    for t, rgb, person in frames:
+        memory, expected = memory if t == expected else first, t + 1
+        found = memory.predict(rgb)
+        outline = CoarseMask.of(Box(0, 0, *rgb.shape[1::-1]), without_specks(found.logits), 1.0)
+        fits = person.fits(outline.pixels(rgb.shape))
+        memory = memory.after(found) if fits else first
+        yield replace(outline, coverage=float(fits))
