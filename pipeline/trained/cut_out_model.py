@@ -102,7 +102,7 @@ class CutOutModel(MapModel):
         keypoints[..., :2] = boxes.out_of(keypoints[..., :2], scene.boxes, *first.shape[1::-1])
         people = skeleton.of_frames(keypoints)
         choices = choose(self.references, people)
-        if soft := [t for t, choice in enumerate(choices) if choice.fit.min() < 0.5]:
+        if soft := [t for t, choice in enumerate(choices) if not choice.is_filmed]:
             notice(
                 f"{len(soft)} of {len(choices)} frames have a pose that was never filmed, so a part of the person is soft there: "
                 f"{format_frames(soft, most=10)}"

@@ -30,7 +30,7 @@ class Bone(NamedTuple):
     radius: float
     """Relative to the height of the person."""
     beyond: float = 0.0
-    """How far it goes on after its end, as a share of its length. A forearm includes the hand."""
+    """How far it goes on after its end, as a share of its length. A forearm includes the hand, and the neck ends early."""
 
 
 BONES = (
@@ -41,6 +41,8 @@ BONES = (
     *(Bone(part, hip, hip + 1, 0.05) for part, hip in ((RIGHT_LEG, 9), (LEFT_LEG, 12))),
     *(Bone(part, knee, knee + 1, 0.038) for part, knee in ((RIGHT_LEG, 10), (LEFT_LEG, 13))),
     *(Bone(part, ankle, toe, 0.038) for part, ankle, toe in ((RIGHT_LEG, 11, 22), (LEFT_LEG, 14, 19))),
+    *(Bone(TORSO, NECK, shoulder, 0.032) for shoulder in (2, 5)),
+    *(Bone(TORSO, NECK, ear, 0.022, beyond=-0.35) for ear in EARS),
 )
 PART, START, END, RADIUS, BEYOND = (np.array(column, np.float32 if n > 2 else int) for n, column in enumerate(zip(*BONES, strict=True)))
 NEEDED = sorted({*START.tolist(), *END.tolist(), *OF_HEAD, *FEET})
@@ -54,8 +56,10 @@ JITTER = 1.3
 """In frames: the standard deviation of the Gaussian that smooths the points."""
 SOFTNESS = 0.15
 """In radii of a bone: within about this distance, a pixel moves with two bones."""
-CHIN = 0.6
+CHIN = 0.35
 """In radii of a bone: the head counts as so much nearer, because the chin is often before the torso."""
+NOD = 0.3
+"""In radians. A head is turned by at most this. More comes from another view, and not from a tilt."""
 SHORT = 0.04
 """Relative to the height: a bone that looks shorter points at the camera, so its direction says little."""
 
@@ -124,6 +128,7 @@ class Skeleton:
         position = self._position(pixels).clip(0, 1)
         turn = other_along * along.conj() / (self.height * other.height) + SHORT**2
         turn[HEAD] = np.vdot(self._around_head(), other._around_head()) + SHORT**2 / 10
+        turn[HEAD] = np.exp(1j * np.angle(turn[HEAD]).clip(-NOD, NOD))
         turn *= other.height / self.height / np.abs(turn)
         return other_start + other_along * position + (pixels - start - along * position) * turn
 
@@ -159,6 +164,11 @@ def of_frames(keypoints: Float32[np.ndarray, "t 137 3"]) -> list[Skeleton]:
     heights = (torso + np.max([*legs, torso], axis=0)) / TORSO_AND_LEG
     heights = scipy.ndimage.gaussian_filter1d(scipy.ndimage.percentile_filter(heights, 80, 45, mode="nearest"), 10, mode="nearest")
     return list(map(Skeleton, points, heights.clip(8).tolist()))
+
+
+def of_parts(values: Float32[np.ndarray, "bones h w"]) -> Float32[np.ndarray, "parts h w"]:
+    """Adds up the bones of each part."""
+    return np.stack([values[part == PART].sum(axis=0) for part in PARTS])
 
 
 def unusual(colours: Float32[np.ndarray, "t bones spots c"]) -> Float32[np.ndarray, "t bones"]:

@@ -11,7 +11,7 @@ import scipy  # loads ndimage on first use, which is slow
 from jaxtyping import Complex64, Float32, Int
 
 from pipeline.clips.figure.skeleton import HEAD, OF_HEAD, PART, PARTS, TORSO, Skeleton
-from pipeline.io.keypoints import HIPS, NECK, SHOULDERS
+from pipeline.io.keypoints import HIPS, MIDDLE_OF_HIPS, NECK, SHOULDERS
 from pipeline.trained.person.references import References
 
 VIEW, WHOLE = 0.3, 0.6
@@ -24,8 +24,8 @@ NEXT, JUMP = 0.006, 0.06
 """The costs of going on to a neighbouring reference, and to any other."""
 FADE = 0.8
 """In frames: the standard deviation of the Gaussian with which a part fades to the reference after a jump."""
-FITS = 0.10, 0.14
-"""A reference shows fully up to the first distance from the pose of a part, and not at all from the second."""
+FILMED = 0.09
+"""A pose counts as filmed if each part is at most this far from its reference."""
 SHADOWS = 5
 """The shadow is the mean of so many references."""
 
@@ -41,9 +41,8 @@ class Choice:
     shadows: list[int]
 
     @property
-    def fit(self) -> Float32[np.ndarray, " parts"]:
-        """From 1 for a pose that was filmed to 0 for one that was not."""
-        return np.interp(self.distances, FITS, (1, 0)).astype(np.float32)
+    def is_filmed(self) -> bool:
+        return bool(self.distances.max() <= FILMED)
 
 
 def choose(references: References, people: Sequence[Skeleton]) -> list[Choice]:
@@ -72,7 +71,9 @@ def _described(people: Sequence[Skeleton]) -> list[Complex64[np.ndarray, "n _"]]
     points = np.stack([one.points / np.float32(one.height) for one in people])
     head, torso = points[:, OF_HEAD], points[:, [*SHOULDERS, *HIPS]]
     centre = head.mean(axis=1, keepdims=True)
-    parts = {HEAD: np.hstack([4 * (head - centre), centre - points[:, [NECK]]]), TORSO: 1.5 * (torso - torso.mean(axis=1, keepdims=True))}
+    spine = points[:, [NECK]] - points[:, [MIDDLE_OF_HIPS]]
+    upright = (torso - torso.mean(axis=1, keepdims=True)) * spine.conj() / (np.abs(spine) + np.float32(1e-6))
+    parts = {HEAD: np.hstack([4 * (head - centre), centre - points[:, [NECK]]]), TORSO: np.hstack([1.5 * upright, spine])}
     limbs = [np.diff(points[:, joints]) for joints in ([2, 3, 4], [5, 6, 7], [9, 10, 11, 22], [12, 13, 14, 19])]
     return [one / np.float32(np.sqrt(one.shape[1])) for one in (parts[HEAD], parts[TORSO], *limbs)]
 

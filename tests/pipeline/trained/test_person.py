@@ -30,10 +30,10 @@ def over(behind, rgba):
     return np.where(rgba[..., 3:] > 0, rgba[..., :3], behind)
 
 
-def made(references, person):
+def made(references, person, generated_pose=None):
     """Returns the result, the soft generated person, and the right picture."""
     scene = screen.Scene(GREY, screen.SCREENS[0], np.array([[89.5, 119.5, 240]]))
-    generated = cv2.resize(over(scene.screen, drawn(person)), (60, 80), interpolation=cv2.INTER_AREA)
+    generated = cv2.resize(over(scene.screen, drawn(generated_pose or person)), (60, 80), interpolation=cv2.INTER_AREA)
     (result,) = film(references, scene, [person], choose(references, [person]), [generated])
     return result, scene.whole(generated, 0), over(GREY, drawn(person))
 
@@ -46,19 +46,20 @@ def test_each_limb_comes_from_its_own_reference_and_the_face_stays_sharp(tmp_pat
 
 
 @pytest.mark.parametrize("leg", [0.5, 0.8, 1.4])
-def test_a_pose_that_was_never_filmed_gives_no_third_leg(tmp_path, leg):
+@pytest.mark.parametrize("generated_pose", [None, pose(x=70.0)], ids=["generated well", "generated badly"])
+def test_a_pose_that_was_never_filmed_gives_no_third_leg(tmp_path, leg, generated_pose):
     references, person = filmed(tmp_path, [pose()]), pose(leg=leg)
-    result, _, right = made(references, person)
+    result, _, right = made(references, person, generated_pose)
     is_blue, is_leg = (rgb[..., 2].astype(int) - rgb[..., 0] > 60 for rgb in (result, right))
-    assert not (is_blue & ~cv2.dilate(is_leg.astype(np.uint8), np.ones((9, 9))).astype(bool)).any()
+    assert not (is_blue & ~cv2.dilate(drawn(person)[..., 3], np.ones((9, 9))).astype(bool)).any()
     assert (is_blue & is_leg).sum() > 0.85 * is_leg.sum()
-    assert (choose(references, [person])[0].fit.min() < 0.5) == (leg > 1)
+    assert choose(references, [person])[0].is_filmed == (leg < 0.7)
 
 
 def test_a_mirrored_reference_serves_the_other_side(tmp_path):
     references = filmed(tmp_path, [pose(arm=2.0)])
     (choice,) = choose(references, [pose(arm=2.0).mirrored(SHAPE[1])])
-    assert min(choice.weights) >= len(references) and choice.fit.min() == 1
+    assert min(choice.weights) >= len(references) and choice.is_filmed
 
 
 def test_a_reference_with_a_ball_before_it_is_avoided(tmp_path):
