@@ -183,6 +183,8 @@ class Thing(Section):
     """Do it to everything but the thing."""
     still: bool = False
     """Do not follow the masks, but hold them still in the picture, as over a time stamp."""
+    shadow: bool = False
+    """With `remove`: also find the shadow that it casts, and remove that. New edits have true."""
     frames: FrameRange | None = None
     """Do it only from the first to the last of these frames; null = in all."""
 

@@ -55,7 +55,8 @@ class Things:
 
     def hole(self) -> Hole:
         """Frames outside the range of a removed thing have a hole, too, because it hides the background there."""
-        return Hole(partial(union, self.removed), partial(union, self.staying) if self.staying else None, self.plates)
+        casting = tuple(thing.mask for thing in self.removed if thing.settings.shadow)
+        return Hole(partial(union, self.removed), partial(union, self.staying) if self.staying else None, self.plates, casting)
 
     @cached_property
     def luts(self) -> dict[FollowedThing, LUT]:

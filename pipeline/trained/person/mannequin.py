@@ -3,6 +3,8 @@
 A network that has seen a few hundred frames paints second heads and third legs in new poses. The mannequin cannot.
 """
 
+from functools import reduce
+
 import cv2
 import numpy as np
 from jaxtyping import Complex64, Float32
@@ -31,7 +33,7 @@ class Mannequin:
         self._pose = max(references.filmed, key=lambda one: np.abs(one.points[END] - one.points[START]).sum() / one.height)
         pixels = pixels_of(references.size[::-1], STEP)
         numbers = np.unique(np.linspace(0, len(references) - 1, SAMPLES).astype(int)).tolist()
-        sums = sum(self._around_bones(references, n, pixels) for n in numbers) / len(numbers)
+        sums = reduce(np.add, (self._around_bones(references, n, pixels) for n in numbers)) / len(numbers)
         self._bones = []
         for part, total, depth in zip(PART, sums, self._pose.distances(pixels) / RADIUS[:, None, None], strict=True):
             colours = smooth_fill(total[..., :3] / (total[..., 3:4] + np.float32(1e-9)), total[..., 3] > 1e-4)

@@ -9,7 +9,7 @@
 import shutil
 import tempfile
 import weakref
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -44,6 +44,8 @@ class Hole:
     """Other objects, which stay, but are never copied into the hole."""
     plates: Mapping[int, tuple[Picture, Mask]] = field(default_factory=dict)
     """For some frames, a picture in which somebody has painted what is behind the object, and where it is painted."""
+    casting: Sequence[Callable[[int], Mask]] = ()
+    """The objects in `mask` whose shadows are removed, too."""
 
 
 Fill = Callable[[int, Picture], tuple[Picture, float]]
