@@ -1,7 +1,10 @@
 """The background of stabilized frames, without the person."""
 
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from functools import cached_property, reduce
 
+import cv2
 import numpy as np
 from jaxtyping import Bool, Float32, UInt8
 
@@ -20,6 +23,26 @@ ENOUGH = 5, 2
 """How many frames must show a pixel from far, or else from near."""
 ROWS = 64
 """The median is taken in strips, to save memory."""
+
+
+@dataclass(frozen=True)
+class View:
+    """A picture of the box, and what is known of it before the outline."""
+
+    rgb: Picture
+    person: Skeleton
+    background: Picture
+    is_known: Area
+    """Where the background has been seen."""
+
+    @cached_property
+    def difference(self) -> UInt8[np.ndarray, "_ _"]:
+        """From the background, in levels."""
+        return cv2.GaussianBlur(reduce(cv2.max, cv2.split(cv2.absdiff(self.rgb, self.background))), (0, 0), 1)
+
+    @cached_property
+    def depth(self) -> Float32[np.ndarray, "_ _"]:
+        return self.person.depth(self.rgb.shape)
 
 
 def background(frames: Iterable[Sample]) -> Picture:

@@ -7,11 +7,12 @@ import cv2
 import numpy as np
 import torch
 
-from pipeline.clips.figure.skeleton import END, HEAD, OF_HEAD, START, Skeleton, pixels_of
+from pipeline.clips.figure.background import View
+from pipeline.clips.figure.skeleton import END, HEAD, OF_HEAD, START, Skeleton
 from pipeline.io.images.pixels import Picture
 from pipeline.vision import shadows
 from pipeline.vision.boxes import Box
-from pipeline.vision.masks import Area, dilated, eroded
+from pipeline.vision.masks import Area, dilated, eroded, grown
 from pipeline.vision.tracking.coarse_mask import CoarseMask
 from pipeline.vision.tracking.matte import without_specks
 from pipeline.vision.tracking.memory_bank import MemoryBank, load, resized_by_side
@@ -38,39 +39,49 @@ def first_mask(rgb: Picture, person: Skeleton, device: str) -> tuple[float, Area
     clicks = [(float(point.real + 0.5) / width, float(point.imag + 0.5) / height, True) for point in middles[is_seen]]
     logits = model.segment(model.encode_image(resized_by_side(rgb, *SIZE)), clicks).logits.cpu().numpy()
     masks = [CoarseMask.of(Box(0, 0, width, height), without_specks(one), 1.0).pixels(rgb.shape) for one in logits]
-    body = person.area(rgb.shape)
+    body = person.depth(rgb.shape) < 0
     best = int(np.argmax([(mask & body).sum() / max(1, (mask | body).sum()) for mask in masks]))
     return float((logits[best] > SURE).sum() / max(1, (logits[best] > -SURE).sum())), masks[best]
 
 
-def held_against(mask: Area, rgb: Picture, background: Picture, is_known: Area, person: Skeleton) -> Area:
-    """Corrects a mask: what never moves is not the person, and what moves at their bones is. `is_known`: where the background was seen."""
-    difference = cv2.GaussianBlur(cv2.absdiff(rgb, background).max(axis=-1), (0, 0), 1)
-    depth = person.distances(pixels_of(rgb.shape)).min(axis=0)
-    radius = max(1, round(THINNEST * person.height))
-
-    def thick(area: Area) -> Area:
-        return dilated(eroded(area.astype(np.uint8), radius), radius) > 0
-
-    still = thick(mask & is_known & (difference < STILL) & (depth > -2 * THINNEST))
-    count, pieces = cv2.connectedComponents(thick(~mask & is_known & (difference > MOVING) & (depth < REACH)).astype(np.uint8))
-    on_bones = np.bincount(pieces[depth < 0], minlength=count) > np.bincount(pieces.ravel(), minlength=count) / 2
-    moving = on_bones[pieces] & (pieces > 0)
-    kept = mask & ~(dilated(still.astype(np.uint8), radius).astype(bool) & (difference < MOVING)) | moving
+def held_against(mask: Area, view: View) -> Area:
+    """Corrects a mask: what never moves is not the person, and what moves at their bones is."""
+    difference, depth, radius = view.difference, view.depth, _radius(view)
+    still = _thick(mask & view.is_known & (difference < STILL) & (depth > -2 * THINNEST), radius)
+    kept = mask & ~(grown(still, radius) & (difference < MOVING)) | _missed(mask, view)
     return shadows.touching(kept, depth < 0)
 
 
-def followed(marked: Picture, mask: Area, frames: Iterable[tuple[int, Picture, Skeleton]], device: str) -> Iterator[CoarseMask]:
+def followed(marked: Picture, mask: Area, views: Iterable[tuple[int, View]], device: str) -> Iterator[CoarseMask]:
     """Yields the outline in each frame. Its coverage is 0 if it does not fit the pose, and else 1.
 
     After a gap in the frame numbers, or an outline that does not fit, SAM starts again from the marked picture.
     """
     memory = first = MemoryBank(marked, mask, device)
     expected = 0
-    for t, rgb, person in frames:
+    for t, view in views:
         memory, expected = memory if t == expected else first, t + 1
-        found = memory.predict(rgb)
-        outline = CoarseMask.of(Box(0, 0, *rgb.shape[1::-1]), without_specks(found.logits), 1.0)
-        fits = person.fits(outline.pixels(rgb.shape))
-        memory = memory.after(found) if fits else first
-        yield replace(outline, coverage=float(fits))
+        found, shape = memory.predict(view.rgb), view.rgb.shape
+        window = Box(0, 0, *shape[1::-1])
+        missed = _missed(CoarseMask.of(window, found.logits, 1.0).pixels(shape), view)
+        added = resized_by_side(missed.astype(np.float32), *found.logits.shape[::-1])
+        logits = without_specks(np.where(added > 0, np.maximum(found.logits, 4 * SURE * (added - 0.25)), found.logits))
+        fits = view.person.fits(CoarseMask.of(window, logits, 1.0).pixels(shape))
+        memory = memory.after(replace(found, logits=logits)) if fits else first
+        yield CoarseMask.of(window, logits, float(fits))
+
+
+def _missed(mask: Area, view: View) -> Area:
+    """Returns the moving pieces outside the mask that lie mostly on the bones, such as a head with a cap."""
+    moving = _thick(~mask & view.is_known & (view.difference > MOVING) & (view.depth < REACH), _radius(view))
+    count, pieces = cv2.connectedComponents(moving.astype(np.uint8))
+    on_bones = np.bincount(pieces[view.depth < 0], minlength=count) > np.bincount(pieces.ravel(), minlength=count) / 2
+    return on_bones[pieces] & moving
+
+
+def _radius(view: View) -> int:
+    return max(1, round(THINNEST * view.person.height))
+
+
+def _thick(area: Area, radius: int) -> Area:
+    return dilated(eroded(area.astype(np.uint8), radius), radius) > 0

@@ -97,10 +97,9 @@ class Skeleton:
         nearest = start + along * self._position(pixels).clip(0, 1 + BEYOND[:, None, None])
         return np.abs(pixels - nearest) / np.float32(self.height) - RADIUS[:, None, None]
 
-    def area(self, shape: tuple[int, ...], margin: float = 0.0) -> Area:
-        """The pixels of a picture that are inside a bone, or within `margin` of one."""
-        distances = self.distances(pixels_of(shape, STEP)).min(axis=0)
-        return enlarged(distances, shape) < margin
+    def depth(self, shape: tuple[int, ...]) -> Float32[np.ndarray, "_ _"]:
+        """The smallest of the `distances`, for each pixel of a picture."""
+        return enlarged(self.distances(pixels_of(shape, STEP)).min(axis=0), shape)
 
     def shares(self, pixels: Pixels) -> Float32[np.ndarray, "bones h w"]:
         """How much each pixel belongs to each bone. The shares of a pixel add up to 1."""

@@ -18,7 +18,7 @@ import numpy as np
 from jaxtyping import Float32
 
 from pipeline.clips.figure import OUTLINE, boxes, ground, screen, skeleton
-from pipeline.clips.figure.background import median, without_shadows
+from pipeline.clips.figure.background import View, median, without_shadows
 from pipeline.clips.figure.cut_out import BACKGROUND_FRAMES, CutOut
 from pipeline.clips.figure.skeleton import Skeleton
 from pipeline.editing.things.pixels import as_rgba
@@ -96,6 +96,16 @@ class Tracked:
             raise InputError(f"{self._person.name}: nobody is in the training clips: cut the video to the part with the person")
         return dict(self._read({usable[n] for n in np.linspace(0, len(usable) - 1, BACKGROUND_FRAMES).astype(int)}, "reading the video"))
 
+    @cached_property
+    def _rough_background(self) -> tuple[Picture, Mask]:
+        """From the poses alone. Also returns where it is known."""
+        rgb, is_known = median((rgb, self._distance(self._body(t, LOOSE), t)) for t, rgb in self._samples.items())
+        return rgb, is_known * np.uint8(255)
+
+    def _view(self, rgb: Picture, t: int) -> View:
+        picture, background, is_known = (self._in_box(one, t) for one in (rgb, *self._rough_background))
+        return View(picture, self._skeleton_in_box(t), background, is_known > 254)
+
     def _first_mask(self) -> tuple[Picture, Area]:
         """Returns a picture of the box, and the person in it."""
         if self._given:
@@ -105,24 +115,21 @@ class Tracked:
             if not self._skeleton_in_box(t).fits(mask):
                 raise InputError(f"source.mask does not show the person of {self._person.name}: check the frame's number in its name")
             return self._in_box(rgb, t), mask
-        bodies = {t: self._body(t, LOOSE) for t in self._samples}
-        background, is_known = median((rgb, self._distance(bodies[t], t)) for t, rgb in self._samples.items())
-        whole = [t for t in bodies if skeleton.is_whole(self._person.seen[t].keypoints)] or list(bodies)
+        whole = [t for t in self._samples if skeleton.is_whole(self._person.seen[t].keypoints)] or list(self._samples)
         colours = np.stack([self._skeleton_in_box(t).colours(self._in_box(self._samples[t], t)) for t in whole])
         unusual = skeleton.unusual(colours) @ skeleton.RADIUS**2
         trials = [whole[period[unusual[period].argmin()]] for period in np.array_split(range(len(whole)), min(TRIALS, len(whole)))]
         outline = import_module(OUTLINE)
         found = {t: outline.first_mask(self._in_box(self._samples[t], t), self._skeleton_in_box(t), self._device) for t in trials}
         t = max(found, key=lambda t: found[t][0])
-        picture, mask, person = self._in_box(self._samples[t], t), found[t][1], self._skeleton_in_box(t)
-        known = self._in_box(is_known * np.uint8(255), t) > 254
-        return picture, outline.held_against(mask, picture, self._in_box(background, t), known, person)
+        view = self._view(self._samples[t], t)
+        return view.rgb, outline.held_against(found[t][1], view)
 
     @cached_property
     def _outlines(self) -> dict[int, CoarseMask]:
         """In the pictures of the box. Frames without the person are left out, and so are training frames with a wrong outline."""
         first, frames = self._first_mask(), [t for t in self._used if self._person.seen[t].keypoints.any()]
-        pictures = ((t, self._in_box(rgb, t), self._skeleton_in_box(t)) for t, rgb in self._read(set(frames), "following the outline"))
+        pictures = ((t, self._view(rgb, t)) for t, rgb in self._read(set(frames), "following the outline"))
         found = dict(zip(frames, import_module(OUTLINE).followed(*first, pictures, self._device), strict=True))
         wrong = [t for t, outline in found.items() if not outline.coverage and t < self._person.train_frames]
         if self._samples.keys() <= {*wrong}:
@@ -163,7 +170,7 @@ class Tracked:
 
     def _body(self, t: int, margin: float) -> Area:
         """Where the bones are in the frame. The outline has holes there if something is before the person."""
-        return self._in_frame(self._skeleton_in_box(t).area(self._person.box_size[::-1], margin), t)
+        return self._in_frame(self._skeleton_in_box(t).depth(self._person.box_size[::-1]) < margin, t)
 
     def _distance(self, person: Area, t: int) -> Float32[np.ndarray, "h w"]:
         """See `background`."""

@@ -27,7 +27,7 @@ def test_a_still_cloth_leaves_the_first_mask_and_a_moving_head_joins_it():
     rgb, person, _ = in_the_sun(150.0)
     wrong = person.copy()
     wrong[:45], wrong[40:90, 100:135] = False, True
-    held = outline.held_against(wrong, rgb, FLOOR, np.ones_like(person), pose(x=150.0))
+    held = outline.held_against(wrong, background.View(rgb, pose(x=150.0), FLOOR, np.ones_like(person)))
     assert (held & person).sum() / (held | person).sum() > 0.95 > 0.8 > (wrong & person).sum() / (wrong | person).sum()
     assert pose(x=150.0).fits(held) and not pose(x=150.0).fits(wrong)
 
