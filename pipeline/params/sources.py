@@ -185,6 +185,10 @@ class Thing(Section):
     """Do not follow the masks, but hold them still in the picture, as over a time stamp."""
     shadow: bool = False
     """With `remove`: also find the shadow that it casts, and remove that. New edits have true."""
+    steady: bool = False
+    """With `cut_out` or `colour`: average its edge over 7 frames where the picture stands still, against flicker. New edits have true."""
+    strength: Annotated[float, Field(ge=0.1, le=3)] = 1.0
+    """With `blur`: a factor for its width. Below 1, a face may be recognized."""
     frames: FrameRange | None = None
     """Do it only from the first to the last of these frames; null = in all."""
 

@@ -66,9 +66,9 @@ class Blur:
     def draw(self, t: int, frame: Drawn) -> Drawn:
         rgb = frame.rgb
         if spared := _active(self.things, t, invert=True):
-            rgb = blurred_outside(rgb, _matte_of(spared, frame))
+            rgb = blurred_outside(rgb, _matte_of(spared, frame), max(thing.settings.strength for thing in spared))
         for thing in _active(self.things, t, invert=False):
-            rgb = blurred_inside(rgb, frame.mattes[thing.name], thing.largest_area)
+            rgb = blurred_inside(rgb, frame.mattes[thing.name], thing.largest_area, thing.settings.strength)
         return replace(frame, rgb=rgb)
 
 

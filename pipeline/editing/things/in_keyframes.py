@@ -138,9 +138,9 @@ class Things:
             expected = with_lut(keyframe.source, lut, area)
         else:
             expected = (
-                blurred_outside(keyframe.source, ~area)
+                blurred_outside(keyframe.source, ~area, thing.settings.strength)
                 if thing.settings.invert
-                else blurred_inside(keyframe.source, area, thing.largest_area)
+                else blurred_inside(keyframe.source, area, thing.largest_area, thing.settings.strength)
             )
         to_expected, to_source = (cv2.absdiff(keyframe.edited, rgb).max(axis=-1) for rgb in (expected, keyframe.source))
         if np.median(to_expected[area > 0]) >= np.median(to_source[area > 0]):

@@ -43,11 +43,11 @@ def tint(colour: str, usual: float) -> LUT:
     return LUT((target * shade + (255 - target) * highlight).astype(np.float32))
 
 
-def blurred_inside(rgb: Picture, matte: Mask, least_area: float) -> Picture:
+def blurred_inside(rgb: Picture, matte: Mask, least_area: float, strength: float) -> Picture:
     """Hides a thing. The blur fades outside its outline, so nothing of it shows through. A half hidden thing counts as `least_area`."""
     result, size = rgb.copy(), max(cv2.countNonZero(matte), least_area) ** 0.5
     if matte.any():
-        sigma, margin = max(BLUR * size, LEAST_BLUR), blur_margin(size)
+        sigma, margin = strength * max(BLUR * size, LEAST_BLUR), blur_margin(size)
         box = Box.of(matte, round(2 * margin + sigma)).slices
         distance = cv2.distanceTransform((matte[box] == 0).astype(np.uint8), cv2.DIST_L2, 3)
         result[box] = composited(rgb[box], _smooth(rgb[box].astype(np.float32), sigma), as_levels(255 * (2 - distance / margin)))
@@ -59,9 +59,9 @@ def blur_margin(size: float) -> float:
     return max(BLUR_MARGIN * size, 2)
 
 
-def blurred_outside(rgb: Picture, matte: Mask) -> Picture:
+def blurred_outside(rgb: Picture, matte: Mask, strength: float) -> Picture:
     """The colours of the thing do not bleed into the background."""
-    return composited(rgb, _mean_around(rgb, ~matte, BACKGROUND_BLUR * max(matte.shape)), ~matte)
+    return composited(rgb, _mean_around(rgb, ~matte, strength * BACKGROUND_BLUR * max(matte.shape)), ~matte)
 
 
 def as_rgba(rgb: np.ndarray, alpha: Mask) -> np.ndarray:

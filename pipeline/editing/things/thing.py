@@ -15,6 +15,7 @@ from pipeline.progress import track
 from pipeline.vision.masks import Mask
 from pipeline.vision.shots import Shot
 from pipeline.vision.tracking.mask_track import MaskTrack
+from pipeline.vision.tracking.steady_matte import SteadyMattes
 
 
 @dataclass(frozen=True)
@@ -46,6 +47,7 @@ class FollowedThing:
         self.name, self.settings, self.frames, self.shot = thing.name, thing.settings, thing.frames, shot
         self.masks = thing.within(shot.frames).masks
         """Those that were given. Without any, it is not in this shot."""
+        self._steady = SteadyMattes(shot)
 
     def mask(self, t: int) -> Mask:
         """Returns 255 inside the thing, and 0 outside."""
@@ -56,6 +58,14 @@ class FollowedThing:
 
     def matte(self, t: int, rgb: Picture) -> Mask:
         """Returns the mask with soft edges. `rgb` is frame t."""
+        return self._steady.at(t, self._single_matte) if self._is_steadied(t) else self._single_matte(t, rgb)
+
+    def _is_steadied(self, t: int) -> bool:
+        """Masks that were given stay as they are."""
+        has_edge = self.settings.do in ("cut_out", "colour") and bool(self.masks)
+        return self.settings.steady and has_edge and not self.settings.still and t not in self.masks
+
+    def _single_matte(self, t: int, rgb: Picture) -> Mask:
         found = self._track_at(t)
         return self.mask(t) if found is None else found.matte(t, rgb)
 

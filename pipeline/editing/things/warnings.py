@@ -13,6 +13,7 @@ UNMARKED = "{name} is not followed in frames {frames}, because their shot has no
 UNSURE = "{name} is lost or unsure in frames {frames}: look at them, and add a mask of one that is wrong"
 PAINT_UNSURE = "the {name} is lost or unsure in frames {frames}: paint it in one of them, too"
 ABSENT = "{name} is not seen in frames {frames}, so nothing is blurred there: look whether it has really left the picture"
+WEAK = "the blur of {name} is too weak to hide a face in frames {frames}: for that, set its strength to 1 or more"
 
 
 class Warnings:
@@ -26,6 +27,8 @@ class Warnings:
             if coverage < LOST and name.startswith("paint"):
                 self._frames[name, PAINT_UNSURE].append(number)
         for thing in (thing for thing in self._things if t in thing.frames):
+            if thing.settings.do == "blur" and thing.settings.strength < 1 and not thing.settings.invert:
+                self._frames[thing.name, WEAK].append(number)
             if not thing.masks:
                 self._frames[thing.name, UNMARKED].append(number)
             elif drawn.coverage[title(thing.name)] < LOST:

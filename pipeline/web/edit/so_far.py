@@ -14,6 +14,7 @@ from pipeline.io.images.pixels import Picture, fitting_size, resized
 from pipeline.vision.masks import Mask, composited
 from pipeline.vision.shots import Shot, Track
 from pipeline.vision.tracking.mask_track import MaskTrack
+from pipeline.vision.tracking.steady_matte import frames_around
 from pipeline.web.edit.jobs import Job
 
 ROUGH_SIDE = 240
@@ -34,11 +35,16 @@ class FollowedSoFar(FollowedThing):
         return self.job is None or self.job.is_done
 
     def is_known(self, t: int) -> bool:
-        return self.job is None or t in self.masks or self._track_at(t) is not None
+        """A steady edge also needs the frames around it."""
+        needed = frames_around(t, self.shot) if super()._is_steadied(t) else [t]
+        return self.job is None or all(s in self.masks or self._track_at(s) is not None for s in needed)
 
     def matte(self, t: int, rgb: Picture) -> Mask:
         """Soft edges take time, so they are only computed where they are seen."""
         return self.mask(t) if self.settings.do in ("remove", "mask", "blur") else super().matte(t, rgb)
+
+    def _is_steadied(self, t: int) -> bool:
+        return super()._is_steadied(t) and self.is_known(t)
 
     def _track_at(self, t: int) -> MaskTrack | None:
         found: MaskTrack | None = self.job.result if self.job else None

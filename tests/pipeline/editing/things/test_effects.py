@@ -17,6 +17,7 @@ from pipeline.editing.layers import ALWAYS
 from pipeline.editing.things.mask_files import read_mask, read_masks
 from pipeline.editing.things.pixels import as_rgba
 from pipeline.editing.things.thing import FollowedThing, Thing
+from pipeline.editing.things.warnings import Warnings
 from pipeline.vision.masks import within_distance
 from pipeline.vision.shots import Shot
 from tests.pipeline.editing.things.square import EMPTY, FILMED, LENGTH, MASKS
@@ -71,6 +72,21 @@ def test_a_named_colour_keeps_the_shading():
     np.testing.assert_allclose(np.median(made[inside], axis=0), (32, 192, 64), atol=4)
     assert np.corrcoef(made[inside][:, 1], FILMED[6][inside][:, 1])[0, 1] > 0.9
     np.testing.assert_array_equal(made[~inside], FILMED[6][~inside])
+
+
+@pytest.mark.parametrize("invert", [False, True])
+def test_a_blur_has_a_strength(invert):
+    where = (MASKS[3] > 0) != invert
+    weak, usual = (edited({"do": "blur", "invert": invert, "strength": strength})[1][3] for strength in (0.3, 1.0))
+    assert detail(FILMED[3], where) > detail(weak, where) > 1.5 * detail(usual, where)
+
+
+@pytest.mark.parametrize("strength", [0.9, 1.0])
+def test_a_weak_blur_gets_a_warning(strength):
+    edit, _ = edited({"do": "blur", "strength": strength})
+    warnings = Warnings(edit.things.followed)
+    warnings.check(next(edit.render(np.zeros_like, range(1))), 0, 0)
+    assert any("too weak to hide a face" in line for line in warnings) == (strength < 1)
 
 
 def test_a_blur_hides_all_of_the_thing_in_its_range_of_frames():
