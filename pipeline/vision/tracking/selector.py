@@ -29,6 +29,8 @@ CRUMB = 0.05
 """A piece that a click leaves over is dropped if it has less than this share of the largest piece."""
 LARGEST_PART = 0.7
 """A click inside a mask takes away at most this share of it, unless SAM sees no smaller part."""
+HOLE_GAP = 5
+"""In pixels. A hole in a part is also filled if a narrower gap leads into it."""
 
 
 class Selector:
@@ -53,8 +55,7 @@ class Selector:
     @torch.inference_mode()
     def corrected(self, mask: Mask, x: float, y: float) -> Mask:
         """A click outside the mask adds to it, and one inside takes away. Only the piece at the click changes: corrections stay."""
-        height, width = mask.shape
-        pixel = min(max(round(y), 0), height - 1), min(max(round(x), 0), width - 1)
+        pixel = _pixel(mask, x, y)
         if not mask.any():
             candidate = self(x, y)
             return _without_crumbs(candidate, ~_piece_at(candidate > 127, pixel))
@@ -68,6 +69,16 @@ class Selector:
         if candidate[pixel] < 128:  # SAM keeps the mask, so take what it finds for this click alone
             candidate = self(x, y)
         return np.maximum(mask, candidate * _piece_at((candidate > 127) & (mask < 128), pixel))
+
+    @torch.inference_mode()
+    def smaller(self, mask: Mask, x: float, y: float) -> Mask:
+        """Returns the largest of SAM's candidates at this pixel that is only a part of the mask, such as a face. It may be empty."""
+        pixel = _pixel(mask, x, y)
+        candidates = self._model.segment(self._features, [self._click(x, y)])
+        parts = (np.minimum(mask, _without_holes(self._matte(logits))) for logits in candidates.logits)
+        pieces = (part * _piece_at(part > 127, pixel) for part in parts)
+        smaller = (piece for piece in pieces if np.count_nonzero(piece > 127) < LARGEST_PART * np.count_nonzero(mask > 127))
+        return max(smaller, key=np.count_nonzero, default=np.zeros_like(mask))
 
     def _part_at(self, inside: Bool[np.ndarray, "h w"], pixel: tuple[int, int]) -> Bool[np.ndarray, "h w"]:
         """Returns the best of SAM's candidates that is only a part of the mask. If there is none, all that is connected to the click."""
@@ -94,6 +105,20 @@ class Selector:
         is_whole = (quality >= PLAUSIBLE * quality.max()) & np.array([*map(_is_one_piece, pixels)])
         is_whole[quality.argmax()] = True
         return candidates.logits[1 + int((pixels.sum(axis=(1, 2)) * is_whole).argmax())]
+
+
+def _pixel(mask: Mask, x: float, y: float) -> tuple[int, int]:
+    """Returns the nearest row and column."""
+    height, width = mask.shape
+    return min(max(round(y), 0), height - 1), min(max(round(x), 0), width - 1)
+
+
+def _without_holes(mask: Mask) -> Mask:
+    """SAM leaves the eyes and glasses out of a face."""
+    square = np.ones((HOLE_GAP, HOLE_GAP), np.uint8)
+    closed = cv2.morphologyEx((mask > 127).astype(np.uint8), cv2.MORPH_CLOSE, square)
+    contours, _ = cv2.findContours(closed, cv2.RETR_EXTERNAL, cv2.CHAIN_APPROX_SIMPLE)
+    return np.maximum(mask, cv2.erode(cv2.drawContours(np.zeros_like(mask), contours, -1, (255,), cv2.FILLED), square))
 
 
 def _without_crumbs(mask: Mask, where: Bool[np.ndarray, "h w"]) -> Mask:

@@ -3,6 +3,7 @@
 `t` is a frame, counted from 0. Ranges are in the numbers that people see, as in params.yaml.
 """
 
+import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace
@@ -22,13 +23,14 @@ from pipeline.editing.keyframes.splitting import regions_in
 from pipeline.editing.keyframes.strokes import ENDING, Strokes
 from pipeline.editing.paint.decal import Decal, Region
 from pipeline.errors import InputError
-from pipeline.io import images
+from pipeline.io import folders, images
 from pipeline.io.images.files import images_among
 from pipeline.io.images.pixels import as_png
 from pipeline.vision.masks import Mask, deepest_point
 from pipeline.web.edit import drawing
 from pipeline.web.edit.drawing import Point
 from pipeline.web.edit.files import FileChanges, setting
+from pipeline.web.edit.logos import LOGOS, Corners, Logo, Opacity, as_json, logo_at, read_logos
 from pipeline.web.edit.preview import Preview
 from pipeline.web.edit.selection import Selection
 from pipeline.web.edit.so_far import FollowedSoFar
@@ -36,6 +38,9 @@ from pipeline.web.edit.so_far import FollowedSoFar
 Path2D = Annotated[list[Point], Field(min_length=1)]
 Width = Annotated[float, Field(gt=0, le=2000)]
 Colour = Annotated[str, Field(pattern=r"^#[0-9a-fA-F]{6}$")]
+
+NAME = re.compile(r"\w([\w .-]{0,58}\w)?")
+"""Of a thing. It is also the name of a folder, on any system."""
 
 
 class Changes:
@@ -46,12 +51,36 @@ class Changes:
     def stroke(self, t: int, points: Path2D, width: Width, colour: Colour) -> None:
         self._paint(t, drawing.in_colour(drawing.line(points, width, self._size), colour))
 
-    def picture(self, t: int, png: Base64Bytes, corners: tuple[Point, Point, Point, Point]) -> None:
+    def picture(self, t: int, png: Base64Bytes, corners: Corners, opacity: Opacity = 1.0, replaces: str | None = None) -> None:
+        """`replaces`: a painted region. Its logo is taken away, and the new one gets its range of frames."""
         with self._temporary("picture.png", png) as file:
             rgb, alpha = images.read_layer(file)
-        self._paint(
-            t, drawing.placed(np.dstack([rgb, np.full(rgb.shape[:2], 255, np.uint8) if alpha is None else alpha]), corners, self._size)
-        )
+        logo = Logo.of(np.dstack([rgb, np.full(rgb.shape[:2], 255, np.uint8) if alpha is None else alpha]), corners, opacity)
+        placed = logo.placed(self._size)
+        if not placed[..., 3].any():
+            raise InputError("nothing of the picture is in the frame: drag it back")
+        strokes, logos = {t: self._strokes(t)}, {t: read_logos(self._logo_file(t))}
+        with self._files.changing() as step:
+            if replaces:
+                region = self._region(replaces)
+                old, pixels = self._logo_of(region)
+                strokes[region.t] = drawing.erased(self._strokes(region.t), pixels)
+                logos[region.t] = [one for one in read_logos(self._logo_file(region.t)) if one != old]
+                self._move_limits(step, {region.t: pixels})
+                if limits := [one for one in self._setting("places") if one not in self._other_limits(region)]:
+                    pieces = (replace(region, t=t, mask=mask) for mask in regions_in(placed[..., 3] > 0))
+                    step.settings["places"] += [self._limit(piece, limits[0]["frames"]) for piece in pieces]
+            strokes[t] = drawing.over(placed, strokes[t])
+            logos[t].append(logo)
+            for own in strokes:
+                if content := as_json(logos[own]):
+                    step.files[self._logo_file(own)] = content
+                self._put_strokes(step, own, strokes[own])
+
+    def logo(self, region: str) -> dict[str, Any]:
+        """Changes nothing. Returns the arguments of `picture` that would put this region where it is."""
+        found = self._region(region)
+        return {"t": found.t, **self._logo_of(found)[0].model_dump(mode="json")}
 
     def erase(self, t: int, points: Path2D, width: Width) -> None:
         """Also erases strokes of other frames, where this frame shows them."""
@@ -78,6 +107,13 @@ class Changes:
             raise InputError("nothing was found there: click nearer to the middle of the thing")
         return self._put_mask(thing, t, mask)
 
+    def smaller(self, t: int, point: Point, thing: str) -> dict[str, Any]:
+        """Keeps only the part of the thing that has this point."""
+        mask = self._selection.smaller(t, self._mask(thing, t), point)
+        if not mask.any():
+            raise InputError("no smaller part was found there: click on what does not belong to it, or use Brush -")
+        return self._put_mask(thing, t, mask)
+
     def mend(self, t: int, points: Path2D, width: Width, thing: str | None, add: bool) -> dict[str, Any]:
         if thing is not None and not self._followed(thing, t).is_known(t):
             raise InputError(f"{thing} has not been followed to this frame yet: wait for it, or click it here first")
@@ -99,6 +135,18 @@ class Changes:
         self._require_thing(thing)
         with self._files.changing() as step:
             step.things[thing] = settings.counted()
+
+    def rename_thing(self, thing: str, name: str) -> None:
+        self._require_thing(thing)
+        old, new = self._files.things_folder / thing, self._files.things_folder / name
+        if not NAME.fullmatch(name) or folders.is_hidden(name):
+            raise InputError("a name has up to 60 letters and digits, with spaces, dots or hyphens between them")
+        if name in self._files.source().things or new.exists():
+            raise InputError(f"there is already a thing or a folder {name}: choose another name")
+        masks = [file for file in self._files.versions() if file.is_relative_to(old)]
+        with self._files.changing() as step:
+            step.renamed[thing] = name
+            step.files = {new / file.relative_to(old): file.read_bytes() for file in masks} | dict.fromkeys(masks)
 
     def delete_thing(self, thing: str) -> None:
         self._require_thing(thing)
@@ -196,6 +244,16 @@ class Changes:
     def _put_strokes(self, step: FileChanges, t: int, strokes: Strokes) -> None:
         file = self._files.stroke_files().get(t) or self._files.new_file(self._files.keyframes_folder, t, ENDING)
         step.files[file] = as_png(strokes) if strokes[..., 3].any() else None
+        if step.files[file] is None and self._logo_file(t).is_file():
+            step.files[self._logo_file(t)] = None
+
+    def _logo_file(self, t: int) -> Path:
+        return self._files.new_file(self._files.keyframes_folder / LOGOS, t, ".json")
+
+    def _logo_of(self, region: Region) -> tuple[Logo, Mask]:
+        if not region.is_stroke:
+            raise InputError(f"the {region.name} is part of a keyframe: move it in the program that made it")
+        return logo_at(region.mask, self._strokes(region.t), read_logos(self._logo_file(region.t)))
 
     def _require_thing(self, thing: str) -> None:
         if thing not in self._files.source().things:

@@ -45,6 +45,8 @@ class FileChanges:
     files: dict[Path, bytes | None] = field(default_factory=dict)
     settings: dict[str, Any] = field(default_factory=dict)
     things: dict[str, Any] = field(default_factory=dict)
+    renamed: dict[str, str] = field(default_factory=dict)
+    """The new names of things. They keep their order."""
 
 
 class Files:
@@ -133,7 +135,8 @@ class Files:
         before = FileChanges(
             files, {name: setting(self.source(), name) for name in step.settings}, {name: things.get(name) for name in step.things}
         )
-        things = {name: values for name, values in (things | step.things).items() if values}
+        before.renamed = {new: old for old, new in step.renamed.items()}
+        things = {step.renamed.get(name, name): values for name, values in (things | step.things).items() if values}
         for file, content in files.items():
             if content is not None and hashlib.sha256(content).digest() not in self._own:
                 self._keep_copy(file, content)
@@ -144,8 +147,8 @@ class Files:
                     file.unlink()
                 with outputs.replacing(file) as unfinished:
                     unfinished.write_bytes(content)
-        if step.settings or step.things:
-            self._set_source(step.settings | ({"things": things} if step.things else {}))
+        if settings := step.settings | ({"things": things} if step.things or step.renamed else {}):
+            self._set_source(settings)
         for file in (file for file, content in step.files.items() if content is None):
             file.unlink(missing_ok=True)
             if file.parent != self.keyframes_folder and not any(file.parent.iterdir()):

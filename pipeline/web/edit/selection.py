@@ -68,6 +68,11 @@ class Selection:
         with self._lock:
             return self._at(t).corrected(mask, *point)
 
+    def smaller(self, t: int, mask: Mask, point: Point) -> Mask:
+        self._wanted = t
+        with self._lock:
+            return self._at(t).smaller(mask, *point)
+
     def _at(self, t: int) -> "Selector":
         from pipeline.vision.tracking.selector import Selector
 

@@ -24,7 +24,7 @@ from pipeline.web.edit.runs import PipelineRun
 from pipeline.web.edit.selection import Selection
 from pipeline.web.local_page import guarded, reading_request
 
-QUIET_SECONDS = {"click": 1.5, "mend": 1.5}
+QUIET_SECONDS = {"click": 1.5, "smaller": 1.5, "mend": 1.5}
 """After these changes, following waits for the next one."""
 NOT_CACHED = {"Cache-Control": "no-store"}
 
@@ -100,7 +100,7 @@ class Page:
         self._checked(arguments.get("t", 0))
 
         def change() -> dict[str, Any]:
-            if name == "click":
+            if name in ("click", "smaller"):
                 self._selection.wait()  # other changes can go on meanwhile
             with self._preview.jobs.paused(QUIET_SECONDS.get(name, 0.5)), self._changing:
                 self._require_no_run()

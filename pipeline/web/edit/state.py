@@ -70,6 +70,7 @@ def _regions(layers: ShotLayers) -> Iterator[dict[str, Any]]:
             "kind": "paint",
             "name": region.name,
             "box": box,
+            "isStroke": region.is_stroke,
             "colour": "#{:02x}{:02x}{:02x}".format(*map(round, painted.mean(axis=0).tolist())),
             "marks": [region.t],
             "shown": _ranges(t for t in layers.shot.frames if t in region.frames),

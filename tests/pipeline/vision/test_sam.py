@@ -77,6 +77,12 @@ def test_8_bits_follow_a_real_face_as_the_published_network_does() -> None:
     assert min(overlaps) > 0.98
 
 
+def test_a_smaller_part_of_a_person_is_the_face() -> None:
+    selector = Selector(next(iter(Video(weights.path_of("demo-face")).read(range(260, 261)))))
+    face = selector.smaller(np.maximum(selector(380.0, 190.0), selector(320.0, 200.0)), 380.0, 190.0) > 127
+    assert face[190, 380] and face[127, 395] and face[127, 500] and not face[200, 320]  # her cheek, her eyes, and not her hair
+
+
 def test_a_clicked_ball_is_followed_out_of_the_picture_and_back() -> None:
     frames, masks = zip(*map(ball_at, (90, 50, 10, -100, -100, 290, 270)), strict=True)
     clicked = Selector(frames[0])(90.0, 192.0)

@@ -1,6 +1,7 @@
 // The list of things, painted regions and keyframes. There, each can be deleted, or limited to a range of frames.
 
 import { $, about, change, element, fill, last, model, onChange, seek, selectedThing, update } from './model.js';
+import { moveLogo } from './pictures.js';
 
 const DONE = { remove: 'Removed', cut_out: 'Cut out', blur: 'Blurred', colour: 'Coloured', mask: 'Selected' };
 const THING_COLOURS = ['#5b9bff', '#2ec4b6', '#ff7bc1', '#c5d86d'];
@@ -33,7 +34,7 @@ export function limit(layer, end, to) {
 function titles(layer) {
   const frame = number(layer.marks[0]), range = layer.range ? `, frames ${ends(layer).map(number).join(' to ')}` : '';
   if (layer.kind === 'key') return [`Keyframe ${frame}`, layer.found];
-  if (layer.kind === 'paint') return ['Paint or logo', `From frame ${frame}${range}`];
+  if (layer.kind === 'paint') return ['Paint or logo', `Made in frame ${frame}, shown in ${layer.range ? `frames ${ends(layer).map(number).join(' to ')}` : 'its whole shot'}`];
   return [layer.name, `${layer.settings.invert ? 'Everything else: ' : ''}${DONE[layer.settings.do]}${range}`];
 }
 
@@ -46,6 +47,20 @@ function rangeFields(layer) {
   return element('div', { className: 'range' }, ...fields.map(field => (field.nodeType ? field : element('span', {}, field))));
 }
 
+async function rename(layer, field) {
+  const name = field.value.trim();
+  if (name === layer.name || !(await change('rename_thing', { thing: layer.name, name }))) field.value = layer.name;
+  else if (model.selected === layer.name) update({ selected: name });
+}
+
+function strengthField(layer) {
+  const value = element('output', {}, `${layer.settings.strength}×`);
+  const slider = element('input', { type: 'range', min: 0.1, max: 3, step: 0.1, value: layer.settings.strength });
+  slider.oninput = () => (value.textContent = `${slider.value}×`);
+  slider.onchange = () => setThing(layer, { strength: slider.valueAsNumber });
+  return element('label', {}, 'Strength', slider, value);
+}
+
 function thingOptions(layer) {
   const { name: thing, settings, marks } = layer;
   const checkbox = (name, text) =>
@@ -54,12 +69,20 @@ function thingOptions(layer) {
   return element(
     'div',
     { className: 'more' },
+    element('label', {}, 'Name', element('input', { type: 'text', value: thing, maxLength: 60, onchange: event => rename(layer, event.target) })),
+    settings.do === 'remove' && checkbox('shadow', 'With its shadow'),
+    settings.do === 'blur' && strengthField(layer),
     !['remove', 'mask'].includes(settings.do) && checkbox('invert', 'Everything else instead'),
     checkbox('still', 'Do not follow (time stamp)'),
     button('not_here', 'It is not in this frame'),
     marks.length > 1 && marks.includes(model.t) && button('delete_mask', 'Unmark this frame'),
   );
 }
+
+const paintOptions = layer =>
+  element('div', { className: 'more' }, element('button', { textContent: 'Move it, or set its opacity', onclick: () => moveLogo(layer.name) }));
+
+const isWeakBlur = ({ settings }) => settings?.do === 'blur' && settings.strength < 1 && !settings.invert;
 
 function unsureButton({ unsure }) {
   const listed = unsure.slice(0, 4).map(([first, end]) => (first === end ? number(first) : `${number(first)}–${number(end)}`));
@@ -82,9 +105,11 @@ function row(layer) {
     element('span', {}, element('b', {}, title), element('small', {}, detail)),
     element('button', { className: 'icon', textContent: '✕', title: 'Delete', ariaLabel: `Delete ${title}`, onclick: () => deleteLayer(layer) }),
     layer.note && element('span', { className: 'unsure' }, layer.note),
+    isWeakBlur(layer) && element('span', { className: 'unsure' }, 'This blur is too weak to hide a face.'),
     layer.unsure.length && unsureButton(layer),
     isSelected && layer.kind !== 'key' && rangeFields(layer),
     isSelected && layer.kind === 'thing' && thingOptions(layer),
+    isSelected && layer.isStroke && paintOptions(layer),
   );
 }
 

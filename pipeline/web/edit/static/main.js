@@ -69,7 +69,7 @@ const KEYS = {
 const WITH_CONTROL = { z: event => change(event.shiftKey ? 'redo' : 'undo'), y: () => change('redo'), s: save };
 
 onkeydown = event => {
-  const isTyping = event.target.matches('input[type="number"], #key-path'), key = event.key.toLowerCase();
+  const isTyping = event.target.matches('input[type="number"], input[type="text"], #key-path'), key = event.key.toLowerCase();
   if (isTyping && key === 'enter') event.target.blur();
   if (isTyping || document.querySelector('dialog[open]')) return;
   const action = key === 'enter' && !$('place').hidden ? placeLogo : (event.ctrlKey || event.metaKey ? WITH_CONTROL : KEYS)[key];

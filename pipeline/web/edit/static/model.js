@@ -10,6 +10,7 @@ export const model = {
   tool: 'select',
   selected: null, // the name of a layer
   showsOriginal: false,
+  movedRegion: null, // the name of the paint whose corners are being dragged
   direction: 0, // 1 or -1 while it plays
   message: '', // about the last thing that was tried
   isOffline: false,

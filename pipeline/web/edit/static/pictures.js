@@ -14,20 +14,29 @@ async function decoded(file) {
   return image.decode().then(() => image, () => null);
 }
 
-async function openLogo(file) {
+// `placed` has the corners, the opacity and the region of a logo that is moved.
+async function openLogo(file, placed = {}) {
   const image = await decoded(file);
   if (!image) return say(`${file.name} is not a picture that the browser can read: save it as PNG, JPEG or SVG`);
   const longer = Math.max(image.width, image.height), factor = file.type.includes('svg') ? LARGEST / longer : Math.min(1, LARGEST / longer);
   const canvas = Object.assign(document.createElement('canvas'), { width: Math.ceil(image.width * factor), height: Math.ceil(image.height * factor) });
   canvas.getContext('2d').drawImage(image, 0, 0, canvas.width, canvas.height);
   const size = Math.min(about.width, about.height) / 3 / longer;
-  const corners = [[-1, -1], [1, -1], [1, 1], [-1, 1]].map(([x, y]) => [(about.width + x * size * image.width) / 2, (about.height + y * size * image.height) / 2]);
+  const corners = placed.corners ?? [[-1, -1], [1, -1], [1, 1], [-1, 1]].map(([x, y]) => [(about.width + x * size * image.width) / 2, (about.height + y * size * image.height) / 2]);
   logo = { canvas, corners };
   isPlacing = true;
+  $('opacity').value = placed.opacity ?? 1;
   Object.assign($('placed'), { src: image.src, width: 100, height: 100 });
   $('corners').replaceChildren(svg('polygon', {}), ...corners.map(() => svg('circle', {})));
   [...$('corners').children].forEach((handle, n) => makeDraggable(handle, n ? [corners[n - 1]] : corners));
-  update({ tool: 'picture', direction: 0 });
+  update({ tool: 'picture', direction: 0, movedRegion: placed.region ?? null });
+}
+
+export async function moveLogo(region) {
+  const placed = await change('logo', { region });
+  if (!placed) return;
+  seek(placed.t);
+  await openLogo(new Blob([Uint8Array.from(atob(placed.png), letter => letter.charCodeAt(0))], { type: 'image/png' }), { ...placed, region });
 }
 
 const turn = ([x0, y0], [x1, y1], [x2, y2]) => (x1 - x0) * (y2 - y1) - (y1 - y0) * (x2 - x1);
@@ -57,9 +66,11 @@ function matrixTo([[x0, y0], [x1, y1], [x2, y2], [x3, y3]]) {
 function showLogo() {
   const isShown = isPlacing && model.tool === 'picture';
   $('reopen-picture').hidden = !logo || isPlacing;
-  $('placed').hidden = $('place').hidden = $('cancel-picture').hidden = !isShown;
+  $('placed').hidden = $('place').hidden = $('cancel-picture').hidden = $('opacity-option').hidden = !isShown;
   $('corners').style.display = isShown ? '' : 'none';
   if (!isShown) return;
+  $('placed').style.opacity = $('opacity').value;
+  $('opacity-value').textContent = `${Math.round(100 * $('opacity').value)} %`;
   const [outline, ...handles] = $('corners').children;
   outline.setAttribute('points', logo.corners.join(' '));
   logo.corners.forEach(([cx, cy], n) => Object.entries({ cx, cy, r: 7 / scale() }).forEach(([name, value]) => handles[n].setAttribute(name, value)));
@@ -70,13 +81,14 @@ export async function placeLogo() {
   if (!isPlacing || model.tool !== 'picture' || $('place').disabled) return;
   $('place').disabled = true;
   const png = await asBase64(await new Promise(resolve => logo.canvas.toBlob(resolve)));
-  if (await change('picture', { t: model.t, png, corners: logo.corners })) cancelLogo();
+  const values = { t: model.t, png, corners: logo.corners, opacity: $('opacity').valueAsNumber, replaces: model.movedRegion };
+  if (await change('picture', values)) cancelLogo();
   $('place').disabled = false;
 }
 
 export function cancelLogo() {
   isPlacing = false;
-  update();
+  update({ movedRegion: null });
 }
 
 async function addKey(file) {
@@ -99,7 +111,7 @@ function show() {
   const hints = {
     picture: isPlacing
       ? 'Drag it, and drag its corners onto the surface. Then press Place it.'
-      : `Choose a logo or another picture, or drop one here. It sticks to its surface.${logo ? ' To move the last one, undo it, and place it again.' : ''}`,
+      : 'Choose a logo or another picture, or drop one here. It sticks to its surface. To move a placed one, choose it in the list.',
     key: path ? 'Edit this file in any program, and save it there. The other frames follow at once.' : 'Retouch, grade or restyle this frame in any program. You can also drop an edited frame here.',
   };
   if (model.tool in hints) $('hint').textContent = hints[model.tool];
@@ -110,6 +122,7 @@ for (const [kind, open] of [['picture', openLogo], ['key', addKey]]) {
   $(`${kind}-file`).onchange = async ({ target }) => (target.files[0] && (await open(target.files[0])), (target.value = ''));
 }
 $('reopen-picture').onclick = () => ((isPlacing = true), update());
+$('opacity').oninput = showLogo;
 $('place').onclick = placeLogo;
 $('cancel-picture').onclick = cancelLogo;
 $('write-key').onclick = async () => {

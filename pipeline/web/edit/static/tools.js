@@ -12,6 +12,7 @@ let isPicking = false, holdsAlt = false;
 let stroke = null; // the one that is being drawn
 let clicks = Promise.resolve(); // each needs the answer to the one before
 let target = { thing: null }; // shared by clicks that wait, so that they get the name of a new thing
+let added = null; // { t, point, target } of the last click that added to a thing
 let prepared = null, restTimer;
 
 const brushWidth = () => Math.max(1, (Math.max(about.width, about.height) / 640) * 100 ** ($('size').value / 100));
@@ -38,7 +39,12 @@ function changeOutline(name, values, node) {
 function click(point) {
   const [other] = thingsAt(point);
   if (other && !thingsAt(point).includes(model.selected)) return update({ selected: other });
-  changeOutline('click', { t: model.t, point }, $('dots').appendChild(svg('circle', { cx: point[0], cy: point[1], r: 6 / scale() })));
+  askSam('click', point);
+  if (!other) added = { t: model.t, point, target };
+}
+
+function askSam(name, point) {
+  changeOutline(name, { t: model.t, point }, $('dots').appendChild(svg('circle', { cx: point[0], cy: point[1], r: 6 / scale() })));
   update();
 }
 
@@ -76,13 +82,14 @@ function hint() {
   const thing = selectedThing();
   if (model.tool === 'brush') return isPicking ? 'Click the colour in the picture.' : 'Paint on one frame. The paint sticks to what is under it in all other frames.';
   if (model.tool === 'eraser') return 'Rub out paint and logos, in any frame that shows them.';
-  if (mode !== 'click') return `Brush over what ${mode === 'add' ? 'belongs' : 'does not belong'} to the thing. Its shadow only goes with it if you add that, too.`;
+  if (mode !== 'click') return `Brush over what ${mode === 'add' ? 'belongs' : 'does not belong'} to the thing.`;
   if ($('dots').children.length) return 'Looking at the frame. The first click on a frame takes a few seconds.';
   if (!thing) return 'Click a person, an animal or an object to remove it, cut it out, blur it or colour it.';
   const correct = 'Click outside the outline to add to it, and inside to take away.';
   if (thing.marks.length > 1) return `${correct} Each frame follows the nearest marked one (◆), so a part that is missing everywhere must be added in each of them.`;
-  if (thing.settings.do === 'mask') return `${correct} Then choose what to do with it.`;
-  return `${correct} ${thing.settings.do === 'remove' ? 'Add its shadow with Brush +, or it stays. ' : ''}For another thing, press New thing first.`;
+  if (thing.settings.do === 'mask') return `${correct} For a face alone, click it and press Smaller part. Then choose what to do with it.`;
+  const shadow = thing.settings.shadow ? 'The shadow that is found appears in the outline; Brush + adds what is missing. ' : '';
+  return `${correct} ${shadow}For another thing, press New thing first.`;
 }
 
 function showOptions() {
@@ -90,6 +97,7 @@ function showOptions() {
   if (!settings && mode === 'take') mode = 'click';
   for (const button of $('actions').children) Object.assign(button, { disabled: !settings, ariaPressed: settings?.do === button.dataset.do });
   for (const button of $('modes').children) Object.assign(button, { ariaPressed: mode === button.dataset.mode, disabled: !settings && button.dataset.mode === 'take' });
+  $('smaller').disabled = !settings || added?.t !== model.t || added.target.thing !== model.selected;
   $('new-thing').disabled = !settings;
   $('thing-colour').hidden = settings?.do !== 'colour';
   if (settings?.colour && document.activeElement !== $('thing-colour')) $('thing-colour').value = settings.colour;
@@ -125,11 +133,12 @@ for (const button of $('actions').children) {
   button.onclick = () => {
     const thing = selectedThing(), action = thing.settings.do === button.dataset.do ? 'mask' : button.dataset.do;
     const colour = action === 'colour' ? $('thing-colour').value : null;
-    setThing(thing, { do: action, colour, invert: thing.settings.invert && !['remove', 'mask'].includes(action) });
+    setThing(thing, { do: action, colour, shadow: action === 'remove', steady: ['cut_out', 'colour'].includes(action), invert: thing.settings.invert && !['remove', 'mask'].includes(action) });
   };
 }
 for (const button of $('modes').children) button.onclick = () => ((mode = button.dataset.mode), update());
 $('thing-colour').onchange = event => setThing(selectedThing(), { colour: event.target.value });
+$('smaller').onclick = () => askSam('smaller', added.point);
 $('new-thing').onclick = deselect;
 $('pick').onclick = () => ((isPicking = !isPicking), update());
 onChange(showOptions);

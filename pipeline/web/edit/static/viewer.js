@@ -15,7 +15,7 @@ export const scale = () => $('stage').clientWidth / about.width;
 // The outlines of the things in the frame at the playhead, by their names.
 export function outlines() {
   const own = previews.filter(one => one.t === model.t && one.thing).map(one => [one.thing, one.outline]);
-  return { ...cached(model.t)?.outlines, ...Object.fromEntries(own) };
+  return { __proto__: null, ...cached(model.t)?.outlines, ...Object.fromEntries(own) };
 }
 
 export const pathOf = outline => outline.map(contour => `M${contour.join(' ')}Z`).join('');
@@ -43,7 +43,8 @@ function dropDrawnPreviews() {
 
 function draw() {
   fetchWanted();
-  const frame = cached(model.t, model.showsOriginal);
+  const isMoving = model.movedRegion !== null && model.tool === 'picture'; // the result still has the logo in its old place
+  const frame = cached(model.t, model.showsOriginal || isMoving);
   if (frame && frame !== shown) {
     const { width, height } = frame.bitmap;
     if (canvas.width !== width || canvas.height !== height) Object.assign(canvas, { width, height });
@@ -56,7 +57,7 @@ function draw() {
   canvas.dataset.frame = frame && isCurrent(model.t, model.showsOriginal) && !isUnfinished ? model.t : '';
   $('stage').classList.toggle('original', model.showsOriginal);
   const isWaiting = model.state.layers.some(({ shown, followed }) => isIn(shown, model.t) && !isIn(followed, model.t));
-  $('badge').textContent = model.showsOriginal ? 'Original' : isWaiting ? 'Not followed to here yet' : isUnfinished ? 'Rough preview' : '';
+  $('badge').textContent = model.showsOriginal ? 'Original' : isMoving ? 'Other layers are hidden until you place it' : isWaiting ? 'Not followed to here yet' : isUnfinished ? 'Rough preview' : '';
   $('badge').hidden = !$('badge').textContent;
 }
 
@@ -68,7 +69,7 @@ function drawOutlines() {
     d: pathOf(outlines()[name] ?? []),
     class: `${name === model.selected ? 'selected' : ''} ${settings.do === 'mask' ? 'tinted' : ''}`,
   }));
-  const [x, y, width, height] = layer?.box && layer.marks[0] === model.t ? layer.box : [];
+  const [x, y, width, height] = layer?.box && layer.marks[0] === model.t && !model.movedRegion ? layer.box : [];
   fill($('outlines'), [paths, x, y, width, height], () => [...paths.map(one => svg('path', one)), ...(width ? [svg('rect', { x, y, width, height })] : [])]);
 }
 

@@ -202,3 +202,43 @@ def test_a_draft_has_the_look_without_a_loss(client, with_look):
     draft = np.asarray(Image.open(change(client, "write_keyframe", t=2).json()["path"]))
     np.testing.assert_array_equal(draft[75:], EMPTY[2][75:])
     assert np.abs(draft[40, 86] - np.array(RED)).max() < 10
+
+
+def test_a_renamed_thing_keeps_its_masks_and_its_place_in_the_list(client):
+    change(client, "mend", t=1, points=[[20, 20]], width=8, thing=None, add=True)
+    before = contents(STAMP.parent)
+    for name in ("", "../shot", ".hidden", "a/b", "${x}", "a\n", "thing-1"):
+        assert change(client, "rename_thing", thing="stamp", name=name).status_code == 400
+    for name in ("Zoë 2", "12"):
+        change(client, "rename_thing", thing="stamp", name=name)
+        assert [*load(paths.PARAMS).entry("shot").source.things] == [name, "thing-1"] and not STAMP.exists()
+        assert (STAMP.with_name(name) / "frame_0001.png").read_bytes() == before[STAMP / "frame_0001.png"]
+        change(client, "undo")
+        assert [*load(paths.PARAMS).entry("shot").source.things] == ["stamp", "thing-1"] and contents(STAMP.parent) == before
+
+
+@pytest.mark.slow
+def test_a_logo_is_moved_without_a_loss_and_keeps_its_range(client):
+    def region() -> str:
+        return state_when(client, lambda found: found["revision"] >= revision)["layers"][1]["name"]
+
+    file, picture = paths.keys("shot") / "frame_0002.strokes.png", np.random.default_rng(0).integers(0, 255, (20, 20, 3), np.uint8)
+    square = np.array([(0, 0), (1, 0), (1, 1), (0, 1)])
+    png = base64.b64encode(as_png(picture)).decode()
+    revision = change(client, "picture", t=2, png=png, corners=(9.5 + 8 * square).tolist(), opacity=0.4).json()["revision"]
+    assert np.asarray(Image.open(file))[14, 14, 3] == 102
+    change(client, "limit_region", region=region(), frames=[1, 2])
+    before, logo = file.read_bytes(), change(client, "logo", region=region()).json()
+    assert logo["opacity"] == 0.4
+    revision = change(client, "picture", t=2, png=logo["png"], corners=(49.5 + 20 * square).tolist(), replaces=region()).json()["revision"]
+    moved = np.asarray(Image.open(file))
+    assert np.array_equal(moved[50:70, 50:70, :3], picture) and moved[..., 3].sum() == 255 * 20 * 20
+    (limit,) = load(paths.PARAMS).entry("shot").source.places
+    assert limit.frames == [1, 2] and min(limit.at) > 50
+
+    revision = change(client, "erase", t=2, points=[[60, 60]], width=6).json()["revision"]
+    lifted = Image.open(io.BytesIO(base64.b64decode(change(client, "logo", region=region()).json()["png"])))
+    assert np.asarray(lifted)[10, 10, 3] == 0  # what has been erased does not come back
+    change(client, "undo")
+    change(client, "undo")
+    assert file.read_bytes() == before

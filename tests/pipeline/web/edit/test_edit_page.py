@@ -164,6 +164,17 @@ def test_a_logo_is_placed_by_its_corners_in_a_picked_colour(editor, tmp_path):
     np.testing.assert_allclose(cv2.boundingRect((alpha > 127).astype(np.uint8)), (104, 12, 46, 26), atol=2)
     assert is_yellow(editor.seen(5)[20, 100])
 
+    page.locator("#layers li").click()
+    editor.seek(5)
+    editor.changing(page.get_by_role("button", name="Move it").click)
+    expect(page.locator("#place")).to_be_visible()
+    editor.drag((120, 20), (60, 20))
+    page.fill("#opacity", "0.6")
+    editor.changing(page.click, "#place")
+    alpha = np.asarray(Image.open(paths.keys("shot") / "frame_0000.strokes.png"))[..., 3]
+    np.testing.assert_allclose(cv2.boundingRect((alpha > 76).astype(np.uint8)), (44, 12, 46, 26), atol=2)
+    assert alpha.max() == 153
+
     page.keyboard.press("b")
     page.click("#pick")
     page.mouse.click(*editor.place(30, 80))
@@ -179,12 +190,18 @@ def test_a_clicked_thing_is_removed_corrected_and_saved(editor):
     editor.changing(page.get_by_role("button", name="Remove").click)
     assert cv2.PSNR(editor.seen(6), EMPTY[6]) > 30 > cv2.PSNR(FILMED[6], EMPTY[6]) + 5
 
+    assert source().things["thing-1"].shadow
+    editor.changing(page.get_by_label("With its shadow").click)
+    assert not source().things["thing-1"].shadow
+    editor.until("!model.state.unfinished.length")
+
     page.get_by_label("Brush that adds").click()
     editor.changing(editor.drag, (100, 72), (110, 72))
     mended = np.asarray(Image.open(paths.things("shot") / "thing-1/frame_0006.png"))
     assert min(mended[72, 105], mended[55, 105]) > 127
 
     editor.changing(page.get_by_role("button", name="Cut out").click)
+    assert source().things["thing-1"].steady
     editor.until("!model.state.unfinished.length")
     tracks = {*paths.store().glob("*/*/track.npz")}
     page.keyboard.press("Control+s")
@@ -192,6 +209,21 @@ def test_a_clicked_thing_is_removed_corrected_and_saved(editor):
         page.get_by_text("Download shot-edited.mov").click(timeout=180_000)
     assert video.Video(download.value.path()).format.has_alpha
     assert tracks and {*paths.store().glob("*/*/track.npz")} == tracks
+
+
+def test_a_thing_is_renamed_and_weakly_blurred(editor):
+    page = editor.page
+    page.get_by_label("Brush that adds").click()
+    editor.changing(editor.drag, (30, 50), (40, 50))
+    editor.changing(page.get_by_label("Do not follow").click)
+    editor.changing(page.get_by_role("button", name="Blur").click)
+    page.get_by_label("Name").press("Control+a")
+    page.keyboard.type("Bob Pike")  # B, P, I and others are also shortcuts
+    editor.changing(page.keyboard.press, "Enter")
+    expect(page.locator("#layers [aria-current=true] b")).to_have_text("Bob Pike")
+    editor.changing(page.get_by_label("Strength").fill, "0.5")
+    expect(page.locator("#layers")).to_contain_text("too weak to hide a face")
+    assert source().things["Bob Pike"].counted() == {"do": "blur", "still": True, "strength": 0.5}
 
 
 def test_keyframes_of_other_programs_are_taken_up_and_never_lost(editor):
