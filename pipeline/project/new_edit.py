@@ -61,7 +61,7 @@ def run(
         about_keyframes = _copy_keyframes(edited, paths.keys(name), recording)
 
     recipe = recipes.QUICK_EDIT if quick else recipes.GOOD_EDIT
-    source = _source(path, folder, truth, recipe) | ({"things": {name: thing.do for name, thing in things.items()}} if things else {})
+    source = _source(path, folder, truth, recipe) | ({"things": {name: thing.settings for name, thing in things.items()}} if things else {})
     about_things = new_things.copy(things, paths.things(name), recording) if things else ""
     new_dataset.add(name, _settings(name, source, recipe, fitting_size(recording.size, recipe.side)))
     rate = f"; its rate is source.frames_per_second, now {USUAL_RATE}" if isinstance(recording, FrameFolder) else ""

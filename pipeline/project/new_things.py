@@ -16,12 +16,18 @@ from pipeline.io.recording import Recording
 from pipeline.progress import notice, notice_all
 
 DONE = {"remove": "removed", "cut_out": "cut out", "blur": "blurred"}
+NEWER = {"remove": "shadow", "cut_out": "steady"}
+"""Settings that are off by default, so that older edits keep their results."""
 
 
 @dataclass(frozen=True)
 class NewThing:
     do: str
     files: list[Path]
+
+    @property
+    def settings(self) -> str | dict[str, object]:
+        return {"do": self.do, NEWER[self.do]: True} if self.do in NEWER else self.do
 
 
 def find(given: Mapping[str, Sequence[Path]], recording: Recording) -> dict[str, NewThing]:

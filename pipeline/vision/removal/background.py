@@ -4,6 +4,8 @@
 2. Sweep forwards and backwards, to find the frames that show each hidden pixel: source_search.py, source_map.py.
 3. Sample these at full size, and blend them into each frame: filling.py, patches.py.
 4. Inpaint, once, what no frame shows, and carry it along like a filmed source: ../inpainting.py.
+
+Before that, cast_shadows.py can add their shadows to the hole.
 """
 
 import shutil
@@ -11,18 +13,20 @@ import tempfile
 import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TypeVar
 
+import cv2
 import numpy as np
 
 from pipeline.fingerprint import key_of
-from pipeline.io.images.pixels import Picture
+from pipeline.io.images.pixels import Picture, resized
 from pipeline.io.outputs import link_or_copy
 from pipeline.progress import track
 from pipeline.vision.boxes import Box
 from pipeline.vision.masks import Mask, grown
+from pipeline.vision.removal.cast_shadows import CastShadows
 from pipeline.vision.removal.filling import FilledHole, Filling
 from pipeline.vision.removal.patches import Margins, Window
 from pipeline.vision.removal.source_search import SourceSearch
@@ -78,8 +82,31 @@ class Background:
             result[Box(*stored["box"]).slices][stored["area"]] = stored["rgb"]
             return result, float(stored["invented"])
 
+    def shadow(self, t: int, size: tuple[int, ...]) -> Mask:
+        """Returns the shadows that are removed in frame t. `size` is the width and height of the footage."""
+        file = self._file(t).with_suffix(".png")
+        small = cv2.imread(str(file), cv2.IMREAD_GRAYSCALE) if file.is_file() else None
+        return np.zeros(size[::-1], np.uint8) if small is None else (resized(small, size) > 127) * np.uint8(255)
+
+    def _with_shadows(self, hole: Hole, shot: Shot, folder: Path) -> Hole:
+        shadows, windows = CastShadows(shot.frames, folder), _read(hole, shot, "looking for shadows")
+        frames = ((one.rgb, [mask(t) > 0 for mask in hole.casting], one.mask | one.others) for t, one in windows)
+        shadows.find(frames, lambda steps: _with_progress(steps, shot, "finding the shadows"))
+        for t in shot.frames:
+            if (area := shadows.area(t)).any():
+                cv2.imwrite(str(self._file(t).with_suffix(".png")), area * np.uint8(255))
+
+        def mask(t: int) -> Mask:
+            own = hole.mask(t)
+            shadow = self.shadow(t, own.shape[::-1])
+            return cv2.max(own, shadow & ~hole.others(t) if hole.others else shadow)
+
+        return replace(hole, mask=mask)
+
     def _find(self, hole: Hole, shot: Shot, key: str) -> None:
         with tempfile.TemporaryDirectory(prefix="vid2vid-") as scratch:
+            if hole.casting:
+                hole = self._with_shadows(hole, shot, Path(scratch))
             for t, patch in _patches(hole, shot, Path(scratch)):
                 if patch:
                     np.savez_compressed(self._file(t), box=patch.box, area=patch.area, rgb=patch.rgb[patch.area], invented=patch.invented)
@@ -94,10 +121,11 @@ class Background:
 
 def _cache_key(hole: Hole, shot: Shot) -> str:
     """Frames count from the start of the shot, so that a trimmed copy has the same key."""
-    masks = [hole.mask, hole.others] if hole.others else [hole.mask]
+    masks = [hole.mask, *filter(None, [hole.others]), *hole.casting]
+    shadows = {"shadows": len(hole.casting)} if hole.casting else {}
     hashes = [[pixel_hash(np.packbits(mask(t) > 0)) for mask in masks] for t in _with_progress(shot.frames, shot, "reading the masks")]
     plates = [(t - shot.frames.start, *map(pixel_hash, plate)) for t, plate in sorted(hole.plates.items())]
-    return key_of({"footage": shot.content, "background": VERSION, "masks": hashes, "plates": plates, **code_of(__name__)})
+    return key_of({"footage": shot.content, "background": VERSION, "masks": hashes, "plates": plates, **shadows, **code_of(__name__)})
 
 
 def _whole_window(hole: Hole, t: int, rgb: Picture) -> Window:

@@ -9,6 +9,8 @@ from pathlib import Path
 from tempfile import mkdtemp
 from typing import Any
 
+import numpy as np
+
 from pipeline.editing.edit import Edit
 from pipeline.editing.keyframes.files import with_settings
 from pipeline.editing.keyframes.keyframe import Keyframe, Keyframes
@@ -20,6 +22,7 @@ from pipeline.editing.things.effects import Mattes
 from pipeline.editing.things.thing import FollowedThing, Thing
 from pipeline.io.images.pixels import as_png
 from pipeline.io.recording import Recording
+from pipeline.vision.masks import distance_to
 from pipeline.vision.removal.background import Background, Fill
 from pipeline.vision.shots import Shot, Track, pixel_hash
 from pipeline.vision.tracking.mask_track import MaskTrack
@@ -99,7 +102,16 @@ class ShotLayers:
         """A draft has no strokes, or they would come back as paint of its keyframe."""
         regions = [region for region in self.edit.regions if not (as_draft and region.is_stroke)]
         tracks = {region.name: padded(so_far, self.shot.frames) for region in regions if (so_far := self.paint[region.name].result)}
-        return render(self.edit.layers(fill=self._fill(), look=self._look_so_far(), tracks=tracks), self.shot, frames)
+        drawn = render(self.edit.layers(fill=self._fill(), look=self._look_so_far(), tracks=tracks), self.shot, frames)
+        return map(self._with_shadows, frames, drawn)
+
+    def _with_shadows(self, t: int, frame: Drawn) -> Drawn:
+        """Adds each shadow that is removed to the outline of the nearest thing that casts one."""
+        casting = [thing.name for thing in self.edit.things.removed if thing.settings.shadow and t in thing.frames]
+        if not (casting and self._background and (shadow := self._background.result.shadow(t, frame.rgb.shape[1::-1])).any()):
+            return frame
+        nearest = np.argmin([distance_to(frame.mattes[name] > 0) for name in casting], axis=0)
+        return replace(frame, mattes=frame.mattes | {name: frame.mattes[name] | shadow * (nearest == n) for n, name in enumerate(casting)})
 
     def _fill(self) -> Fill:
         return self._background.result.fill if self._background else partial(rough_fill, self.edit.things.removed)
@@ -165,7 +177,13 @@ class ShotLayers:
 
         things = self.edit.things
         plates = tuple((t, *map(pixel_hash, plate)) for t, plate in things.plates.items())
-        job_id = "background", self._removed_ids, self._track_ids(things.staying), plates
+        job_id = (
+            "background",
+            self._removed_ids,
+            self._track_ids(things.staying),
+            plates,
+            tuple(one.settings.shadow for one in things.removed),
+        )
         return self._after_things(job_id, "Finding what is behind it", Priority.BACKGROUND, find) if self.is_split else None
 
     def _draw_look(self) -> Job | None:
