@@ -2,6 +2,7 @@
 
 import base64
 import io
+import json
 import os
 import subprocess
 import time
@@ -167,6 +168,17 @@ def test_the_stages_use_the_cuts_and_the_background_of_the_page(client, monkeypa
     change_params(paths.PARAMS, {"machine": {"workers": 1}})
     made = result()
     assert cv2.PSNR(made[1], shown) > 30 and not np.array_equal(made[1], EMPTY[1])
+
+
+def test_the_outline_shows_the_shadow_that_is_removed(client, monkeypatch):
+    shadow = np.zeros(MASKS[0].shape, bool)
+    shadow[2:8, 2:12] = True
+    monkeypatch.setattr(background.CastShadows, "area", lambda *_: shadow)
+    for is_on in (True, False):
+        revision = change(client, "set_thing", thing="stamp", settings={"do": "remove", "still": True, "shadow": is_on}).json()["revision"]
+        state_when(client, lambda found, least=revision: found["revision"] >= least and is_finished(found))
+        outlines = json.loads(client.get("/frames/1.jpg").headers["X-Outlines"])["stamp"]
+        assert ([2, 2, 2, 7, 11, 7, 11, 2] in outlines) == is_on
 
 
 @pytest.fixture
