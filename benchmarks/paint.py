@@ -2,6 +2,8 @@
 
 FOLDER has shots of DAVIS 2016, each with video.mp4 and the true masks of one thing in masks.npz. A word is written on the first frame of
 one shot. That picture then moves and waves like cloth under a changing light, and the thing of another shot passes before it.
+In further cases, a shadow or a reflection moves over the word. A frame is wrong if it has less than 15 dB near the word.
+A second table follows small logos on real car doors. There, wrong is 8 pixels from the track of the whole side of the car.
 The PSNR leaves out the keyframes. The time is that of taking the keyframes apart, following and drawing,
 in CPU seconds for each frame and region.
 """
@@ -9,6 +11,7 @@ in CPU seconds for each frame and region.
 import argparse
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
+from itertools import product
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from time import process_time
@@ -22,9 +25,11 @@ from pipeline.editing.edit import Edit
 from pipeline.editing.keyframes.keyframe import Keyframe
 from pipeline.editing.layers import Drawn, render
 from pipeline.editing.look.layer import Look
+from pipeline.editing.paint.decal import Decal, Region
+from pipeline.editing.paint.tracks import follow_regions
 from pipeline.io.store import Store
 from pipeline.io.video import Video
-from pipeline.vision.shots import Shot
+from pipeline.vision.shots import LOST, Shot
 from pipeline.vision.warping import pixel_grid
 
 FRAMES = 40
@@ -33,6 +38,15 @@ NEAR = 15
 """In pixels: the side of the square around each pixel of the word that counts as near it."""
 GRAIN = 1.5
 """The standard deviation of the noise, in levels."""
+SKYLIGHT = np.array([0.42, 0.45, 0.52], np.float32)
+"""The share of red, green and blue that is left in a shadow."""
+WRONG_PSNR, WRONG_DISTANCE = 15.0, 8.0
+"""In dB and in pixels."""
+DOORS = {
+    "car-shadow": (0, range(21), (470, 200, 75, 25), [*product((420, 450, 480, 510), (192, 205))]),
+    "drift-straight": (34, range(31, 39), (440, 190, 130, 45), [*product((340, 400, 460, 520), (150, 200))]),
+}
+"""The keyframe, the frames, the centre and half size of the side of the car, and the centres of the logos."""
 
 
 @dataclass(frozen=True)
@@ -42,7 +56,11 @@ class Case:
     """The footage with the layers under the paint."""
     right: np.ndarray
     near: np.ndarray
+    word: np.ndarray
+    """Its opacity, from 0 to 1."""
     keyframes: tuple[int, ...] = (0,)
+    shaded: np.ndarray | None = None
+    """True where a shadow lies."""
 
 
 def sway(progress: float) -> float:
@@ -80,24 +98,36 @@ def cloth_coordinates(height: int, width: int, t: int, pan: float) -> np.ndarray
     return cv2.transform(waved, cv2.getRotationMatrix2D((width / 2, height / 2), 14 * t / FRAMES, 0.9 - 0.25 * t / FRAMES))
 
 
-def word_on_cloth(background: Path, thing: Path, pan: Callable[[float], float] = sway) -> Case:
+def cast_shadow(thing: Path, degrees: float, softness: float) -> Iterator[np.ndarray]:
+    """Yields the matte of the thing's shadow, which crosses the word in this direction. `softness` is its blur in pixels."""
+    direction = np.array([np.cos(np.radians(degrees)), np.sin(np.radians(degrees))])
+    for t, mask in enumerate(np.load(thing / "masks.npz")["masks"][:FRAMES]):
+        height, width = mask.shape
+        target = np.array([0.5 * width, 0.55 * height]) + 640 * (t / FRAMES - 0.55) * direction
+        slant = np.array([[0.9, 0.4], [0, 0.8]])
+        placement = np.column_stack([slant, target - slant @ np.argwhere(mask).mean(axis=0)[::-1]])
+        yield cv2.GaussianBlur(cv2.warpAffine(mask.astype(np.float32), placement, (width, height)), (0, 0), softness)[..., None]
+
+
+def word_on_cloth(background: Path, thing: Path | None, pan: Callable[[float], float] = sway) -> Case:
     plain = first_frame(background)
     height, width = plain.shape[:2]
     word = np.zeros((height, width), np.uint8)
     cv2.putText(word, "OPEN", (int(0.4 * width), int(0.6 * height)), cv2.FONT_HERSHEY_DUPLEX, 2, 255, 5, cv2.LINE_AA)
     change = word[..., None] / np.float32(255) * (YELLOW - plain)
     random = np.random.default_rng(0)
-    filmed, right, near = (list[np.ndarray]() for _ in range(3))
-    for t, (colours, matte) in enumerate(passing_thing(thing)):
+    filmed, right, words = (list[np.ndarray]() for _ in range(3))
+    for t, (colours, matte) in enumerate(passing_thing(thing) if thing else [(plain, np.zeros(1))] * FRAMES):
         x, y = cv2.split(cloth_coordinates(height, width, t, pan(t / FRAMES)))
         light = 1 - 0.35 * t / FRAMES * pixel_grid(height, width)[..., :1] / width
         grain = random.normal(0, GRAIN, plain.shape)
         cloth = cv2.remap(plain, x, y, cv2.INTER_CUBIC, borderMode=cv2.BORDER_REFLECT)
         for frames, picture in ((filmed, cloth), (right, cloth + cv2.remap(change, x, y, cv2.INTER_CUBIC))):
             frames.append(levels((1 - matte) * light * picture + matte * colours + grain))
-        near.append(cv2.dilate(cv2.remap(word, x, y, cv2.INTER_LINEAR), np.ones((NEAR, NEAR), np.uint8)) > 0)
+        words.append(cv2.remap(word, x, y, cv2.INTER_LINEAR))
+    near = [cv2.dilate(one, np.ones((NEAR, NEAR), np.uint8)) > 0 for one in words]
     footage = np.stack(filmed)
-    return Case(footage, footage, np.stack(right), np.stack(near))
+    return Case(footage, footage, np.stack(right), np.stack(near), np.stack(words) / np.float32(255))
 
 
 def on_a_grade(case: Case) -> Case:
@@ -117,6 +147,24 @@ def lost(case: Case, other: Path) -> Case:
     return replace(case, filmed=filmed, below=filmed, right=right)
 
 
+def under_a_shadow(case: Case, mattes: Iterator[np.ndarray]) -> Case:
+    shadow = np.stack(list(mattes))
+    filmed, right = (
+        np.stack([levels(rgb * (1 + matte * (SKYLIGHT - 1))) for rgb, matte in zip(frames, shadow, strict=True)])
+        for frames in (case.filmed, case.right)
+    )
+    return replace(case, filmed=filmed, below=filmed, right=right, shaded=shadow[..., 0] > 0.1)
+
+
+def glossy(case: Case, other: Path, share: float) -> Case:
+    """This share of the picture is the reflection of another one, which moves by 4 pixels in each frame. The word is matt."""
+    picture = cv2.GaussianBlur(first_frame(other), (0, 0), 1.5)
+    filmed = np.stack([levels(rgb + share * (np.roll(picture, 4 * t, axis=1) - rgb)) for t, rgb in enumerate(case.filmed)])
+    layers = zip(filmed, case.right, case.word[..., None], strict=True)
+    right = np.stack([levels((1 - alpha) * rgb + alpha * painted) for rgb, painted, alpha in layers])
+    return replace(case, filmed=filmed, below=filmed, right=right)
+
+
 def cases(folder: Path) -> Iterator[tuple[str, Case]]:
     yield "car-shadow, dog", word_on_cloth(folder / "car-shadow", folder / "dog")
     yield "blackswan, horsejump-high", word_on_cloth(folder / "blackswan", folder / "horsejump-high")
@@ -126,6 +174,14 @@ def cases(folder: Path) -> Iterator[tuple[str, Case]]:
     yield "... on a grade", on_a_grade(case)
     yield "... lost after frame 9", lost(case, folder / "libby")
     yield "... leaves and returns", word_on_cloth(folder / "camel", folder / "blackswan", pan_away_and_back)
+    for background, thing, degrees in (("camel", "dog", 0), ("car-shadow", "horsejump-high", 90), ("blackswan", "camel", 215)):
+        case = word_on_cloth(folder / background, None)
+        for edge, softness in (("hard", 0.8), ("soft", 6.0)):
+            yield f"{background}, {edge} shadow at {degrees}°", under_a_shadow(case, cast_shadow(folder / thing, degrees, softness))
+    for background in ("camel", "car-shadow"):
+        case = word_on_cloth(folder / background, None)
+        for share in (0.3, 0.6):
+            yield f"{background}, {share:.0%} reflection", glossy(case, folder / "libby", share)
 
 
 def keyframes_of(case: Case) -> dict[int, Keyframe]:
@@ -161,9 +217,34 @@ def scores(case: Case) -> list[str]:
     drawn = painted_result(case)
     seconds = (process_time() - start) / FRAMES / len(case.keyframes)
     result = [frame.rgb for frame in drawn]
-    coverage = np.mean([min(frame.coverage.values()) for frame in drawn])
+    coverage = np.array([min(frame.coverage.values()) for frame in drawn])
+    frames = zip(result, case.right, case.near, strict=True)
+    is_wrong = np.array([near.any() and cv2.PSNR(rgb[near], right[near]) < WRONG_PSNR for rgb, right, near in frames])
     errors = [psnr(list(case.below), case, case.near), psnr(result, case, case.near), psnr(result, case, ~case.near)]
-    return [*errors, f"{coverage:.2f}", f"{seconds:.3f}"]
+    shaded = "" if case.shaded is None else psnr(result, case, case.near & case.shaded)
+    return [*errors, shaded, f"{coverage.mean():.2f}", str((is_wrong & (coverage >= LOST)).sum()), f"{seconds:.3f}"]
+
+
+def door_scores(folder: Path, name: str) -> list[str]:
+    key, frames, side, centres = DOORS[name]
+    filmed = list(Video(folder / name / "video.mp4"))
+    shot = Shot(frames, lambda span: filmed[span.start : span.stop])
+
+    def followed(x: int, y: int, half_width: int = 13, half_height: int = 7) -> Decal:
+        mask = np.zeros(filmed[key].shape[:2], np.uint8)
+        mask[y - half_height : y + half_height, x - half_width : x + half_width] = 255
+        region = Region(name, key, filmed[key], filmed[key], filmed[key], mask)
+        return Decal(region, follow_regions([region], shot)[name], frames.start)
+
+    car, wrong, unsure = followed(*side), 0, 0
+    for centre in centres:
+        logo, point = followed(*centre), np.array([[centre]], np.float32)
+        for t in frames:
+            if logo.at("coverage", t) < LOST:
+                unsure += 1
+            elif np.linalg.norm(logo.warp(t).to_frame(point) - car.warp(t).to_frame(point)) > WRONG_DISTANCE:
+                wrong += 1
+    return [name, str(len(centres) * len(frames)), str(wrong), str(unsure)]
 
 
 def main() -> None:
@@ -176,7 +257,9 @@ def main() -> None:
         [name, *scores(case), *(look_alone(case) if number < arguments.look else ["", ""])]
         for number, (name, case) in enumerate(cases(arguments.folder))
     ]
-    print_table(["case", "unedited, near", "near the word", "elsewhere", "coverage", "seconds", "look, near", "look, elsewhere"], rows)
+    titles = ["case", "unedited, near", "near the word", "elsewhere", "in shadow", "coverage", "wrong but sure", "seconds"]
+    print_table([*titles, "look, near", "look, elsewhere"], rows)
+    print_table(["logos on", "frames", "wrong but sure", "unsure"], [door_scores(arguments.folder, name) for name in DOORS])
 
 
 if __name__ == "__main__":

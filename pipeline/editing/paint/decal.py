@@ -1,5 +1,6 @@
 """How a surface and its paint look in a frame: the light on them, what hides them, and how the paint is laid over the footage."""
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 import cv2
@@ -25,10 +26,16 @@ SLACK = 0.6
 """The share of the contrast to a neighbouring pixel that blur and small errors of position may explain."""
 LIGHT_BLUR = 9.0
 """In pixels of the patch. Light changes more slowly over a surface than this."""
-SHADOW, SHADOW_HUE, SOFT_EDGE = (0.1, 0.9), 0.08, 0.2
-"""A shadow lowers log brightness within this range, changes the hue by less than this, and makes this share of its step in a pixel."""
-SHADOW_DETAIL = 0.018
-"""In log brightness. A shadow changes the fine detail of a surface by less. A dark object brings its own."""
+SHADOW, SHADOW_HUE = (0.2, 0.9), 0.08
+"""A shadow leaves a share of the light within this range, and changes the hue by less than this."""
+SHADOW_TINTS = ((1.0, 1.0, 1.0), (1.15, 1.0, 0.85), (1.35, 1.0, 0.7))
+"""Exponents of that share for red, green and blue. The bluer the sky, the bluer the shadow."""
+SHADOW_DETAIL, SMOOTH_SHARE = 0.025, 0.08
+"""A shadow changes the fine detail by less than the first, in log brightness, in at least this share of its area."""
+DEEP_SHADOW = 0.8
+"""That part of a shadow leaves less than this share of the light."""
+HIGHLIGHT = 1.4
+"""What is this many times as bright as the surface is no part of it."""
 FALSE_GAP = 0.3
 """A hole in an object belongs to it if this share of the hole differs a little from the surface."""
 ERASED_EDGE = (4.0, 12.0)
@@ -109,22 +116,28 @@ def difference(now: Colours, expected: Colours) -> Plane:
     return (np.abs(shown - wanted) + HUE_WEIGHT * hue) / (0.5 * (shown + wanted) + 30)
 
 
-def shadow(now: Colours, expected: Colours) -> Plane:
-    """Returns log(now / expected) where a shadow has fallen, else 0. It keeps the hue, and no hard edge parts it from the lit surface."""
-    ratio = blurred(log_grey(now) - log_grey(expected), 1)
-    if np.mean(ratio < -SHADOW[0]) < 0.005:
-        return np.zeros_like(ratio)
-    square, slope = np.ones((13, 13), np.uint8), cv2.magnitude(*(cv2.Sobel(ratio, -1, dx, 1 - dx, ksize=1, scale=0.5) for dx in (1, 0)))
-    is_soft = slope < 0.01 + SOFT_EDGE * cv2.morphologyEx(ratio, cv2.MORPH_GRADIENT, square)
-    keeps_hue = blurred(contrast(now, lit(expected, cv2.merge([ratio] * 3))) / (grey(now) + 30), 1) < SHADOW_HUE
-    keeps_detail = blurred(np.abs(ratio - blurred(ratio, 2.5)), 2) < SHADOW_DETAIL
-    count, labels = cv2.connectedComponents(
-        eroded((is_soft & keeps_hue & keeps_detail & (ratio > -SHADOW[1])).astype(np.uint8), 1), connectivity=4
-    )
-    is_open = np.bincount(labels[np.abs(ratio) < SHADOW[0] / 2], minlength=count) > 50
-    is_open[0] = False
-    body = eroded((is_open[labels] & (ratio < -SHADOW[0])).astype(np.uint8), 2)  # the fringe of a dark object has none
-    return np.minimum(ratio, 0) * dilated(body, 6) * dilated(is_open.astype(np.uint8)[labels], 2)
+def light_share(now: Colours, expected: Colours) -> Colours:
+    """Returns now / expected. A weak channel says little about the light, so it takes the ratio of the greys."""
+    share = cv2.merge([(grey(now) + 1) / (np.maximum(grey(expected), 0) + 1)] * 3)
+    return np.clip((now + BLACK * share) / (np.maximum(expected, 0) + BLACK), SHADOW[0] / 2, 1)
+
+
+def shadow(now: Colours, expected: Colours) -> Weight:
+    """Returns 1 where a shadow has fallen. It is darker, and keeps the hue and the detail of the surface. A dark object brings its own."""
+    share = (grey(now) + 1) / (np.maximum(grey(expected), 0) + 1)
+    is_darker = (share > SHADOW[0]) & (share < SHADOW[1])
+    if is_darker.mean() < 0.005:
+        return np.zeros_like(share)
+    hue = np.min([contrast(now, expected * cv2.merge([share**one for one in tint])) for tint in SHADOW_TINTS], axis=0)
+    is_object = (blurred(hue / (grey(now) + 30), 1) > SHADOW_HUE) | (share < SHADOW[0]) | (share > HIGHLIGHT)
+    ratio = log_grey(now) - log_grey(expected)
+    is_smooth = blurred(np.abs(ratio - cv2.medianBlur(ratio, 5)), 1) < SHADOW_DETAIL  # a median keeps the edge of the shadow
+    is_part_of_object = is_object | (dilated(dilated(is_object.astype(np.uint8), 5) * ~is_smooth, 1) > 0)
+    area = (is_darker & ~is_part_of_object).astype(np.uint8)
+    count, labels = cv2.connectedComponents(area, connectivity=4)
+    is_deep = grey(now) < DEEP_SHADOW * eroded(grey(expected), 2)  # blur and errors of position do not explain this
+    smooth = np.bincount(labels[is_smooth & is_deep & (eroded(area, 1) > 0)], minlength=count)
+    return (smooth > SMOOTH_SHARE * np.bincount(labels.ravel()) + 5).astype(np.float32)[labels]
 
 
 def hidden_area(differs: Plane, suspected: Weight, closing: int) -> Weight:
@@ -185,7 +198,9 @@ def pixels_of(box: Slices) -> Points:
 class Decal:
     """The paint of one region, cut out of its keyframe, with its track. `first` is the frame at which the track starts."""
 
-    def __init__(self, region: Region, track: Track, first: int) -> None:
+    def __init__(self, region: Region, track: Track, first: int, in_front: Sequence[str] = ()) -> None:
+        self.in_front = in_front
+        """The names of the things whose mattes hide it."""
         self.region, self.track, self.first = region, track, first
         self.patch = Patch.around(region.mask)
         left, top, width, height = Box.of(region.mask)
@@ -206,9 +221,9 @@ class Decal:
     def warp(self, t: int) -> Warp:
         return Warp(self.patch, self.at("mesh", t))
 
-    def suspected(self, t: int, points: Points) -> Weight:
-        """Returns 1 at the points of the keyframe that something may hide in frame t."""
-        return self.patch.at(np.unpackbits(self.at("hidden", t), axis=-1).astype(np.float32), points)
+    def marked(self, name: str, t: int, points: Points) -> Weight:
+        """Returns the bits `hidden` or `shadow` of frame t at points of the keyframe."""
+        return self.patch.at(np.unpackbits(self.at(name, t), axis=-1).astype(np.float32), points)
 
     def taken(self, image: np.ndarray, points: Points, *, scale: float = 1.0, border: int = cv2.BORDER_CONSTANT) -> np.ndarray:
         """Samples an image of the box at points of the keyframe. If it gets smaller, it is blurred first, against aliasing."""
@@ -216,14 +231,19 @@ class Decal:
             image = blurred(image, 0.45 * np.sqrt(1 / max(scale, 0.05) ** 2 - 1))
         return sampled(image, points - self.pixels[0, 0], cv2.INTER_CUBIC, border)
 
-    def visible(self, t: int, filmed: Picture, points: Points, scale: float) -> Weight:
-        """Returns 1 where a part of frame t shows the surface. `points` says where its pixels lie in the keyframe."""
-        suspected = self.suspected(t, points)
-        if not suspected.any():
-            return np.ones_like(suspected)
+    def seen(self, t: int, filmed: Picture, points: Points, scale: float) -> tuple[Weight, Colours]:
+        """Returns 1 where a part of frame t shows the surface, and the share of the light that shadows leave there.
+
+        `points` says where its pixels lie in the keyframe. The track says roughly where to look, and the frame gives the exact edges.
+        """
+        suspected, shaded = self.marked("hidden", t, points), self.marked("shadow", t, points)
+        if not suspected.any() and not shaded.any():
+            return np.ones_like(suspected), np.ones(filmed.shape, np.float32)
         source = np.maximum(self.taken(self.source, points, scale=scale, border=cv2.BORDER_REPLICATE), 0)
+        now, expected = filmed.astype(np.float32), lit(source, self._light(t, points))
+        share = 1 + shaded[..., None] * (cv2.medianBlur(light_share(now, expected), 3) - 1)
         suspected *= self.taken(np.ones_like(self.mask), points) > 0.5
-        return 1 - occlusion(filmed.astype(np.float32), lit(source, self._light(t, points)), suspected, round(3 * self.patch.step))
+        return 1 - occlusion(now, expected * share, suspected, round(3 * self.patch.step)), share
 
     def repeats(self, other: "Decal") -> bool:
         """True if this is only a part of another keyframe's paint, unchanged and where that is drawn anyway. The rest was hidden."""
@@ -235,15 +255,19 @@ class Decal:
         return bool(np.abs(drawn - self.change)[self.mask > 0].sum() < UNCHANGED * np.abs(self.change).sum())
 
     def change_in(self, frame: Drawn, t: int, *, box: Slices, points: Points, scale: float) -> Colours:
-        """Returns opacity * visible * (exp(light) * premultiplied paint - alpha * below) for a box of the frame."""
+        """Returns opacity * visible * (premultiplied paint in the light and shadow of the frame - alpha * below) for a box of it."""
         paint = self.taken(self.premultiplied, points, scale=scale)
-        change = np.exp(self._light(t, points)) * paint[..., :3] - paint[..., 3:] * (frame.rgb[box].astype(np.float32) + BLACK)
-        return change * (self.at("opacity", t) * self.visible(t, frame.scene[box], points, scale))[..., None]
+        visible, share = self.seen(t, frame.scene[box], points, scale)
+        for name in self.in_front:
+            if name in frame.mattes:
+                visible = np.minimum(visible, 1 - frame.mattes[name][box] / np.float32(255))
+        colour, alpha = paint[..., :3], paint[..., 3:]
+        change = share * (np.exp(self._light(t, points)) * colour - alpha * BLACK) - alpha * frame.rgb[box]
+        return change * (self.at("opacity", t) * visible)[..., None]
 
     def over(self, below: Picture) -> Colours:
         """Returns the box of the paint's own frame: premultiplied paint + (1 - alpha) * below."""
         return self.premultiplied[..., :3] + (1 - self.premultiplied[..., 3:]) * (below + np.float32(BLACK)) - BLACK
 
     def _light(self, t: int, points: Points) -> Colours:
-        light, shade = (self.patch.at(self.at(name, t).astype(np.float32), points) for name in ("light", "shadow"))
-        return light + cv2.merge([shade] * 3)
+        return self.patch.at(self.at("light", t).astype(np.float32), points)

@@ -10,6 +10,7 @@ import numpy as np
 from pipeline.editing.layers import Drawn
 from pipeline.editing.paint.decal import Decal, Region, grey, pixels_of, ramp
 from pipeline.editing.paint.mesh import Mesh, Warp, blurred
+from pipeline.editing.things.thing import FollowedThing
 from pipeline.io.images.pixels import Picture, as_levels
 from pipeline.vision.boxes import Box
 from pipeline.vision.masks import Weight
@@ -18,6 +19,8 @@ from pipeline.vision.warping import is_inside, sampled
 
 SAME_REGION, SAME_PAINT = 0.4, 0.7
 """Two keyframes have the same region if this share of the smaller one lies on the other; the same paint at this correlation."""
+ON_THING = 0.05
+"""If more than this share of a region lies on a thing in its keyframe, the thing's mask does not hide it."""
 
 
 @dataclass(frozen=True)
@@ -36,7 +39,7 @@ def _links(early: Decal, late: Decal) -> tuple[Link, Link] | None:
     for one, other in ((early, late), (late, early)):
         warp, t = one.warp(other.region.t), other.region.t
         points = warp.to_keyframe(other.pixels)
-        landed = one.taken(_hull(one.mask), points) * one.visible(t, other.region.source[other.box], points, warp.scales[1])
+        landed = one.taken(_hull(one.mask), points) * one.seen(t, other.region.source[other.box], points, warp.scales[1])[0]
         smaller = min(_hull(one.mask).sum() * abs(np.prod(warp.scales)), _hull(other.mask).sum())
         if one.at("opacity", t) > 0.5 and (landed * _hull(other.mask)).sum() > SAME_REGION * smaller:
             warp = Warp(one.patch, _registered(one, other, warp))
@@ -65,7 +68,7 @@ def _registered(one: Decal, other: Decal, warp: Warp) -> Mesh:
 
 def _link(one: Decal, other: Decal, warp: Warp) -> Link:
     points, source = warp.to_frame(one.pixels), other.region.source
-    visible = one.visible(other.region.t, sampled(source, points), one.pixels, 1.0) if one.at("opacity", other.region.t) > 0.5 else 1
+    visible = one.seen(other.region.t, sampled(source, points), one.pixels, 1.0)[0] if one.at("opacity", other.region.t) > 0.5 else 1
     return Link(other, warp.mesh, (is_inside(points, source.shape) * visible).astype(np.float32))
 
 
@@ -94,12 +97,18 @@ def _trust(decal: Decal, t: int) -> float:
     return float(decal.at("coverage", t) * decal.at("opacity", t)) + 1e-3
 
 
+def _in_front(region: Region, things: Sequence[FollowedThing]) -> list[str]:
+    """A still mask is an area of the picture, and no object."""
+    limit = ON_THING * cv2.countNonZero(region.mask)
+    return [one.name for one in things if not one.settings.still and cv2.countNonZero(one.mask(region.t) & region.mask) <= limit]
+
+
 class Paint:
     """All painted regions of one shot."""
 
-    def __init__(self, regions: Sequence[Region], tracks: Mapping[str, Track], shot: Shot) -> None:
-        """`tracks` are by the name of their region: see tracks.py."""
-        decals = [Decal(region, tracks[region.name], shot.frames.start) for region in regions]
+    def __init__(self, regions: Sequence[Region], tracks: Mapping[str, Track], shot: Shot, things: Sequence[FollowedThing] = ()) -> None:
+        """`tracks` are by the name of their region: see tracks.py. The mattes of `things` hide paint that is not on them."""
+        decals = [Decal(region, tracks[region.name], shot.frames.start, _in_front(region, things)) for region in regions]
         self._strokes = [decal for decal in decals if decal.region.is_stroke]
         self._of_keyframes = [decal for decal in decals if not decal.region.is_stroke]
         shown = [decal for decal in self._of_keyframes if decal.region.frames]

@@ -12,7 +12,7 @@ import cv2
 import numpy as np
 from jaxtyping import Float, Float32, UInt8
 
-from pipeline.editing.paint.decal import difference, hidden_area, lit, log_grey, ramp, relit, shadow
+from pipeline.editing.paint.decal import difference, hidden_area, light_share, lit, log_grey, ramp, relit, shadow
 from pipeline.editing.paint.mesh import MeshFit, Patch, Plane, Warp, blurred, local_mean, robust_affine
 from pipeline.io.images.pixels import Picture, fitting_size, resized
 from pipeline.vision.boxes import Box
@@ -25,6 +25,10 @@ SEEN = 0.12
 """The share of the support that must be visible to follow the surface."""
 MATCH, SURE_MATCH = 0.25, 0.6
 """Correlations with the keyframe. Unrelated pictures stay below the first. A lost surface needs the second to be found again."""
+SLIP, WEAK_GRIP = 0.1, 0.5
+"""If the grip falls by this much in one frame, or is below the second, other positions are tried."""
+DIRECTIONS = ((0, 3), (3, 0), (2, 2), (2, -2))
+"""In pixels: the steps over which `grip` takes slopes."""
 PLAIN = 0.012
 """In log brightness. Fainter detail is noise, and agrees with any other plain surface."""
 UNFAMILIAR = 0.1
@@ -33,6 +37,8 @@ EXPOSURE_SPREAD = 0.1
 """In log brightness. A change of the exposure varies over the patch by less than this, or than its own size."""
 LAST_WEIGHT = 0.1
 """The weight of the frame before, against 1 for the keyframe. It holds a surface whose appearance has changed."""
+SHADOW_WEIGHT = 0.02
+"""The weight of what lies in a shadow. It is small, or the remains of the shadow's edge would drag a plain surface along."""
 MEMORY_RATE = 0.7
 """The share of a gradual change, such as a highlight or a crease, that is learned in each frame."""
 UNREST = 0.016
@@ -52,7 +58,7 @@ class Observation:
     warp: Warp
     shown: Colours
     """Without the shadows that fall on it."""
-    shadow: Plane
+    shadow: Weight
     inside: Weight
     visible: Weight
     light: Colours
@@ -61,9 +67,16 @@ class Observation:
     """The surface as it was last seen, in the light of the keyframe."""
     match: float = 1.0
     """The correlation of the visible part with the keyframe."""
+    grip: float = 1.0
+    """The same for the worst direction: see `grip`."""
     is_seen: bool = True
     unrest: float = 0.0
     """The mean difference of the visible part from the memory."""
+
+    @property
+    def clear(self) -> Weight:
+        """1 where the surface is neither hidden nor in a shadow."""
+        return self.visible * (1 - self.shadow)
 
 
 class Frame:
@@ -93,6 +106,11 @@ def correlation(one: Plane, other: Plane, weight: Weight) -> float:
     shared, total = local_mean(2 * one * other, mask, 5), local_mean(one * one + other * other, mask, 5)
     weight = weight / (total + 10 * PLAIN**2)
     return float(((shared + PLAIN**2) * weight).sum() / (((total + PLAIN**2) * weight).sum() + 1e-6))
+
+
+def grip(one: Plane, other: Plane, weight: Weight) -> float:
+    """Returns the correlation of the slopes in its worst direction. Unlike `correlation`, it notices a slide along lines."""
+    return min(correlation(one - np.roll(one, step, (0, 1)), other - np.roll(other, step, (0, 1)), weight) for step in DIRECTIONS)
 
 
 def support_of(keyframe: Colours, painted: Weight) -> Weight:
@@ -155,9 +173,8 @@ class Follower:
         guess = Warp(self.patch, carried + self.velocity)
         guess = guess if guess.is_plausible else last.warp
         now = self._aligned(frame.rgb, self._moved(frame.rgb, guess), last)
-        if not now.is_seen and (last.is_seen or frame.t % SEARCH_EVERY == 0):
-            candidates = (self._aligned(frame.rgb, warp, replace(last, is_seen=False)) for warp in self._searched(frame, guess))
-            now = next((one for one in candidates if one.is_seen), now)
+        if now.grip < last.grip - SLIP or (now.grip < WEAK_GRIP and frame.t % SEARCH_EVERY == 0) or (last.is_seen and not now.is_seen):
+            now = self._retried(frame, guess, now)
         if now.is_seen and last.is_seen:
             weight = resized(self.support, carried.shape[1::-1])
             self.velocity += 0.6 * (np.tensordot(weight, now.warp.mesh - carried) / weight.sum() - self.velocity)
@@ -165,12 +182,19 @@ class Follower:
             self.velocity *= 0.8
         self.last = self._learned(now) if now.is_seen else replace(now, warp=guess, light=last.light, unrest=last.unrest)
 
+    def _retried(self, frame: Frame, guess: Warp, now: Observation) -> Observation:
+        """Returns a clearly better position, or else `now`. A surface that the camera follows has stayed where it was in the picture."""
+        warps = [self._moved(frame.rgb, self.last.warp), *self._searched(frame, guess)]
+        others = (self._aligned(frame.rgb, warp, replace(self.last, is_seen=False)) for warp in warps)
+        seen = [one for one in (now, *others) if one.is_seen and (one.match >= now.match or not now.is_seen)]
+        # Hidden parts count here, since a wrong position makes parts look hidden.
+        return max(seen, key=lambda one: self._grip(one, one.inside) + SLIP / 2 * (one is now), default=now)
+
     def _moved(self, rgb: Picture, guess: Warp) -> Warp:
         """Corrects the guess by the affine motion since the frame before, or else since the surface was last seen."""
         shown, inside = guess.rectified(rgb)
-        before, visible = (
-            (self.last.shown, self.last.visible) if self.last.is_seen else (lit(self.last.memory, self.last.light), self.inside)
-        )
+        last = self.last
+        before, visible = (last.shown, last.clear) if last.is_seen else (lit(last.memory, last.light), self.inside)
         affine = affine_motion(log_grey(before), log_grey(shown), visible * inside, self.support)
         return Warp(self.patch, guess.to_frame(self.patch.to_keyframe(cv2.transform(self.patch.from_keyframe(self.patch.nodes), affine))))
 
@@ -178,7 +202,7 @@ class Follower:
         """What differs from both the keyframe and the memory hides the surface. If most of it has changed alike, that is the exposure."""
         shown, inside = warp.rectified(rgb)
         inside, light = inside * self.inside, last.light
-        was_clear = eroded(last.visible * inside, 4) > 0.5
+        was_clear = eroded(last.clear * inside, 4) > 0.5
         changes = blurred(log_grey(shown) - log_grey(lit(last.memory, light)), 2)[was_clear][::3]
         if len(changes) and last.is_seen:
             low, middle, high = np.percentile(changes, (25, 50, 75))
@@ -186,8 +210,9 @@ class Follower:
                 light = light + np.float32(middle)
         remembered = lit(last.memory, light)
         shade = shadow(shown, remembered) * inside
-        shown = lit(shown, cv2.merge([-shade] * 3))
-        differs = np.minimum(difference(shown, lit(self.keyframe, light)), difference(shown, remembered))
+        if shade.any():
+            shown = shown / (1 + dilated(shade, 1)[..., None] * (cv2.medianBlur(light_share(shown, remembered), 5) - 1))
+        differs = np.minimum(difference(shown, lit(self.keyframe, light)), difference(shown, remembered)) * (1 - shade)
         visible = inside * (1 - hidden_area(differs / (1 + (last.unrest / UNREST) ** 2), inside, 3))
         unrest = self.share(differs * eroded(visible, 2)) / max(self.share(visible), SEEN)
         return Observation(warp, shown, shade, inside, visible, light, last.memory, unrest=min(unrest, UNREST))
@@ -197,20 +222,25 @@ class Follower:
         rough = self._compared(rgb, warp, last)
         clear = eroded(rough.visible, 2)
         if self.share(clear) < SEEN / 2 or not warp.is_plausible:
-            return replace(rough, match=0.0, is_seen=False)
-        views = [(self.log_keyframe, clear * self.support)]
+            return replace(rough, match=0.0, grip=0.0, is_seen=False)
+        views = [(self.log_keyframe, clear * self._weight(rough))]
         if last.is_seen:
-            unshaded = rough.visible * last.visible * (rough.shadow + last.shadow == 0)
-            views.append((log_grey(last.shown), LAST_WEIGHT * self.support * eroded(unshaded, 4)))
+            views.append((log_grey(last.shown), LAST_WEIGHT * self.support * eroded(rough.clear * last.clear, 4)))
         now = self._compared(rgb, self.fit.refined(warp, log_grey(rough.shown), views), last)
-        match = correlation(self.log_keyframe, log_grey(now.shown), eroded(now.visible, 1) * self.support)
+        match = correlation(self.log_keyframe, log_grey(now.shown), eroded(now.visible, 1) * self._weight(now))
         needed = max(MATCH, SURE_MATCH * last.match) if last.is_seen else SURE_MATCH  # a sudden fall means another surface
         is_seen = self.share(now.visible) > SEEN and match > needed and now.warp.is_plausible
-        return replace(now, match=match, is_seen=is_seen)
+        return replace(now, match=match, grip=self._grip(now, now.visible) if is_seen else 0.0, is_seen=is_seen)
+
+    def _grip(self, one: Observation, where: Weight) -> float:
+        return grip(self.log_keyframe, log_grey(one.shown), eroded(where, 3) * self._weight(one))
+
+    def _weight(self, one: Observation) -> Weight:
+        return self.support * (1 - (1 - SHADOW_WEIGHT) * dilated(one.shadow, 2))
 
     def _learned(self, now: Observation) -> Observation:
         """Updates the light and the memory from what is visible. Highlights do not count as light."""
-        clear = eroded(now.visible, 2)
+        clear = eroded(now.clear, 2)
         unchanged = ramp(difference(now.shown, lit(self.keyframe, now.light)), 0.3, 0.1)
         light = relit(now.light, self.keyframe, now.shown, clear * unchanged * ramp(self.support, 0, 0.2))
         rate = cv2.merge([MEMORY_RATE * clear] * 3)

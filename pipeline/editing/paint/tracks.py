@@ -3,8 +3,8 @@
 The track of a region has these arrays, with one entry for each frame of the shot:
     mesh       where the nodes of the patch lie
     light      log(brightness / brightness in the keyframe) for red, green and blue, on a grid over the patch
-    shadow     the same for shadows that pass over it, in grey, on a finer grid
     hidden     bits on a grid over the patch: where something may hide the surface
+    shadow     the same for shadows that pass over it
     agreement  the correlation with the keyframe of all that lies under the paint; NaN outside the picture
     opacity    falls to 0 where the surface is lost or turns away
     coverage   how sure the paint is
@@ -24,14 +24,16 @@ from pipeline.vision.masks import dilated
 from pipeline.vision.shots import CHUNK, Shot, Track, code_of, load_arrays, pixel_hash, save_arrays
 from pipeline.vision.warping import grid, is_inside, sampled
 
-TRACK_VERSION = 1
+TRACK_VERSION = 2
 """Raise it when a change of the code changes tracks, so that stored ones are not used."""
-LIGHT_GRID, SHADOW_GRID, HIDDEN_GRID = 12, 32, 64
+LIGHT_GRID, BIT_GRID = 12, 64
 """Points along each side of the patch."""
 FADE, PATIENCE = 3, 50
 """In frames: how fast lost paint fades out, and how long a surface that never shows again counts as hidden."""
 CLEAR_MATCH = (0.75, 0.9)
 """A surface behind a real object has more than the second; one that falls apart has less."""
+SURE_GRIP = (0.35, 0.55)
+"""Coverage rises from 0 to 1 between these. Paint with less grip has often slid along the lines of its surface."""
 STILL = 1.0
 """In pixels for each frame. A slower surface can be carried by the camera's motion alone."""
 STRETCH = (2.5, 5.0)
@@ -129,12 +131,13 @@ def _record(follower: Follower) -> Track:
     return {
         "mesh": now.warp.mesh,
         "light": _on_grid(now.light, LIGHT_GRID).astype(np.float16),
-        "shadow": _on_grid(now.shadow, SHADOW_GRID).astype(np.float16),
-        "hidden": np.packbits(_on_grid(hidden, HIDDEN_GRID) > 0, axis=-1),
+        "shadow": np.packbits(_on_grid(dilated(now.shadow, 2) * now.visible, BIT_GRID) > 0, axis=-1),
+        "hidden": np.packbits(_on_grid(hidden, BIT_GRID) > 0, axis=-1),
         "agreement": np.array(
             np.nan if is_outside else correlation(follower.log_keyframe, log_grey(now.shown), painted * now.inside), np.float32
         ),
         "match": np.array(now.match if now.is_seen else 0.0),
+        "grip": np.array(now.grip),
         "visible": np.array((now.visible * painted).sum() / max((now.inside * painted).sum(), 1)),
         "speed": np.array(np.linalg.norm(follower.velocity)),
         "scales": np.array(now.warp.scales),
@@ -147,13 +150,13 @@ def _on_grid(image: np.ndarray, side: int) -> np.ndarray:
 
 def _with_hindsight(track: Track) -> Track:
     """Judges each gap in which the surface was not seen: hidden, outside the picture, or lost."""
-    match, visible, speed = (track.pop(name) for name in ("match", "visible", "speed"))
+    match, grip, visible, speed = (track.pop(name) for name in ("match", "grip", "visible", "speed"))
     larger, smaller = track.pop("scales").T
     is_outside = np.isnan(track["agreement"])
     sure = ramp(match, MATCH, 2 * MATCH) * _really_hidden(visible, match)
     last_inside = np.maximum.accumulate(np.arange(len(match)) * ~is_outside)
     has_left = is_outside & (np.maximum(match[last_inside], match[np.maximum(last_inside - FADE, 0)]) > 2 * MATCH)
-    coverage = np.where(is_outside, has_left, sure * ramp(larger, *STRETCH[::-1]))
+    coverage = np.where(is_outside, has_left, sure * ramp(grip, *SURE_GRIP) * ramp(larger, *STRETCH[::-1]))
     opacity = ramp(match, MATCH, 1.4 * MATCH)
     for start, stop in np.flatnonzero(np.diff(np.r_[True, match > 0, True])).reshape(-1, 2):
         gap, age = slice(start, stop), np.arange(stop - start)

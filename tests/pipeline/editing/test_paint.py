@@ -7,10 +7,13 @@ import cv2
 import numpy as np
 import pytest
 
+from pipeline import params
 from pipeline.editing.layers import Drawn, render
 from pipeline.editing.paint.decal import hidden_area
 from pipeline.editing.paint.layer import Paint, Region
+from pipeline.editing.paint.surface import Follower, Frame
 from pipeline.editing.paint.tracks import follow_regions, is_surface
+from pipeline.editing.things.thing import FollowedThing, Thing
 from pipeline.vision import shots
 from pipeline.vision.shots import Shot
 
@@ -162,10 +165,42 @@ def test_a_keyframe_that_shows_half_of_the_paint_does_not_cut_it() -> None:
     assert worst_error(drawn(filmed, region_of(filmed, right), region_of(filmed, right, 1))[1:], right[1:]) < 10
 
 
-def test_a_soft_shadow_darkens_paint_and_does_not_hide_it() -> None:
-    light = 1 - 0.45 * cv2.GaussianBlur((np.arange(WIDTH) > 75).astype(np.float32)[None], (0, 0), 4)[..., None]
+@pytest.mark.parametrize("softness", [0.5, 4], ids=["hard", "soft"])
+def test_a_shadow_darkens_paint_and_does_not_hide_it(softness: float) -> None:
+    light = 1 - cv2.GaussianBlur((np.arange(WIDTH) > 78).astype(np.float32)[None], (0, 0), softness)[..., None] * (0.55, 0.5, 0.45)
     filmed, right = ([rgb, (rgb * light).astype(np.uint8)] for rgb in (wall()[:, :WIDTH].copy(), with_dot(wall()[:, :WIDTH])))
     assert worst_error(drawn(filmed, region_of(filmed, right)), right) < 8
+
+
+@pytest.mark.parametrize("is_on_the_thing", [False, True])
+def test_the_matte_of_a_thing_hides_paint_that_is_not_on_it(is_on_the_thing: bool) -> None:
+    """The thing looks exactly like the wall."""
+    filmed, right = panned(wall(), [0, 0]), panned(with_dot(wall()), [0, 0])
+    regions, shot, matte = [region_of(filmed, right)], shot_of(filmed), np.zeros((HEIGHT, WIDTH), np.uint8)
+    matte[:, 80:] = 255
+    thing = FollowedThing(Thing("board", params.Thing(do="blur"), {0: matte * is_on_the_thing}), shot)
+    result = Paint(regions, follow_regions(regions, shot), shot, [thing]).draw(1, Drawn(filmed[1], filmed[1], mattes={"board": matte}))
+    assert worst_error([result], [right[1] if is_on_the_thing else np.where(matte[..., None], filmed[1], right[1])]) < 3
+
+
+def with_door(picture: np.ndarray) -> np.ndarray:
+    """Plain, with two long lines and a handle."""
+    picture[26:70] = 150
+    picture[34:37] = picture[60:64] = picture[40:43, 95:105] = 60
+    return picture
+
+
+def test_paint_does_not_slide_along_a_door_that_the_camera_follows() -> None:
+    rgb = with_door(wall()[:, :WIDTH])
+    follower = Follower(rgb, region_of([rgb], [with_dot(rgb)]).mask)
+    follower.step(Frame(1, rgb), camera=np.array([[1.0, 0, 40], [0, 1, 0], [0, 0, 1]]))
+    assert np.abs(follower.last.warp.mesh - follower.patch.nodes).max() < 1
+
+
+def test_paint_on_a_door_does_not_jump_to_the_background() -> None:
+    filmed = [with_door(rgb) for rgb in panned(wall(), [0, 8])]
+    right = [with_dot(rgb) for rgb in filmed]
+    assert worst_error(drawn(filmed, region_of(filmed, right)), right) < 15
 
 
 def test_a_repainted_region_fades_and_other_regions_last() -> None:
