@@ -126,7 +126,7 @@ class Edit:
             look,
             Grade(self.luts) if self.luts else None,
             Colour(self.things.luts),
-            Paint([region for region in self.regions if region.name in tracks], tracks, self.shot),
+            Paint([region for region in self.regions if region.name in tracks], tracks, self.shot, self.things.staying),
             Blur(self.things.doing("blur")),
             CutOut(self.things.doing("cut_out")),
         ]

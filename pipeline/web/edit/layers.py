@@ -87,7 +87,8 @@ class ShotLayers:
 
     def version(self, t: int) -> Hashable:
         """Returns what changes when the picture of this frame does, or None if it is as it was filmed."""
-        things = tuple((thing.version, thing.is_known(t)) for thing in self.things)
+        deciding = t, *(region.t for region in self.edit.regions)  # a thing does not hide paint that lies on it in its keyframe
+        things = tuple((thing.version, *map(thing.is_known, deciding)) for thing in self.things)
         paint = tuple((job.id, self._painted[name], _state_at(job, t)) for name, job in self.paint.items())
         if not (things or paint or self.keyframes):
             return None
