@@ -34,6 +34,8 @@ class Motion:
     """What moves otherwise than the background."""
     gain: Float32[np.ndarray, "3"]
     """How many times brighter this frame is than the other one, in each channel."""
+    measured: Flow
+    """The flow of each pixel, also of what moves. It is only right where both frames show the pixel."""
 
 
 def background_motion(rgb: Picture, other: Picture, *, hidden: Area, other_hidden: Area) -> Motion:
@@ -46,11 +48,12 @@ def background_motion(rgb: Picture, other: Picture, *, hidden: Area, other_hidde
     residual = optical_flow(grey, aligned) if min(grey.shape) >= MIN_FLOW_SIDE else np.zeros_like(camera)
     speed = cv2.magnitude(*cv2.split(camera))
     moving = visible & (cv2.magnitude(*cv2.split(residual)) > PARALLAX + PARALLAX_SHARE * speed)
+    measured = residual + warped(camera, residual)
     if not camera.any():
-        return Motion(camera, moving, gain)
+        return Motion(camera, moving, gain, measured)
     weight = _texture(grey) * similarity(grey, warped(aligned, residual), blur=2, levels=12) * ~grown(moving | ~visible, 3)
     residual = _continued(residual, weight)
-    return Motion(residual + warped(camera, residual), moving, gain)
+    return Motion(residual + warped(camera, residual), moving, gain, measured)
 
 
 def _texture(grey: Grey) -> np.ndarray:

@@ -11,7 +11,7 @@ from pipeline.io.images.pixels import Picture, as_levels
 from pipeline.vision.boxes import Box
 from pipeline.vision.inpainting import textured_fill
 from pipeline.vision.masks import Area, Colours, grown, mixed
-from pipeline.vision.removal.patches import Window, blended, estimate, fading, merged
+from pipeline.vision.removal.patches import Window, blended, estimate, fading, merged, with_mover
 from pipeline.vision.removal.scratch import Crops, PerFrame
 from pipeline.vision.removal.source_map import SourceMap
 from pipeline.vision.removal.source_search import AROUND_HOLE, SourceSearch
@@ -72,8 +72,18 @@ class Filling:
             self._invented.add(t, as_levels(background), box=window.box, light=view.light)
             new = grown(view.hole, AROUND_HOLE) & ~inventions.found
             inventions = inventions.with_source(t, new, doubtful=np.zeros_like(new))
+        background = self._with_mover(t, window, background)
         invented = (window.mask & ~seen).sum() / window.mask.sum()
         return FilledHole(window.box, blended(window, background), window.distance < window.margins.patch, float(invented)), inventions
+
+    def _with_mover(self, t: int, window: Window, background: Colours) -> Colours:
+        if t not in self._search.mover_sources:
+            return background
+        maps = self._search.mover_sources[t]
+        light = self._search.views[t].light
+        wanted = (window.distance <= window.margins.ring) & ~window.painted
+        earlier, later = (estimate(t, window, sources=one, crops=self._filmed, wanted=wanted, light=light) for one in maps)
+        return with_mover(background, earlier, later, wanted=wanted, fade=window.margins.patch)
 
     def _background(self, t: int, window: Window, inventions: SourceMap) -> tuple[Colours, Area, Area]:
         """Returns the colours, where a frame or plate shows them, and where that or an invention does. The rest is as filmed."""

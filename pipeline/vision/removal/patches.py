@@ -115,6 +115,14 @@ def _doubt_of_later(earlier: Estimate, later: Estimate, blur: int) -> Float32[np
     return disagreement * np.where(earlier.doubtful & later.doubtful, later_is_darker, only_later)
 
 
+def with_mover(background: Colours, earlier: Estimate, later: Estimate, *, wanted: Area, fade: int) -> Colours:
+    """Takes the estimates of a mover. It covers the background where one of them has found it, and neither is doubtful."""
+    agreed = (earlier.found | later.found) & ~earlier.doubtful & ~later.doubtful
+    without_specks = cv2.blur(agreed.astype(np.float32), (fade, fade)) > 0.5
+    opacity = fading(without_specks & (earlier.found | later.found), wanted, fade // 2)
+    return mixed(background, merged(earlier, later, wanted=wanted, fade=fade), opacity)
+
+
 def fading(found: Area, wanted: Area, pixels: int) -> Weight:
     """Returns 0 where nothing is found, and 1 from this many pixels inside what is found."""
     return np.minimum(distance_to(wanted & ~found) / pixels, 1) * found

@@ -10,6 +10,7 @@ from pipeline.io.images.pixels import fitting_size, resized
 from pipeline.vision.boxes import Box
 from pipeline.vision.masks import Area, grown
 from pipeline.vision.removal.background_motion import background_motion
+from pipeline.vision.removal.movers import Mover, find_mover, mover_sources
 from pipeline.vision.removal.patches import Window
 from pipeline.vision.removal.scratch import PerFrame
 from pipeline.vision.removal.source_map import SourceMap, View, sweep
@@ -27,6 +28,9 @@ class SourceSearch:
         self.views = PerFrame[View](folder / "views")
         self.earlier = PerFrame[SourceMap](folder / "earlier")
         self.later = PerFrame[SourceMap](folder / "later")
+        self.mover_sources = PerFrame[list[SourceMap]](folder / "mover_sources")
+        """The earlier and the later ones, for the frames that have a mover."""
+        self._movers = PerFrame[Mover](folder / "movers")
         self._flows = PerFrame[Flow](folder / "flows")
         """From each frame to the one before."""
         self._least = np.full((2, len(frames)), np.inf)
@@ -41,6 +45,8 @@ class SourceSearch:
                 motion = background_motion(view.rgb, before.rgb, hidden=view.hidden | view.hole, other_hidden=before.hidden | before.hole)
                 view = replace(view, moving=motion.moving, light=before.light * motion.gain)
                 self._flows[t] = motion.flow
+                if mover := find_mover(view, before, motion):
+                    self._movers[t] = mover
                 if t == self.frames[1]:  # the first frame has no motion of its own
                     self.views[t - 1] = replace(before, moving=motion.moving)
             self.views[t] = before = view
@@ -49,8 +55,12 @@ class SourceSearch:
         """Both sweeps advance together, so that one progress bar shows them."""
         forwards = self._sweep(self.frames, self.earlier)
         backwards = self._sweep(self.frames[::-1], self.later)
-        for _ in with_progress(zip(forwards, backwards, strict=True)):
-            pass
+        for t, _ in with_progress(zip(forwards, backwards, strict=True)):
+            if t in self._movers:
+                wanted = grown(self.views[t].hole, AROUND_HOLE)
+                self.mover_sources[t] = maps = [mover_sources(t, step, wanted=wanted, movers=self._movers) for step in (-1, 1)]
+                for sources in maps:
+                    self._extend_source_boxes(sources)
 
     def flow(self, t: int, step: int) -> Flow:
         """Leads from frame t to frame t - step. It is zero if the shot has no such frame."""
@@ -77,13 +87,16 @@ class SourceSearch:
         """Yields the number of each frame when its map is stored."""
         for t, everywhere in sweep((t, self.views[t], self.flow(t, frames.step)) for t in frames):
             maps[t] = sources = everywhere.only(grown(self.views[t].hole, AROUND_HOLE))
-            rows, columns = np.nonzero(sources.found)
-            index = sources.frame[rows, columns].astype(int) - self.frames.start
-            for axis, pixels in enumerate((columns, rows)):
-                positions = pixels + sources.offset[rows, columns, axis]
-                np.minimum.at(self._least[axis], index, positions)
-                np.maximum.at(self._most[axis], index, positions)
+            self._extend_source_boxes(sources)
             yield t
+
+    def _extend_source_boxes(self, sources: SourceMap) -> None:
+        rows, columns = np.nonzero(sources.found)
+        index = sources.frame[rows, columns].astype(int) - self.frames.start
+        for axis, pixels in enumerate((columns, rows)):
+            positions = pixels + sources.offset[rows, columns, axis]
+            np.minimum.at(self._least[axis], index, positions)
+            np.maximum.at(self._most[axis], index, positions)
 
 
 def _small_view(whole: Window) -> View:
