@@ -2,6 +2,7 @@
 
 1. Measure how the background moves, in small frames: background_motion.py.
 2. Sweep forwards and backwards, to find the frames that show each hidden pixel: source_search.py, source_map.py.
+   Something that moves behind the hole, such as a car, gets sources of its own: movers.py.
 3. Sample these at full size, and blend them into each frame: filling.py, patches.py.
 4. Inpaint, once, what no frame shows, and carry it along like a filmed source: ../inpainting.py.
 
@@ -34,7 +35,7 @@ from pipeline.vision.shots import Shot, code_of, pixel_hash
 
 T = TypeVar("T")
 
-VERSION = 1
+VERSION = 2
 """Raise it when a change of the code changes backgrounds, so that stored ones are not used."""
 
 
