@@ -3,7 +3,7 @@
 1. Earlier and later frames are aligned with each frame. The bright ones among them show the ground in the light.
 2. What is darker than that, but has its hue and no detail of its own, is a shadow that moves.
    Those of houses and trees are in all frames, and do not show.
-3. It is the object's if it begins near the lower half of the object, and keeps its place beside it.
+3. It is the object's if it lies low, near the object, and keeps its place beside it.
 """
 
 from collections.abc import Callable, Iterable, Iterator
@@ -37,6 +37,8 @@ WIDE = 51
 """In steps of two pixels: the side of an area of which a shadow fills less than half."""
 LARGEST = 2.5
 """The shadows of an object have at most this many times its area."""
+HIGHEST, ON_GROUND = 0.35, 0.7
+"""A shadow ends at the first share of the object's height. An area with less than the second share below that stands upright."""
 ALONG = -30, -24, -18, -12, -6, 6, 12, 18, 24, 30
 SWAY = 4
 """A pixel keeps its place beside the object if half of the frames ALONG are dark there, or within SWAY pixels."""
@@ -109,12 +111,13 @@ class CastShadows:
         around = [self._moved(grown(self._dark[other], SWAY), other, t, n) for other in self._frames_at(t, ALONG)]
         keeps_place = dark & (np.mean(around or [dark], axis=0) >= 0.5)
         count, labels = cv2.connectedComponents(dark.astype(np.uint8))
-        areas, kept = (np.bincount(labels[where], minlength=count) for where in (dark, keeps_place))
+        box = Box.of(body)
+        is_low = np.arange(len(body))[:, None] >= box.top + (1 - HIGHEST) * box.height
+        areas, kept, low = (np.bincount(labels[where], minlength=count) for where in (dark, keeps_place, dark & is_low))
         is_whole = (kept > areas / 2) & (areas <= LARGEST * body.sum())
         is_part = (kept > areas / 4)[labels] & grown(keeps_place, SWAY)  # it has run into another shadow
-        is_low = np.arange(len(body))[:, None] >= Box.of(body).centre[1]
         is_near = is_low & (distance_to(body & is_low) < np.sqrt(body.sum()))
-        own = touching(dark & (is_whole[labels] | is_part), is_near)
+        own = touching(dark & is_low & (low >= ON_GROUND * areas)[labels] & (is_whole[labels] | is_part), is_near)
         return own & (own.sum() <= LARGEST * body.sum())
 
     def _frames_at(self, t: int, steps: Iterable[int]) -> list[int]:

@@ -12,9 +12,13 @@ GROUND[TREE] //= 2
 
 
 def scene(t, gap):
-    """Returns the frame, the right result, and the mask. A runner casts a shadow, and that of a bird goes the other way."""
+    """Returns the frame, the right result, and the mask.
+
+    A runner casts a shadow, that of a bird goes the other way, and somebody in dark grey runs along.
+    """
     right, mask, x = GROUND.copy(), np.zeros(GROUND.shape[:2], np.uint8), 8 + 7 * t
     right[BIRD, 130 - 7 * t : 150 - 7 * t] //= 2
+    right[20:46, x + 40 : x + 50] //= 2
     rgb = right.copy()
     rgb[52 + gap : 61 + gap, x + 4 : x + 34] //= 2
     rgb[24:54, x : x + 16], mask[24:54, x : x + 16] = (220, 40, 30), 255
@@ -31,5 +35,5 @@ def test_a_thing_takes_its_shadow_along_and_other_shadows_stay(gap, monkeypatch)
         result, _ = background.fill(t, filmed[t])
         shadow = (filmed[t] != right[t]).any(axis=-1) & (masks[t] == 0)
         assert cv2.PSNR(result[shadow], right[t][shadow]) > 30
-        assert background.shadow(t, (160, 90))[shadow].all() and not background.shadow(t, (160, 90))[BIRD].any()
+        assert background.shadow(t, (160, 90))[shadow].all() and not background.shadow(t, (160, 90))[:40].any()
         assert cv2.PSNR(result[TREE], right[t][TREE]) > 35
