@@ -153,7 +153,7 @@ def job_maker(stage: Stage, dataset: str, all_params: Params, store: Store) -> M
     )
     uses_threads = stage.per == "dataset" or follows_things or follows_person
     threads = machine.threads if uses_threads else 1
-    uses_torch = "torch" in installed.get("libraries", libraries)
+    uses_torch = follows_person or "torch" in installed.get("libraries", libraries)
     shared = {
         "format": paths.VERSION,
         "stage": stage.name,
