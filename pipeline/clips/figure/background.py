@@ -65,7 +65,7 @@ def median(frames: Iterable[Sample]) -> tuple[Picture, Area]:
 
 
 def without_shadows(frames: Sequence[Sample], people: Sequence[Skeleton]) -> Iterator[Sample]:
-    """Lets the shadow of the person count as near to them, however long it is. So it is used only where it is in nearly all frames."""
+    """Marks the person's shadow as near to them. The median then avoids it wherever enough frames show the lit ground."""
     scale = min(1.0, ground.HEIGHT / float(np.median([person.height for person in people])))
     size = frames[0][0].shape[1::-1]
     small = np.stack([resized(rgb, (round(size[0] * scale), round(size[1] * scale))) for rgb, _ in frames])

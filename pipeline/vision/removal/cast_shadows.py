@@ -38,7 +38,7 @@ WIDE = 51
 LARGEST = 2.5
 """The shadows of an object have at most this many times its area."""
 HIGHEST, ON_GROUND = 0.35, 0.7
-"""A shadow ends at the first share of the object's height. An area with less than the second share below that stands upright."""
+"""A shadow reaches up to HIGHEST of the object's height. A dark area counts only if ON_GROUND of it lies below that line."""
 ALONG = -30, -24, -18, -12, -6, 6, 12, 18, 24, 30
 SWAY = 4
 """A pixel keeps its place beside the object if half of the frames ALONG are dark there, or within SWAY pixels."""
@@ -84,6 +84,7 @@ class CastShadows:
     def _lit(self, t: int) -> Picture:
         now = self._at(t)
         colours, is_seen = map(np.stack, zip((now.rgb, ~now.hidden), *self._aligned(t, -1), *self._aligned(t, 1), strict=True))
+        # Each value also holds the index of its frame, as the remainder. So a plain sort replaces an argsort.
         brightness = (colours[..., 1].astype(np.int16) + 1) * is_seen * len(colours) + np.arange(len(colours), dtype=np.int16)[
             :, None, None
         ]
