@@ -1,7 +1,7 @@
 """Opens small projects that earlier releases made, and computes their stages again.
 
-tests/first_release (commit 95e30d4) has rendered streets, without the segmentation model of 12 MB. tests/second_release (faacf5a3) has
-data sets from videos, and tests/third_release (aa8d0967) an edit with paint, a grade and things: see their READMEs.
+tests/releases/ has a folder for each. 0.1.0 (commit 95e30d4) has rendered streets, without the segmentation model of 12 MB.
+The others have a README.
 """
 
 import json
@@ -19,13 +19,14 @@ from safetensors.numpy import load_file
 
 import vid2vid
 from pipeline import paths
+from pipeline.detail.references import decoded
 from pipeline.engine import store_admin, worker
 from pipeline.engine.plan import Job, plan
 from pipeline.engine.stages import STAGES
 from pipeline.io import arrays, manifest
 from pipeline.io.store import Store
 from pipeline.params.file import Params, load
-from pipeline.params.tasks import Task
+from pipeline.params.tasks import Application
 from tests.conftest import REPOSITORY
 
 PIXELS = 0.1
@@ -33,7 +34,7 @@ PIXELS = 0.1
 ENCODED = 2.0
 """The same for video files, in which one different pixel changes the noise of the compression everywhere."""
 TINY_NETWORKS = 5.0
-"""The trainings of the second release may differ this many times as much: their networks of 4 channels amplify rounding errors."""
+"""The trainings from 0.2.0 on may differ this many times as much: their networks of 4 channels amplify rounding errors."""
 ATTRIBUTES = ("first_frame", "box", "keys", "stays", "coverage")
 """Attributes of array files that are results. Most others say how the file was made."""
 
@@ -44,11 +45,11 @@ class Stored:
 
     release: str
     name: str
-    task: Task = "maps"
+    application: Application | None = None
 
     @property
     def folder(self) -> Path:
-        return REPOSITORY / "tests" / self.release
+        return REPOSITORY / "tests/releases" / self.release
 
     def stages(self) -> list[str]:
         """Returns the stages that have run, including those that the data set does not use."""
@@ -60,11 +61,11 @@ class Stored:
     def unchanged_stages(self) -> list[str]:
         """Returns the stages that have results, and still have the version that made them."""
         used = [stage for stage in self.stages() if manifest.read(self.folder / paths.stage(self.name, stage))]
-        return [stage for stage in used if STAGES[stage].version_for(self.task) == self.version(stage)]
+        return [stage for stage in used if STAGES[stage].version_for(self.application) == self.version(stage)]
 
     def comparable_stages(self) -> list[str]:
         """Also returns `synthesize` for edits: its version 2 has only changed strokes, which none of them has."""
-        return list(dict.fromkeys([*self.unchanged_stages(), "synthesize"]))
+        return list(dict.fromkeys([*self.unchanged_stages(), *["synthesize"] * (self.application == "edit")]))
 
     def __str__(self) -> str:
         return f"{self.release}-{self.name}"
@@ -76,12 +77,17 @@ def versions_in(project: Path) -> dict[str, int]:
     return YAML(typ="safe").load(project / paths.PARAMS).get("versions", {})
 
 
-STREETS, EDIT = Stored("first_release", "small"), Stored("second_release", "edit", "edit")
+STREETS, EDIT = Stored("0.1.0", "small"), Stored("0.2.0", "edit", "edit")
+PLACE = Stored("0.4.0", "street", "place")
 STORED = [
     STREETS,
     EDIT,
-    Stored("third_release", "layers", "edit"),
-    *(Stored("second_release", name) for name in ("edges", "portrait", "person")),
+    Stored("0.3.0", "layers", "edit"),
+    Stored("0.2.0", "edges"),
+    Stored("0.2.0", "portrait", "portrait"),
+    Stored("0.2.0", "person", "person"),
+    Stored("0.4.0", "person", "person"),
+    PLACE,
 ]
 
 
@@ -147,10 +153,35 @@ def test_an_exported_edit_recognizes_its_keys():
         assert_close(made[t], (footage[t] + change).clip(0, 255).astype(np.uint8), f"frame {t}: rgb")
 
 
+def test_only_the_film_of_a_place_is_made_again_and_only_after_an_update(project):
+    all_params, folder = open_copy(PLACE), paths.stage(PLACE.name, "synthesize")
+    assert {"clips", "train"} <= set(PLACE.unchanged_stages())
+    (stored,) = store_admin.keys_in(folder)
+    assert [job.key for job in jobs("synthesize", PLACE, all_params)] != [stored]
+    store_admin.adopt(PLACE.name)
+    assert [job.key for job in jobs("synthesize", PLACE, all_params)] == [stored]
+
+
+@pytest.mark.slow
+def test_an_exported_place_and_person_give_frames_of_their_footage():
+    example = dict(np.load(PLACE.folder / "exported_street/example.npz"))
+    street = vid2vid.load(PLACE.folder / "exported_street")
+    maps = {name: example[name] for name in ("label", "instance", "edge")}
+    assert next(street.generate(maps, full_size=True)).shape == (64, 128, 3)
+    footage = np.array(list(vid2vid.read_video(PLACE.folder / "footage/person.mp4")))[:4]
+    made = np.array(list(vid2vid.load(PLACE.folder / "exported_person").translate(footage)))
+    assert np.abs(made.astype(int) - footage).mean() < 6
+
+
 def read_arrays(path: Path) -> dict[str, Any]:
     stored = arrays.reading(path)
     attributes = {name: value for name, value in stored.attributes.items() if name in ATTRIBUTES}
     return {**attributes, **{name: stored[name][:] for name in stored.names()}}
+
+
+def read_references(path: Path) -> dict[str, np.ndarray]:
+    """Pictures are decoded, because one different pixel changes all later bytes."""
+    return {name: decoded(one) if name.startswith(("jpeg_", "png_")) else one for name, one in np.load(path).items()}
 
 
 def read_weights(path: Path) -> dict[str, np.ndarray]:
@@ -165,7 +196,7 @@ def read_weights(path: Path) -> dict[str, np.ndarray]:
 
 READERS = {
     ".zip": read_arrays,
-    ".npz": lambda path: dict(np.load(path)),
+    ".npz": read_references,
     ".mp4": lambda path: np.array(list(vid2vid.read_video(path))),
     ".safetensors": read_weights,
     ".json": lambda path: json.loads(path.read_text()),

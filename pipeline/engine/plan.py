@@ -148,7 +148,7 @@ def job_maker(stage: Stage, dataset: str, all_params: Params, store: Store) -> M
     modules = fingerprint.reached_modules(stage.module, *chosen, *[TRACKER] * follows_things, *[OUTLINE] * follows_person)
     edited, libraries = fingerprint.edited(modules), fingerprint.library_versions(modules)
     installed, of_project = (  # parts of the key
-        version_in_key(stage.name, chosen[0].split(".")[-1] if chosen else "", stage.version_for(entry.task, number))
+        version_in_key(stage.name, chosen[0].split(".")[-1] if chosen else "", stage.version_for(entry.application, number))
         for number in (stage.version, all_params.version(stage.name, stage.version))
     )
     uses_threads = stage.per == "dataset" or follows_things or follows_person
@@ -184,7 +184,7 @@ def job_maker(stage: Stage, dataset: str, all_params: Params, store: Store) -> M
             "maps": Maps(**{name: arguments.get(name) for name in MAPS}, picture=arguments.get("clips") if entry.task == "edit" else None),
             "root": root,
             "task": entry.task,
-            "made_by": {"key": key, **shared, "version": stage.version_for(entry.task), "libraries": libraries, "inputs": inputs},
+            "made_by": {"key": key, **shared, "version": stage.version_for(entry.application), "libraries": libraries, "inputs": inputs},
             "watch": paths.watch(dataset, stage.name, key),
             "device": machine.device,
             "stage": stage.name,

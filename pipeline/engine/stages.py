@@ -31,7 +31,7 @@ from pipeline.errors import InputError, did_you_mean
 from pipeline.fingerprint import syntax_tree
 from pipeline.io import manifest
 from pipeline.params.file import Params, load
-from pipeline.params.tasks import Task
+from pipeline.params.tasks import Application
 
 MAPS = ("segmentation", "instances", "edges", "pose")
 """The stages that make what a generator turns into frames. Many functions take their folders together, as Maps."""
@@ -50,8 +50,8 @@ class Stage:
     """What one call works on: a source item (a video or a folder of images), a clip, a split, a method, or the whole data set."""
     version: int = 1
     """Raise it when a change of the code changes results, so that they are computed again. It is part of their keys."""
-    version_of_maps: int | None = None
-    """The version that counts for all tasks except edits, if later ones have only changed edits."""
+    only_for: tuple[tuple[int, Application], ...] = ()
+    """Versions that have changed only the results of one application. Other data sets skip them."""
     only_test: bool = False
     """Whether only test clips are processed."""
     uses: Literal["all", "train", "labelled"] = "all"
@@ -61,10 +61,10 @@ class Stage:
     files: tuple[str, ...] = ()
     """Files without which a result is incomplete, if it has several."""
 
-    def version_for(self, task: Task, version: int | None = None) -> int:
+    def version_for(self, application: Application | None, version: int | None = None) -> int:
         """Returns the version that counts in the keys of a data set. `version`: that of the project; None = the installed one."""
-        version = version or self.version
-        return version if task == "edit" else min(version, self.version_of_maps or version)
+        skipped = {number for number, changed in self.only_for if changed != application}
+        return max(set(range(1, (version or self.version) + 1)) - skipped)
 
     @property
     def folders(self) -> bool:
@@ -129,13 +129,13 @@ STAGES = {
             "synthesize",
             "pipeline.synthesis.synthesize:run_clip",
             per="clip",
-            version=2,
-            version_of_maps=1,
+            version=3,
+            only_for=((2, "edit"), (3, "place")),
             only_test=True,
             files=("frames.zip",),
         ),
         Stage("evaluate", "pipeline.evaluation.evaluate:run", per="dataset", version=3),
-        Stage("report", "pipeline.report.report:run", per="dataset", version=3, version_of_maps=2, files=PAGE),
+        Stage("report", "pipeline.report.report:run", per="dataset", version=3, only_for=((3, "edit"),), files=PAGE),
         Stage("methods", "pipeline.tables.methods:run", per="method"),
         Stage("tables", "pipeline.tables.tables:run", per="dataset", version=3, files=PAGE),
     )

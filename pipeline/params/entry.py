@@ -20,7 +20,7 @@ from pipeline.params.sources import (
     has_labels,
     has_real_person,
 )
-from pipeline.params.tasks import Task
+from pipeline.params.tasks import Application, Task
 from pipeline.params.training import Train, TrainImageGenerator
 
 
@@ -51,6 +51,13 @@ class Entry(Section):
         if self.edges.backend == "face_landmarks":
             return "portrait"
         return "cut_out" if cuts_out(self.source) else "maps"
+
+    @property
+    def application(self) -> Application | None:
+        """None for the paper's pipeline alone."""
+        if self.task == "maps":
+            return "place" if self.clips.full_size else None
+        return "person" if self.task == "cut_out" else self.task
 
     @model_validator(mode="after")
     def _sections_fit_together(self) -> "Entry":

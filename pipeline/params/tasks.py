@@ -8,6 +8,8 @@ Task = Literal["maps", "cut_out", "portrait", "edit"]
 """maps: frames are generated from labels, edges or poses. cut_out: from poses, of a person who is then put before their background.
 portrait: real frames of a face are moved by landmarks. edit: the change in some edited frames is carried to all others.
 """
+Application = Literal["edit", "portrait", "person", "place"]
+"""What is built on the pipeline. A person has the task cut_out, and a place the task maps with `clips.full_size`."""
 Ability = Literal["tables", "play", "onnx", "stored_maps", "whole_frame"]
 """stored_maps: `vid2vid synthesize` takes maps or a clip in place of a video, and can begin with given frames."""
 

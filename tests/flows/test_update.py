@@ -38,7 +38,7 @@ def test_an_update_keeps_results_and_says_what_would_run_again(project, monkeypa
     assert capsys.readouterr().out == f"{len(STREETS.stages())} results are up to date\n"
     assert "up to date" in status()
 
-    monkeypatch.setitem(STAGES, "synthesize", replace(STAGES["synthesize"], version=2, version_of_maps=None))
+    monkeypatch.setitem(STAGES, "synthesize", replace(STAGES["synthesize"], version=2, only_for=()))
     assert update.run() == 0
     printed = capsys.readouterr().out.splitlines()
     assert printed[1] == "synthesize@small would run again: version 2 (was 1)"

@@ -93,6 +93,6 @@ def test_miou_ignores_labels_that_the_segmentation_model_does_not_learn(learned,
 
 
 def test_labels_that_a_network_has_found_are_known(tmp_path):
-    """tests/first_release has such labels."""
-    assert clip_scores._are_found(REPOSITORY / "tests/first_release/data/small/segmentation", "test-0000_000000")
+    """tests/releases/0.1.0 has such labels."""
+    assert clip_scores._are_found(REPOSITORY / "tests/releases/0.1.0/data/small/segmentation", "test-0000_000000")
     assert not clip_scores._are_found(SynthesizedClips(tmp_path).folder("segmentation"), "drive-1")

@@ -10,7 +10,7 @@ from pipeline.params.tasks import REFUSALS, Task, require_ability
 from pipeline.trained.folder import ModelFolder
 from tests.conftest import REPOSITORY
 
-STORED = REPOSITORY / "tests/second_release"
+STORED = REPOSITORY / "tests/releases/0.2.0"
 
 
 @pytest.mark.parametrize(("dataset", "task"), [("edges", "maps"), ("person", "cut_out"), ("portrait", "portrait"), ("edit", "edit")])
