@@ -6,8 +6,9 @@
 3. It is the object's if it lies low, near the object, and keeps its place beside it.
 """
 
+from collections import deque
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import lru_cache
 from pathlib import Path
 
@@ -66,19 +67,30 @@ class CastShadows:
 
     def find(self, frames: Iterable[tuple[Picture, list[Area], Area]], with_progress: Callable[[Iterable], Iterator]) -> None:
         """Takes each frame with the objects that cast a shadow, and with all that are marked."""
-        before = None
+        waiting = deque[tuple[int, Small]](maxlen=STEPS[-1] + 1)
+        with_object = list[int]()
         for t, frame in zip(self._frames, frames, strict=True):
-            self._small[t] = before = _shrunk(*frame, before)
+            waiting.append((t, small := _shrunk(*frame)))
+            if np.any(small.casting):
+                with_object.append(t)
+            while waiting and with_object and t - with_object[-1] <= STEPS[-1]:  # only these frames are compared
+                other, small = waiting.popleft()
+                self._small[other] = _with_motion(small, self._at(other - 1)) if other - 1 in self._small else small
         for t in with_progress(self._frames):
-            self._dark[t] = _darkened(self._at(t), self._lit(t))
+            if t in self._small and np.any(self._at(t).casting):
+                self._dark[t] = _darkened(self._at(t), self._lit(t))
         for t in with_progress(self._frames):
-            self._own[t] = [self._of_object(t, n) for n in range(len(self._at(t).casting))]
+            if t in self._dark:
+                self._own[t] = [self._of_object(t, n) for n in range(len(self._at(t).casting))]
 
     def area(self, t: int) -> Area:
         """Returns the shadows in the small frame. One that is missed in a frame is taken from the frames around it."""
+        if t not in self._own:
+            return np.zeros((1, 1), bool)
         steady = np.any(self._own[t], axis=0)
+        near = [other for other in self._frames_at(t, (-2, -1, 1, 2)) if other in self._own]
         for n in range(len(self._own[t])):
-            steady |= np.sum([self._moved(self._own[other][n], other, t, n) for other in self._frames_at(t, (-2, -1, 1, 2))], axis=0) >= 2
+            steady |= np.sum([self._moved(self._own[other][n], other, t, n) for other in near], axis=0) >= 2
         return grown(eroded(dilated(steady.astype(np.uint8), 3), 3) > 0, MARGIN)
 
     def _lit(self, t: int) -> Picture:
@@ -109,8 +121,9 @@ class CastShadows:
         dark, body = self._dark[t], self._at(t).casting[n]
         if not body.any():
             return np.zeros_like(body)
-        around = [self._moved(grown(self._dark[other], SWAY), other, t, n) for other in self._frames_at(t, ALONG)]
-        keeps_place = dark & (np.mean(around or [dark], axis=0) >= 0.5)
+        others = self._frames_at(t, ALONG)
+        around = [self._moved(grown(self._dark[other], SWAY), other, t, n) for other in others if other in self._dark]
+        keeps_place = dark & (np.sum(around, axis=0) >= len(others) / 2)
         count, labels = cv2.connectedComponents(dark.astype(np.uint8))
         box = Box.of(body)
         is_low = np.arange(len(body))[:, None] >= box.top + (1 - HIGHEST) * box.height
@@ -135,14 +148,15 @@ class CastShadows:
         return np.any([cv2.warpAffine(area.astype(np.uint8), way, area.shape[::-1], flags=cv2.INTER_NEAREST) for way in ways], axis=0)
 
 
-def _shrunk(rgb: Picture, casting: list[Area], marked: Area, before: Small | None) -> Small:
+def _shrunk(rgb: Picture, casting: list[Area], marked: Area) -> Small:
     size = fitting_size(rgb.shape[1::-1], SIDE)
     *bodies, hidden = (resized(area * np.uint8(255), size) > 0 for area in (*casting, marked))
-    small, hidden = resized(rgb, size), grown(hidden, 1)
-    if before is None:
-        return Small(small, bodies, hidden, np.ones(3, np.float32), {})
-    motion = background_motion(small, before.rgb, hidden=hidden, other_hidden=before.hidden)
-    return Small(small, bodies, hidden, before.light * motion.gain, {-1: motion.flow, 1: inverse(motion.flow)})
+    return Small(resized(rgb, size), bodies, grown(hidden, 1), np.ones(3, np.float32), {})
+
+
+def _with_motion(now: Small, before: Small) -> Small:
+    motion = background_motion(now.rgb, before.rgb, hidden=now.hidden, other_hidden=before.hidden)
+    return replace(now, light=before.light * motion.gain, flows={-1: motion.flow, 1: inverse(motion.flow)})
 
 
 def _darkened(now: Small, lit: Picture) -> Area:

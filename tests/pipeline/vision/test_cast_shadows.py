@@ -37,3 +37,14 @@ def test_a_thing_takes_its_shadow_along_and_other_shadows_stay(gap, monkeypatch)
         assert cv2.PSNR(result[shadow], right[t][shadow]) > 30
         assert background.shadow(t, (160, 90))[shadow].all() and not background.shadow(t, (160, 90))[:40].any()
         assert cv2.PSNR(result[TREE], right[t][TREE]) > 35
+
+
+def test_only_frames_near_the_thing_are_searched(tmp_path, monkeypatch):
+    monkeypatch.setattr(cast_shadows, "SIDE", 160)
+    monkeypatch.setattr(cast_shadows, "STEPS", (2, 4, 6))
+    empty = [(GROUND, np.zeros(GROUND.shape[:2], bool))] * 100
+    frames = [*empty, *((rgb, mask > 0) for rgb, _, mask in (scene(t, 0) for t in range(LENGTH))), *empty]
+    shadows = cast_shadows.CastShadows(range(len(frames)), tmp_path)
+    shadows.find(((rgb, [mask], mask) for rgb, mask in frames), iter)
+    assert len([*(tmp_path / "small").iterdir()]) == LENGTH + 12 and len([*(tmp_path / "dark").iterdir()]) == LENGTH
+    assert shadows.area(107)[56, 65:85].all() and not shadows.area(99).any()
