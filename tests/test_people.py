@@ -1,6 +1,7 @@
 """From `vid2vid new --task person` to a video that another person drives, with real footage and a few steps of training."""
 
 import json
+from itertools import count
 from pathlib import Path
 
 import cv2
@@ -11,8 +12,10 @@ from starlette.testclient import TestClient
 import vid2vid
 from pipeline import paths, weights
 from pipeline.__main__ import main
+from pipeline.clips.body_tracking import People
 from pipeline.clips.figure.screen import Scene, share_of
 from pipeline.clips.fit import with_bars
+from pipeline.engine import check_data
 from pipeline.io import arrays, manifest, video
 from pipeline.params.file import load
 from pipeline.web import local_page
@@ -81,3 +84,25 @@ def test_a_person_is_cut_out_and_put_back(project, monkeypatch, real_pixels):
     monkeypatch.setattr(play, "_convert", lambda *_: None)
     main(["play", "model", "--port", "0"])
     assert share_of(scene.screen, made[6]).max() < 0.3
+
+
+def test_somebody_without_feet_who_comes_late_and_leaves_early(project, monkeypatch):
+    filmed = [rgb[:184].copy() for rgb in walking(range(70, 170))]
+    empty = np.median(filmed[::5], axis=0).astype(np.uint8)
+    video.write_mp4(Path("ben.mp4"), [*[empty] * 30, *filmed, *[empty] * 40], "25/1", 14)
+    main(["new", "ben.mp4", "--task", "person", "--name", "ben", "--quick"])
+    first, last = load(paths.PARAMS).entry("ben").source.frame_range
+    assert 30 <= first < 45 and 115 < last < 130
+    changes = {"clips": {"frames": 10, "stride": 500}, "source": {"test_frames": 2}}
+    change_params(paths.PARAMS, {"machine": {"workers": 1, "threads": 1}, "datasets": {"ben": changes}})
+
+    calls, find = count(1), People.find
+    monkeypatch.setattr(People, "find", lambda self, rgb: [] if next(calls) == 10 else find(self, rgb))  # misses frame 8 of the clip
+    run("ben", "clips", "pose")
+    assert next(calls) < 25
+    clip = f"ben_{first:06d}"
+    assert arrays.reading(paths.stage("ben", "pose") / clip / "pose.zip").attributes["missing"] == [8]
+    assert sum(arrays.reading(paths.stage("ben", "clips") / clip / "person.zip").attributes["is_whole"]) >= 4
+
+    change_params(paths.PARAMS, {"datasets": {"ben": {"source": {"frame_range": None, "same_person": False}}}})
+    assert check_data.run("ben", backends=True) == 0 and next(calls) < 70

@@ -158,7 +158,7 @@ def test_only_the_film_of_a_place_is_made_again_and_only_after_an_update(project
     assert {"clips", "train"} <= set(PLACE.unchanged_stages())
     (stored,) = store_admin.keys_in(folder)
     assert [job.key for job in jobs("synthesize", PLACE, all_params)] != [stored]
-    store_admin.adopt(PLACE.name)
+    store_admin.scan(PLACE.name)
     assert [job.key for job in jobs("synthesize", PLACE, all_params)] == [stored]
 
 

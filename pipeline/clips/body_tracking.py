@@ -15,6 +15,7 @@ DETECTOR = Detector("person_detector", layers=((28, 2), (14, 2), (7, 6)), min_sc
 
 MIN_SCORE = 0.5
 """People and hands with a lower score are ignored, and points with a lower probability of being inside the frame."""
+GUESSED = 0.05
 
 BODY_25 = {0: 0, 2: 16, 5: 15, 7: 18, 8: 17, 11: 5, 12: 2, 13: 6, 14: 3, 15: 7, 16: 4, 23: 12, 24: 9, 25: 13, 26: 10, 27: 14, 28: 11}
 BODY_25 |= {29: 21, 30: 24, 31: 19, 32: 22}
@@ -37,7 +38,9 @@ BODY_MARGIN, HAND_MARGIN = 1.25, 2.7
 class People:
     """Finds the people in successive frames."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, guess_outside: bool = False) -> None:
+        """With `guess_outside`, points of the body beyond the picture are kept, with the score GUESSED."""
+        self._outside = GUESSED if guess_outside else 0.0
         self._last: list[Square] = []  # around the people in the frame before
 
     def find(self, rgb: UInt8[np.ndarray, "h w 3"]) -> list[tuple[Float32[np.ndarray, "137 3"], float]]:
@@ -45,7 +48,7 @@ class People:
         found = [network("person_points").points(rgb, region, values=5) for region in _regions(rgb, self._last)]
         found = [(points, score) for points, score in found if score >= MIN_SCORE]
         self._last = [Square.between(points[HIPS, :2], points[CIRCLE, :2], BODY_MARGIN) for points, _ in found]
-        return [(_keypoints(rgb, points), score) for points, score in found]
+        return [(_keypoints(rgb, points, self._outside), score) for points, score in found]
 
 
 def _regions(rgb: UInt8[np.ndarray, "h w 3"], last: list[Square]) -> list[Square]:
@@ -69,13 +72,13 @@ def _regions(rgb: UInt8[np.ndarray, "h w 3"], last: list[Square]) -> list[Square
     return regions
 
 
-def _keypoints(rgb: UInt8[np.ndarray, "h w 3"], points: Float32[np.ndarray, "39 5"]) -> Float32[np.ndarray, "137 3"]:
-    """`points` have x, y, depth, and logits of being visible and of being inside the frame."""
+def _keypoints(rgb: UInt8[np.ndarray, "h w 3"], points: Float32[np.ndarray, "39 5"], outside: float) -> Float32[np.ndarray, "137 3"]:
+    """`points` have x, y, depth, and logits of being visible and of being inside the frame. `outside`: the score if they are not."""
     inside = 1 / (1 + np.exp(-points[:, 4].clip(-50, 50)))
-    body = np.column_stack([points[:, :2], np.where(inside >= MIN_SCORE, inside, 0)])
+    body = np.column_stack([points[:, :2], np.where(inside >= MIN_SCORE, inside, outside)])
     keypoints = person(body[list(BODY_25)], tuple(BODY_25.values()))
     for place, palm in HANDS:
-        if body[palm, 2].all():
+        if body[palm, 2].min() >= MIN_SCORE:
             keypoints[place] = _hand(rgb, *body[palm, :2])
     x, y = (body[EYES[1], :2] - body[EYES[0], :2]).tolist()
     left, top = body[HEAD, :2].min(axis=0).tolist()

@@ -11,12 +11,16 @@ from jaxtyping import UInt8
 from pipeline.clips.changes import SuddenChanges
 from pipeline.clips.sources import Footage, Item
 from pipeline.io import arrays
+from pipeline.progress import track
 
 DETECTOR_WIDTH = 256
 """Wider frames are scaled down to this width, in pixels. This saves time and removes noise."""
 
 USUAL_THRESHOLD = 3.0
 """For videos that drive a model."""
+
+LONG = 500
+"""In frames. The search in longer footage shows its progress."""
 
 NEIGHBOURS = 2
 """Each frame is compared with this many before and after it."""
@@ -46,7 +50,8 @@ def with_cuts(footage: Footage, item: Item) -> Footage:
     threshold = item.parameters["scene_threshold"]
     if not threshold:
         return footage
-    found = shots(footage.pictures(), threshold, ignore_flashes=item.parameters.get("ignore_flashes", False))
+    pictures = track(footage.pictures(), "finding cuts" if footage.num_frames > LONG else "", footage.num_frames)
+    found = shots(pictures, threshold, ignore_flashes=item.parameters.get("ignore_flashes", False))
     return replace(footage, shots=tuple(sorted({*footage.shots, *found})))
 
 

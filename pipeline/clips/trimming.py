@@ -1,6 +1,6 @@
 """Finds what a video editor adds to footage, and a model must not learn: black bars, fades and empty frames."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import compress, pairwise
 
@@ -191,7 +191,7 @@ def parameters(source: params.VideoFiles | params.Frames) -> dict[str, bool]:
 
 
 def trimmed(footage: Footage, item: Item) -> Footage:
-    """Crops the frames and leaves some out, as the parameters of the item say. A cut takes the place of each gap."""
+    """Crops the frames and leaves some out, as the parameters of the item say."""
     if not item.parameters.keys() & {"cut_bars", "skip_fades"}:
         return footage
     trim = find(track(footage.pictures(), "finding bars and fades", footage.num_frames))
@@ -205,15 +205,39 @@ def trimmed(footage: Footage, item: Item) -> Footage:
     if not kept.all():
         frames = format_frames(np.flatnonzero(~kept).tolist(), most=10)
         notice(f"{item.name}: frames {frames} are empty, fade or show a title, and are left out; source.skip_fades: false keeps them")
-    numbers, cuts = np.flatnonzero(kept).tolist(), set(footage.shots)
+    whole = selected(footage, kept)
+    return replace(
+        whole,
+        frames=(fit(frame, box, box.width, box.height) for frame in whole.frames),
+        pictures=lambda: cropped(whole.pictures(), box),
+        pictures_at=lambda numbers: cropped(whole.pictures_at(numbers), box),
+        bars=trim.bars if box != trim.whole and "restore_bars" in item.parameters else (),
+    )
+
+
+def within(footage: Footage, frame_range: Sequence[int] | None) -> Footage:
+    """Keeps the frames of `source.frame_range`."""
+    if not frame_range:
+        return footage
+    first, last = frame_range
+    numbers = np.array(footage.numbers or range(footage.num_frames))
+    kept = (first <= numbers) & (numbers <= last)
+    if not kept.any():
+        raise InputError(f"source.frame_range is [{first}, {last}], but the frames are {numbers[0]} to {numbers[-1]}: choose some of these")
+    return selected(footage, kept)
+
+
+def selected(footage: Footage, kept: Bool[np.ndarray, " t"]) -> Footage:
+    """Leaves out the other frames. A cut takes the place of each gap."""
+    chosen, cuts = np.flatnonzero(kept).tolist(), set(footage.shots)
     return replace(
         footage,
-        frames=(fit(frame, box, box.width, box.height) for frame in compress(footage.frames, kept)),
-        pictures=lambda: cropped(compress(footage.pictures(), kept), box),
-        num_frames=len(numbers),
-        numbers=numbers,
-        bars=trim.bars if box != trim.whole and "restore_bars" in item.parameters else (),
-        shots=tuple(t for t, (before, now) in enumerate(pairwise(numbers), start=1) if now in cuts or now > before + 1),
+        frames=compress(footage.frames, kept),
+        pictures=lambda: compress(footage.pictures(), kept),
+        pictures_at=lambda numbers: footage.pictures_at([chosen[t] for t in numbers]),
+        num_frames=len(chosen),
+        numbers=[footage.numbers[t] for t in chosen] if footage.numbers else chosen,
+        shots=tuple(t for t, (before, now) in enumerate(pairwise(chosen), start=1) if now in cuts or now > before + 1),
     )
 
 

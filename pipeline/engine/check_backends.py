@@ -82,8 +82,8 @@ class _Sample:
         footage = open_item(item, raw_files.root(params.raw_path(self.entry.source) or Path()))
         start = max(0, min(min(item.truth.get("label") or [0]), footage.num_frames - FRAMES))
         frames = range(start, min(start + FRAMES, footage.num_frames))
-        if footage.for_clips:
-            footage = footage.for_clips([frames], self.all_params.machine.device)
+        if footage.for_trial:
+            frames, footage = footage.for_trial(len(frames), self.all_params.machine.device)
         boxes = footage.crop(frames) if footage.crop else [None] * len(frames)
         read = islice(footage.frames, frames.start, frames.stop)
         self.of_clip("clips").parent.mkdir()

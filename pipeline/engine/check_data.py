@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from pipeline import params, paths
-from pipeline.clips import raw_files
+from pipeline.clips import raw_files, trimming
 from pipeline.clips.clips import centre_crop, plan_cuts
 from pipeline.clips.sources import VIDEOS, Footage, Item, items_of, open_item
 from pipeline.engine import check_backends, preflight, store_admin
@@ -67,4 +67,5 @@ def _frames_in_clips(item: Item, root: Path, entry: params.Entry) -> int:
         width, height = read_size(first)
     centre_crop(width, height, entry.clips.crop, item.name)
     footage = Footage(iter(()), num_frames, "", shots=tuple(item.parameters.get("shots", ())))
+    footage = trimming.within(footage, item.parameters.get("frame_range"))
     return sum(len(frames) for _, frames in plan_cuts(footage, item.parameters["test_frames"], entry.clips, item.name))

@@ -8,6 +8,9 @@ from pydantic import Field, PositiveFloat, model_validator
 from pipeline import paths
 from pipeline.params.section import Ascending, Count, CountOrZero, Fraction, Pixels, Rate, Section
 
+FrameRange = Annotated[list[CountOrZero], Field(min_length=2, max_length=2), Ascending]
+"""The numbers of the first and the last frame."""
+
 
 class SampleStreet(Section):
     """The built-in rendered street. Needs no files."""
@@ -103,10 +106,15 @@ class Videos(VideoFiles):
     kind: Literal["videos"]
     test_videos: list[str]
     """Files or folders for testing."""
+    frame_range: FrameRange | None = None
+    """The first and the last frame to use of each video, counted from 0 at `frames_per_second`; null = all."""
     cut_out: bool = False
     """Clips show only the person, in a box that follows them; results put them before the real background. For one video of one shot."""
     real_pixels: bool = False
     """With `cut_out`: SAM 2 follows the outline, and results are made of real frames of the person, which the model holds."""
+    same_person: bool = False
+    """With `cut_out`: recognize one person by their clothes, and look only at the frames of the clips. They may fill an upright picture,
+    or reach beyond it. false = take the nearest person in every frame of the video, as older data sets do."""
     mask: str | None = None
     """With `real_pixels`: a mask of the person, with the number of its frame in its name; null = it is found from the pose."""
 
@@ -167,8 +175,6 @@ class Apolloscape(Section):
 Carry = Literal["auto", "grade", "paint", "look"]
 
 
-FrameRange = Annotated[list[CountOrZero], Field(min_length=2, max_length=2), Ascending]
-"""The numbers of the first and the last frame."""
 SPELLINGS = {"color": "colour", "cut-out": "cut_out", "cut out": "cut_out", "cutout": "cut_out"}
 
 

@@ -8,10 +8,10 @@ from pathlib import Path
 from typing import Any
 
 from pipeline import launch, params, paths
-from pipeline.clips import raw_files, scene_cuts
+from pipeline.clips import raw_files, scene_cuts, trimming
 from pipeline.clips.clips import plan_cuts
 from pipeline.clips.figure.boxes import ASPECT
-from pipeline.clips.sources import Footage, items_of, open_item, videos
+from pipeline.clips.sources import Footage, items_of, open_item
 from pipeline.engine.stages import has_own_model
 from pipeline.errors import InputError
 from pipeline.io import palettes
@@ -21,7 +21,7 @@ from pipeline.params.file import Params, load
 from pipeline.params.preprocessing import LARGEST_RESULT, MOST_REFERENCES, has_similar_shape
 from pipeline.params.sources import cuts_out
 from pipeline.progress import notice
-from pipeline.project import edit_params, footage_source, new_dataset
+from pipeline.project import edit_params, footage_source, new_dataset, new_person
 from pipeline.project.footage_source import Choices, Task
 from pipeline.project.recipes import GOOD, ON_GPU, QUICK, Recipe, expected_time
 
@@ -62,18 +62,21 @@ def run(name: str, path: Path, task: Task, *, quick: bool, weights_from: str | N
     if pretrained:
         maps["segmentation_model"] = {"pretrained_weights": pretrained}
         del maps["segmentation"]["options"]  # only the classes of this model
-    clips, test_frames = fitting_clips(footage, recipe, all_params.shared(params.Clips))
     height, width = next(next(iter(footage.values())).frames).rgb.shape[:2]
+    mask = choices.mask if choices else None
+    person = new_person.cut_out(source, [*footage.values()], raw_files.root(path) / items[0].files[0], mask) if task == "person" else None
+    if person:
+        source = person
+        footage = {item: trimming.within(one, person.frame_range) for item, one in footage.items()}
+    elif mask:
+        raise InputError(f"--cut-out {mask}: the person cannot be cut out of this footage, so leave the option out")
+    clips, test_frames = fitting_clips(footage, recipe, all_params.shared(params.Clips))
     frame = frame_size(1.0 if task == "face" else width / height, min(recipe.pixels, width * height))
     source = source.model_copy(update={"test_frames": test_frames})
-    if task == "person" and _can_cut_out(source, files, footage):
-        source, frame = (
-            source.model_copy(update={"cut_out": True, "real_pixels": True, "restore_bars": source.cut_bars}),
-            frame_size(ASPECT, int(min(BOX_PIXELS * recipe.pixels, height**2 * ASPECT))),
-        )
-        maps |= {"pose": {"backend": "given"}, "train": {"generator": {"warping": False}, "optimizer": "muon"}}
-    if choices and choices.mask:
-        source = _with_mask(source, choices.mask, *footage.values())
+    if person:
+        frame = frame_size(ASPECT, int(min(BOX_PIXELS * recipe.pixels, height**2 * ASPECT)))
+        # A frame without the person is an empty screen, so it must not get the pose of the frame before.
+        maps |= {"pose": {"backend": "given", "carry": 0}, "train": {"generator": {"warping": False}, "optimizer": "muon"}}
     sizes: dict[str, Any] = {"width": frame[0], "height": frame[1]}
     if task == "street" and maps["segmentation"].get("backend", "trained"):
         sizes |= _full_size(clips.crop or [width, height], frame, _training_frames(footage, test_frames, clips))
@@ -90,13 +93,6 @@ def run(name: str, path: Path, task: Task, *, quick: bool, weights_from: str | N
     _print_choices(name, footage, test_frames)
 
 
-def _with_mask(source: params.Videos | params.Frames, mask: Path, *footage: Footage) -> params.Videos | params.Frames:
-    if not cuts_out(source):
-        raise InputError(f"--cut-out {mask}: the person cannot be cut out of this footage, so leave the option out")
-    videos.given_mask(mask, paths.raw(source.path), footage[0])  # reports a wrong file now
-    return source.model_copy(update={"mask": str(paths.as_setting(mask))})
-
-
 def _full_size(footage: Sequence[int], frame: tuple[int, int], training_frames: int) -> dict[str, Any]:
     """Returns the settings that give results the width and height of the footage, if the clips are much smaller."""
     if min(footage[0] / frame[0], footage[1] / frame[1]) < LEAST_SHRINKING or not has_similar_shape(footage, frame):
@@ -106,18 +102,6 @@ def _full_size(footage: Sequence[int], frame: tuple[int, int], training_frames: 
 
 def _training_frames(footage: Mapping[str, Footage], test_frames: int, clips: params.Clips) -> int:
     return sum(len(part) for name, one in footage.items() for split, part in plan_cuts(one, test_frames, clips, name) if split == "train")
-
-
-def _can_cut_out(source: params.Videos | params.Frames, files: list[str], footage: Mapping[str, Footage]) -> bool:
-    """Returns whether the footage has one background, and says so if it has not."""
-    if not isinstance(source, params.Videos) or len(footage) > 1 or any(one.shots for one in footage.values()):
-        reason = "The footage is not one video without cuts"
-    elif videos.cut_out_of(items_of(source, files)[0], *footage.values()).only_sways():
-        return True
-    else:
-        reason = "The camera moves, or the background has too little detail to tell"
-    notice(f"{reason}, so the model will paint the whole picture, at a small size. For the real background, film one shot from one place.")
-    return False
 
 
 def _print_choices(name: str, footage: Mapping[str, Footage], test_frames: int) -> None:

@@ -105,14 +105,14 @@ def expected_minutes(entry: params.Entry, num_frames: int, threads: int, speed: 
 
     One core takes 10 microseconds for each pixel of `Train.work`; 3 seconds for each million pixels in the other stages, and a minute to
     start them. DINOv2 labels two frames a second, after 2 minutes for the parts. Muon adds 0.07 seconds to a step.
-    The outline of a person takes 0.75 seconds a frame.
+    The pose and the outline of a person take a second a frame.
     """
     frames = sum(phase.steps * entry.train.work(phase) for phase in entry.train.phases())
     million_pixels = entry.clips.width * entry.clips.height / 1e6
     finds_labels = entry.segmentation.backend == "trained" and not entry.segmentation_model.needs_labels
     labels = 2 + num_frames / 120 / min(threads, 2) if finds_labels else 0
     muon = sum(phase.steps for phase in entry.train.phases()) * 0.07 / 60 if entry.train.optimizer == "muon" else 0
-    outlines = num_frames / 80 / min(threads, 2) ** 0.5 if has_real_person(entry.source) else 0
+    outlines = num_frames / 60 / min(threads, 2) ** 0.5 if has_real_person(entry.source) else 0
     minutes = 1 + labels + muon + outlines + million_pixels * (frames * 10 / 60 / min(threads, 2) ** 0.7 + num_frames * 0.05)
     return minutes * CORE_SPEED / speed
 

@@ -30,6 +30,8 @@ STILL = 0.03
 SIDE = 960
 """The stabilizer compares frames at this size."""
 LEAST_MATCHES = 30
+SPANNED = 0.4
+"""The share of the picture between the points of a homography, at least. Outside of them, its errors grow quickly."""
 NOISE = 8
 """A pixel is unchanged if its brightness differs by less than this."""
 UNCHANGED = 0.8
@@ -86,11 +88,30 @@ def _lucas_kanade(grey: Grey, other: Grey, points: np.ndarray, **options: Any) -
 class Stabilizer:
     """Takes out the sway of a camera in the hand: all frames are seen as in one of them."""
 
-    def __init__(self, reference: Picture) -> None:
+    def __init__(self, reference: Picture, people: Area | None = None) -> None:
+        """`people`: where they are in the reference, at any size."""
         self.size: tuple[int, int] = reference.shape[1::-1]
         self._small = fitting_size(self.size, SIDE)
         self._grey = self._scaled(reference)
-        self._points, self._features = self._described(self._grey, None)
+        self._free = self._outside(np.zeros((1, 1), bool) if people is None else people)
+        self._points, self._features = self._described(self._grey, None if people is None else self._free)
+
+    def find_beside(self, rgb: Picture, people: Area) -> Homography | None:
+        """Like `find`, but ignores only the people, and also holds if they fill most of the picture.
+
+        Features cluster in a few places, so they only give a first guess. Points from all over the picture then correct it.
+        """
+        grey, free = self._scaled(rgb), self._outside(people)
+        scale = self._small[0] / self.size[0]
+        to_small = np.array([[scale, 0, (scale - 1) / 2], [0, scale, (scale - 1) / 2], [0, 0, 1]])
+        matched = self._matched(*self._described(grey, free))
+        guess = np.eye(3) if matched is None else to_small @ matched @ np.linalg.inv(to_small)
+        moved, moved_free = (cv2.warpPerspective(one, guess, self._small, borderMode=cv2.BORDER_REPLICATE) for one in (grey, free))
+        ends, starts = _background_points(self._grey, moved, (moved_free & self._free) * shown(guess, self._small) == 0)
+        found = _spread_fit(transformed(starts, np.linalg.inv(guess)), ends, grey.size) if len(ends) >= LEAST_MATCHES else None
+        if found is not None:
+            return self._if_sway(np.linalg.inv(to_small) @ found @ to_small)
+        return np.eye(3) if self._is_still(grey, free & self._free) else None
 
     def find(self, rgb: Picture, ignored: Float[np.ndarray, "2 2"] | None = None) -> Homography | None:
         """Returns how pixels move to the reference. None if the camera has moved too far, or the picture has too few features.
@@ -102,9 +123,13 @@ class Stabilizer:
             top_left, bottom_right = (ignored * self._small[0] / self.size[0]).astype(int).tolist()
             cv2.rectangle(outside, top_left, bottom_right, 0, cv2.FILLED)
         found = self._matched(*self._described(grey, outside))
-        unchanged = cv2.absdiff(grey, self._grey)[outside > 0] < NOISE
-        is_still = unchanged.sum() > UNCHANGED * outside.sum()
-        return np.eye(3) if found is None and is_still else found
+        return np.eye(3) if found is None and self._is_still(grey, outside) else found
+
+    def _is_still(self, grey: Grey, free: np.ndarray) -> bool:
+        return bool((cv2.absdiff(grey, self._grey)[free > 0] < NOISE).mean() > UNCHANGED) if free.any() else False
+
+    def _outside(self, people: Area) -> UInt8[np.ndarray, "h w"]:
+        return cv2.resize(~people * np.uint8(255), self._small, interpolation=cv2.INTER_NEAREST)
 
     def _matched(self, points: np.ndarray, features: np.ndarray) -> Homography | None:
         if min(len(points), len(self._points)) < LEAST_MATCHES:
@@ -116,6 +141,9 @@ class Stabilizer:
         found, agree = cv2.findHomography(own, theirs, cv2.USAC_MAGSAC, 2.0 * self.size[0] / self._small[0])
         if found is None or agree.sum() < LEAST_MATCHES:
             return None
+        return self._if_sway(found)
+
+    def _if_sway(self, found: Homography) -> Homography | None:
         corners = np.array([[0.0, 0], [1, 0], [0, 1], [1, 1]]) * self.size
         return found if np.linalg.norm(transformed(corners, found) - corners, axis=1).mean() <= MOST_SWAY * np.hypot(*self.size) else None
 
@@ -125,6 +153,17 @@ class Stabilizer:
     def _described(self, grey: np.ndarray, mask: np.ndarray | None) -> tuple[np.ndarray, np.ndarray]:
         points, features = cv2.ORB.create(1000, nlevels=3).detectAndCompute(grey, mask)
         return (np.array([point.pt for point in points]).reshape(-1, 2) + 0.5) * self.size[0] / self._small[0] - 0.5, np.asarray(features)
+
+
+def _spread_fit(starts: np.ndarray, ends: np.ndarray, pixels: int) -> Homography | None:
+    """Returns a homography if the points that agree with it span the picture. Otherwise, the camera only shifts, turns and zooms."""
+    found, agree = cv2.findHomography(starts, ends, cv2.USAC_MAGSAC, 2 * INLIER)
+    if found is None or agree.sum() < LEAST_MATCHES:
+        return None
+    if cv2.contourArea(cv2.convexHull(ends[agree.ravel() > 0])) >= SPANNED * pixels:
+        return found
+    matrix, _ = cv2.estimateAffinePartial2D(starts, ends, ransacReprojThreshold=2 * INLIER)
+    return None if matrix is None else np.vstack([matrix, (0, 0, 1)])
 
 
 def stabilized(rgb: Picture, homography: Homography, behind: Picture) -> Picture:

@@ -1,25 +1,26 @@
-"""Cuts the person out of a video of one shot. It reads the video three times: for poses and sway, for the background, and for the clips."""
+"""Cuts the person out of a video of one shot. Only the frames of the clips are read, and a few around them."""
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
-from functools import cached_property
-from itertools import islice
+from functools import cached_property, partial
 from pathlib import Path
 
 import cv2
 import numpy as np
 from jaxtyping import Float, Float32
 
-from pipeline.clips.body_tracking import People
-from pipeline.clips.figure import boxes, screen
+from pipeline.clips.figure import boxes, identity, screen, skeleton
 from pipeline.clips.figure.background import background
-from pipeline.clips.sources import Bars
+from pipeline.clips.figure.identity import Marked, Sighting
+from pipeline.clips.sources import Footage
 from pipeline.errors import InputError
+from pipeline.frame_lists import format_frames
 from pipeline.io.images.pixels import Picture, resized
-from pipeline.io.keypoints import BODY, POINTS
+from pipeline.io.keypoints import POINTS
 from pipeline.prefetch import ahead
-from pipeline.progress import track
+from pipeline.progress import notice, track
 from pipeline.vision.camera import Stabilizer, shown, stabilized
+from pipeline.vision.masks import Area
 from pipeline.vision.warping import Homography, transformed
 from pipeline.weights.mediapipe import Square, network
 
@@ -27,11 +28,19 @@ EVERY = 2
 """The sway is measured in every second frame."""
 STABILIZED = 0.9
 """The share of frames in which the sway must be found. It is below 1 because a video may begin with black frames."""
+AROUND = 3
+"""So many frames before and after a clip are looked at, too, because poses and boxes are smoothed."""
+LOOSE = 0.04
+"""Before the outline is known, a person is taken to be this much thicker than their bones, relative to their height."""
 BACKGROUND_FRAMES = 40
 LARGEST = 720
 """Pictures of the box are at most this many pixels high."""
 EDGE = 0.3, 0.7
 """Between these probabilities of the person, a pixel is mixed with the screen."""
+
+Sway = Callable[[], Homography | None]
+InBox = tuple[Picture, Float32[np.ndarray, "people 137 3"]]
+"""The person before the screen, and their keypoints."""
 
 
 @dataclass(frozen=True)
@@ -44,40 +53,47 @@ class Seen:
 
 
 class CutOut:
-    def __init__(self, name: str, read: Callable[[], Iterable[Picture]], num_frames: int, train_frames: int, bars: Bars = ()) -> None:
-        """`read` returns the frames. Only the first `train_frames` give the background."""
-        self.name, self.read, self.num_frames, self.train_frames = name, read, num_frames, train_frames or num_frames
-        self.bars = bars
+    largest_reference = 1920
+    """The most pixels that a reference is high."""
+    corrects_all_outlines = True
+    """Whether the still background is taken out of each outline, or only out of the first."""
 
-    @cached_property
-    def _stabilizer(self) -> Stabilizer:
-        return Stabilizer(next(islice(self.read(), self.train_frames // 2, None)))
+    def __init__(self, name: str, footage: Footage, clips: Sequence[range], *, train_frames: int = 0, marked: Marked | None = None) -> None:
+        """Only the first `train_frames` give the background; 0 = all."""
+        self.name, self.footage, self.marked = name, footage, marked
+        self.used = [t for clip in clips for t in clip]
+        self.train_frames = train_frames or footage.num_frames
 
-    def only_sways(self) -> bool:
-        """Looks at a few frames."""
-        some = islice(self.read(), 0, None, max(1, self.num_frames // 20))
-        return np.mean([self._sway(rgb, _main_person(People().find(rgb), None)) is not None for rgb in some]).item() >= STABILIZED
+    def _find(self) -> tuple[dict[int, np.ndarray], dict[int, Homography | None]]:
+        """Returns the keypoints in the frames that show the person, and the homographies of those in which the sway was looked for."""
+        needed = [*self.used, self.marked.frame] if self.marked else self.used
+        frames = np.unique(np.add.outer(needed, range(-AROUND, AROUND + 1)).clip(0, self.footage.num_frames - 1)).tolist()
+        training = [t for t in self.used if t < self.train_frames]
+        everybody, homographies = {}, {}
+        for t, people, sway in people_and_sway(self.footage, frames, training[len(training) // 2], "finding the person"):
+            everybody[t] = people
+            if t % EVERY == 0:
+                homographies[t] = sway()
+        person = identity.one_person(everybody, self.marked)
+        if person and (missing := [t for t in self.used if t not in person]):
+            notice(f"{self.name}: frames {self.named(missing)} are left out, because the person was not found in them")
+        return {t: one.keypoints for t, one in person.items()}, homographies
 
-    def _sway(self, rgb: Picture, keypoints: np.ndarray) -> Homography | None:
-        if not keypoints.any():
-            return self._stabilizer.find(rgb)
-        box = boxes.following(keypoints[None])[0]
-        centre, reach = box[:2], box[2] * np.array([boxes.ASPECT, 1]) / 2
-        return self._stabilizer.find(rgb, ignored=np.array([centre - reach, centre + reach]))
+    def named(self, frames: Sequence[int]) -> str:
+        """Formats frames with their numbers in the video."""
+        return format_frames((self.footage.numbers[t] if self.footage.numbers else t for t in frames), most=10)
 
     @cached_property
     def seen(self) -> list[Seen]:
-        poses, people, found = People(), list[np.ndarray](), dict[int, Homography]()
-        for t, rgb in enumerate(track(ahead(self.read()), "finding the person", self.num_frames)):
-            people.append(_main_person(poses.find(rgb), next((one for one in reversed(people[-30:]) if one.any()), None)))
-            if t % EVERY == 0 and (homography := self._sway(rgb, people[t])) is not None:
-                found[t] = homography
-        if len(found) < (STABILIZED - 0.1) * self.num_frames / EVERY:
+        person, sway = self._find()
+        found = {t: homography for t, homography in sway.items() if homography is not None}
+        if len(found) < (STABILIZED - 0.1) * len(sway):
             raise InputError(f"{self.name}: the camera moves too much: set source.cut_out to false, and pose.backend to mediapipe")
-        if not any(one.any() for one in people[: self.train_frames]):
-            raise InputError(f"{self.name}: no person was found: use footage that shows one from head to feet")
-        if self.train_frames < len(people) and not any(one.any() for one in people[self.train_frames :]):
-            raise InputError(f"{self.name}: nobody is in the last frames, which are for testing: cut them off, or raise source.test_frames")
+        if not person or min(person) >= self.train_frames:
+            raise InputError(f"{self.name}: no person was found: use footage that shows one, with their head and their hips")
+        if max(person) < self.train_frames < self.footage.num_frames:
+            raise InputError(f"{self.name}: the person is not in the last frames, which are for testing: end source.frame_range earlier")
+        people = [person.get(t, np.zeros((POINTS, 3), np.float32)) for t in range(self.footage.num_frames)]
         entries = np.reshape([one / one[2, 2] for one in found.values()], (-1, 9)).T
         homographies = np.stack([np.interp(range(len(people)), list(found), entry) for entry in entries], axis=1).reshape(-1, 3, 3)
         for keypoints, homography in zip(people, homographies, strict=True):
@@ -88,65 +104,92 @@ class CutOut:
     def boxes(self) -> Float[np.ndarray, "t 3"]:
         return boxes.following(np.stack([one.keypoints for one in self.seen]))
 
-    @property
+    @cached_property
+    def least_seen(self) -> float:
+        """A reference shows at least this share of the person: as much as the usual training frame."""
+        return float(np.median([skeleton.share_seen(one.keypoints) for one in self.seen[: self.train_frames] if one.keypoints.any()]))
+
+    @cached_property
     def size(self) -> tuple[int, int]:
         """Width and height of the frames."""
-        return self._stabilizer.size
+        return next(self.footage.pictures_at([0])).shape[1::-1]
 
     @cached_property
     def box_size(self) -> tuple[int, int]:
-        """Width and height of the pictures of the box: about its usual size."""
-        height = 8 * round(min(float(np.median(self.boxes[:, 2])), LARGEST) / 8)
+        """Width and height of the pictures of the box."""
+        return self.usual_size(LARGEST)
+
+    def usual_size(self, highest: int) -> tuple[int, int]:
+        height = 8 * round(min(float(np.median(self.boxes[:, 2])), highest) / 8)
         return round(height * boxes.ASPECT), height
+
+    def read(self, frames: Sequence[int], title: str = "") -> Iterator[tuple[int, Picture]]:
+        return zip(frames, track(ahead(self.footage.pictures_at(frames)), title, len(frames)), strict=True)
 
     @cached_property
     def scene(self) -> screen.Scene:
         around, colours = self.boxes, [np.zeros((1, 3), np.uint8)]
         with_person = np.flatnonzero([one.keypoints.any() for one in self.seen[: self.train_frames]])  # others may show a part of them
-        chosen = set(with_person[np.linspace(0, len(with_person) - 1, BACKGROUND_FRAMES).astype(int)].tolist())
+        chosen = np.unique(with_person[np.linspace(0, len(with_person) - 1, BACKGROUND_FRAMES).astype(int)]).tolist()
 
         def frames() -> Iterator[tuple[Picture, np.ndarray]]:
-            for t, rgb in enumerate(track(islice(self.read(), self.train_frames), "finding the background", self.train_frames)):
-                if t in chosen:
-                    homography, size = self.seen[t].homography, self.size
-                    square, probability, matrix = _square(rgb, homography, around[t], 256)
-                    colours.append(square[probability > 0.9][::20])
-                    free = cv2.warpAffine(probability, matrix, size, flags=cv2.INTER_LINEAR | cv2.WARP_INVERSE_MAP) < 0.1
-                    distance = cv2.distanceTransform(free.astype(np.uint8), cv2.DIST_L2, 3).clip(0, 1e4) / np.float32(around[t, 2])
-                    yield stabilized(rgb, homography, rgb), distance * shown(homography, size)
+            for t, rgb in self.read(chosen, "finding the background"):
+                homography, size = self.seen[t].homography, self.size
+                square, probability, matrix = _square(rgb, homography, around[t], 256)
+                colours.append(square[probability > 0.9][::20])
+                free = cv2.warpAffine(probability, matrix, size, flags=cv2.INTER_LINEAR | cv2.WARP_INVERSE_MAP) < 0.1
+                distance = cv2.distanceTransform(free.astype(np.uint8), cv2.DIST_L2, 3).clip(0, 1e4) / np.float32(around[t, 2])
+                yield stabilized(rgb, homography, rgb), distance * shown(homography, size)
 
-        return screen.Scene(background(frames()), screen.screen_for(np.concatenate(colours)), around, self.bars)
+        return screen.Scene(background(frames()), screen.screen_for(np.concatenate(colours)), around, self.footage.bars)
 
-    def in_boxes(self) -> Iterator[tuple[Picture, Float32[np.ndarray, "people 137 3"]]]:
-        """Yields the person before the screen, and their keypoints."""
+    def in_boxes(self) -> Iterator[InBox]:
+        yield from self.in_all_frames(self._before_screen, self.used, self.scene.screen)
+
+    def in_all_frames(self, cut: Callable[[int, Picture], InBox], frames: Sequence[int], colour: screen.Colour) -> Iterator[InBox]:
+        """Calls `cut` for these frames. The others are an empty screen."""
+        empty = np.broadcast_to(colour, (*self.box_size[::-1], 3)).copy(), np.zeros((0, POINTS, 3), np.float32)
+        read, chosen = self.read(frames), set(frames)
+        return (cut(*next(read)) if t in chosen else empty for t in range(self.footage.num_frames))
+
+    def _before_screen(self, t: int, rgb: Picture) -> InBox:
         width, height = self.box_size
-        for rgb, seen, box in zip(ahead(self.read()), self.seen, self.scene.boxes, strict=False):
-            square, probability, _ = _square(rgb, seen.homography, box, height)
-            top, left = (len(square) - height) // 2, (len(square) - width) // 2
-            inside = slice(top, top + height), slice(left, left + width)
-            cover = ((probability[inside] - EDGE[0]) / (EDGE[1] - EDGE[0])).clip(0, 1)
-            people = boxes.keypoints_in(seen.keypoints, box, width, height)[None][: int(seen.keypoints.any())]
-            yield screen.before_screen(square[inside], cover, self.scene.screen), people
+        seen, box = self.seen[t], self.boxes[t]
+        square, probability, _ = _square(rgb, seen.homography, box, height)
+        top, left = (len(square) - height) // 2, (len(square) - width) // 2
+        inside = slice(top, top + height), slice(left, left + width)
+        cover = ((probability[inside] - EDGE[0]) / (EDGE[1] - EDGE[0])).clip(0, 1)
+        people = boxes.keypoints_in(seen.keypoints, box, width, height)[None][: int(seen.keypoints.any())]
+        return screen.before_screen(square[inside], cover, self.scene.screen), people
 
     def write(self, clip: Path, frames: range, is_test: bool) -> None:
         """Writes the file of the clip's `Scene`. A test clip also gets its whole frames."""
         self.scene.write(clip, frames, self._stabilized(frames) if is_test else ())
 
     def _stabilized(self, frames: range) -> Iterator[Picture]:
-        for t, rgb in zip(frames, islice(self.read(), frames.start, None), strict=False):
+        for t, rgb in self.read(frames):
             yield stabilized(rgb, self.seen[t].homography, self.scene.background)
 
 
-def _main_person(found: list[tuple[np.ndarray, float]], before: np.ndarray | None) -> np.ndarray:
-    """Returns the one who is nearest to the person in the frames before, or else the tallest."""
+def people_and_sway(footage: Footage, frames: Sequence[int], reference: int, title: str) -> Iterator[tuple[int, list[Sighting], Sway]]:
+    """Yields each frame with everybody in it, and a function that finds its homography to the frame `reference`."""
+    ((_, still, people),) = identity.sightings(footage, [reference], "")
+    stabilizer = Stabilizer(still, _bodies(people, still.shape))
+    for t, rgb, people in identity.sightings(footage, frames, title):
+        yield t, people, partial(stabilizer.find_beside, rgb, _bodies(people, rgb.shape))
 
-    def body(keypoints: np.ndarray) -> np.ndarray:
-        return keypoints[BODY][keypoints[BODY, 2] > 0, :2]
 
-    def cost(one: np.ndarray) -> float:
-        return float(-np.ptp(body(one)[:, 1]) if before is None else np.linalg.norm(body(one).mean(axis=0) - body(before).mean(axis=0)))
+def only_sways(footage: Footage) -> bool:
+    """Looks at a few frames."""
+    some = range(0, footage.num_frames, max(1, footage.num_frames // 20))
+    found = people_and_sway(footage, some, footage.num_frames // 2, "measuring the camera's sway")
+    return np.mean([sway() is not None for _, _, sway in found]).item() >= STABILIZED
 
-    return min((one for one, _ in found if one[BODY, 2].any()), key=cost, default=np.zeros((POINTS, 3), np.float32))
+
+def _bodies(people: Sequence[Sighting], shape: tuple[int, ...]) -> Area:
+    """Returns where the people are, at a small size."""
+    pixels = skeleton.pixels_of(shape, max(1, max(shape) // 160))
+    return np.any([np.zeros(pixels.shape, bool), *(one.body.distances(pixels).min(axis=0) < LOOSE for one in people)], axis=0)
 
 
 def _square(rgb: Picture, homography: Homography, box: boxes.PersonBox, height: int) -> tuple[Picture, np.ndarray, np.ndarray]:

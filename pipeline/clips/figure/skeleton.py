@@ -11,6 +11,7 @@ import numpy as np
 import scipy  # loads ndimage on first use, which is slow
 from jaxtyping import Complex64, Float32, UInt8
 
+from pipeline.clips.body_tracking import MIN_SCORE
 from pipeline.io.keypoints import BODY, EARS, EYES, MIDDLE_OF_HIPS, NECK, NOSE
 from pipeline.vision.masks import Area
 from pipeline.vision.warping import sampled
@@ -176,9 +177,9 @@ def unusual(colours: Float32[np.ndarray, "t bones spots c"]) -> Float32[np.ndarr
     return (differences - 2 * np.median(differences, axis=0)).clip(0).max(axis=-1)
 
 
-def is_whole(keypoints: Float32[np.ndarray, "137 3"]) -> bool:
-    """Whether the person is seen from head to feet."""
-    return bool(keypoints[NEEDED, 2].all())
+def share_seen(keypoints: Float32[np.ndarray, "137 3"]) -> float:
+    """The share of the points that are inside the picture: 1 if the person is seen from head to feet."""
+    return float((keypoints[NEEDED, 2] >= MIN_SCORE).mean())
 
 
 def pixels_of(shape: tuple[int, ...], step: int = 1) -> Pixels:

@@ -100,12 +100,16 @@ class Footage:
     """Adds files to a clip. Takes its folder, its frames, and whether it is for testing."""
     pictures: Callable[[], Iterator[UInt8[np.ndarray, "h w 3"]]] = lambda: iter(())
     """Reads the frames of a video or of image files once more, without their ground truth."""
+    pictures_at: Callable[[Sequence[int]], Iterator[UInt8[np.ndarray, "h w 3"]]] = lambda numbers: iter(())
+    """Reads only the frames with these ascending numbers. Only videos have it."""
     numbers: Sequence[int] = ()
     """If frames of the file are left out, the number that each of the others has in it."""
     bars: Bars = ()
     """The bars that were cut off, if results are to get them back."""
     for_clips: Callable[[list[range], str], "Footage"] | None = None
     """For a source whose frames take long. Takes the frames of all clips and the device, and returns footage that has only these."""
+    for_trial: Callable[[int, str], tuple[range, "Footage"]] | None = None
+    """Like `for_clips`, but takes a number of frames, and chooses that many suitable ones."""
 
 
 def items_of(source: params.Source, files: list[str]) -> list[Item]:

@@ -1,12 +1,10 @@
 """A folder of videos; each file is a sequence. No labels."""
 
 from contextlib import suppress
-from dataclasses import replace
 from fractions import Fraction
 from functools import partial
 from math import ceil
 from pathlib import Path, PurePosixPath
-from typing import TYPE_CHECKING
 
 from pipeline import params, paths
 from pipeline.clips import scene_cuts, splits, trimming
@@ -14,11 +12,6 @@ from pipeline.clips.sources import Footage, Item, SourceFrame, item_name
 from pipeline.errors import InputError
 from pipeline.io import folders, video
 from pipeline.io.video.files import videos_among
-from pipeline.vision.masks import Mask
-
-if TYPE_CHECKING:
-    from pipeline.clips.figure.cut_out import CutOut
-    from pipeline.clips.figure.tracked import Tracked
 
 FASTEST = 31
 """Frames per second. Of faster videos, every second or third frame is enough."""
@@ -35,7 +28,7 @@ def items(source: params.Videos, files: list[str]) -> list[Item]:
     default: dict[str, splits.TestFrames] = {file: "all" if file in test else source.test_frames for file in found}
     if source.cut_out and len(found) > 1:
         raise InputError(f"source.cut_out is for one video, but {source.path} has {len(found)}: name that file, or set it to false")
-    own = source.model_dump(include={"cut_out", "real_pixels", "mask"}, exclude_defaults=True)
+    own = source.model_dump(include={"frame_range", "cut_out", "real_pixels", "same_person", "mask"}, exclude_defaults=True)
     hashed = {"mask": dict(enumerate(file for file in files if file.startswith("/mask/")))} if source.mask else {}
     return [
         Item(
@@ -53,47 +46,22 @@ def items(source: params.Videos, files: list[str]) -> list[Item]:
 def open_item(item: Item, root: Path) -> Footage:
     path, frames_per_second = root / item.files[0], item.parameters["frames_per_second"]
     properties = video.properties(path, frames_per_second)
-    pictures = partial(video.frames, path, frames_per_second, accurate=item.parameters.get("accurate_colours", False))
-    whole = Footage((SourceFrame(rgb) for rgb in pictures()), properties.num_frames, properties.frames_per_second, pictures=pictures)
-    footage = scene_cuts.with_cuts(trimming.trimmed(whole, item), item)
+    accurate = item.parameters.get("accurate_colours", False)
+    pictures = partial(video.frames, path, frames_per_second, accurate=accurate)
+    whole = Footage(
+        (SourceFrame(rgb) for rgb in pictures()),
+        properties.num_frames,
+        properties.frames_per_second,
+        pictures=pictures,
+        pictures_at=partial(video.frames_at, path, frames_per_second, accurate=accurate),
+    )
+    footage = trimming.within(trimming.trimmed(whole, item), item.parameters.get("frame_range"))
+    footage = scene_cuts.with_cuts(footage, item)
     if not item.parameters.get("cut_out"):
         return footage
-    person = cut_out_of(item, footage)
+    from pipeline.clips.figure.footage import of_person  # slow to import
 
-    def of(cut: "CutOut | Tracked") -> Footage:
-        frames = (SourceFrame(rgb, keypoints=keypoints) for rgb, keypoints in cut.in_boxes())
-        return replace(footage, frames=frames, truth=frozenset({"keypoints"}), write_more=cut.write)
-
-    def tracked(clips: list[range], device: str) -> Footage:
-        from pipeline.clips.figure.tracked import Tracked  # slow to import
-
-        given = given_mask(item.folders["mask"], path, footage) if "mask" in item.folders else None
-        return of(Tracked(person, clips, given, device))
-
-    return replace(of(person), for_clips=tracked if item.parameters.get("real_pixels") else None)
-
-
-def given_mask(file: Path, path: Path, footage: Footage) -> tuple[int, Mask]:
-    """Returns a frame of the footage, and the mask for it. The name of the file has the number of that frame in the video at `path`."""
-    from pipeline.editing.keyframes.files import likeliest_numbers  # slow to import
-    from pipeline.editing.things.mask_files import read_mask
-
-    whole, numbers = video.properties(path), footage.numbers or range(footage.num_frames)
-    speed = Fraction(footage.frames_per_second) / Fraction(whole.frames_per_second)
-    wanted = [round(number * speed) for number in likeliest_numbers(file.name)[:1]]
-    if not wanted or wanted[0] not in numbers:
-        raise InputError(f"{file} needs the number of its frame in its name, 0 to {whole.num_frames - 1}: rename it, as in mask_0012.png")
-    top, bottom, left, right = footage.bars or (0, 0, 0, 0)
-    mask = read_mask(file, (whole.width, whole.height))
-    return numbers.index(wanted[0]), mask[top : whole.height - bottom, left : whole.width - right].copy()
-
-
-def cut_out_of(item: Item, footage: Footage) -> "CutOut":
-    from pipeline.clips.figure.cut_out import CutOut  # slow to import
-
-    test_frames = item.parameters["test_frames"]
-    train_frames = 0 if test_frames == "all" else footage.num_frames - test_frames
-    return CutOut(item.files[0], footage.pictures, footage.num_frames, train_frames, footage.bars)
+    return of_person(footage, item, root)
 
 
 def rate_to_use(paths: list[Path]) -> float | None:

@@ -38,6 +38,9 @@ COMPARED = 8
 REORDERED = 17
 """Fewer frames than this are shown before a keyframe, but stored after it (an open GOP). They need the keyframe before that one."""
 
+SHORTEST_JUMP = 40
+"""In frames. Shorter gaps are decoded, because a jump has to begin at a keyframe."""
+
 MOST_PAUSED = 3
 """The number of decoders that wait for the next piece of a video that allows no jumps."""
 
@@ -91,6 +94,20 @@ def frames(path: Path, frames_per_second: float | None = None, *, accurate: bool
     """
     for frame, copies, display in _selected(path, frames_per_second, as_filmed=False):
         yield from repeat(display.rgb(frame, accurate=accurate), copies)
+
+
+def frames_at(
+    path: Path, frames_per_second: float | None, numbers: Sequence[int], *, accurate: bool = True
+) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
+    """Yields those of `frames` that have these ascending numbers. Jumps over long gaps."""
+    with _open(path) as (container, stream):
+        copies = timing.select(path, _read_times(path), frames_per_second, _first(path, _decode(container, stream))).copies
+    in_file = np.repeat(np.arange(len(copies)), copies)[list(numbers)]
+    whole = Video(path, accurate=accurate)
+    for group in filter(len, np.split(in_file, np.flatnonzero(np.diff(in_file) > SHORTEST_JUMP) + 1)):
+        read = whole.read(range(group[0], group[-1] + 1))
+        for rgb, count in zip(read, np.bincount(group - group[0]), strict=True):
+            yield from repeat(rgb, count)
 
 
 class Video:

@@ -73,3 +73,14 @@ def test_the_bars_come_back_and_cover_the_person(tmp_path):
     screen.Scene(grey, screen.SCREENS[0], larger_than_the_frame, bars=(2, 4, 6, 8)).write(tmp_path, range(1))
     scene, expected = screen.Scene.of(tmp_path), np.pad(white[:40, :30], ((2, 4), (6, 8), (0, 0)))
     assert np.array_equal(scene.whole(white, 0), expected) and np.array_equal(scene.on_black(white, 0), expected)
+
+
+def test_the_sway_of_an_upright_picture_is_found_beside_somebody_who_fills_it():
+    wall, body = WALL.transpose(1, 0, 2).copy(), np.zeros((640, 360), bool)
+    body[30:, 80:280] = True
+    sway = np.vstack([cv2.getRotationMatrix2D((100, 200), 1.5, 1.01), (0, 0, 1)])
+    first, later = (np.where(body[..., None], wall[::-1], one) for one in (wall, cv2.warpPerspective(wall, sway, (360, 640))))
+    steady, corners = Stabilizer(first, body), np.array([[0.0, 0], [360, 0], [0, 640], [360, 640]])
+    np.testing.assert_allclose(transformed(transformed(corners, sway), steady.find_beside(later, body)), corners, atol=0.5)
+    assert steady.find_beside(np.roll(first, 250, axis=0), body) is None
+    np.testing.assert_array_equal(Stabilizer(first * body[..., None], body).find_beside(later * body[..., None], body), np.eye(3))

@@ -6,12 +6,12 @@ import pytest
 
 from pipeline import visualize
 from pipeline.clips.figure import background, ground, outline, skeleton
+from pipeline.clips.figure.footage import given_mask
 from pipeline.clips.sources import Footage
-from pipeline.clips.sources.videos import given_mask
 from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.vision.masks import distance_to
-from tests.puppet import HEIGHT, drawn, keypoints, pose
+from tests.puppet import COLOURS, HEIGHT, drawn, keypoints, pose
 
 FLOOR = cv2.resize(np.random.default_rng(0).integers(130, 170, (30, 50, 3), np.uint8), (500, 300), interpolation=cv2.INTER_CUBIC)
 
@@ -60,7 +60,7 @@ def test_a_missing_point_moves_with_its_parent():
     found[8:, 7], found[:, 22] = 0, 0
     person = skeleton.of_frames(found)[12]
     assert abs(person.points[7] - pose(x=160.0).points[7]) < 0.1 and person.points[22] == person.points[11]
-    assert person.height == pytest.approx(HEIGHT, rel=0.01) and not skeleton.is_whole(found[0])
+    assert person.height == pytest.approx(HEIGHT, rel=0.01) and skeleton.share_seen(found[0]) < 1
 
 
 def test_a_given_mask_is_for_the_frame_of_the_file(project):
@@ -73,3 +73,13 @@ def test_a_given_mask_is_for_the_frame_of_the_file(project):
     assert t == 4 and np.array_equal(mask > 0, person[10:, 20:])
     with pytest.raises(InputError, match="0 to 11"):
         given_mask(Path("ben_0040.png"), Path("a.mp4"), footage)
+
+
+def test_still_background_leaves_every_outline_but_clothes_of_its_colour_stay():
+    rgb, person, _ = in_the_sun(150.0)
+    wall, cloth = FLOOR.copy(), np.zeros_like(person)
+    wall[120:210, 120:180], cloth[40:90, 100:135] = COLOURS[-1], True  # the wall has the colour of the trousers
+    wall[cloth] = 250
+    view = background.View(np.where(person[..., None], rgb, wall), pose(x=150.0), wall, np.ones_like(person))
+    taken = outline.taken_in(person | cloth, view, rgb[person])
+    assert taken[cloth & (distance_to(person) > 2)].all() and not taken[person].any()

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from pipeline import params
-from pipeline.clips.sources import items_of, open_item
+from pipeline.clips.sources import Item, items_of, open_item
 from pipeline.clips.sources.videos import rate_to_use
 from pipeline.engine import preflight
 from pipeline.errors import InputError
@@ -204,3 +204,16 @@ def test_only_the_setting_accurate_colours_changes_frames_and_keys(tmp_path, acc
     read = [frame.rgb for frame in open_item(item, tmp_path).frames]
     assert np.array_equal(read, list(video.frames(tmp_path / "a.mp4", accurate=accurate)))
     assert not np.array_equal(read, list(video.frames(tmp_path / "a.mp4", accurate=not accurate)))
+
+
+@pytest.mark.parametrize("rate", [None, 20.0])
+def test_chosen_frames_of_a_range_are_those_of_the_whole_video(tmp_path, rate):
+    noise = np.random.default_rng(0).integers(0, 256, (32, 32, 3), np.uint8)
+    video.write_mp4(tmp_path / "a.mp4", (np.roll(noise, t, axis=0) // 2 + t // 2 for t in range(200)), "30/1", 20)
+    parameters = {"frames_per_second": rate, "scene_threshold": None, "accurate_colours": True, "frame_range": [10, 120]}
+    footage, chosen = open_item(Item("a", "videos", ("a.mp4",), parameters), tmp_path), [0, 1, 5, 90, 91, 110]
+    whole = np.stack([*video.frames(tmp_path / "a.mp4", rate)])[10:121]
+    assert np.array_equal([frame.rgb for frame in footage.frames], whole) and footage.numbers == [*range(10, 121)]
+    assert np.array_equal([*footage.pictures_at(chosen)], whole[chosen])
+    with pytest.raises(InputError, match=r"frame_range is .500, 600., but the frames are 0 to"):
+        open_item(Item("a", "videos", ("a.mp4",), parameters | {"frame_range": [500, 600]}), tmp_path)
