@@ -123,6 +123,10 @@ class CutOut:
         height = 8 * round(min(float(np.median(self.boxes[:, 2])), highest) / 8)
         return round(height * boxes.ASPECT), height
 
+    def steady(self, t: int, image: np.ndarray, behind: np.ndarray) -> np.ndarray:
+        """Returns a stabilized frame. Its border is repeated, so that cut-off legs go on. Older data sets show `behind` there."""
+        return cv2.warpPerspective(image, self.seen[t].homography, self.size, flags=cv2.INTER_CUBIC, borderMode=cv2.BORDER_REPLICATE)
+
     def read(self, frames: Sequence[int], title: str = "") -> Iterator[tuple[int, Picture]]:
         return zip(frames, track(ahead(self.footage.pictures_at(frames)), title, len(frames)), strict=True)
 

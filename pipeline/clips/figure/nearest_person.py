@@ -8,7 +8,7 @@ from pipeline.clips.figure.cut_out import EVERY, LARGEST, CutOut
 from pipeline.io.keypoints import BODY, POINTS
 from pipeline.prefetch import ahead
 from pipeline.progress import track
-from pipeline.vision.camera import Stabilizer
+from pipeline.vision.camera import Stabilizer, stabilized
 from pipeline.vision.warping import Homography
 
 
@@ -16,6 +16,9 @@ class NearestPerson(CutOut):
     largest_reference = LARGEST
     corrects_all_outlines = False
     least_seen = 1.0
+
+    def steady(self, t: int, image: np.ndarray, behind: np.ndarray) -> np.ndarray:
+        return stabilized(image, self.seen[t].homography, behind)
 
     def _find(self) -> tuple[dict[int, np.ndarray], dict[int, Homography | None]]:
         stabilizer = Stabilizer(next(self.footage.pictures_at([self.train_frames // 2])))

@@ -54,9 +54,10 @@ class Tracked:
 
     def write(self, clip: Path, frames: range, is_test: bool) -> None:
         """Clips must come in their order, because the video is read only once for all of them."""
-        real = ((t, self._stabilized(t, rgb, self._scene.background)) for t, rgb in islice(self._unwritten, len(frames)))
+        filmed, background = islice(self._unwritten, len(frames)), self._scene.background
         if is_test:
-            return self._scene.write(clip, frames, (rgb for _, rgb in real))
+            return self._scene.write(clip, frames, (stabilized(rgb, self._person.seen[t].homography, background) for t, rgb in filmed))
+        real = ((t, self._stabilized(t, rgb, background)) for t, rgb in filmed)
         self._scene.write(clip, frames)
         size = self._person.usual_size(self._person.largest_reference)
         in_boxes = [self._skeleton_in_box(t, size) for t in frames]
@@ -143,7 +144,7 @@ class Tracked:
         return ((t, self._stabilized(t, rgb)) for t, rgb in self._person.read(sorted(chosen), title))
 
     def _stabilized(self, t: int, image: np.ndarray, behind: np.ndarray | None = None) -> np.ndarray:
-        return stabilized(image, self._person.seen[t].homography, image if behind is None else behind)
+        return self._person.steady(t, image, image if behind is None else behind)
 
     def _in_box(self, image: np.ndarray, t: int) -> np.ndarray:
         return boxes.cut(image, self._person.boxes[t], *self._person.box_size)
