@@ -1,7 +1,8 @@
 """How good the full-size films of places are, beside the enlarged frames of their generators.
 
 DATASET is trained, and has `clips.full_size`. The last frames of a training show the place of the test, so the references come from its
-first half alone. `rendered` stands for the included model, with references of other streets than the one that is scored.
+first half alone, unless `--all-references` is given.
+`rendered` stands for the included model, with references of other streets than the one that is scored.
 `--long SECONDS` instead makes a film of 2048x1024 from the maps of the data set, played again and again, and shows its memory.
 """
 
@@ -46,17 +47,18 @@ def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.places", description=__doc__)
     parser.add_argument("datasets", metavar="DATASET", nargs="+")
     parser.add_argument("--long", metavar="SECONDS", type=int)
+    parser.add_argument("--all-references", action="store_true")
     arguments = parser.parse_args()
     launch.make_reproducible("cpu", 1)
     cv2.setNumThreads(1)
     if arguments.long:
         return print_table(["second", "peak memory, GB", "sharpness", "Fréchet"], long_film(arguments.datasets[0], arguments.long))
     header = ["footage", "from", "video", "distance", "Fréchet", "sharpness", "motion", "flicker", "CPU s a frame"]
-    print_table(header, (row for name in arguments.datasets for row in rows(name)))
+    print_table(header, (row for name in arguments.datasets for row in rows(name, arguments.all_references)))
 
 
-def rows(name: str) -> Iterator[list[str]]:
-    references, inputs, real = rendered() if name == "rendered" else of_dataset(name)
+def rows(name: str, all_references: bool) -> Iterator[list[str]]:
+    references, inputs, real = rendered() if name == "rendered" else of_dataset(name, all_references)
     for source, frames in inputs.items():
         start = time.process_time()
         made = list(film(references, frames))
@@ -65,11 +67,12 @@ def rows(name: str) -> Iterator[list[str]]:
         yield [name, source, "full size", *scores(made, real), f"{seconds:.2f}"]
 
 
-def of_dataset(name: str) -> Case:
+def of_dataset(name: str, all_references: bool = False) -> Case:
     model, clips, index = load(name), paths.stage(name, "clips"), paths.stage(name, "dataset")
     all_maps = Maps(**{one.stage: paths.stage(name, one.stage) for one in model.kind})
     stored = place_references.stored_frames(clips, read_index(index, "train"))
-    references = place_references.collect(stored[: len(stored) // 2], clips, all_maps, model.generator, "cpu", with_edges=False)
+    used = stored if all_references else stored[: len(stored) // 2]
+    references = place_references.collect(used, clips, all_maps, model.generator, "cpu", with_edges=False)
     size = fitting_size(references.size, LARGEST)
     references = replace(references, pictures=[resized(picture, size) for picture in references.pictures])
 

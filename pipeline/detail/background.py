@@ -6,13 +6,12 @@ the last keyframe, moved here by the flow; a real piece; patches.
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
-from typing import NamedTuple
 
 import cv2
 import numpy as np
 from jaxtyping import Float32
 
-from pipeline.detail.fallback import Fallback
+from pipeline.detail.fallback import is_unknown, wrong_class
 from pipeline.detail.guides import OBJECTS, SHAPES, Guide, Layout, blurred, enlarged, ramp, squared_difference
 from pipeline.detail.patches import PatchSearch
 from pipeline.detail.pieces import PieceSearch
@@ -35,20 +34,12 @@ FLOOR = 30.0
 FRESH_MISFIT = 1500.0
 """In squared levels. From this misfit to twice as much, the enlarged frame replaces the patches of a single frame."""
 COLOUR_SIGMA = 5.0
-"""Real pixels take a share of the generated colour, blurred over so many pixels. That hides the seams between references."""
-
-
-class Blending(NamedTuple):
-    """How far real pixels may differ from the generated frame."""
-
-    patch_penalty: float
-    """The extra cost of patches, as a multiple of `References.generator_error`. It favours whole pieces."""
-    colour_share: float
-    fresh_sigma: float
-    """Patches of a single frame only add what is finer than this. The generated frame is steadier than they are."""
-
-
-WEAK_GENERATOR, GOOD_GENERATOR = Blending(3.0, 0.3, 4.0), Blending(0.7, 0.6, 0.8)
+"""Real pixels take COLOUR_SHARE of the generated colour, blurred over so many pixels. That hides the seams between references."""
+COLOUR_SHARE = 0.45
+PATCH_PENALTY = 1.8
+"""The extra cost of patches, as a multiple of `References.generator_error`. It favours whole pieces."""
+FRESH_SIGMA = 2.4
+"""Patches of a single frame only add what is finer than this. The generated frame is steadier than they are."""
 
 
 @dataclass(frozen=True)
@@ -59,8 +50,8 @@ class Keyframe:
     shown: Guide
     """The guide of the real pixels in the picture."""
     warp_blur: Float32[np.ndarray, "h w"]
-    doubt: Weight
-    """1 where the enlarged frame is better."""
+    is_unknown: bool
+    """Whether no reference shows a place like this."""
 
 
 @dataclass(frozen=True)
@@ -81,9 +72,6 @@ class Compositor:
     def __init__(self, references: References) -> None:
         self.references = references
         self._pieces, self._patches = PieceSearch(references), PatchSearch(references)
-        self._fallback = Fallback(references)
-        trust = self._fallback.trust
-        self._blending = Blending(*(weak + trust * (good - weak) for weak, good in zip(WEAK_GENERATOR, GOOD_GENERATOR, strict=True)))
 
     def keyframe(self, layout: Layout, last: Keyframe | None = None, flow: Flow | None = None) -> Keyframe:
         """`flow` leads from this frame to the `last` keyframe."""
@@ -100,12 +88,15 @@ class Compositor:
         of_patches = patches.large(self.references)
         candidates.append(Candidate(patches.small(self.references.guides), PATCH_COST, lambda box: of_patches[box.slices]))
 
-        weights = _choose(candidates, wanted, visible, self._blending.patch_penalty * self.references.generator_error)
+        weights = _choose(candidates, wanted, visible, PATCH_PENALTY * self.references.generator_error)
         shown = np.einsum("nhw,nhwc->hwc", weights, np.stack([one.guide for one in candidates]))
         warp_blur = np.sum([weight * one.warp_blur for one, weight in zip(candidates, weights, strict=True)], axis=0)
         picture = self._composed(candidates, weights)
-        picture += self._blending.colour_share * self._missing(picture, layout, visible, COLOUR_SIGMA)
-        return Keyframe(as_levels(picture), layout, shown, warp_blur, self._fallback.doubt(shown, wanted, visible))
+        picture += COLOUR_SHARE * self._missing(picture, layout, visible, COLOUR_SIGMA)
+        wrong = resized(blurred(wrong_class(shown, wanted, visible).astype(np.float32), 0.8), self.references.size)
+        picture = mixed(picture, enlarged(layout.rgb, self.references.size), wrong)
+        unknown = is_unknown(shown, wanted, visible, was_unknown=bool(last and last.is_unknown))
+        return Keyframe(as_levels(picture), layout, shown, warp_blur, unknown)
 
     def patched(self, picture: Colours, layout: Layout, opacity: Weight) -> Colours:
         """Lays patches over a large frame. Where they do not fit, it is the enlarged frame."""
@@ -114,7 +105,7 @@ class Compositor:
         wanted, size = layout.guide(layout.rgb), self.references.size
         patches = self._patches.cover(wanted, grown(opacity > 0, 1))
         fresh = patches.large(self.references)
-        fresh += self._missing(fresh, layout, opacity, self._blending.fresh_sigma)
+        fresh += self._missing(fresh, layout, opacity, FRESH_SIGMA)
         misfit = blurred(squared_difference(patches.small(self.references.guides)[..., SHAPES], layout.shapes) * opacity, 1.5)
         fresh = mixed(enlarged(layout.rgb, size), fresh, resized(ramp(misfit, 2 * FRESH_MISFIT, FRESH_MISFIT), size))
         return mixed(picture, fresh, resized(opacity, size))

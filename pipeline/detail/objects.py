@@ -25,7 +25,6 @@ COLOUR_LEVELS = 150.0
 """A mean difference of colours that costs as much as no overlap."""
 MOST_ZOOM = 3.0
 """A view that is enlarged more has less detail than the generated frame."""
-FADE_FRAMES = 3
 JITTER = 2.0
 """In pixels. Smaller movements of a box are smoothed, because found labels tremble."""
 RIGID_GAIN = 0.3
@@ -103,14 +102,6 @@ class View:
 class Placed:
     outline: Outline
     view: View
-    fading: View | None = None
-    """The view before the last change."""
-    age: int = FADE_FRAMES
-    """Frames since that change."""
-
-    @property
-    def views(self) -> list[View]:
-        return [self.view, self.fading] if self.fading and self.age < FADE_FRAMES else [self.view]
 
 
 def outlines(layout: Layout, rgb: Colours) -> Iterator[Outline]:
@@ -138,7 +129,7 @@ class Objects:
         self._placed = sorted(placed, key=lambda one: one.outline.corners[1, 1])  # nearer ones stand lower, and are drawn later
         without_view = layout.objects.copy()
         for one in placed:
-            lacking = one.outline.area & np.any([self._matte(one.outline, view) < 0.5 for view in one.views], axis=0)
+            lacking = one.outline.area & (self._matte(one.outline, one.view) < 0.5)
             radius = SLIVER[one.outline.kind]
             without_view &= ~one.outline.area | (lacking & (dilated(eroded(lacking.astype(np.uint8), radius), radius + 1) > 0))
         return without_view
@@ -146,9 +137,7 @@ class Objects:
     def draw(self, picture: Colours) -> None:
         for one in self._placed:
             box = Box.of_points(one.outline.corners * self._references.scale, picture.shape, margin=4 * float(self._references.scale.max()))
-            drawn = [self._drawn(picture, box, one.outline, view) for view in one.views]
-            share = (one.age + 1) / (FADE_FRAMES + 1) if len(drawn) > 1 else 1
-            picture[box.slices] = share * drawn[0] + (1 - share) * drawn[-1]
+            picture[box.slices] = self._drawn(picture, box, one.outline, one.view)
 
     def _with_views(self, outline: Outline, rgb: Colours) -> list[Placed]:
         """An outline is divided between the objects that were there in the frame before, or else if it is too wide for any view."""
@@ -176,7 +165,7 @@ class Objects:
         shift = moved.mean(axis=0)
         growth = (moved - shift) * (RIGID_GAIN if outline.kind == "rigid" else 1)
         outline = replace(outline, corners=before.outline.corners + growth + shift * np.clip(np.abs(shift) / JITTER, 0.3, 1))
-        return Placed(outline, view, before.fading, before.age + 1) if view is before.view else Placed(outline, view, before.view, 0)
+        return Placed(outline, view)
 
     def _before(self, outline: Outline) -> Placed | None:
         """Returns the same object in the frame before: the nearest of its class, unless that is further than its own size."""

@@ -1,11 +1,13 @@
 """Films of a known panorama."""
 
+from dataclasses import replace
 from itertools import count, islice
 
 import numpy as np
 import pytest
 
-from pipeline.detail.film import KEYFRAME_EVERY, film
+from pipeline.detail.background import Compositor
+from pipeline.detail.film import KEYFRAME_EVERY, _between, film
 from pipeline.detail.guides import SmallFrame, enlarged
 from pipeline.detail.motion import Camera
 from pipeline.detail.references import References
@@ -76,3 +78,27 @@ def test_stored_references_give_the_same_film_and_a_damaged_file_is_named(street
     file.write_bytes(file.read_bytes()[:5000])
     with pytest.raises(InputError, match=r"references\.npz is damaged"):
         References.load(file)
+
+
+@pytest.mark.parametrize("contrast", [0.25, 1.0])
+def test_an_unknown_place_is_wholly_the_enlarged_frames_at_any_contrast(street, contrast):
+    def dimmed(frame, rows=slice(None)):
+        return SmallFrame((frame.rgb[rows] * contrast).astype(np.uint8), frame.label[rows].copy())
+
+    pictures = [(rgb * contrast).astype(np.uint8) for rgb in street.pictures]
+    known = replace(street, pictures=pictures, frames=[*map(dimmed, street.frames)])
+    for rows, is_enlarged in ((slice(None), False), (slice(None, None, -1), True)):  # upside down, it is another place
+        frames = [dimmed(view(left)[1], rows) for left in (30, 31, 32)]
+        for made, frame in zip(film(known, frames), frames, strict=True):
+            assert np.array_equal(made, enlarged(frame.rgb, known.size)) == is_enlarged
+
+
+def test_a_marking_that_the_flow_misses_gets_patches_but_a_railing_does_not(street):
+    def layout(shift):
+        rgb = np.full((HEIGHT, WIDTH, 3), 90, np.uint8)
+        rgb[:, 8 + shift], rgb[:, 36 + shift :: 4] = 170, 170
+        return street.layout(SmallFrame(rgb, np.zeros((HEIGHT, WIDTH), np.uint8)))
+
+    side = Compositor(street).keyframe(layout(0)), np.zeros((HEIGHT, WIDTH, 2), np.float32), 0.5
+    occlusion = _between(layout(2), side, side).occlusion
+    assert occlusion[20, 10] == 1 and not occlusion[20, 44:58].any()
