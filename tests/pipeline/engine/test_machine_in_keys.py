@@ -1,0 +1,54 @@
+"""The device and the number of threads enter a key if the imports of a stage reach torch. So a moved import could lose stored results.
+
+machine_in_keys.csv says how it is in release 0.4.0, for every stage, source, back-end and application. Add rows, but change none.
+"""
+
+import csv
+from pathlib import Path
+
+from pipeline import params
+from pipeline.engine.plan import job_maker
+from pipeline.engine.stages import STAGES
+from pipeline.extraction import backends
+from pipeline.io.store import Store
+from pipeline.params.file import load
+from tests.conftest import REPOSITORY
+from tests.pipeline.params.settings import SOURCE_KINDS, changed
+
+STORED = {"0.2.0": ("edit", "portrait", "person"), "0.3.0": ("layers",), "0.4.0": ("person", "street")}
+
+
+def cases():
+    """Yields the name of a case, a stage and the settings."""
+    smoke = changed({}).entry("smoke")
+    entries = {
+        f"{name} of {release}": load(REPOSITORY / "tests/releases" / release / "params.yaml").entry(name)
+        for release, names in STORED.items()
+        for name in names
+    }
+    for name, entry in {"smoke": smoke, **entries}.items():
+        yield from ((name, stage, entry) for stage in STAGES)
+    for kind in sorted(SOURCE_KINDS):
+        yield kind, "clips", smoke.model_copy(update={"source": smoke.source.model_copy(update={"kind": kind})})
+    for file in sorted(backends.FOLDER.glob("*/[!_]*.py")):
+        stage = file.parent.name
+        yield file.stem, stage, smoke.model_copy(update={stage: getattr(smoke, stage).model_copy(update={"backend": file.stem})})
+
+
+def keys(stage: str, entry: params.Entry, all_params, store: Store) -> list[str]:
+    all_params.entry, found = lambda name: entry, []
+    for device, threads in (("cpu", 1), ("cuda", 1), ("cpu", 2)):
+        all_params.machine = all_params.machine.model_copy(update={"device": device, "threads": threads})
+        found.append(job_maker(STAGES[stage], "smoke", all_params, store)("*", {}, {}).key)
+    return found
+
+
+def test_device_and_threads_count_where_they_did(tmp_path, monkeypatch):
+    monkeypatch.setattr("pipeline.engine.plan.MOST_THREADS", 1)
+    with Path(__file__).with_name("machine_in_keys.csv").open() as file:
+        recorded = {(row["case"], row["stage"]): row["counts"] for row in csv.DictReader(file)}
+    found, all_params = {}, changed({})
+    for name, stage, entry in cases():
+        plain, on_gpu, with_threads = keys(stage, entry, all_params, Store(tmp_path))
+        found[name, stage] = " ".join(["device"] * (on_gpu != plain) + ["threads"] * (with_threads != plain))
+    assert found == recorded
