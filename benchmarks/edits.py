@@ -19,12 +19,12 @@ import numpy as np
 from benchmarks.measure import print_table
 from pipeline import paths, visualize
 from pipeline.__main__ import main as vid2vid
-from pipeline.editing.keyframes.keyframe import Keyframe
-from pipeline.editing.layers import render
-from pipeline.editing.look.blending import Change
-from pipeline.editing.look.layer import Look
-from pipeline.editing.look.network import LookNetwork
-from pipeline.evaluation.edit_scores import NEAR_KEYFRAME, flicker
+from pipeline.apps.edit.keyframes.keyframe import Keyframe
+from pipeline.apps.edit.layers import render
+from pipeline.apps.edit.look.blending import Change
+from pipeline.apps.edit.look.layer import Look
+from pipeline.apps.edit.look.network import LookNetwork
+from pipeline.apps.edit.scores import NEAR_KEYFRAME, flicker
 from pipeline.evaluation.metric_names import REAL, UNEDITED
 from pipeline.io.images.pixels import resized
 from pipeline.io.video import Video

@@ -15,8 +15,8 @@ from jaxtyping import Float
 
 from benchmarks.measure import print_table
 from pipeline import params, paths
-from pipeline.clips.figure import boxes
-from pipeline.clips.figure.screen import Scene
+from pipeline.apps.person.figure import boxes
+from pipeline.apps.person.figure.screen import Scene
 from pipeline.conditions.body_fit import body_points
 from pipeline.conditions.maps import Maps
 from pipeline.io import arrays, manifest

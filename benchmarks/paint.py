@@ -21,12 +21,12 @@ import numpy as np
 
 from benchmarks.edits import no_network, trained
 from benchmarks.measure import print_table
-from pipeline.editing.edit import Edit
-from pipeline.editing.keyframes.keyframe import Keyframe
-from pipeline.editing.layers import Drawn, render
-from pipeline.editing.look.layer import Look
-from pipeline.editing.paint.decal import Decal, Region
-from pipeline.editing.paint.tracks import follow_regions
+from pipeline.apps.edit.edit import Edit
+from pipeline.apps.edit.keyframes.keyframe import Keyframe
+from pipeline.apps.edit.layers import Drawn, render
+from pipeline.apps.edit.look.layer import Look
+from pipeline.apps.edit.paint.decal import Decal, Region
+from pipeline.apps.edit.paint.tracks import follow_regions
 from pipeline.io.store import Store
 from pipeline.io.video import Video
 from pipeline.vision.shots import LOST, Shot

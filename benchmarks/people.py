@@ -11,8 +11,8 @@ import numpy as np
 
 from benchmarks.measure import print_table
 from pipeline import params, paths
+from pipeline.apps.person.figure import boxes
 from pipeline.clips import raw_files
-from pipeline.clips.figure import boxes
 from pipeline.clips.fit import scaled
 from pipeline.evaluation.metric_names import REAL
 from pipeline.evaluation.scoring import RealClip, WholeClip, real_clips, score

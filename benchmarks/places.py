@@ -19,11 +19,12 @@ import numpy as np
 
 from benchmarks.measure import print_table
 from pipeline import launch, paths, sample_world
-from pipeline.clips import large_frames
+from pipeline.apps.place import large_frames
+from pipeline.apps.place import training as place_references
+from pipeline.apps.place.detail.film import film
+from pipeline.apps.place.detail.guides import SmallFrame, enlarged
+from pipeline.apps.place.detail.references import Example, References
 from pipeline.conditions.maps import Maps
-from pipeline.detail.film import film
-from pipeline.detail.guides import SmallFrame, enlarged
-from pipeline.detail.references import Example, References
 from pipeline.evaluation import motion_distance
 from pipeline.evaluation.frame_metrics import gradient_energy, own_flicker
 from pipeline.evaluation.perceptual_distance import FeatureCloud, Features, FrameFeatures, differences, distance
@@ -31,7 +32,6 @@ from pipeline.io import arrays
 from pipeline.io.images.pixels import fitting_size, resized
 from pipeline.io.split_table import read_index
 from pipeline.trained.loading import load
-from pipeline.training import place_references
 from pipeline.vision import warping
 
 Video = Sequence[np.ndarray]

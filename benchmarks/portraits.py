@@ -8,10 +8,10 @@ from collections.abc import Callable
 
 from benchmarks.measure import median_seconds, print_table
 from pipeline import launch, paths
+from pipeline.apps.portrait.model import PortraitModel
 from pipeline.conditions.maps import Maps
 from pipeline.io import manifest
 from pipeline.trained.loading import load
-from pipeline.trained.portrait.model import PortraitModel
 
 
 def main() -> None:

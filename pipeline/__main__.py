@@ -116,10 +116,12 @@ def _add_data_sets(commands: Any) -> None:
     label = _add(commands, "label", "flows.label:run", "open a web page to name and correct the labels that were found in your footage")
     label.add_argument("dataset")
     _add_page_options(label)
-    edit = _add(commands, "edit", "pipeline.project.edit_page:run", "open a web page to paint, and remove, cut out, blur or colour things")
+    edit = _add(
+        commands, "edit", "pipeline.apps.edit.page.command:run", "open a web page to paint, and remove, cut out, blur or colour things"
+    )
     edit.add_argument("footage", metavar="VIDEO", help="a video, a folder of its frames, or the name of an edit to go on with")
     _add_page_options(edit)
-    keys = _add(commands, "keys", "pipeline.project.new_edit:keys", "list the keyframes of an edit, or write more frames to edit")
+    keys = _add(commands, "keys", "pipeline.apps.edit.new:keys", "list the keyframes of an edit, or write more frames to edit")
     keys.add_argument("dataset")
     keys.add_argument("--add", type=int, default=0, metavar="N", help="write the N frames that the keyframes cover worst")
     keys.add_argument("--frame", dest="frames", type=int, action="append", default=[], metavar="NUMBER", help="write this frame")

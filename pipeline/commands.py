@@ -4,12 +4,14 @@ from pathlib import Path
 from typing import Any
 
 from pipeline import paths, weights
+from pipeline.apps.edit import new as new_edit
+from pipeline.apps.portrait import new as new_portrait
 from pipeline.clips import clip_table
 from pipeline.engine import preflight, store_admin
 from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError
 from pipeline.params.file import load, load_or_released
-from pipeline.project import new_dataset, new_edit, new_from_footage, new_portrait
+from pipeline.project import new_dataset, new_from_footage
 from pipeline.project.create import create_if_missing
 from pipeline.project.footage_source import Choices
 

@@ -19,7 +19,7 @@ from safetensors.numpy import load_file
 
 import vid2vid
 from pipeline import paths
-from pipeline.detail.references import decoded
+from pipeline.apps.place.detail.references import decoded
 from pipeline.engine import store_admin, worker
 from pipeline.engine.plan import Job, plan
 from pipeline.engine.stages import STAGES

@@ -3,7 +3,7 @@ import pytest
 from beartype.roar import BeartypeCallHintViolation
 
 from pipeline import fingerprint
-from pipeline.editing.grade import LUT
+from pipeline.apps.edit.grade import LUT
 from pipeline.evaluation.frame_metrics import squared_error
 
 

@@ -7,7 +7,8 @@ from pathlib import Path
 from typing import Any
 
 from pipeline import params, paths
-from pipeline.clips import clip_files, large_frames
+from pipeline.apps.place import large_frames
+from pipeline.clips import clip_files
 from pipeline.clips.fit import fit
 from pipeline.clips.sources import Footage, Item, SourceFrame, module_of, open_item
 from pipeline.clips.splits import TestFrames

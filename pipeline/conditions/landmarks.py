@@ -1,4 +1,4 @@
-"""The landmarks of a face alone, which a portrait sees as masks of its parts: uint8 `h w 6`. See pipeline/trained/portrait/."""
+"""The landmarks of a face alone, which a portrait sees as masks of its parts: uint8 `h w 6`. See pipeline/apps/portrait/."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass

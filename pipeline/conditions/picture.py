@@ -30,12 +30,12 @@ class InputVideo(condition.Condition):
 
     def training_statistics(self, dataset: str, source: params.Source) -> condition.TrainingStatistics:
         """The keyframes that somebody has edited, at the size of the footage, and the things. A pair of videos has none."""
-        from pipeline.clips import edit_parts  # slow to import
-        from pipeline.editing.keyframes.keyframe import as_arrays
+        from pipeline.apps.edit import stored_parts
+        from pipeline.apps.edit.keyframes.keyframe import as_arrays
 
         clips = paths.stage(dataset, "clips")
-        marked = edit_parts.marked_footage(clips)
+        marked = stored_parts.marked_footage(clips)
         stored = {thing.name: thing.settings for thing in marked.things} if marked else {}
         if isinstance(source, params.Edit) and source.things != stored:  # a newly added face would not be blurred
             raise InputError(f"the things of {dataset} have changed since its last run: run `vid2vid run {dataset}` first")
-        return as_arrays(edit_parts.all_keyframes(clips)) | (marked.as_arrays() if marked else {})
+        return as_arrays(stored_parts.all_keyframes(clips)) | (marked.as_arrays() if marked else {})

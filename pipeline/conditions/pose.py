@@ -10,7 +10,7 @@ import cv2
 import numpy as np
 
 from pipeline import params, paths
-from pipeline.clips.figure.screen import scene_statistics
+from pipeline.apps.person.figure.screen import scene_statistics
 from pipeline.clips.fit import scaled
 from pipeline.conditions.body_fit import Fit, body_points, find_fit, fit_shots, with_legs
 from pipeline.conditions.condition import Condition, TrainingStatistics

@@ -13,18 +13,18 @@ from pathlib import Path
 from typing import Any
 
 from pipeline import fingerprint, params, paths, weights
+from pipeline.apps.person.figure import OUTLINE
 from pipeline.clips import raw_files
-from pipeline.clips.figure import OUTLINE
 from pipeline.clips.sources import items_of
 from pipeline.conditions.maps import Maps
 from pipeline.engine import preflight, store_admin
-from pipeline.engine.first_release import version_in_key
 from pipeline.engine.stages import MAPS, STAGES, Stage
 from pipeline.errors import InputError
 from pipeline.extraction import backends
 from pipeline.fingerprint import key_of, keys_with
 from pipeline.io import manifest
 from pipeline.io.store import Store
+from pipeline.older_releases.keys import version_in_key
 from pipeline.params.file import Params
 from pipeline.params.section import MOST_THREADS
 from pipeline.params.sources import has_real_person

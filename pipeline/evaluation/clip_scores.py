@@ -13,7 +13,7 @@ import numpy as np
 from jaxtyping import UInt8
 
 from pipeline import params, progress
-from pipeline.clips import large_frames
+from pipeline.apps.place import large_frames
 from pipeline.errors import InputError
 from pipeline.evaluation.frame_metrics import rounded
 from pipeline.evaluation.metric_names import REAL

@@ -4,7 +4,7 @@ import json
 from pathlib import Path
 
 from pipeline import params
-from pipeline.evaluation import edit_scores
+from pipeline.apps.edit import scores as edit_scores
 from pipeline.io.split_table import read_index
 from pipeline.params.tasks import Task
 

@@ -11,8 +11,8 @@ import numpy as np
 from jaxtyping import Float64, UInt8
 
 from pipeline import params, progress
-from pipeline.clips import large_frames
-from pipeline.clips.figure.screen import Scene, real_frames
+from pipeline.apps.person.figure.screen import Scene, real_frames
+from pipeline.apps.place import large_frames
 from pipeline.errors import InputError
 from pipeline.evaluation import motion_distance, perceptual_distance
 from pipeline.evaluation.frame_metrics import gradient_energy, own_flicker, psnr, rounded, squared_error, warping_error

@@ -10,11 +10,13 @@ from typing import Literal
 import cv2
 
 from pipeline import paths, visualize, weights
+from pipeline.apps.edit import new as new_edit
+from pipeline.apps.portrait import new as new_portrait
 from pipeline.io import outputs, video
 from pipeline.io.images.pixels import resized
 from pipeline.io.recording import frame_at
 from pipeline.params.file import load
-from pipeline.project import new_edit, new_from_footage, new_portrait
+from pipeline.project import new_from_footage
 
 
 @dataclass(frozen=True)

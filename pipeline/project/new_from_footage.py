@@ -8,9 +8,10 @@ from pathlib import Path
 from typing import Any
 
 from pipeline import launch, params, paths
+from pipeline.apps.person import new as new_person
+from pipeline.apps.person.figure.boxes import ASPECT
 from pipeline.clips import raw_files, scene_cuts, trimming
 from pipeline.clips.clips import plan_cuts
-from pipeline.clips.figure.boxes import ASPECT
 from pipeline.clips.sources import Footage, items_of, open_item
 from pipeline.engine.stages import has_own_model
 from pipeline.errors import InputError
@@ -21,7 +22,7 @@ from pipeline.params.file import Params, load
 from pipeline.params.preprocessing import LARGEST_RESULT, MOST_REFERENCES, has_similar_shape
 from pipeline.params.sources import cuts_out
 from pipeline.progress import notice
-from pipeline.project import edit_params, footage_source, new_dataset, new_person
+from pipeline.project import edit_params, footage_source, new_dataset
 from pipeline.project.footage_source import Choices, Task
 from pipeline.project.recipes import GOOD, ON_GPU, QUICK, Recipe, expected_time
 

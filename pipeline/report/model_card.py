@@ -14,9 +14,9 @@ from jinja2 import Environment, StrictUndefined
 from PIL import Image
 
 from pipeline import paths, visualize
-from pipeline.clips import large_frames
+from pipeline.apps.place import large_frames
+from pipeline.apps.place.detail.references import References
 from pipeline.conditions.maps import MapKind, Maps
-from pipeline.detail.references import References
 from pipeline.evaluation.metric_names import METRICS
 from pipeline.io import arrays, manifest, outputs
 from pipeline.io.images.pixels import fitting_size, resized

@@ -15,8 +15,9 @@ import numpy as np
 import pandas as pd
 
 from pipeline import params, paths, visualize
-from pipeline.clips import large_frames
-from pipeline.clips.figure.screen import PERSON_FILE, Scene, real_frames
+from pipeline.apps.edit import report as edit_report
+from pipeline.apps.person.figure.screen import PERSON_FILE, Scene, real_frames
+from pipeline.apps.place import large_frames
 from pipeline.clips.fit import with_bars
 from pipeline.conditions.maps import Maps
 from pipeline.evaluation.metric_names import METHOD_LABELS, METRICS, REAL
@@ -24,7 +25,7 @@ from pipeline.io import arrays
 from pipeline.io.palettes import Class, Palette
 from pipeline.io.split_table import read_index
 from pipeline.params.tasks import Task
-from pipeline.report import edit_report, page
+from pipeline.report import page
 from pipeline.report.players import Video, name_of_real, write_videos
 
 STILLS = 5

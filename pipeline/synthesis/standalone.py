@@ -12,6 +12,7 @@ import numpy as np
 from jaxtyping import UInt8
 
 from pipeline import launch, params, paths
+from pipeline.apps.place.model import PlaceModel
 from pipeline.clips import raw_files
 from pipeline.clips.sources import image_files
 from pipeline.conditions.maps import Maps
@@ -34,7 +35,6 @@ from pipeline.trained.generate import generate_first_frames
 from pipeline.trained.generator import TrainedImageGenerator
 from pipeline.trained.loading import load
 from pipeline.trained.map_model import MapModel
-from pipeline.trained.place_model import PlaceModel
 
 
 @outputs.cleaning_up()

@@ -18,7 +18,7 @@ from pathlib import Path
 import numpy as np
 
 from pipeline import params, paths, weights
-from pipeline.clips.figure.screen import Scene
+from pipeline.apps.person.figure.screen import Scene
 from pipeline.conditions.condition import TrainingStatistics
 from pipeline.conditions.maps import MapKind, Maps
 from pipeline.conditions.preprocessing import FaceCrop, Preprocessing

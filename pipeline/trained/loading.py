@@ -30,7 +30,7 @@ def _model_of(folder: ModelFolder, task: Task, device: str) -> Model:
     """Imports only the class of this task, because torch takes seconds. The imports are statements, so that fingerprint.py finds them."""
     match task:
         case "maps" if (folder.networks / REFERENCES).is_file():
-            from pipeline.trained.place_model import PlaceModel
+            from pipeline.apps.place.model import PlaceModel
 
             return PlaceModel(folder, task, device)
         case "maps":
@@ -38,14 +38,14 @@ def _model_of(folder: ModelFolder, task: Task, device: str) -> Model:
 
             return MapModel(folder, task, device)
         case "cut_out":
-            from pipeline.trained.cut_out_model import CutOutModel
+            from pipeline.apps.person.model import CutOutModel
 
             return CutOutModel(folder, task, device)
         case "portrait":
-            from pipeline.trained.portrait.model import PortraitModel
+            from pipeline.apps.portrait.model import PortraitModel
 
             return PortraitModel(folder, task, device)
         case "edit":
-            from pipeline.trained.edit.model import EditModel
+            from pipeline.apps.edit.model import EditModel
 
             return EditModel(folder, task, device)

@@ -3,10 +3,10 @@
 from pathlib import Path
 
 from pipeline import launch, params
+from pipeline.apps.edit import training as untrained
 from pipeline.conditions.maps import Maps
 from pipeline.io import manifest
 from pipeline.params.tasks import Task
-from pipeline.training import untrained
 
 
 def run(

@@ -19,19 +19,20 @@ from models.edit_network import EditNetwork
 from models.portrait_network import PortraitNetwork
 from models.video_generator import VideoGenerator
 from pipeline import params, paths
+from pipeline.apps.edit.keyframe_crops import KeyframeCrops
+from pipeline.apps.person.references import References as PersonReferences
+from pipeline.apps.place import training as place_references
+from pipeline.apps.portrait.training import PortraitWindows
 from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError, is_out_of_memory
 from pipeline.io.split_table import read_index
 from pipeline.params.tasks import Task
 from pipeline.trained.folder import REFERENCES
 from pipeline.trained.generator import Network, TrainedGenerator
-from pipeline.trained.person.references import References as PersonReferences
-from pipeline.training import appearance, diagnostics, memory_probe, place_references, setup
+from pipeline.training import appearance, diagnostics, memory_probe, setup
 from pipeline.training.batch import StepInput, batches, carry, start_of_sequence
 from pipeline.training.devices import Devices
-from pipeline.training.keyframe_crops import KeyframeCrops
 from pipeline.training.monitor import Monitor, monitoring, preview
-from pipeline.training.portrait_windows import PortraitWindows
 from pipeline.training.schedule import Step
 from pipeline.training.trainer import Trainer
 from pipeline.training.training_state import Row, TrainingState

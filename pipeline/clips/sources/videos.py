@@ -59,7 +59,7 @@ def open_item(item: Item, root: Path) -> Footage:
     footage = scene_cuts.with_cuts(footage, item)
     if not item.parameters.get("cut_out"):
         return footage
-    from pipeline.clips.figure.footage import of_person  # slow to import
+    from pipeline.apps.person.clips import of_person  # slow to import
 
     return of_person(footage, item, root)
 

@@ -10,6 +10,9 @@ from tempfile import TemporaryDirectory
 from threading import Thread
 
 from pipeline import launch, paths
+from pipeline.apps.place.model import PlaceModel
+from pipeline.apps.portrait.model import PortraitModel
+from pipeline.apps.portrait.page import LivePortrait
 from pipeline.errors import InputError
 from pipeline.io import outputs
 from pipeline.report import model_card
@@ -17,12 +20,9 @@ from pipeline.synthesis import pretrained
 from pipeline.trained.folder import ModelFolder
 from pipeline.trained.generator import TrainedGenerator
 from pipeline.trained.onnx.run_model import Model
-from pipeline.trained.place_model import PlaceModel
-from pipeline.trained.portrait.model import PortraitModel
 from pipeline.web import local_page
 from pipeline.web.play import page
 from pipeline.web.play.model import TrainedModel
-from pipeline.web.play.portrait import LivePortrait
 from pipeline.web.play.server import Player, application
 
 

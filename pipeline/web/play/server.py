@@ -14,14 +14,14 @@ from starlette.responses import JSONResponse, Response, StreamingResponse
 from starlette.routing import Mount, Route
 from starlette.staticfiles import StaticFiles
 
+from pipeline.apps.place.model import PlaceModel
+from pipeline.apps.portrait.page import LivePortrait
 from pipeline.conditions.condition import Camera
 from pipeline.errors import InputError
 from pipeline.io.video.encoding import encoding
 from pipeline.trained.onnx.run_model import Model
 from pipeline.trained.onnx.step_module import StepByStep
-from pipeline.trained.place_model import PlaceModel
 from pipeline.web.local_page import guarded, reading_request
-from pipeline.web.play.portrait import LivePortrait
 
 FILM_CRF = 18
 KEPT_VIDEOS = 8

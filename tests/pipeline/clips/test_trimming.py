@@ -8,6 +8,7 @@ import pytest
 from PIL import Image
 
 from pipeline import paths
+from pipeline.apps.edit import new as new_edit
 from pipeline.clips import raw_files, trimming
 from pipeline.clips.clips import run_item
 from pipeline.clips.sources import items_of, open_item
@@ -17,7 +18,7 @@ from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.errors import InputError
 from pipeline.io import arrays, manifest, video
 from pipeline.params.file import load
-from pipeline.project import new_edit, new_from_footage
+from pipeline.project import new_from_footage
 from pipeline.trained import video_maps
 from pipeline.vision.boxes import Box
 from tests.conftest import REPOSITORY

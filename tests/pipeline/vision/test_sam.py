@@ -16,7 +16,7 @@ from pipeline.vision.shots import LOST, Shot
 from pipeline.vision.tracking import memory_bank
 from pipeline.vision.tracking.mask_track import MaskTrack
 from pipeline.vision.tracking.selector import Selector
-from tests.pipeline.editing.scene import RED, wall
+from tests.pipeline.apps.edit.scene import RED, wall
 
 pytestmark = pytest.mark.slow
 

@@ -1,4 +1,4 @@
-"""The landmarks that face_sketch finds, without sketches. A model of them is a portrait: see pipeline/trained/portrait/."""
+"""The landmarks that face_sketch finds, without sketches. A model of them is a portrait: see pipeline/apps/portrait/."""
 
 from dataclasses import replace
 

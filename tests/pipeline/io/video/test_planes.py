@@ -11,7 +11,7 @@ import pytest
 import vid2vid
 from pipeline.io.video import Video, planes
 from pipeline.io.video.writing import saving_images, write_video
-from tests.pipeline.editing.scene import RED, painted, passing, wall
+from tests.pipeline.apps.edit.scene import RED, painted, passing, wall
 from tests.pipeline.io.images.linear_light import save_linear
 
 FRAMES = passing(wall(1, 3), 3)

@@ -1,0 +1,251 @@
+"""Builds the layers of a shot from its things and keyframes. Each part of a keyframe gets the simplest layer that reproduces it.
+
+A grade is a LUT. A local change is paint if it can be followed as a surface. Only the rest needs the look's network.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+
+import cv2
+import numpy as np
+
+from pipeline.apps.edit.grade import LUT, Grade
+from pipeline.apps.edit.keyframes.keyframe import GLOBAL_EDIT_SHARE, Keyframe, Keyframes, Limit, with_margin
+from pipeline.apps.edit.keyframes.splitting import SplitKeyframe, fit_lut, outside, regions_in, split
+from pipeline.apps.edit.keyframes.strokes import with_strokes
+from pipeline.apps.edit.layers import Drawn, Layer, render
+from pipeline.apps.edit.look.layer import Look, Network
+from pipeline.apps.edit.paint.decal import Region
+from pipeline.apps.edit.paint.layer import Paint
+from pipeline.apps.edit.paint.tracks import follow_regions, is_surface
+from pipeline.apps.edit.removal.background import Background, Fill
+from pipeline.apps.edit.things.effects import Blur, Colour, CutOut, Mattes, Remove
+from pipeline.apps.edit.things.in_keyframes import Things
+from pipeline.apps.edit.things.thing import FollowedThing
+from pipeline.io.images.pixels import Picture, as_levels
+from pipeline.vision.boxes import Box
+from pipeline.vision.masks import Mask
+from pipeline.vision.shots import Shot, Track
+
+SAME_GRADE = 0.5
+"""In levels of 255. Keyframes share one LUT if its mean error on each is at most this much above that of its own LUT."""
+MAX_INVERSE_ERROR = 6.0
+"""In levels. The grade is applied after the look, so the look cannot produce every colour, such as red on black and white.
+
+A region whose colours it would miss by more is paint.
+"""
+SAME_PAINT = 12.0
+"""In levels. A keyframe of the look shows the paint of another keyframe if it differs from it by less, on average."""
+OVERLAP = 0.2
+"""If more than this share of a region lies on a thing, the paint moves with that thing."""
+ON_REMOVED = "paint on a removed thing moves with it: paint in a frame in which the thing is elsewhere"
+LIMIT_REACH = 2
+"""In pixels. The point of a limit may miss the paint by this much, as in a scaled copy of the footage."""
+
+
+@dataclass
+class Edit:
+    """The keyframes of a shot, taken apart, and its things."""
+
+    shot: Shot
+    luts: dict[int, LUT] = field(default_factory=dict)
+    regions: list[Region] = field(default_factory=list)
+    look_keyframes: dict[int, Keyframe] = field(default_factory=dict)
+    """What the grade and the paint do not explain. The network is trained on these, and on nothing else."""
+    has_look: bool = False
+    """Also true if the keyframes of the look are in frames that have been cut off."""
+    incomplete: set[int] = field(default_factory=set)
+    """The keyframes of which a setting drops a part."""
+    things: Things = field(default_factory=Things)
+
+    @classmethod
+    def of(cls, keyframes: Keyframes, shot: Shot, cut_off: Sequence[Keyframe] = (), things: Sequence[FollowedThing] = ()) -> "Edit":
+        """Follows the local changes through the shot, to see which are paint.
+
+        `cut_off`: keyframes of this shot whose frames are missing in a trimmed copy. Their grade and their look still apply.
+        """
+        edited = {t: keyframe for t, keyframe in keyframes.items() if keyframe.strokes is None or keyframe.changed.any()}
+        return cls._without_strokes(edited, shot, cut_off, Things(things)).with_strokes(keyframes)
+
+    @classmethod
+    def _without_strokes(cls, keyframes: Keyframes, shot: Shot, cut_off: Sequence[Keyframe], things: Things) -> "Edit":
+        keyframes = things.taken_from(keyframes)
+        splits, looks = _split_all({**{-1 - n: keyframe for n, keyframe in enumerate(cut_off) if keyframe.changed.any()}, **keyframes})
+        own = {t: one for t, one in splits.items() if t in keyframes}
+        edit = cls(shot, luts=_luts(own) or _luts(splits), things=things)
+        edit.look_keyframes = {t: keyframe for t, keyframe in looks.items() if t in keyframes}
+        edit.incomplete = {t for t, one in own.items() if not one.is_explained or (one.regions and one.keyframe.carry == "grade")}
+        candidates = [region for t, one in own.items() for region in edit._candidates(t, one)]
+        tracks = follow_regions(candidates, shot)
+        for region in candidates:
+            ungraded = edit._ungraded(region)
+            if keyframes[region.t].carry == "paint" or ungraded is None or is_surface(region, tracks[region.name], shot):
+                edit.regions.append(region)
+            else:
+                edit._add_to_look(region, ungraded)
+        edit.look_keyframes = {t: edit._without_paint(t, keyframe, tracks) for t, keyframe in sorted(edit.look_keyframes.items())}
+        edit.has_look = bool(looks or edit.look_keyframes)
+        return edit
+
+    def with_strokes(self, keyframes: Keyframes) -> "Edit":
+        """Adds the strokes of the keyframes as regions, and applies their limits. It follows nothing."""
+        regions = [*self.regions]
+        for t, keyframe in keyframes.items():
+            if keyframe.strokes is not None:
+                below = keyframe.edited if keyframe.changed.any() else keyframe.source
+                if self.luts and t not in self.luts:
+                    below = as_levels(Grade(self.luts).lut_at(t)(below))
+                edited = with_strokes(below, keyframe.strokes)
+                for mask in regions_in(keyframe.strokes[..., 3] > 0):
+                    name = _name(mask, t, self.shot, regions)
+                    regions.append(Region(name, t, keyframe.source, below, edited, mask, is_stroke=True, alpha=keyframe.strokes[..., 3]))
+        limited = [_limited(region, keyframes[region.t].limits) if region.t in keyframes else region for region in regions]
+        return replace(self, regions=limited)
+
+    @property
+    def is_only_look(self) -> bool:
+        return not self.luts and not self.regions and not self.things.followed
+
+    def render(self, network: Network, frames: range) -> Iterator[Drawn]:
+        """Does the slow steps, or finds their results in the store, and yields these frames. `network` is only called for a look."""
+        layers = self.layers(
+            fill=Background(self.things.hole(), self.shot).fill if self.things.removed else None,
+            look=Look(network, self.look_keyframes, self.shot) if self.has_look else None,
+            tracks=follow_regions(self.regions, self.shot),
+        )
+        return render(layers, self.shot, frames)
+
+    def layers(self, *, fill: Fill | None, look: Layer | None, tracks: Mapping[str, Track]) -> list[Layer]:
+        """Returns the layers from the bottom to the top. The arguments come from slow steps; the page passes what it has so far.
+
+        `fill` puts in the background behind removed things. `tracks` are those of the paint. Paint without one is left out.
+        """
+        layers: list[Layer | None] = [
+            Mattes(self.things.followed),
+            Remove(self.things.removed, fill) if fill else None,
+            look,
+            Grade(self.luts) if self.luts else None,
+            Colour(self.things.luts),
+            Paint([region for region in self.regions if region.name in tracks], tracks, self.shot, self.things.staying),
+            Blur(self.things.doing("blur")),
+            CutOut(self.things.doing("cut_out")),
+        ]
+        return [layer for layer in layers if layer]
+
+    def described(self, t: int) -> str:
+        """Says what was found in the keyframe at frame t."""
+        count = sum(region.t == t for region in self.regions)
+        found = [*self.things.found.get(t, []), *(["a grade"] if t in self.luts else [])]
+        if count:
+            found.append("paint in 1 region" if count == 1 else f"paint in {count} regions")
+        if t in self.look_keyframes:
+            found.append("a look, which needs a training")
+        sentence = " and ".join(found) or "nothing to carry"
+        if any(region.t == t and self.is_on_removed(region) for region in self.regions):
+            return f"{sentence}; {ON_REMOVED}"
+        if t in self.incomplete:
+            return f"{sentence}; your setting drops its other changes"
+        is_painted_without_look = count and t not in self.look_keyframes and any(map(_is_global, self.look_keyframes.values()))
+        return f"{sentence}, which keeps its own colours and does not get the look" if is_painted_without_look else sentence
+
+    def is_on_removed(self, region: Region) -> bool:
+        overlaps = (cv2.countNonZero(thing.mask(region.t) & region.mask) for thing in self.things.removed)
+        return max(overlaps, default=0) > OVERLAP * cv2.countNonZero(region.mask)
+
+    def _candidates(self, t: int, one: SplitKeyframe) -> list[Region]:
+        if one.keyframe.carry == "grade":
+            return []
+        source, edited, below = one.keyframe.source, one.keyframe.edited, one.graded
+        if self.luts:
+            lut = Grade(self.luts).lut_at(t)
+            below = as_levels(lut(source))
+            if not one.lut:  # this keyframe has no grade, so its paint gets that of the shot
+                edited = as_levels(lut(edited))
+        regions = list[Region]()
+        for mask in one.regions:
+            regions.append(Region(_name(mask, t, self.shot, regions), t, source, below, edited, mask))
+        return regions
+
+    def _without_paint(self, t: int, keyframe: Keyframe, tracks: Mapping[str, Track]) -> Keyframe:
+        """A corrected draft shows the paint of other keyframes. The look must not learn it, so the look around it is continued there."""
+        others = [region for region in self.regions if region.t != t]
+        if not others or not _is_global(keyframe):
+            return keyframe
+        paint = Paint(others, tracks, self.shot)
+        drawn = paint.draw(t, Drawn(keyframe.source, rgb=keyframe.edited))
+        alone = paint.draw(t, Drawn(keyframe.source, rgb=keyframe.source))
+        is_paint = (alone.rgb != keyframe.source).any(axis=-1)
+        if not is_paint.any() or cv2.absdiff(drawn.rgb, keyframe.edited)[is_paint].mean() > SAME_PAINT:
+            return keyframe
+        return replace(keyframe, edited=cv2.inpaint(keyframe.edited, with_margin(is_paint), 3, cv2.INPAINT_TELEA))
+
+    def _ungraded(self, region: Region) -> Picture | None:
+        """Returns the colours that the grade turns into those of the region, or None if there are none."""
+        if not self.luts:
+            return region.edited
+        lut, inside = Grade(self.luts).lut_at(region.t), region.mask > 0
+        box = Box.of(region.mask).slices
+        ungraded = region.source.copy()
+        ungraded[box] = lut.inverse(region.edited[box], start=region.source[box])
+        error = np.abs(lut(ungraded[box]) - region.edited[box])[inside[box]].mean()
+        return ungraded if error < MAX_INVERSE_ERROR else None
+
+    def _add_to_look(self, region: Region, ungraded: Picture) -> None:
+        earlier = self.look_keyframes[region.t].edited if region.t in self.look_keyframes else region.source
+        edited = np.where(region.mask[..., None] > 0, ungraded, earlier)
+        self.look_keyframes[region.t] = Keyframe(region.source, edited, with_margin((edited != region.source).any(axis=-1)))
+
+
+def lut_for_other_footage(keyframes: Keyframes) -> LUT | None:
+    """Returns the first grade of these keyframes. Unlike paint, it needs no frame of theirs."""
+    return next(iter(_luts(_split_all({t: keyframe for t, keyframe in keyframes.items() if keyframe.changed.any()})[0]).values()), None)
+
+
+def _split_all(keyframes: Keyframes) -> tuple[dict[int, SplitKeyframe], dict[int, Keyframe]]:
+    """Returns the keyframes that can be taken apart, and those that are a look as a whole."""
+    splits = {t: split(keyframe) for t, keyframe in keyframes.items() if keyframe.carry != "look"}
+    splits = {t: one for t, one in splits.items() if one.is_explained or one.keyframe.carry != "auto"}
+    if any(_is_global(keyframe) for t, keyframe in keyframes.items() if t not in splits):
+        # That look has its own colours, and a LUT on top of it would change them twice.
+        splits = {t: one for t, one in splits.items() if not one.lut or one.keyframe.carry != "auto"}
+    return splits, {t: Keyframe(keyframe.source, keyframe.edited, keyframe.changed) for t, keyframe in keyframes.items() if t not in splits}
+
+
+def _is_global(keyframe: Keyframe) -> bool:
+    return bool((keyframe.changed > 0).mean() > GLOBAL_EDIT_SHARE)
+
+
+def _luts(splits: Mapping[int, SplitKeyframe]) -> dict[int, LUT]:
+    """Keyframes with the same grade get one LUT, which has seen the colours of all of them."""
+    graded = {t: one for t, one in splits.items() if one.lut or one.keyframe.carry == "grade"}
+    unpainted = {t: (one.keyframe, outside(one.regions if one.lut and one.is_explained else [], one.keyframe)) for t, one in graded.items()}
+    luts = {t: one.lut or fit_lut([unpainted[t]]) for t, one in graded.items()}
+    if len(luts) < 2:
+        return luts
+    shared = fit_lut([*unpainted.values()])
+
+    def error(lut: LUT, t: int) -> float:
+        keyframe, where = unpainted[t]
+        return float(np.abs(lut(keyframe.source) - keyframe.edited)[where].mean())
+
+    is_same = all(error(shared, t) < error(own, t) + SAME_GRADE for t, own in luts.items())
+    return dict.fromkeys(luts, shared) if is_same else luts
+
+
+def _name(mask: Mask, t: int, shot: Shot, others: Sequence[Region]) -> str:
+    left, top, width, height = Box.of(mask)
+    name = f"paint at ({left + width // 2}, {top + height // 2}) in frame {shot.numbers[t] if shot.numbers else t}"
+    return f"{name}, number {len(others) + 1}" if any(region.name == name for region in others) else name
+
+
+def has_paint_at(region: Region, x: int, y: int) -> bool:
+    return bool(region.mask[max(y - LIMIT_REACH, 0) : y + LIMIT_REACH + 1, max(x - LIMIT_REACH, 0) : x + LIMIT_REACH + 1].any())
+
+
+def _limited(region: Region, limits: Sequence[Limit]) -> Region:
+    """A limit belongs to the region that has paint at its point."""
+    height, width = region.mask.shape
+    for limit in limits:
+        if limit.is_stroke == region.is_stroke and has_paint_at(region, int(limit.x * width), int(limit.y * height)):
+            return replace(region, frames=range(region.t + limit.start, region.t + limit.stop))
+    return region

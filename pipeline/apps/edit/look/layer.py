@@ -1,0 +1,105 @@
+"""The look: an edit that changes much of the picture, such as colouring or a painted style.
+
+A trained network changes each frame. Optical flow adds what it has missed in the keyframes before and after the frame: see blending.py.
+"""
+
+from collections.abc import Callable, Iterator
+from itertools import repeat
+
+import cv2
+import numpy as np
+
+from pipeline.apps.edit.keyframes.keyframe import Keyframes, with_margin
+from pipeline.apps.edit.layers import Drawn
+from pipeline.apps.edit.look.blending import Change, FollowedKeyframe, Residual, blend
+from pipeline.apps.edit.look.motion import Correspondence, FlowChain, FlowStep, follow_backwards
+from pipeline.apps.edit.look.parts import Part, parts_of
+from pipeline.io.images.pixels import Picture, resized
+from pipeline.progress import track
+from pipeline.vision.shots import Shot
+from pipeline.vision.warping import Flow, Grey, flow_is_right, optical_flow, small_grey, warped
+
+SMOOTHING = 0.7
+"""Where the flow is right, this much of the network's change comes from the frame before. It keeps the network from flickering."""
+
+Network = Callable[[Picture], Change]
+"""Returns what to add to a frame, at any size."""
+
+
+class Look:
+    def __init__(self, network: Network, keyframes: Keyframes, shot: Shot) -> None:
+        """Without keyframes, the network works alone."""
+        self._network, self._keyframes, self._shot = network, keyframes, shot
+        self._part: _PartOfLook | None = None
+
+    def draw(self, t: int, frame: Drawn) -> Drawn:
+        """A frame depends on all before it in its part. After a jump, these are drawn first."""
+        if self._part is None or t not in self._part.remaining[:1]:
+            part = next(part for part in parts_of(self._shot.frames, self._keyframes) if t in part.frames)
+            self._part = _PartOfLook(part, self._network, self._keyframes, self._shot)
+            for filmed in self._shot.read(range(part.frames.start, t)):
+                self._part.draw_next(Drawn(filmed, rgb=filmed))
+        return self._part.draw_next(frame)
+
+
+class _PartOfLook:
+    """Draws the frames of a part one after the other."""
+
+    def __init__(self, part: Part, network: Network, keyframes: Keyframes, shot: Shot) -> None:
+        self.remaining = part.frames
+        self._part, self._network, self._keyframes = part, network, keyframes
+        self._residuals = {t: Residual.of(keyframes[t], network(keyframes[t].source)) for t in part.keyframes}
+        self._backwards = self._follow_next_keyframe(shot)
+        self._forwards: FlowChain
+        self._before: tuple[Grey, Change] | None = None
+
+    def draw_next(self, frame: Drawn) -> Drawn:
+        t, self.remaining = self.remaining[0], self.remaining[1:]
+        to_next_keyframe, step = next(self._backwards)
+        change = self._advance(small_grey(frame.filmed), self._network(frame.rgb), step)
+        if t == self._part.first_keyframe:
+            rgb, coverage = self._keyframes[t].edited, 1.0
+        else:
+            rgb, coverage = blend(frame.rgb, change, self._keyframes_at(t, to_next_keyframe))
+        if frame.cleared is not None:  # the keyframes may show the removed thing, so the network works alone there
+            hole = with_margin((frame.cleared != frame.filmed).any(axis=-1))
+            rgb = np.where(hole[..., None] > 0, blend(frame.rgb, change, [])[0], rgb)
+        return frame.with_layer(rgb, {"look": coverage})
+
+    def _advance(self, grey: Grey, change: Change, step: FlowStep | None) -> Change:
+        """Follows the first keyframe to this frame. Returns the network's change, smoothed in time."""
+        if self._before is None:
+            self._forwards = FlowChain(grey)
+        else:
+            grey_before, change_before = self._before
+            if self._part.first_keyframe is not None:
+                step = step or FlowStep.between(grey_before, grey)
+                self._forwards.advance(grey, step)
+            to_before = step.to_before if step else optical_flow(grey, grey_before)
+            change = _smoothed(change, change_before, grey, grey_before, to_before)
+        self._before = grey, change
+        return change
+
+    def _keyframes_at(self, t: int, to_next_keyframe: Correspondence | None) -> list[FollowedKeyframe]:
+        part, keyframes = self._part, []
+        passed = part.frames.index(t) / len(part.frames)
+        if part.first_keyframe is not None:
+            keyframes.append(FollowedKeyframe(self._residuals[part.first_keyframe], self._forwards.current, nearness=1 - passed))
+        if part.next_keyframe is not None and to_next_keyframe:
+            keyframes.append(FollowedKeyframe(self._residuals[part.next_keyframe], to_next_keyframe, nearness=passed if keyframes else 1))
+        return keyframes
+
+    def _follow_next_keyframe(self, shot: Shot) -> Iterator[tuple[Correspondence | None, FlowStep | None]]:
+        frames, next_keyframe = self._part.frames, self._part.next_keyframe
+        if next_keyframe is None:
+            return repeat((None, None))
+        pictures = track(shot.read(frames), shot.title(f"reading frames {frames[0]} to {frames[-1]}"), len(frames))
+        keyframe = small_grey(self._keyframes[next_keyframe].source)
+        return follow_backwards(map(small_grey, pictures), keyframe, shot.title("following the next keyframe"))
+
+
+def _smoothed(change: Change, change_before: Change, grey: Grey, grey_before: Grey, to_before: Flow) -> Change:
+    """Mixes the network's change with that of the frame before, which is moved along the flow."""
+    weight = SMOOTHING * flow_is_right(warped(grey_before, to_before), grey)
+    weight = resized(weight, change.shape[1::-1])
+    return cv2.blendLinear(change, warped(change_before, to_before, cv2.INTER_CUBIC), 1 - weight, weight)

@@ -1,0 +1,225 @@
+"""`vid2vid new PATH --task edit` adds the data set of an edit, and writes frames to edit. `vid2vid keys` writes more of them."""
+
+import json
+import shutil
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from pipeline import params, paths, visualize
+from pipeline.apps.edit import new_things
+from pipeline.apps.edit.clips import require_same_frames
+from pipeline.apps.edit.keyframes.files import find_keyframes, likeliest_numbers, note_draft, read_keyframe
+from pipeline.apps.edit.keyframes.strokes import are_strokes
+from pipeline.apps.edit.look.parts import worst_covered
+from pipeline.apps.edit.stored_parts import StoredPart
+from pipeline.apps.edit.survey import stored_survey
+from pipeline.clips import raw_files, trimming
+from pipeline.errors import InputError
+from pipeline.io import arrays, manifest, outputs
+from pipeline.io.images.files import images_among
+from pipeline.io.images.pixels import Picture, fitting_size
+from pipeline.io.recording import USUAL_RATE, FrameFolder, Recording, files_of, frame_at, open_recording
+from pipeline.io.video.writing import losses
+from pipeline.params.file import load
+from pipeline.progress import notice, notice_all, track
+from pipeline.project import new_dataset, recipes
+
+POSITIONS = (0.1, 0.5, 0.9)
+"""Where the keyframes of a shot are, as shares of its length."""
+SHORT_SHOT = 20
+"""A shot with fewer frames gets one keyframe."""
+SCENE_THRESHOLD = 3.0
+
+
+def run(
+    name: str, path: Path, edited: Path | None, *, quick: bool, truth: Path | None = None, masks: Mapping[str, Sequence[Path]] | None = None
+) -> None:
+    """`edited`: a folder of keyframes, or all frames after the edit. `truth`: all frames after the edit, only to score the result.
+
+    `masks`: the masks of things, by what is done with them.
+    """
+    new_dataset.require_new(name, load(paths.PARAMS))
+    path, edited = _footage_and_edit(path, edited)
+    recording = open_footage(path)
+    things = new_things.find(masks or {}, recording)
+    if things:
+        outputs.require_new_folder("the folder for the masks", paths.things(name))
+    notice_all(losses(recording, is_prores=any(thing.do == "cut_out" for thing in things.values())))
+
+    folder: Path | None = paths.keys(name)
+    if edited is None and things:
+        about_keyframes = f"none; `vid2vid keys {name} --frame NUMBER` writes a frame to paint on"
+    elif edited is None:
+        about_keyframes = _choose_keyframes(paths.keys(name), recording)
+    elif edited.is_file() or _is_edited_throughout(open_footage(edited), recording):
+        if things:
+            raise InputError(f"--edited {edited} has all frames, but things only mix with keyframes: leave one of them out")
+        require_same_frames(open_footage(edited), recording)
+        folder, truth = None, edited
+        about_keyframes = "the first four fifths of the pair are learned from, and the rest is scored"
+    else:
+        about_keyframes = _copy_keyframes(edited, paths.keys(name), recording)
+
+    recipe = recipes.QUICK_EDIT if quick else recipes.GOOD_EDIT
+    source = _source(path, folder, truth, recipe) | ({"things": {name: thing.settings for name, thing in things.items()}} if things else {})
+    about_things = new_things.copy(things, paths.things(name), recording) if things else ""
+    new_dataset.add(name, _settings(name, source, recipe, fitting_size(recording.size, recipe.side)))
+    rate = f"; its rate is source.frames_per_second, now {USUAL_RATE}" if isinstance(recording, FrameFolder) else ""
+    print(f"{paths.PARAMS} has {name} now:")
+    print(f"  footage   {len(recording)} frames of {recording.width}x{recording.height}{rate}")
+    print(f"  keyframes {about_keyframes}")
+    if things:
+        return print(f"  things    {about_things}")
+    time = recipes.expected_edit_time(recipe.train, len(recording), recording.size)
+    print(f"  time      {time}" + (" for a look, such as colouring; paint and grades need no training" if folder else ""))
+
+
+def add_empty(name: str, path: Path) -> None:
+    """Adds a data set without keyframes or things, and reads only the first frame. `vid2vid edit` fills it."""
+    recording, recipe = open_footage(path), recipes.QUICK_EDIT
+    new_dataset.add(name, _settings(name, _source(path, paths.keys(name), None, recipe), recipe, fitting_size(recording.size, recipe.side)))
+    paths.keys(name).mkdir(parents=True, exist_ok=True)
+
+
+def _footage_and_edit(path: Path, edited: Path | None) -> tuple[Path, Path | None]:
+    """Returns the paths for params.yaml. In the layout of NVIDIA's vid2vid, `path` has both."""
+    path = paths.as_setting(path)
+    if edited:
+        return path, paths.as_setting(edited)
+    if not ((path / "train_A").is_dir() and (path / "train_B").is_dir()):
+        return path, None
+    if (path / "test_A").is_dir():
+        notice(f"{path / 'test_A'} is not used: the last fifth of train_A is scored")
+    return path / "train_A", path / "train_B"
+
+
+def _source(path: Path, keyframes: Path | None, truth: Path | None, recipe: recipes.EditRecipe) -> dict[str, Any]:
+    return {
+        "kind": "edit",
+        "path": str(path),
+        "keys": str(keyframes) if keyframes else None,
+        "truth": str(truth) if truth else None,
+        "truth_keys": recipe.truth_keys,
+        "frames_per_second": float(USUAL_RATE),
+        "scene_threshold": SCENE_THRESHOLD,
+        "accurate_colours": True,
+        "ignore_flashes": True,
+        "carry": "auto" if keyframes else "look",
+    }
+
+
+def _settings(name: str, source: dict[str, Any], recipe: recipes.EditRecipe, size: tuple[int, int]) -> dict[str, Any]:
+    return {
+        "source": source,
+        "clips": {"width": size[0], "height": size[1]},
+        "segmentation": {"backend": None, "weights_from": name},
+        **{stage: {"backend": None} for stage in ("instances", "optical_flow", "edges", "pose")},
+        "train": recipe.train | {"augmentation": {"crop": [min(recipes.EDIT_CROP, side) for side in size]}},
+        "report": {"crf": 16},
+    }
+
+
+def open_footage(path: Path, *, accurate: bool = True) -> Recording:
+    if not path.exists():
+        raise InputError(f"{path}: no such folder or file")
+    if not (files := files_of(raw_files.names(path))) or (path.is_file() and images_among(files)):
+        raise InputError(f"{path}: an edit needs one video, or a folder of images")
+    return open_recording(raw_files.root(path), files, accurate=accurate)
+
+
+def _is_edited_throughout(edited: Recording, recording: Recording) -> bool:
+    """A folder with all frames may also have only a few edited ones."""
+    if not isinstance(edited, FrameFolder):
+        return True
+    if len(edited) != len(recording) or len(edited) <= len(POSITIONS):
+        return False
+    some = [round(share * (len(edited) - 1)) for share in (0.13, 0.37, 0.61, 0.83, 0.94)]
+    return sum(bool(read_keyframe(edited.path / edited.files[t], recording, t).keyframe.changed.any()) for t in some) > len(some) / 2
+
+
+def _choose_keyframes(folder: Path, recording: Recording) -> str:
+    """No keyframe is an empty frame or one of a fade."""
+    is_clear = trimming.find(track(recording, "finding fades", len(recording))).kept
+    if not is_clear.any():
+        is_clear = ~is_clear
+    shots = [[t for t in shot if is_clear[t]] for shot in stored_survey(recording, SCENE_THRESHOLD, ignore_flashes=True).shots]
+    shots = [shot for shot in shots if shot]
+    chosen = [shot[round(share * (len(shot) - 1))] for shot in shots for share in (POSITIONS if len(shot) >= SHORT_SHOT else [0.5])]
+    names = [_write_frame(folder, recording, t).name for t in chosen]
+    listed = ", ".join(names) if len(names) <= 6 else f"{len(names)} frames of {len(shots)} shots"
+    return f"{folder}/ has {listed}: edit one or more in any program, and save them there"
+
+
+def _copy_keyframes(edited: Path, folder: Path, recording: Recording) -> str:
+    files, notices = find_keyframes(edited, files_of(raw_files.names(edited)), recording)
+    notice_all(notices)
+    if not files:
+        raise InputError(f"--edited: {edited} has no edited frame of this footage, with the number of its frame in its name")
+    if folder.resolve() != edited.resolve():
+        outputs.require_new_folder("the folder for the keyframes", folder)
+        with outputs.replacing(folder) as unfinished:
+            unfinished.mkdir()
+            for file in files.values():
+                shutil.copyfile(file, unfinished / file.name)
+    return f"{len(files)}, copied to {folder}/: make further changes there"
+
+
+def _write_frame(folder: Path, recording: Recording, t: int, result: Picture | None = None) -> Path:
+    """Writes the `result` so far, or else the frame as it was filmed. Never replaces a file."""
+    file = folder / f"frame_{recording.numbers[t]:04d}.png"
+    if not file.exists():
+        if result is not None:
+            folder.mkdir(parents=True, exist_ok=True)
+            note_draft(folder, result)
+        with outputs.replacing(file) as unfinished:
+            visualize.save(unfinished, frame_at(recording, t) if result is None else result)
+    return file
+
+
+def _parts(dataset: str) -> list[StoredPart]:
+    """Returns the test clips of the last run, if it has got as far as a result."""
+    clips, made = paths.stage(dataset, "clips"), paths.stage(dataset, "synthesize")
+    if not (paths.manifest(clips).is_file() and paths.manifest(made).is_file()):
+        return []
+    parts = [StoredPart(clips / row["clip"]) for row in manifest.clips(clips, "test")]
+    return parts if [part.folder.name for part in parts] == [*manifest.keys(made)] else []
+
+
+def _result_at(dataset: str, t: int) -> Picture | None:
+    for part in _parts(dataset):
+        if t in part.frames:
+            return arrays.reading(paths.stage(dataset, "synthesize") / part.folder.name / "frames.zip")["rgb"][t - part.frames.start]
+    return None
+
+
+def keys(dataset: str, add: int, frames: list[int]) -> None:
+    """Writes the frames that the keyframes cover worst, or those that are named, with the result so far. Also lists the keyframes."""
+    load(paths.PARAMS).require(dataset)
+    source = load(paths.PARAMS).entry(dataset).source
+    if not isinstance(source, params.Edit) or not source.keys:
+        raise InputError(f"{dataset} has no keyframes: `vid2vid new VIDEO --task edit` makes a data set with some")
+    folder, recording = Path(source.keys).expanduser(), open_footage(Path(source.path).expanduser(), accurate=source.accurate_colours)
+    numbers, names = recording.numbers, [name for name in images_among(raw_files.names(folder)) if not are_strokes(name)]
+    if add < 0 or not all(number in numbers for number in frames):
+        raise InputError(f"--add must be 0 or more, and --frame one of {numbers[0]} to {numbers[-1]}")
+    taken = [numbers.index(number) for name in names for number in likeliest_numbers(name)[:1] if number in numbers]
+    chosen = [numbers.index(number) for number in frames]
+    if add:
+        metrics = paths.stage(dataset, "evaluate") / "metrics.json"
+        if not metrics.is_file():
+            raise InputError(f"--add needs a result to see which frames are covered worst: first `vid2vid run {dataset}`, or use --frame")
+        coverage = dict(json.loads(metrics.read_text())["coverage"])
+        keyframe_times = (parts[0].attributes["keys"] if (parts := _parts(dataset)) else taken) or [0]
+        waiting = {*taken, *chosen}  # some of them may not be edited yet
+        chosen += [t for t in worst_covered(coverage, keyframe_times, add + len(waiting)) if t not in waiting][:add]
+    used = {numbers[t] for part in _parts(dataset)[:1] for t in part.attributes["keys"]}
+    for name in names:
+        state = "a keyframe" if used & {*likeliest_numbers(name)} else "no keyframe"
+        print(f"{folder / name}: {state} in the last run" if used else folder / name)
+    for t in chosen:
+        result = _result_at(dataset, t)
+        advice = "" if result is None else "; delete it first to get the result so far"
+        print(f"{_write_frame(folder, recording, t, result)}: {f'it is there already{advice}' if t in taken else 'new'}")
+    if chosen:
+        print(f"Edit the new frames, then: vid2vid run {dataset}")

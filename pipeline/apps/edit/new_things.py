@@ -1,0 +1,76 @@
+"""`vid2vid new --remove`, `--cut-out` and `--blur`: copies masks into the project, one folder for each thing."""
+
+import re
+import shutil
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from pipeline.apps.edit.keyframes.files import likeliest_numbers
+from pipeline.apps.edit.things.mask_files import by_frame, read_masks, too_large
+from pipeline.clips.sources import item_name
+from pipeline.errors import InputError
+from pipeline.io import folders, outputs
+from pipeline.io.images.files import images_among
+from pipeline.io.recording import Recording
+from pipeline.progress import notice, notice_all
+
+DONE = {"remove": "removed", "cut_out": "cut out", "blur": "blurred"}
+NEWER = {"remove": "shadow", "cut_out": "steady"}
+"""Settings that are off by default, so that older edits keep their results."""
+
+
+@dataclass(frozen=True)
+class NewThing:
+    do: str
+    files: list[Path]
+
+    @property
+    def settings(self) -> str | dict[str, object]:
+        return {"do": self.do, NEWER[self.do]: True} if self.do in NEWER else self.do
+
+
+def find(given: Mapping[str, Sequence[Path]], recording: Recording) -> dict[str, NewThing]:
+    """`given`: the masks or folders of masks for each action. Files of one folder that differ only in number are one thing."""
+    things = dict[str, NewThing]()
+    for do, path in ((do, path.expanduser()) for do, listed in given.items() for path in listed):
+        option = f"--{do.replace('_', '-')}"
+        if not path.exists():
+            raise InputError(f"{option} {path}: no such folder or file")
+        files = [path / name for name in images_among(folders.files(path)) if "/" not in name] if path.is_dir() else [path]
+        if not images_among([file.name for file in files]):
+            raise InputError(f"{option} {path} needs a mask as an image, such as a PNG file, or a folder of them")
+        name = _name_of(path)
+        thing = things.setdefault(name, NewThing(do, []))
+        if thing.do != do or any(file.parent != files[0].parent for file in thing.files):
+            raise InputError(f"{option} {path}: another thing is called {name} already; begin its name with another word")
+        things[name].files.extend(files)
+    for name, thing in things.items():
+        masks = read_masks(by_frame(thing.files, recording, may_shift=True), recording.size)
+        notice_all(too_large(masks, name))
+        if not any(mask.any() for mask in masks.values()):
+            raise InputError(f"{thing.files[0]} is empty: make {name} white and all else black, or all else transparent")
+    return things
+
+
+def copy(things: Mapping[str, NewThing], folder: Path, recording: Recording) -> str:
+    """Returns a sentence about them. A copy gets a new name if its number is not that of its frame."""
+    with outputs.replacing(folder) as unfinished:
+        for name, thing in things.items():
+            (unfinished / name).mkdir(parents=True)
+            for t, file in by_frame(thing.files, recording, may_shift=True).items():
+                number, kept = recording.numbers[t], file.name
+                if likeliest_numbers(file.name)[0] != number:
+                    notice(f"The masks of {name} are counted from another number than the frames, so their copies are numbered anew.")
+                    kept = f"frame_{number:04d}{file.suffix}"
+                shutil.copyfile(file, unfinished / name / kept)
+    listed = ", ".join(f"{name} is {DONE[thing.do]}" for name, thing in things.items())
+    return f"{listed}; the masks are copied to {folder}/: add further ones there"
+
+
+def _name_of(path: Path) -> str:
+    """horse_0010.png -> horse, and face2_0010.png -> face2"""
+    if path.is_dir():
+        return item_name(path.resolve().name) or "thing"
+    longest = max(reversed([*re.finditer(r"[ _.-]*(?:frame[ _.-]?)?(\d+)", path.stem)]), key=lambda found: len(found[1]), default=None)
+    return item_name(path.stem[: longest.start()] + path.stem[longest.end() :] if longest else path.stem).strip("_") or "thing"

@@ -1,0 +1,228 @@
+"""The layers of one shot, as far as they have been followed. It asks for the jobs that they need, and never waits for one."""
+
+import shutil
+import weakref
+from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import Path
+from tempfile import mkdtemp
+from typing import Any
+
+import numpy as np
+
+from pipeline.apps.edit.edit import Edit
+from pipeline.apps.edit.keyframes.files import with_settings
+from pipeline.apps.edit.keyframes.keyframe import Keyframe, Keyframes
+from pipeline.apps.edit.layers import Drawn, render
+from pipeline.apps.edit.look.layer import Look, Network
+from pipeline.apps.edit.page.files import SavedEdit
+from pipeline.apps.edit.page.jobs import Job, Jobs, Priority
+from pipeline.apps.edit.page.so_far import FollowedSoFar, LookSoFar, padded, rough_fill
+from pipeline.apps.edit.paint.decal import Region
+from pipeline.apps.edit.paint.tracks import follow_outwards
+from pipeline.apps.edit.removal.background import Background, Fill
+from pipeline.apps.edit.things.effects import Mattes
+from pipeline.apps.edit.things.thing import FollowedThing, Thing
+from pipeline.io.images.pixels import as_png
+from pipeline.io.recording import Recording
+from pipeline.vision.masks import distance_to
+from pipeline.vision.shots import Shot, Track, pixel_hash
+from pipeline.vision.tracking.mask_track import MaskTrack
+
+FRAMES_UNTIL_SURVEYED = 12
+"""Until the cuts are known, layers are followed this many frames in each direction."""
+
+
+@dataclass(frozen=True)
+class Context:
+    """What all shots share."""
+
+    recording: Recording
+    jobs: Jobs
+    folder: Path
+    """For temporary files."""
+    trained_look: Callable[[Keyframes], Network | None]
+    """Returns the network that has been trained on these keyframes, if there is one."""
+    trainings: int = 0
+    """Rises when there may be a new network."""
+
+
+class ShotLayers:
+    def __init__(self, shot: Shot, saved: SavedEdit, keyframes: Mapping[int, Job], context: Context, earlier: "ShotLayers | None") -> None:
+        """`keyframes`: the jobs that have read them. The split and the background of `earlier` stay until new ones are ready."""
+        self.shot, self._context, self._want = shot, context, context.jobs.want
+        self._id = shot.content, shot.frames
+        self.things = [self._thing(thing.within(shot.frames)) for thing in saved.things]
+
+        own = {t: job for t, job in keyframes.items() if t in shot.frames}
+        settings = saved.source.model_dump(include={"carry", "carry_at", "places"})
+        self.keyframes = {t: with_settings(job.result[t], t, settings, context.recording) for t, job in own.items()}
+        self._split: Job | None = _if_done(self._split_keyframes(tuple((job.id, self.keyframes[t].carry) for t, job in own.items())))
+        self.is_split = not own or self._split is not None
+        if not self.is_split and earlier:
+            self._split = earlier._split
+        self.of_keyframes: Edit = self._split.result if self._split else Edit(shot)
+        self._version_of_keyframes = _id_of(self._split), tuple(job.id for job in own.values()), self.is_split
+
+        self.edit = self._with_strokes(saved, settings)
+        self.paint = {region.name: self._paint(region) for region in self.edit.regions}
+        self._painted = {region.name: (pixel_hash(region.edited[region.mask > 0]), region.frames) for region in self.edit.regions}
+
+        self._removed_ids = self._track_ids(self.edit.things.removed)
+        self._background: Job | None = _if_done(self._find_background()) if self._removed_ids else None
+        self._has_background = not self._removed_ids or self._background is not None
+        if not self._has_background and earlier and earlier._removed_ids == self._removed_ids:
+            self._background = earlier._background
+        self._look = self._draw_look()
+
+    @property
+    def is_trained(self) -> bool | None:
+        """Returns whether the look, if there is one, has its network; None if that is not known yet."""
+        if not self.is_split:
+            return None
+        if not self.edit.has_look or (self._look and self._look.result):
+            return True
+        return False if _if_done(self._look) else None
+
+    def version(self, t: int) -> Hashable:
+        """Returns what changes when the picture of this frame does, or None if it is as it was filmed."""
+        deciding = t, *(region.t for region in self.edit.regions)  # a thing does not hide paint that lies on it in its keyframe
+        things = tuple((thing.version, *map(thing.is_known, deciding)) for thing in self.things)
+        paint = tuple((job.id, self._painted[name], _state_at(job, t)) for name, job in self.paint.items())
+        if not (things or paint or self.keyframes):
+            return None
+        return things, paint, self._version_of_keyframes, _id_of(self._background), self._look_so_far().file(t)
+
+    def is_final(self, t: int) -> bool:
+        is_followed = all(thing.is_known(t) for thing in self.things) and all(_state_at(job, t) for job in self.paint.values())
+        has_look = not self.edit.has_look or self.is_trained is False or self._look_so_far().file(t) is not None
+        return is_followed and self.is_split and self._has_background and has_look
+
+    def draw(self, frames: range, *, as_draft: bool = False) -> Iterator[Drawn]:
+        """A draft has no strokes, or they would come back as paint of its keyframe."""
+        regions = [region for region in self.edit.regions if not (as_draft and region.is_stroke)]
+        tracks = {region.name: padded(so_far, self.shot.frames) for region in regions if (so_far := self.paint[region.name].result)}
+        drawn = render(self.edit.layers(fill=self._fill(), look=self._look_so_far(), tracks=tracks), self.shot, frames)
+        return map(self._with_shadows, frames, drawn)
+
+    def _with_shadows(self, t: int, frame: Drawn) -> Drawn:
+        """Adds each shadow that is removed to the outline of the nearest thing that casts one."""
+        casting = [thing.name for thing in self.edit.things.removed if thing.settings.shadow and t in thing.frames]
+        if not (casting and self._background and (shadow := self._background.result.shadow(t, frame.rgb.shape[1::-1])).any()):
+            return frame
+        nearest = np.argmin([distance_to(frame.mattes[name] > 0) for name in casting], axis=0)
+        return replace(frame, mattes=frame.mattes | {name: frame.mattes[name] | shadow * (nearest == n) for n, name in enumerate(casting)})
+
+    def _fill(self) -> Fill:
+        return self._background.result.fill if self._background else partial(rough_fill, self.edit.things.removed)
+
+    def _look_so_far(self) -> LookSoFar:
+        return LookSoFar(self._look.result if self._look else None, self.edit.look_keyframes if self.is_split else self.keyframes)
+
+    def _with_strokes(self, saved: SavedEdit, settings: dict[str, Any]) -> Edit:
+        keyframes = dict(self.keyframes)
+        for t in saved.strokes.keys() & self.shot.frames:
+            keyframe = keyframes.get(t) or with_settings(Keyframe.unedited(self.shot.frame(t)), t, settings, self._context.recording)
+            keyframes[t] = replace(keyframe, strokes=saved.strokes[t])
+        edit = replace(self.of_keyframes, things=replace(self.of_keyframes.things, followed=self.things))
+        return edit.with_strokes(dict(sorted(keyframes.items())))
+
+    def _track_ids(self, some: Sequence[FollowedThing]) -> Hashable:
+        return tuple(_id_of(thing.job) for thing in self.things if thing in some)
+
+    def _cancellable_shot(self, job: Job) -> Shot:
+        """Each frame that is read from it lets the job pause or end."""
+        return replace(self.shot, read=lambda frames: job.checking(self.shot.read(frames)), checkpoint=job.checkpoint)
+
+    def _thing(self, thing: Thing) -> FollowedSoFar:
+        def follow(job: Job) -> MaskTrack:
+            track = job.result = MaskTrack(thing.masks, self._cancellable_shot(job), still=thing.settings.still)
+            for done, _ in enumerate(job.checking(track.follow(), len(self.shot.frames))):
+                if not done:  # the stored frames come first
+                    job.reused = sum(t in track for t in self.shot.frames) / len(self.shot.frames)
+                if not self.shot.is_surveyed and not thing.settings.still and done > 2 * FRAMES_UNTIL_SURVEYED * len(thing.masks):
+                    break
+            return track
+
+        job_id = "thing", self._id, thing.settings.still, tuple((t, pixel_hash(mask)) for t, mask in thing.masks.items())
+        priority = Priority.THING if self.shot.is_surveyed else Priority.BEFORE_CUTS
+        return FollowedSoFar(thing, self.shot, self._want(job_id, f"Following {thing.name}", priority, follow) if thing.masks else None)
+
+    def _paint(self, region: Region) -> Job:
+        def follow(job: Job) -> tuple[range, Track]:
+            for frames, track in follow_outwards(region, self._cancellable_shot(job)):
+                job.result, job.progress = (frames, track), len(frames) / len(self.shot.frames)
+                if not self.shot.is_surveyed and len(frames) > FRAMES_UNTIL_SURVEYED:
+                    break
+            return frames, track
+
+        return self._want(("paint", self._id, region.t, pixel_hash(region.mask)), "Following paint", Priority.PAINT, follow)
+
+    def _after_things(self, job_id: Hashable, title: str, priority: Priority, work: Callable[[Job], Any]) -> Job | None:
+        """Returns None until the cuts are known, and the things have been followed."""
+        is_ready = self.shot.is_surveyed and all(thing.is_done for thing in self.things)
+        return self._want((self._id, job_id), title, priority, work) if is_ready else None
+
+    def _split_keyframes(self, keyframes: tuple[Hashable, ...]) -> Job | None:
+        def split(job: Job) -> Edit:
+            unlimited = {t: replace(keyframe, limits=()) for t, keyframe in self.keyframes.items()}
+            return Edit.of(unlimited, self._cancellable_shot(job), things=self.things)
+
+        job_id = "split", keyframes, tuple(thing.version for thing in self.things)
+        return self._after_things(job_id, "Looking at the keyframes", Priority.READING, split) if keyframes else None
+
+    def _find_background(self) -> Job | None:
+        def find(job: Job) -> Background:
+            return Background(things.hole(), self._cancellable_shot(job))
+
+        things = self.edit.things
+        plates = tuple((t, *map(pixel_hash, plate)) for t, plate in things.plates.items())
+        job_id = (
+            "background",
+            self._removed_ids,
+            self._track_ids(things.staying),
+            plates,
+            tuple(one.settings.shadow for one in things.removed),
+        )
+        return self._after_things(job_id, "Finding what is behind it", Priority.BACKGROUND, find) if self.is_split else None
+
+    def _draw_look(self) -> Job | None:
+        """The look cannot be drawn for a single frame, so all of its frames are kept in a folder."""
+
+        def draw(job: Job) -> Path | None:
+            if not (network := self._context.trained_look(self.edit.look_keyframes)):
+                return None
+            folder = Path(mkdtemp(dir=self._context.folder))
+            weakref.finalize(job, shutil.rmtree, folder, ignore_errors=True)  # when no layers show it any more
+            job.result, shot = folder, self._cancellable_shot(job)
+            look = Look(network, self.edit.look_keyframes, shot)
+            layers = self.edit.layers(fill=self._fill(), look=look, tracks={})
+            up_to_look = [layer for layer in layers[: layers.index(look) + 1] if not isinstance(layer, Mattes)]
+            drawn = render(up_to_look, shot, shot.frames)
+            for t, frame in zip(shot.frames, job.checking(drawn, len(shot.frames)), strict=True):
+                (folder / "next.png").write_bytes(as_png(frame.rgb))  # without a loss, because drafts are made of it
+                (folder / "next.png").rename(folder / f"{t}.png")
+            return folder
+
+        if not self.edit.has_look or (self._removed_ids and not self._background):
+            return None
+        keyframes = tuple((t, pixel_hash(keyframe.edited)) for t, keyframe in self.edit.look_keyframes.items())
+        job_id = "look", keyframes, _id_of(self._background), self._context.trainings
+        return self._want((self._id, job_id), "Drawing the look", Priority.LOOK, draw)
+
+
+def _if_done(job: Job | None) -> Job | None:
+    return job if job and job.is_done else None
+
+
+def _id_of(job: Job | None) -> Hashable:
+    return job.id if job else None
+
+
+def _state_at(paint: Job, t: int) -> Hashable:
+    """Returns how a region lies in a frame, or None if it has not been followed there."""
+    if not paint.result:
+        return None
+    frames, track = paint.result
+    return (track["mesh"][t - frames.start].tobytes(), float(track["opacity"][t - frames.start])) if t in frames else None

@@ -1,0 +1,63 @@
+"""A placed logo is part of the strokes of its frame. Its picture is also kept, so that it can be moved later without a loss."""
+
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Annotated
+
+import cv2
+import numpy as np
+from pydantic import Base64Bytes, BaseModel, Field, TypeAdapter, ValidationError
+
+from pipeline.apps.edit.keyframes.strokes import Strokes
+from pipeline.apps.edit.page import drawing
+from pipeline.apps.edit.page.drawing import Point
+from pipeline.io.images.pixels import as_levels, as_png
+from pipeline.vision.boxes import Box
+from pipeline.vision.masks import Mask
+
+LOGOS = ".logos"
+"""This folder among the keyframes has a JSON file for each frame with logos. Only the page reads it."""
+
+Corners = tuple[Point, Point, Point, Point]
+Opacity = Annotated[float, Field(gt=0, le=1)]
+
+
+class Logo(BaseModel, frozen=True):
+    png: Base64Bytes
+    corners: Corners
+    """Clockwise from the top left."""
+    opacity: Opacity
+
+    @classmethod
+    def of(cls, picture: Strokes, corners: Corners, opacity: float = 1.0) -> "Logo":
+        return cls.model_construct(png=as_png(picture), corners=corners, opacity=opacity)
+
+    def placed(self, size: tuple[int, int]) -> Strokes:
+        picture = cv2.cvtColor(np.asarray(cv2.imdecode(np.frombuffer(self.png, np.uint8), cv2.IMREAD_UNCHANGED)), cv2.COLOR_BGRA2RGBA)
+        strokes = drawing.placed(picture, self.corners, size)
+        strokes[..., 3] = as_levels(strokes[..., 3] * self.opacity)
+        return strokes
+
+
+def read_logos(file: Path) -> list[Logo]:
+    """Without a readable file, logos are moved like any other paint."""
+    try:
+        return TypeAdapter(list[Logo]).validate_json(file.read_bytes())
+    except (FileNotFoundError, ValidationError):
+        return []
+
+
+def as_json(logos: Sequence[Logo]) -> bytes | None:
+    return TypeAdapter(list[Logo]).dump_json([*logos]) if logos else None
+
+
+def logo_at(region: Mask, strokes: Strokes, logos: Sequence[Logo]) -> tuple[Logo, Mask]:
+    """Returns the logo in a painted region, and its pixels. If it has been erased or painted over, the region as it is now is the logo."""
+    for logo in reversed(logos):
+        placed = logo.placed(region.shape[::-1])
+        inside = placed[..., 3] > 0
+        if region[inside].any() and np.abs(placed[inside].astype(int) - strokes[inside]).max() <= 1:
+            return logo, inside * np.uint8(255)
+    box = Box.of(region)
+    left, top, right, bottom = box.left - 0.5, box.top - 0.5, box.left + box.width - 0.5, box.top + box.height - 0.5
+    return Logo.of(drawing.erased(strokes, ~region)[box.slices], ((left, top), (right, top), (right, bottom), (left, bottom))), region

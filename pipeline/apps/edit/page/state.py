@@ -1,0 +1,123 @@
+"""What the browser shows around the picture, as JSON values. Frames count from 0, and a range is its first and its last frame."""
+
+import math
+from collections.abc import Iterable, Iterator
+from typing import Any
+
+from pipeline import paths
+from pipeline.apps.edit.edit import ON_REMOVED
+from pipeline.apps.edit.layers import ALWAYS
+from pipeline.apps.edit.page.jobs import Job
+from pipeline.apps.edit.page.layers import ShotLayers
+from pipeline.apps.edit.page.preview import Preview
+from pipeline.apps.edit.page.runs import STAGES, PipelineRun
+from pipeline.apps.edit.page.selection import Selection
+from pipeline.frame_lists import runs
+from pipeline.vision.boxes import Box
+from pipeline.vision.shots import LOST
+
+RESULTS = {"result.mov": "ProRes 4444, with alpha", "result.mp4": "H.264", "grade*.cube": "the grade, for other programs"}
+SHOWN_LINES = 4
+"""The page shows this many of the last lines of a failed run."""
+
+
+def describe(preview: Preview, selection: Selection, run: PipelineRun | None) -> dict[str, Any]:
+    revision, shots = preview.revision, preview.shots  # the revision first: the rest is at least as new
+    activities = {job.title: {"progress": job.progress, "left": _time_left(job)} for job in preview.jobs if job.is_running}
+    if loading := selection.activity():
+        activities[loading[0]] = {"progress": loading[1], "left": ""}
+    return {
+        "revision": revision,
+        "unfinished": _ranges(preview.unfinished),
+        "outdated": _ranges(preview.outdated),
+        "stamps": [*preview.stamps],
+        "cuts": [layers.shot.frames.start for layers in shots[1:]],
+        "layers": [*_things(preview, shots), *(entry for layers in shots for entry in (*_regions(layers), *_keyframes(layers)))],
+        "activities": [{"title": title, **activity} for title, activity in activities.items()],
+        "problems": [*preview.problems, *filter(None, [selection.problem])],
+        "notices": preview.notices,
+        "needsTraining": any(layers.is_trained is False for layers in shots),
+        "mayNeedTraining": any(layers.is_trained is None for layers in shots),
+        "canSelect": selection.is_ready,
+        "canUndo": bool(preview.files.undoable),
+        "canRedo": bool(preview.files.redoable),
+        "run": run and _run(run, preview),
+    }
+
+
+def _things(preview: Preview, shots: list[ShotLayers]) -> Iterator[dict[str, Any]]:
+    for followed in zip(*(layers.things for layers in shots), strict=True):
+        thing = followed[0]
+        marks = [t for one in preview.saved.things if one.name == thing.name for t in one.masks]  # shots have copies of a still mask
+        yield {
+            "kind": "thing",
+            "name": thing.name,
+            "settings": thing.settings.model_dump(),
+            "marks": marks,
+            "shown": _ranges(t for one in followed if one.masks for t in one.shot.frames if t in one.frames),
+            "followed": _ranges(t for one in followed if one.masks for t in one.shot.frames if t in one.frames and one.is_known(t)),
+            "unsure": _ranges(t for one in followed for t in one.shot.frames if one.coverage(t) < LOST),
+            "range": _limits(thing.frames, len(preview.stamps)),
+        }
+
+
+def _regions(layers: ShotLayers) -> Iterator[dict[str, Any]]:
+    for region in (region for region in layers.edit.regions if region.frames):
+        known, track = layers.paint[region.name].result or (range(0), {"coverage": []})
+        box = Box.of(region.mask)
+        painted = region.edited[box.slices][region.mask[box.slices] > 0]
+        yield {
+            "kind": "paint",
+            "name": region.name,
+            "box": box,
+            "isStroke": region.is_stroke,
+            "colour": "#{:02x}{:02x}{:02x}".format(*map(round, painted.mean(axis=0).tolist())),
+            "marks": [region.t],
+            "shown": _ranges(t for t in layers.shot.frames if t in region.frames),
+            "followed": _ranges(t for t in known if t in region.frames),
+            "unsure": _ranges(t for t, value in zip(known, track["coverage"], strict=True) if value < LOST and t in region.frames),
+            "range": _limits(region.frames, layers.shot.frames.stop),
+            "note": ON_REMOVED if layers.edit.is_on_removed(region) else "",
+        }
+
+
+def _keyframes(layers: ShotLayers) -> Iterator[dict[str, Any]]:
+    for t in layers.keyframes:
+        found = layers.of_keyframes.described(t) if layers.is_split else "being read"
+        shot = _ranges(layers.shot.frames)
+        yield {"kind": "key", "name": f"keyframe {t}", "found": found, "marks": [t], "shown": shot, "followed": shot, "unsure": []}
+
+
+def _run(run: PipelineRun, preview: Preview) -> dict[str, Any]:
+    report, stages = paths.stage(preview.files.dataset, "report"), STAGES[: STAGES.index(run.last_stage) + 1]
+    is_saved = run.state == "done" and run.last_stage == "report"
+    file = paths.warnings(report)
+    warnings = file.read_text(encoding="utf-8").splitlines() if is_saved and file.is_file() else []
+    return {
+        "state": run.state,
+        "isSaving": run.last_stage == "report",
+        "detail": run.detail,
+        "progress": (stages.index(run.stage) + run.progress) / len(stages) if run.stage in stages else 0.0,
+        "lines": run.lines[-SHOWN_LINES:] if run.state == "failed" else [],
+        "files": [{"name": file.name, "about": about} for name, about in RESULTS.items() if is_saved for file in sorted(report.glob(name))],
+        "folder": str(report.absolute()),
+        "warnings": [line for line in run.lines if line.startswith("warning: ")] + warnings,
+        "isOutdated": run.versions != preview.versions,
+    }
+
+
+def _time_left(job: Job) -> str:
+    """Returns a rounded estimate, or an empty string during the first tenth of the work."""
+    done, left = (job.progress or 0) - job.reused, 1 - (job.progress or 0)
+    if left <= 0 or done < 0.1 * (done + left):
+        return ""
+    seconds = job.seconds * left / done
+    return f"{math.ceil(seconds / 60)} min" if seconds > 90 else f"{5 * math.ceil(seconds / 5)} s"
+
+
+def _limits(frames: range, length: int) -> tuple[int, int] | None:
+    return None if frames == ALWAYS else (max(frames.start, 0), min(frames.stop, length) - 1)
+
+
+def _ranges(frames: Iterable[int]) -> list[tuple[int, int]]:
+    return [(run[0], run[-1]) for run in runs(frames)]

@@ -1,0 +1,131 @@
+"""The report of an edit: the whole result, a slider between before and after, and the frames that need a keyframe most."""
+
+import shutil
+from collections.abc import Mapping
+from itertools import cycle
+from pathlib import Path
+from typing import Any
+
+import cv2
+import numpy as np
+from PIL import Image
+
+from pipeline import paths
+from pipeline.apps.edit.layers import Drawn
+from pipeline.apps.edit.look.parts import worst_covered
+from pipeline.apps.edit.result import EditResult
+from pipeline.apps.edit.things import warnings
+from pipeline.frame_lists import format_frames
+from pipeline.io.images.pixels import Picture, fitting_size, resized
+from pipeline.io.video import Video
+from pipeline.io.video.writing import lost_in_picture, writing_video
+from pipeline.prefetch import behind
+from pipeline.vision.masks import Mask
+from pipeline.vision.shots import LOST
+
+SHOWN_SIDE = 1280
+"""The footage before the edit and the single frames are shrunk to this size. The result keeps its own."""
+WORST, WELL_COVERED = 4, 0.99
+"""The page shows this many frames that need a keyframe most, unless they are covered this well."""
+OUTLINE_COLOURS = (255, 214, 10), (10, 214, 255), (255, 90, 200), (120, 255, 90)
+
+
+def write_media(clips: list[Path], synthesize: Path, root: Path, scores: dict[str, Any], out: Path, crf: int, name: str) -> dict[str, Any]:
+    """Writes the result, the masks and the folder `media`. Returns the values for edit_report.html.j2.
+
+    `clips` are the folders of the parts, and `name` is that of the data set.
+    """
+    result = EditResult(clips, synthesize, root)
+    parts, recording, frames = result.parts, result.recording, result.frames
+    attributes, numbers, coverage = parts[0].attributes, recording.numbers, dict(scores["coverage"])
+    of_things = _about_things(result, name)
+    marked = {*attributes["keys"], *(t for thing in of_things["things"] for t in thing["marked"])}
+    worst = [] if attributes["is_pair"] else worst_covered(coverage, marked, WORST)
+    worst = [t for t in worst if coverage[t] < (WELL_COVERED if attributes["keys"] else LOST)]
+    _write_videos(result, out, crf=crf, stills={frames[0], *worst})
+    if isinstance(recording, Video) and recording.display.curve:
+        of_things["warnings"].append(next(lost_in_picture(recording, is_prores=False)))
+    if of_things["warnings"]:
+        paths.warnings(out).write_text("".join(f"{line}\n" for line in of_things["warnings"]), encoding="utf-8")
+
+    def x_of(t: int) -> float:
+        """Returns the place of a frame in a curve, from 0 to 100."""
+        return round(100 * (t - frames[0]) / max(1, len(frames) - 1), 2)
+
+    def curve(name: str, values: list[Any]) -> dict[str, Any]:
+        """`values`: pairs of a frame and its coverage."""
+        lost = [numbers[t] for t, value in values if value < LOST]
+        points = " ".join(f"{x_of(t):.2f},{100 * (1 - value):.1f}" for t, value in values)
+        own = next((thing["marked"] for thing in of_things["things"] if warnings.title(thing["name"]) == name), None)
+        marks = [{"number": numbers[t], "x": x_of(t)} for t in (attributes["keys"] if own is None else own)]
+        said = format_frames(lost, most=6) if name not in ("", "look") else ""
+        return {"name": name, "points": points, "lost": said, "marks": marks, "marked_by": "keys" if own is None else "masks"}
+
+    unedited = [part.frames for part in parts if part.attributes["stays"]]
+    return {
+        **of_things,
+        "has_alpha": result.has_alpha,
+        "size": recording.size,
+        "first": frames[0],
+        "ends": [numbers[frames[0]], numbers[frames[-1]]],
+        "is_pair": attributes["is_pair"],
+        "keys": [{"number": numbers[t], "x": x_of(t)} for t in attributes["keys"]],
+        "notices": attributes["notices"],
+        "unedited": [f"{numbers[span[0]]} to {numbers[span[-1]]}" for span in unedited],
+        "edited_frames": len(frames) - sum(map(len, unedited)),
+        "found": list(dict.fromkeys(line for part in parts for line in part.attributes.get("found", []))),
+        "grades": _copy_grades(synthesize, out),
+        "coverages": [curve(name, values) for name, values in scores.get("coverage_of", {"": scores["coverage"]}).items()],
+        "worst": [{"frame": t, "number": numbers[t], "coverage": coverage[t]} for t in worst],
+    }
+
+
+def _write_videos(result: EditResult, out: Path, *, crf: int, stills: set[int]) -> None:
+    """Writes the result, a smaller copy of the footage with outlines, and pictures of both for the frames in `stills`."""
+    media, size = out / "media", fitting_size(result.recording.size, SHOWN_SIDE)
+    media.mkdir(exist_ok=True)
+
+    def write_before(t: int, frame: Drawn) -> None:
+        before = _outlined(resized(frame.filmed, size), frame.mattes)
+        append(before)
+        if t in stills:
+            Image.fromarray(before).save(media / f"{t}.before.jpg", quality=90)
+            Image.fromarray(resized(frame.rgb, size)).save(media / f"{t}.after.jpg", quality=90)
+
+    with (
+        writing_video(media / "before.mp4", **result.timing(), crf=crf + 4, generated=False, fast=True) as append,
+        behind(write_before) as on_frame,
+    ):
+        result.write(out, crf, on_frame)
+
+
+def _outlined(rgb: Picture, found: Mapping[str, Mask]) -> Picture:
+    """The picture may be smaller than the mattes."""
+    rgb = rgb.copy() if found else rgb
+    for matte, colour in zip(found.values(), cycle(OUTLINE_COLOURS), strict=False):
+        inside = (resized(matte, rgb.shape[1::-1]) > 127).astype(np.uint8)
+        cv2.drawContours(rgb, cv2.findContours(inside, cv2.RETR_LIST, cv2.CHAIN_APPROX_SIMPLE)[0], -1, colour, 2, cv2.LINE_AA)
+    return rgb
+
+
+def _about_things(result: EditResult, dataset: str) -> dict[str, Any]:
+    things, numbers = [], result.recording.numbers
+    for n, of_parts in enumerate(zip(*(part.attributes.get("things", []) for part in result.parts), strict=True)):
+        colour = "#{:02x}{:02x}{:02x}".format(*OUTLINE_COLOURS[n % len(OUTLINE_COLOURS)])
+        marked = [t for one in of_parts for t in one["masks"]]
+        things.append({"name": of_parts[0]["name"], **of_parts[0]["settings"], "colour": colour, "marked": marked})
+    lines = [line for file in result.files for line in file.attributes.get("warnings", [])]
+    if any(thing["do"] == "blur" for thing in things):
+        lines.append(warnings.ORIGINALS.format(dataset=dataset))
+    shares = np.array([share for file in result.files for share in file.attributes.get("invented", [])])
+    invented = {"mean": shares.mean(), "most": shares.max(), "number": numbers[int(shares.argmax())]} if shares.any() else None
+    return {"things": things, "warnings": lines, "invented": invented}
+
+
+def _copy_grades(synthesize: Path, out: Path) -> list[str]:
+    """Returns the names of the copies. A single grade needs no number."""
+    files = sorted(synthesize.glob("*/grade_*.cube"))
+    names = ["grade.cube"] if len(files) == 1 else [file.name for file in files]
+    for file, name in zip(files, names, strict=True):
+        shutil.copyfile(file, out / name)
+    return names

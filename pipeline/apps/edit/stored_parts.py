@@ -1,0 +1,105 @@
+"""The test clips of an edit. In place of frames, each has part.zip: its keyframes and masks, and which frames it stands for."""
+
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+
+from pipeline import paths
+from pipeline.apps.edit.keyframes.keyframe import ARRAYS, Keyframe, Keyframes, paint_arrays, with_paint_arrays
+from pipeline.apps.edit.things.footage import MarkedFootage
+from pipeline.apps.edit.things.thing import Thing, from_json, masks_of, to_json
+from pipeline.io import arrays, manifest
+from pipeline.io.recording import Recording, open_recording
+from pipeline.io.store import Store
+from pipeline.vision.shots import Shot
+
+FILE = "part.zip"
+
+
+def write(clip: Path, frames: range, keyframes: Keyframes, attributes: dict[str, Any], marked: MarkedFootage | None = None) -> None:
+    """A part of a look has the keyframe at its first frame and that after its last frame. Any other part is a shot with all its keyframes.
+
+    `marked`: the things of the whole footage, if it has any.
+    """
+    attributes = {**attributes, "first_frame": frames.start, "num_frames": len(frames)}
+    if not marked and not paint_arrays(keyframes) and all(keyframe.carry == "look" for keyframe in keyframes.values()):
+        named = {"first" if t == frames.start else "following": keyframe for t, keyframe in keyframes.items()}
+        stored = {f"{name}_{array}": [getattr(keyframe, array)] for name, keyframe in named.items() for array in ARRAYS}
+    else:
+        stored = {f"keys_{array}": [getattr(keyframe, array) for keyframe in keyframes.values()] for array in ARRAYS}
+        stored |= paint_arrays(keyframes)
+        attributes["carry"] = [(t, keyframe.carry) for t, keyframe in keyframes.items()]
+    if marked:
+        things = [thing.within(frames) for thing in marked.things]
+        stored |= {"masks": masks_of(things), "thumbnails": [*marked.thumbnails[frames.start : frames.stop]]}
+        attributes["things"] = to_json(things)
+    arrays.write(clip / FILE, attributes, **stored)
+
+
+@dataclass(frozen=True)
+class StoredPart:
+    folder: Path
+
+    @property
+    def attributes(self) -> dict[str, Any]:
+        """See docs/reference/files.md."""
+        return arrays.reading(self.folder / FILE).attributes
+
+    @property
+    def frames(self) -> range:
+        first = self.attributes["first_frame"]
+        return range(first, first + self.attributes["num_frames"])
+
+    def keyframes(self) -> dict[int, Keyframe]:
+        """Returns them by their frame."""
+        file = arrays.reading(self.folder / FILE)
+
+        def keyframe(name: str, n: int, carry: str, shot: int = -1) -> Keyframe:
+            return Keyframe(file[f"{name}_source"][n], file[f"{name}_edited"][n], file[f"{name}_changed"][n], carry, shot)
+
+        if "carry" in self.attributes:
+            keyframes = {t: keyframe("keys", n, carry, self.frames.start) for n, (t, carry) in enumerate(self.attributes["carry"])}
+            return with_paint_arrays(keyframes, {name: file[name] for name in file.names()})
+        names = {self.frames.start: "first", self.frames.stop: "following"}
+        return {t: keyframe(name, 0, "look") for t, name in names.items() if f"{name}_source" in file}
+
+    def things(self) -> list[Thing]:
+        """Returns all things of the footage, with their masks in this shot."""
+        things = self.attributes.get("things", [])
+        has_masks = any(thing["masks"] for thing in things)
+        return from_json(things, arrays.reading(self.folder / FILE)["masks"] if has_masks else ())
+
+    def recording(self, root: Path) -> Recording:
+        """Opens the footage with the reader that made the part. `root` is the folder of the raw files."""
+        return open_recording(root, self.attributes["files"], accurate=self.attributes.get("accurate_colours", False))
+
+    def shot(self, root: Path, device: str = "cpu") -> Shot:
+        """Returns as much of the shot as the part needs: up to the keyframe after it."""
+        has_next_keyframe = "following_source" in arrays.reading(self.folder / FILE)
+        frames = range(self.frames.start, self.frames.stop + has_next_keyframe)
+        return shot_of(self.recording(root), frames, self.attributes.get("content", ""), device)
+
+
+def shot_of(recording: Recording, frames: range, content: str, device: str = "cpu") -> Shot:
+    """`content`: the hash of these frames."""
+    return Shot(frames, recording.read, True, recording.numbers, Store(paths.store()), content, device)
+
+
+def all_keyframes(clips: Path) -> dict[int, Keyframe]:
+    """Returns the keyframes of a data set by their frame. `clips` is the folder of that stage. A pair of videos has none."""
+    return {t: keyframe for row in manifest.clips(clips, "test") for t, keyframe in StoredPart(clips / row["clip"]).keyframes().items()}
+
+
+def marked_footage(clips: Path) -> MarkedFootage | None:
+    """Returns the things of a data set with the masks of all shots, or None if it has none."""
+    parts = [StoredPart(clips / row["clip"]) for row in manifest.clips(clips, "test")]
+    things = [
+        replace(of_parts[0], masks={t: mask for one in of_parts for t, mask in one.masks.items()})
+        for of_parts in zip(*(part.things() for part in parts), strict=True)
+    ]
+    if not things:
+        return None
+    thumbnails = np.concatenate([arrays.reading(part.folder / FILE)["thumbnails"][:] for part in parts])
+    return MarkedFootage(things, thumbnails, [part.frames for part in parts])

@@ -1,0 +1,120 @@
+"""A thing is a name, masks of one or more frames, and what is done with it."""
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property, reduce
+from typing import Any
+
+import cv2
+import numpy as np
+
+from pipeline import params
+from pipeline.apps.edit.layers import ALWAYS
+from pipeline.io.images.pixels import Picture, resized
+from pipeline.progress import track
+from pipeline.vision.masks import Mask
+from pipeline.vision.shots import Shot
+from pipeline.vision.tracking.mask_track import MaskTrack
+from pipeline.vision.tracking.steady_matte import SteadyMattes
+
+
+@dataclass(frozen=True)
+class Thing:
+    name: str
+    settings: params.Thing
+    masks: Mapping[int, Mask]
+    """By their frame."""
+    frames: range = ALWAYS
+    """Where something is done with it."""
+
+    def within(self, shot: range) -> "Thing":
+        """Returns the thing with only the masks of this shot. Without any, it is not in the shot. A still mask also holds across cuts."""
+        masks = {t: mask for t, mask in self.masks.items() if t in shot}
+        if self.settings.still and self.masks and not masks:
+            masks = {shot.start: self.masks[min(self.masks, key=lambda t: min(abs(t - shot[0]), abs(t - shot[-1])))]}
+        return replace(self, masks=masks)
+
+    def moved(self, offset: int, size: tuple[int, ...]) -> "Thing":
+        """Returns the thing in a copy of its footage that has another start and size."""
+        masks = {t + offset: resized(mask, size) for t, mask in self.masks.items()}
+        return replace(self, masks=masks, frames=range(self.frames.start + offset, self.frames.stop + offset))
+
+
+class FollowedThing:
+    """A thing in one shot, with its mask in each frame."""
+
+    def __init__(self, thing: Thing, shot: Shot) -> None:
+        self.name, self.settings, self.frames, self.shot = thing.name, thing.settings, thing.frames, shot
+        self.masks = thing.within(shot.frames).masks
+        """Those that were given. Without any, it is not in this shot."""
+        self._steady = SteadyMattes(shot)
+
+    def mask(self, t: int) -> Mask:
+        """Returns 255 inside the thing, and 0 outside."""
+        if t in self.masks:
+            return cv2.threshold(self.masks[t], 127, 255, cv2.THRESH_BINARY)[1]
+        found = self._track_at(t)
+        return self._nowhere if found is None else found.mask(t)
+
+    def matte(self, t: int, rgb: Picture) -> Mask:
+        """Returns the mask with soft edges. `rgb` is frame t."""
+        return self._steady.at(t, self._single_matte) if self._is_steadied(t) else self._single_matte(t, rgb)
+
+    def _is_steadied(self, t: int) -> bool:
+        """Masks that were given stay as they are."""
+        has_edge = self.settings.do in ("cut_out", "colour") and bool(self.masks)
+        return self.settings.steady and has_edge and not self.settings.still and t not in self.masks
+
+    def _single_matte(self, t: int, rgb: Picture) -> Mask:
+        found = self._track_at(t)
+        return self.mask(t) if found is None else found.matte(t, rgb)
+
+    def coverage(self, t: int) -> float:
+        found = self._track_at(t)
+        return 1.0 if found is None or t not in self.frames else found.coverage(t)
+
+    @cached_property
+    def largest_area(self) -> float:
+        """Of its masks, in pixels."""
+        return float(max(map(cv2.countNonZero, self.masks.values()), default=0))
+
+    def _track_at(self, t: int) -> MaskTrack | None:
+        """Returns a track that has frame t, if there is one. The first call follows the thing through the whole shot."""
+        return self._track if self.masks else None
+
+    @cached_property
+    def _track(self) -> MaskTrack:
+        found = MaskTrack(self.masks, self.shot, still=self.settings.still)
+        for _ in track(found.follow(), self.shot.title(f"following {self.name}"), len(self.shot.frames)):
+            pass
+        return found
+
+    @cached_property
+    def _nowhere(self) -> Mask:
+        some = next(iter(self.masks.values())) if self.masks else self.shot.frame(self.shot.frames.start)
+        return np.zeros(some.shape[:2], np.uint8)
+
+
+def union(things: Sequence[FollowedThing], t: int) -> Mask:
+    return reduce(cv2.max, (thing.mask(t) for thing in things))
+
+
+def to_json(things: Sequence[Thing]) -> list[dict[str, Any]]:
+    """Returns all but the pixels, as JSON values."""
+    return [
+        {"name": one.name, "settings": one.settings.counted(), "masks": [*one.masks], "frames": [one.frames.start, one.frames.stop]}
+        for one in things
+    ]
+
+
+def masks_of(things: Sequence[Thing]) -> list[Mask]:
+    return [mask for one in things for mask in one.masks.values()]
+
+
+def from_json(descriptions: Sequence[dict[str, Any]], masks: Iterable[Mask]) -> list[Thing]:
+    """Undoes `to_json` and `masks_of`."""
+    masks = iter(masks)
+    return [
+        Thing(one["name"], params.Thing.model_validate(one["settings"]), {t: next(masks) for t in one["masks"]}, range(*one["frames"]))
+        for one in descriptions
+    ]

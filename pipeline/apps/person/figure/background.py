@@ -1,0 +1,84 @@
+"""The background of stabilized frames, without the person."""
+
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from functools import cached_property, reduce
+
+import cv2
+import numpy as np
+from jaxtyping import Bool, Float32, UInt8
+
+from pipeline.apps.person.figure import ground
+from pipeline.apps.person.figure.skeleton import Skeleton
+from pipeline.io.images.pixels import Picture, resized
+from pipeline.vision import shadows
+from pipeline.vision.inpainting import tiled_fill
+from pipeline.vision.masks import Area, grown
+
+Sample = tuple[Picture, Float32[np.ndarray, "h w"]]
+
+FAR, NEAR = 0.12, 0.02
+"""Distances from the person, relative to their height. Far pixels are preferred: near ones may show a shadow, or a hand that was missed."""
+ENOUGH = 5, 2
+"""How many frames must show a pixel from far, or else from near."""
+ROWS = 64
+"""The median is taken in strips, to save memory."""
+
+
+@dataclass(frozen=True)
+class View:
+    """A picture of the box, and what is known of it before the outline."""
+
+    rgb: Picture
+    person: Skeleton
+    background: Picture
+    is_known: Area
+    """Where the background has been seen."""
+
+    @cached_property
+    def difference(self) -> UInt8[np.ndarray, "_ _"]:
+        """From the background, in levels."""
+        return cv2.GaussianBlur(reduce(cv2.max, cv2.split(cv2.absdiff(self.rgb, self.background))), (0, 0), 1)
+
+    @cached_property
+    def depth(self) -> Float32[np.ndarray, "_ _"]:
+        return self.person.depth(self.rgb.shape)
+
+
+def background(frames: Iterable[Sample]) -> Picture:
+    """Takes frames with the distance of each pixel from the person, which is 0 where a frame shows nothing."""
+    rgb, is_known = median(frames)
+    return tiled_fill(rgb, ~is_known)
+
+
+def median(frames: Iterable[Sample]) -> tuple[Picture, Area]:
+    """Like `background`, but fills nothing in. Also returns where enough frames show it."""
+    pictures, levels = [], []
+    for rgb, distance in frames:
+        pictures.append(rgb)
+        levels.append((distance > NEAR).astype(np.uint8) + (distance > FAR))
+    level = np.stack(levels)
+    used = level > ((level == 2).sum(axis=0) >= ENOUGH[0])
+    strips = (slice(top, top + ROWS) for top in range(0, level.shape[1], ROWS))
+    colours = np.concatenate([_median(np.stack([rgb[rows] for rgb in pictures], axis=-1), used[:, rows]) for rows in strips])
+    return colours, used.sum(axis=0) >= min(ENOUGH[1], len(pictures))
+
+
+def without_shadows(frames: Sequence[Sample], people: Sequence[Skeleton]) -> Iterator[Sample]:
+    """Marks the person's shadow as near to them. The median then avoids it wherever enough frames show the lit ground."""
+    scale = min(1.0, ground.HEIGHT / float(np.median([person.height for person in people])))
+    size = frames[0][0].shape[1::-1]
+    small = np.stack([resized(rgb, (round(size[0] * scale), round(size[1] * scale))) for rgb, _ in frames])
+    is_free = np.stack([resized(distance, small.shape[2:0:-1]) > NEAR for _, distance in frames])
+    by_brightness = np.argsort(small.sum(axis=-1, dtype=np.int32) * is_free, axis=0, kind="stable")
+    bright = np.take_along_axis(small, by_brightness[None, -min(ENOUGH[0], len(frames)), ..., None], axis=0)[0]
+    for (rgb, distance), one, free, person in zip(frames, small, is_free, people, strict=True):
+        dark = (shadows.darkening(one, bright, blur=1.0) > shadows.FAINTEST) & free
+        shadow = resized(grown(ground.at_feet(dark, person.moved(scale, 0)), 2).astype(np.uint8), size) > 0
+        is_far = ~shadow & (distance > 2 * NEAR)
+        yield rgb, np.where(is_far, np.float32(1), distance.clip(0, FAR))
+
+
+def _median(colours: UInt8[np.ndarray, "h w 3 t"], used: Bool[np.ndarray, "t h w"]) -> Picture:
+    ordered = np.sort(np.where(np.moveaxis(used, 0, -1)[:, :, None], colours, 255), axis=-1, kind="stable")
+    return np.take_along_axis(ordered, (used.sum(axis=0) // 2)[..., None, None], axis=-1)[..., 0]

@@ -1,0 +1,164 @@
+"""Tells one person from the others in a video, also in frames that are minutes apart.
+
+Poses in successive frames are linked to tracks. The person's first track is the marked one, or else that of the clothes which are seen
+most and largest. Other tracks join it if their clothes are alike, and the person could have walked there.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import NamedTuple
+
+import numpy as np
+from jaxtyping import Float, Float32
+
+from pipeline.apps.person.figure import skeleton
+from pipeline.apps.person.figure.skeleton import END, NEEDED, RADIUS, START, Skeleton
+from pipeline.clips import tracking
+from pipeline.clips.body_tracking import MIN_SCORE, People
+from pipeline.clips.sources import Footage
+from pipeline.errors import InputError
+from pipeline.frame_lists import runs
+from pipeline.io.images.pixels import Picture
+from pipeline.io.keypoints import MIDDLE_OF_HIPS, NECK
+from pipeline.prefetch import ahead
+from pipeline.progress import track
+from pipeline.vision.masks import Mask
+
+SURVEYED = 30
+"""The number of frames in a first look at a video."""
+JUMP, SPEED = 0.15, 0.05
+"""Relative to the person's height: how far the torso may be from its last place, and how much further with each frame."""
+ALIKE = 0.25
+"""The largest mean difference between the logarithms of the colours of the same clothes."""
+SIZE_COST = 0.2
+"""The logarithm of the ratio of two heights counts this much towards ALIKE. Bystanders are mostly further away."""
+PLACE_COST = 0.3
+"""The same for a distance of one height. It only decides between people who are dressed alike."""
+LIGHT = 0.7
+"""The share of a change of the whole brightness that is put down to the light."""
+DARK = 20.0
+"""In levels. It is added before the logarithm, because dark colours are noisy."""
+
+
+class Marked(NamedTuple):
+    """A frame, and the mask of the person in it."""
+
+    frame: int
+    mask: Mask
+
+
+@dataclass(frozen=True)
+class Sighting:
+    """Somebody in a frame."""
+
+    keypoints: Float32[np.ndarray, "137 3"]
+    body: Skeleton
+    clothes: Float32[np.ndarray, "bones 3"]
+    """The logarithm of the colour at each bone."""
+
+    @classmethod
+    def of(cls, keypoints: np.ndarray, rgb: Picture) -> "Sighting":
+        (body,) = skeleton.of_frames(keypoints[None])
+        return cls(keypoints, body, np.log(np.median(body.colours(rgb), axis=1) + np.float32(DARK)))
+
+    @property
+    def points(self) -> Float[np.ndarray, "n 2"]:
+        """See `tracking.Detection`."""
+        places = self.keypoints[NEEDED, :2]
+        return np.stack([places.min(axis=0), places.max(axis=0), *places])
+
+    @property
+    def weights(self) -> Float32[np.ndarray, " bones"]:
+        """Thick bones count more, and those outside the picture not at all."""
+        is_inside = self.keypoints[:, 2] >= MIN_SCORE
+        return RADIUS**2 * (is_inside[START] & is_inside[END])
+
+
+Track = dict[int, Sighting]
+"""By the number of the frame."""
+
+
+def sightings(footage: Footage, frames: Sequence[int], title: str) -> Iterator[tuple[int, Picture, list[Sighting]]]:
+    """Yields each of these frames with its picture and everybody in it."""
+    people = People(guess_outside=True)
+    for t, rgb in zip(frames, track(ahead(footage.pictures_at(frames)), title, len(frames)), strict=True):
+        yield t, rgb, [Sighting.of(keypoints, rgb) for keypoints, _ in people.find(rgb)]
+
+
+def survey(footage: Footage, marked: Marked | None) -> Track:
+    """Finds the person in a few frames from all over the video, including the first and the last."""
+    frames = set(np.linspace(0, footage.num_frames - 1, SURVEYED).astype(int).tolist())
+    if marked:
+        frames.add(marked.frame)
+    return one_person({t: people for t, _, people in sightings(footage, sorted(frames), "looking for the person")}, marked)
+
+
+def one_person(found: Mapping[int, Sequence[Sighting]], marked: Marked | None) -> Track:
+    """Takes everybody in each frame. Frames that show only others are not in the result."""
+    tracks = _tracks(found)
+    if not tracks:
+        return {}
+    differences = _differences(tracks)
+    sizes = _heights(tracks) * [len(one) for one in tracks]
+    first = _marked_track(tracks, marked) if marked else int(np.argmax((1 - differences / ALIKE).clip(0) @ sizes))
+    costs = np.where(differences <= ALIKE, differences + PLACE_COST * _distances(tracks), np.inf)
+    person, to_person = dict(tracks[first]), costs[first]
+    remaining = set(range(len(tracks))) - {first}
+    while remaining:
+        nearest = min(remaining, key=to_person.__getitem__)
+        if np.isinf(to_person[nearest]):
+            break
+        remaining.remove(nearest)
+        if not _jumps(person, tracks[nearest]):
+            person = tracks[nearest] | person
+            to_person = np.minimum(to_person, costs[nearest])
+    return dict(sorted(person.items()))
+
+
+def _tracks(found: Mapping[int, Sequence[Sighting]]) -> list[Track]:
+    """A track ends at its first gap, because somebody else may be there after it."""
+    linked = (one for frames in runs(found) for one in tracking.track({t: found[t] for t in frames}))
+    return [{t: one[t] for t in frames} for one in linked for frames in runs(one)]
+
+
+def _differences(tracks: Sequence[Track]) -> Float[np.ndarray, "n n"]:
+    """Compares the clothes and the height of each track with those of each other one."""
+    clothes = np.stack([np.median([one.clothes for one in some.values()], axis=0) for some in tracks])
+    weights = np.stack([np.mean([one.weights for one in some.values()], axis=0) for some in tracks])
+    rows = []
+    for own, own_weights in zip(clothes, weights, strict=True):
+        change, shared = clothes - own, np.minimum(weights, own_weights) + 1e-9
+        light = np.average(change.mean(axis=2), axis=1, weights=shared)
+        rows.append(np.average(np.abs(change - LIGHT * light[:, None, None]).mean(axis=2), axis=1, weights=shared))
+    heights = np.log(_heights(tracks))
+    return np.stack(rows) + SIZE_COST * np.abs(heights - heights[:, None])
+
+
+def _distances(tracks: Sequence[Track]) -> Float[np.ndarray, "n n"]:
+    """From the end of the earlier track to the start of the later one, relative to the person's height."""
+    starts, ends = (np.array([one[which(one)].body.points[NECK] for one in tracks]) for which in (min, max))
+    times, gaps = np.array([min(one) for one in tracks]), np.abs(ends[:, None] - starts)
+    return np.where(times[:, None] < times, gaps, gaps.T) / _heights(tracks)
+
+
+def _heights(tracks: Sequence[Track]) -> Float[np.ndarray, " n"]:
+    return np.array([np.median([one.body.height for one in some.values()]) for some in tracks])
+
+
+def _marked_track(tracks: Sequence[Track], marked: Marked) -> int:
+    bodies = {n: one[marked.frame].body for n, one in enumerate(tracks) if marked.frame in one}
+    fitting = [n for n, body in bodies.items() if body.fits(marked.mask > 127)]
+    if not fitting:
+        raise InputError("no person was found inside source.mask: check the frame's number in its name, or paint it for another frame")
+    return max(fitting, key=lambda n: bodies[n].colours(marked.mask[..., None]).mean())
+
+
+def _jumps(person: Track, other: Track) -> bool:
+    """Whether the other track is ever too far from where the person was last seen, or is seen next."""
+    known, torso = np.array(list(person)), [NECK, MIDDLE_OF_HIPS]
+    for t, one in other.items():
+        nearest = int(known[np.abs(known - t).argmin()])
+        body = person[nearest].body
+        if np.abs(body.points[torso] - one.body.points[torso]).mean() > (JUMP + SPEED * abs(nearest - t)) * body.height:
+            return True
+    return False

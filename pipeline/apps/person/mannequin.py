@@ -1,0 +1,71 @@
+"""A soft person who can take any pose: for each bone, the mean of the references around it.
+
+A network that has seen a few hundred frames paints second heads and third legs in new poses. The mannequin cannot.
+"""
+
+from functools import reduce
+
+import cv2
+import numpy as np
+from jaxtyping import Complex64, Float32
+
+from pipeline.apps.person.figure.skeleton import END, HEAD, PART, RADIUS, START, STEP, TORSO, Pixels, Skeleton, of_parts, pixels_of
+from pipeline.apps.person.references import References
+from pipeline.io.images.pixels import resized
+from pipeline.vision.inpainting import smooth_fill
+from pipeline.vision.warping import sampled
+
+Layer = Float32[np.ndarray, "_ _ 4"]
+"""Colours that are multiplied by the matte, and the matte, in levels."""
+
+SAMPLES = 40
+"""The number of references in the mean."""
+CORE, RIM = -0.35, 0.6
+"""In radii from the surface of a bone: it is solid within the first, and ends at the second."""
+OVERLAPPED = 0.01
+"""How much a pixel counts if another part is there, too."""
+ORDER = [8, 6, 10, 9, 7, 11, 14, 15, 12, 13, TORSO, HEAD, 2, 4, 3, 5]
+"""The bones from back to front: legs, neck, shoulders, torso, head and arms."""
+
+
+class Mannequin:
+    def __init__(self, references: References) -> None:
+        self._pose = max(references.filmed, key=lambda one: np.abs(one.points[END] - one.points[START]).sum() / one.height)
+        pixels = pixels_of(references.size[::-1], STEP)
+        numbers = np.unique(np.linspace(0, len(references) - 1, SAMPLES).astype(int)).tolist()
+        sums = reduce(np.add, (self._around_bones(references, n, pixels) for n in numbers)) / len(numbers)
+        self._bones = []
+        for part, total, depth in zip(PART, sums, self._pose.distances(pixels) / RADIUS[:, None, None], strict=True):
+            colours = smooth_fill(total[..., :3] / (total[..., 3:4] + np.float32(1e-9)), total[..., 3] > 1e-4)
+            is_near = depth < (CORE if part == HEAD else RIM)  # the head of a reference hides this one
+            is_solid = (depth < CORE) & (total[..., 5] > 0.5)
+            matte = np.maximum((4 * total[..., 4] - 1) * is_near, is_solid).clip(0, 1)[..., None]
+            self._bones.append(np.dstack([colours * matte, 255 * matte]))
+
+    def _around_bones(self, references: References, n: int, pixels: Pixels) -> Float32[np.ndarray, "bones _ _ 6"]:
+        """For each bone: the weighted colours of a reference, their weight, the bone's share of the matte, and the matte."""
+        person, rgba = references.filmed[n], resized(references.picture(n), pixels.shape[::-1]).astype(np.float32)
+        owned, inside = person.shares(pixels), of_parts((person.distances(pixels) < 0).astype(np.float32)) > 0
+        matte, found = rgba[..., 3] / 255, []
+        for part, own, source in zip(PART, owned, self._pose.carried(pixels, person), strict=True):
+            weight = own * np.where(np.delete(inside, part, axis=0).any(axis=0), np.float32(OVERLAPPED), np.float32(1))
+            weighted = np.dstack([rgba[..., :3], matte]) * weight[..., None]
+            found.append(np.dstack([_at(weighted, source), _at(np.dstack([matte * own, matte]), source)]))
+        return np.stack(found)
+
+    def posed(self, person: Skeleton, pixels: Pixels, mirrored: float) -> Layer:
+        """`mirrored`, from 0 to 1: how much it faces the other way than it was filmed."""
+        return (1 - mirrored) * self._drawn(person, pixels) + mirrored * self._drawn(person.mirrored(1), -pixels.conj())
+
+    def _drawn(self, person: Skeleton, pixels: Pixels) -> Layer:
+        sources, layer = person.carried(pixels, self._pose), np.zeros((*pixels.shape, 4), np.float32)
+        for n in ORDER:
+            bone = _at(self._bones[n], sources[n])
+            layer = bone + layer * (1 - bone[..., 3:] / 255)
+        return layer
+
+
+def _at(small: np.ndarray, pixels: Complex64[np.ndarray, "_ _"]) -> np.ndarray:
+    """Samples an image that has the values at `pixels_of(shape, STEP)`."""
+    points = (np.dstack([pixels.real, pixels.imag]) - np.float32((STEP - 1) / 2)) / STEP
+    return sampled(small, points, border=cv2.BORDER_CONSTANT)

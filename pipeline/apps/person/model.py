@@ -1,0 +1,116 @@
+"""The model of a cut-out person. It generates a box around them, before a screen of one colour, and puts that into their scene.
+
+If it has references, real frames replace the generated person: see pipeline.apps.person/.
+"""
+
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack
+from dataclasses import replace
+from functools import cached_property
+from itertools import chain, count
+from pathlib import Path
+
+import numpy as np
+
+from pipeline import paths
+from pipeline.apps.person.bending import film
+from pipeline.apps.person.choice import choose
+from pipeline.apps.person.figure import boxes, screen, skeleton
+from pipeline.apps.person.figure.screen import Scene
+from pipeline.apps.person.references import References
+from pipeline.clips.fit import with_bars
+from pipeline.conditions.maps import Maps
+from pipeline.conditions.pose import fit_poses
+from pipeline.conditions.preprocessing import Preprocessing
+from pipeline.frame_lists import format_frames
+from pipeline.io import arrays
+from pipeline.io.images.pixels import Picture
+from pipeline.progress import notice
+from pipeline.trained.folder import REFERENCES
+from pipeline.trained.map_model import MapModel
+from pipeline.trained.model import StoredClip
+
+
+class PosesInScene(Maps):
+    """Poses in the coordinates of a box, and the scene that says where the box is in each frame."""
+
+    def __init__(self, maps: Maps, scene: Scene) -> None:
+        super().__init__(**maps.folders)
+        self.scene = scene
+
+
+class CutOutModel(MapModel):
+    @cached_property
+    def references(self) -> References | None:
+        file = self.folder.networks / REFERENCES
+        return References.load(file) if file.is_file() else None
+
+    def maps_of_clip(self, clip: str) -> Maps:
+        maps = super().maps_of_clip(clip)
+        scene = Scene.of(paths.stage(self.name, "clips") / clip)
+        return PosesInScene(maps, scene) if scene else maps
+
+    def backdrop(self, width: int, height: int) -> Callable[[Picture], Picture]:
+        """Replaces the screen by the background where the person usually stands."""
+        statistics = self.folder.training_statistics(self.kind)
+        behind = boxes.cut(statistics["background"], np.median(statistics["boxes"], axis=0), width, height)
+        return lambda rgb: screen.keyed(rgb, behind, statistics["screen"])
+
+    def _fit(self, maps: Maps, preprocessing: Preprocessing, folder: Path) -> Maps:
+        """Fits the poses to the person in the whole frame of the training. Then a box follows them."""
+        statistics = self.folder.training_statistics(self.kind)
+        background, box_size = statistics["background"], (preprocessing.width, preprocessing.height)
+        trained = boxes.out_of(statistics["body_points"], statistics["boxes"], *statistics["box_size"].tolist())
+        cuts = arrays.reading(folder / "frames.zip").attributes["cuts"]
+        fitted = fit_poses(maps.files()["pose"], trained, cuts=cuts, size=box_size, width=background.shape[1])
+
+        people = np.asarray(fitted.arrays["keypoints"])
+        around = boxes.following(_held(people[:, 0]))
+        in_boxes = (boxes.keypoints_in(one, box, *box_size) for one, box in zip(people, around, strict=True))
+        arrays.write(folder / "fitted.zip", fitted.attributes, **{**fitted.arrays, "keypoints": in_boxes})
+        (folder / "fitted.zip").replace(folder / "pose.zip")
+        notice(fitted.description)
+
+        bars = statistics["bars"].tolist() if "bars" in statistics else ()
+        rounded = around.round(screen.BOX_DECIMALS).astype(np.float64)  # as in a stored clip
+        return PosesInScene(maps, Scene(background, statistics["screen"], rounded, bars))
+
+    def _generate_video(self, maps: Maps, seed: int, first_frames: np.ndarray | None) -> Iterator[Picture]:
+        """Poses from files have no scene, so their frames show the box and the screen."""
+        made = super()._generate_video(maps, seed, first_frames)
+        if not isinstance(maps, PosesInScene):
+            return made
+        return (with_bars(rgb, maps.scene.bars) for rgb in self._whole(maps, maps.scene, range(len(maps)), made))
+
+    def _shown(self, clip: StoredClip, frames: range, made: Iterator[Picture], out: Path) -> Iterator[Picture]:
+        scene = Scene.of(clip.folder)
+        assert scene, "each clip of a cut-out person has a scene"
+        with ExitStack() as stack:
+            writer = self.references and stack.enter_context(arrays.writing(out / screen.PERSON_FILE, {}, fast=True))
+            for rgb in self._whole(clip.maps, scene, frames, made):
+                if writer:
+                    writer.append("rgb", rgb)
+                yield with_bars(rgb, scene.bars)
+
+    def _whole(self, maps: Maps, scene: Scene, frames: range, made: Iterator[Picture]) -> Iterator[Picture]:
+        """Puts the generated boxes of these frames into the scene, without its bars."""
+        scene = replace(scene, boxes=scene.boxes[frames.start : frames.stop], bars=())
+        if not self.references:
+            return map(scene.whole, made, count())
+        first = next(made)
+        keypoints = _held(maps.files()["pose"]["keypoints"].take(frames)[:, 0])
+        keypoints[..., :2] = boxes.out_of(keypoints[..., :2], scene.boxes, *first.shape[1::-1])
+        people = skeleton.of_frames(keypoints)
+        choices = choose(self.references, people)
+        if soft := [t for t, choice in enumerate(choices) if not choice.is_filmed]:
+            notice(
+                f"{len(soft)} of {len(choices)} frames have a pose that was never filmed, so a part of the person is soft there: "
+                f"{format_frames(soft, most=10)}"
+            )
+        return film(self.references, scene, people, choices, chain([first], made))
+
+
+def _held(keypoints: np.ndarray) -> np.ndarray:
+    """Repeats the last pose in frames without one, so that its box stays in place, too."""
+    is_found = keypoints.any(axis=(1, 2))
+    return keypoints[is_found][np.maximum(is_found.cumsum() - 1, 0)]

@@ -1,0 +1,173 @@
+"""Makes a keyframe of the background. Each pixel takes the first of these that fits:
+
+the last keyframe, moved here by the flow; a real piece; patches.
+"""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import partial
+
+import cv2
+import numpy as np
+from jaxtyping import Float32
+
+from pipeline.apps.place.detail.fallback import is_unknown, wrong_class
+from pipeline.apps.place.detail.guides import OBJECTS, SHAPES, Guide, Layout, blurred, enlarged, ramp, squared_difference
+from pipeline.apps.place.detail.patches import PatchSearch
+from pipeline.apps.place.detail.pieces import PieceSearch
+from pipeline.apps.place.detail.references import References
+from pipeline.io.images.pixels import Picture, as_levels, resized
+from pipeline.vision.boxes import Box
+from pipeline.vision.masks import Area, Colours, Weight, grown, mixed
+from pipeline.vision.warping import Flow, is_inside, sampled, stays_inside, warped
+
+MOST_REGIONS, SMALLEST_REGION = 10, 150
+"""Only this many regions get a piece, if they have so many pixels."""
+PATCH_COST = 5.0
+"""The misfit of patches counts this many times. They always fit better than a piece, but look less real."""
+CARRIED_COST = 0.8
+"""The same for the last keyframe, while it is sharp. What stays does not flicker."""
+BLUR_PER_KEYFRAME, BLUR_PER_ZOOM = 0.1, 4.0
+"""Each warp adds blur, and so does zooming in. The sum multiplies the misfit by exp(warp_blur)."""
+FLOOR = 30.0
+"""In squared levels. Misfits below this are all alike."""
+FRESH_MISFIT = 1500.0
+"""In squared levels. From this misfit to twice as much, the enlarged frame replaces the patches of a single frame."""
+COLOUR_SIGMA = 5.0
+"""Real pixels take COLOUR_SHARE of the generated colour, blurred over so many pixels. That hides the seams between references."""
+COLOUR_SHARE = 0.45
+PATCH_PENALTY = 1.8
+"""The extra cost of patches, as a multiple of `References.generator_error`. It favours whole pieces."""
+FRESH_SIGMA = 2.4
+"""Patches of a single frame only add what is finer than this. The generated frame is steadier than they are."""
+
+
+@dataclass(frozen=True)
+class Keyframe:
+    picture: Picture
+    layout: Layout
+    """Without its objects."""
+    shown: Guide
+    """The guide of the real pixels in the picture."""
+    warp_blur: Float32[np.ndarray, "h w"]
+    is_unknown: bool
+    """Whether no reference shows a place like this."""
+
+
+@dataclass(frozen=True)
+class Candidate:
+    """Real pixels that a part of the keyframe could take."""
+
+    guide: Guide
+    cost_factor: Float32[np.ndarray, "h w"] | float
+    """Infinite where it has no pixels."""
+    large: Callable[[Box], np.ndarray]
+    """Returns them for a box of the large frame."""
+    warp_blur: Float32[np.ndarray, "h w"] | float = 0.0
+
+
+class Compositor:
+    """Puts real pixels together, for one film."""
+
+    def __init__(self, references: References) -> None:
+        self.references = references
+        self._pieces, self._patches = PieceSearch(references), PatchSearch(references)
+
+    def keyframe(self, layout: Layout, last: Keyframe | None = None, flow: Flow | None = None) -> Keyframe:
+        """`flow` leads from this frame to the `last` keyframe."""
+        visible = (~layout.near_objects).astype(np.float32)  # behind objects, any background will do
+        layout = layout.background()
+        colours, candidates = layout.rgb, []
+        if last and flow is not None:
+            old = warped(resized(last.picture, self.references.guide_size).astype(np.float32), flow)
+            colours = mixed(colours, old, stays_inside(flow).astype(np.float32))
+            candidates.append(_carried(last, flow))
+        wanted = layout.guide(colours)
+        candidates += self._piece_candidates(wanted, layout, visible > 0)
+        patches = self._patches.cover(wanted, np.ones_like(layout.objects))
+        of_patches = patches.large(self.references)
+        candidates.append(Candidate(patches.small(self.references.guides), PATCH_COST, lambda box: of_patches[box.slices]))
+
+        weights = _choose(candidates, wanted, visible, PATCH_PENALTY * self.references.generator_error)
+        shown = np.einsum("nhw,nhwc->hwc", weights, np.stack([one.guide for one in candidates]))
+        warp_blur = np.sum([weight * one.warp_blur for one, weight in zip(candidates, weights, strict=True)], axis=0)
+        picture = self._composed(candidates, weights)
+        picture += COLOUR_SHARE * self._missing(picture, layout, visible, COLOUR_SIGMA)
+        wrong = resized(blurred(wrong_class(shown, wanted, visible).astype(np.float32), 0.8), self.references.size)
+        picture = mixed(picture, enlarged(layout.rgb, self.references.size), wrong)
+        unknown = is_unknown(shown, wanted, visible, was_unknown=bool(last and last.is_unknown))
+        return Keyframe(as_levels(picture), layout, shown, warp_blur, unknown)
+
+    def patched(self, picture: Colours, layout: Layout, opacity: Weight) -> Colours:
+        """Lays patches over a large frame. Where they do not fit, it is the enlarged frame."""
+        if not opacity.any():
+            return picture
+        wanted, size = layout.guide(layout.rgb), self.references.size
+        patches = self._patches.cover(wanted, grown(opacity > 0, 1))
+        fresh = patches.large(self.references)
+        fresh += self._missing(fresh, layout, opacity, FRESH_SIGMA)
+        misfit = blurred(squared_difference(patches.small(self.references.guides)[..., SHAPES], layout.shapes) * opacity, 1.5)
+        fresh = mixed(enlarged(layout.rgb, size), fresh, resized(ramp(misfit, 2 * FRESH_MISFIT, FRESH_MISFIT), size))
+        return mixed(picture, fresh, resized(opacity, size))
+
+    def _piece_candidates(self, wanted: Guide, layout: Layout, visible: Area) -> list[Candidate]:
+        regions, candidates = [region for region in _regions(layout) if (region & visible).any()], []
+        for region, piece in zip(regions, self._pieces.best(wanted, [region & visible for region in regions]), strict=True):
+            points = piece.points(*region.shape)
+            usable = grown(region, 3) & is_inside(points, region.shape)
+            guide = sampled(self.references.guides[piece.reference], points)
+            candidates.append(Candidate(guide, np.where(usable, 1, np.inf).astype(np.float32), partial(piece.large, self.references)))
+        return candidates
+
+    def _composed(self, candidates: list[Candidate], weights: Float32[np.ndarray, "n h w"]) -> Colours:
+        picture = np.zeros(self.references.pictures[0].shape, np.float32)
+        for candidate, small in zip(candidates, weights, strict=True):
+            if small.any():
+                weight = resized(small, self.references.size)
+                box = Box.of(weight > 0)
+                picture[box.slices] += candidate.large(box) * weight[box.slices][..., None]
+        return picture
+
+    def _missing(self, picture: Colours, layout: Layout, used: Weight, sigma: float) -> Colours:
+        """Returns the blurred difference of the generated frame and a large picture. `used`: where both are valid."""
+        missing = (layout.rgb - resized(picture, self.references.guide_size)) * used[..., None]
+        return enlarged(blurred(missing, sigma) / (blurred(used, sigma)[..., None] + 0.01), self.references.size)
+
+
+def _regions(layout: Layout) -> list[Area]:
+    """Returns the whole frame, and the largest connected areas of one class."""
+    regions = []
+    for label in np.unique(layout.label):
+        area = layout.label == label
+        count, parts = cv2.connectedComponents(grown(area, 2).astype(np.uint8))  # a pole or a marking does not divide a region
+        regions += [region for n in range(1, count) if (region := area & (parts == n)).sum() >= SMALLEST_REGION]
+    largest = sorted(regions, key=lambda region: -region.sum())[:MOST_REGIONS]
+    return [np.ones_like(layout.objects), *(grown(region, 2) for region in largest)]
+
+
+def _carried(last: Keyframe, flow: Flow) -> Candidate:
+    warp_blur = warped(last.warp_blur, flow) + BLUR_PER_KEYFRAME + BLUR_PER_ZOOM * zoom_of(flow)
+    factor = np.where(stays_inside(flow), CARRIED_COST * np.exp(np.minimum(warp_blur, 10)), np.inf).astype(np.float32)
+    return Candidate(warped(last.shown, flow), factor, lambda box: warped(last.picture, flow, cv2.INTER_CUBIC)[box.slices], warp_blur)
+
+
+def zoom_of(flow: Flow) -> Float32[np.ndarray, "h w"]:
+    """Returns the logarithm of the largest stretch, across or down, of a picture that is warped by this flow. 0 if it shrinks."""
+    step = 1 + np.minimum(np.gradient(flow[..., 0], axis=1), np.gradient(flow[..., 1], axis=0))
+    return blurred(-np.log(step.clip(0.1, 1)), 2)
+
+
+def _choose(candidates: list[Candidate], wanted: Guide, visible: Weight, patch_penalty: float) -> Float32[np.ndarray, "n h w"]:
+    """Returns the weight of each candidate; patches are the last.
+
+    The misfit is smoothed, so that one of them wins a larger area; only its border is soft.
+    """
+    costs = []
+    for one in candidates:
+        misfit = squared_difference(one.guide, wanted) * visible
+        of_objects = np.square(one.guide[..., OBJECTS])
+        costs.append((blurred(misfit, 4) + blurred(misfit, 1) / 2 + 4 * of_objects + FLOOR) * one.cost_factor)
+    costs[-1] += patch_penalty
+    best = np.argmin(costs, axis=0)
+    weights = np.stack([cv2.blur((best == n).astype(np.float32), (3, 3)) for n in range(len(candidates))])
+    return np.where(weights > 1e-3, weights, np.float32(0))

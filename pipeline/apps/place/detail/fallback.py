@@ -1,0 +1,41 @@
+"""Says where the enlarged frame is better than real pixels: in a place that no reference shows, and where they have the wrong class.
+
+A pixel shows one or the other. A mix of both has each wheel and window twice.
+"""
+
+import numpy as np
+
+from pipeline.apps.place.detail.guides import CLASS_LEVELS, CLASSES, SHAPES, Guide, blurred, squared_difference
+from pipeline.vision.masks import Area, Colours, Weight
+
+KNOWN, UNKNOWN = 0.22, 0.25
+"""A place is unknown above the second misfit, and known again below the first. So detail does not come and go."""
+STRUCTURE = 1.5, 6.0
+"""In pixels: the two blurs between which houses and trees show. Leaves never fit, and labels do not say the colour of a whole area."""
+VISIBLE = 2.0
+"""A wrong class must differ by this many times the variance of the frame. Classes that were found in the footage can look alike."""
+
+
+def is_unknown(shown: Guide, wanted: Guide, visible: Weight, *, was_unknown: bool) -> bool:
+    """Whether the references lack this place. `shown`: the guide of the real pixels. `visible`: 0 behind objects.
+
+    misfit = sqrt(share of the pixels with a wrong class * |a - b|^2 / (|a|^2 + |b|^2)), where a and b are the structure of both guides
+    """
+    real, generated = (_structure(guide[..., SHAPES]) * visible[..., None] for guide in (shown, wanted))
+    of_structure = np.square(real - generated).sum() / (np.square(real).sum() + np.square(generated).sum() + 1)
+    of_classes = (_has_other_class(shown, wanted) * visible).sum() / (visible.sum() + 1)
+    return bool(np.sqrt(of_classes * of_structure) > (KNOWN if was_unknown else UNKNOWN))
+
+
+def wrong_class(shown: Guide, wanted: Guide, visible: Weight) -> Area:
+    difference = blurred(squared_difference(shown[..., SHAPES], wanted[..., SHAPES]) * visible, 1)
+    return _has_other_class(shown, wanted) & (difference > VISIBLE * shown[..., SHAPES].var(axis=(0, 1)).sum())
+
+
+def _has_other_class(shown: Guide, wanted: Guide) -> Area:
+    return squared_difference(shown[..., CLASSES], wanted[..., CLASSES]) > CLASS_LEVELS**2 / 2
+
+
+def _structure(colours: Colours) -> Colours:
+    smooth = blurred(colours, STRUCTURE[0])
+    return smooth - blurred(smooth, STRUCTURE[1])

@@ -1,0 +1,120 @@
+"""The real frames that a model holds, each with its maps and with what the generator makes of them."""
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from pathlib import Path
+from typing import Any
+
+import cv2
+import numpy as np
+from jaxtyping import Float32, UInt8
+
+from pipeline.apps.place.detail import motion
+from pipeline.apps.place.detail.guides import SIDE, Layout, SmallFrame, squared_difference
+from pipeline.apps.place.detail.motion import MeanFlow
+from pipeline.errors import unreadable
+from pipeline.io.images.pixels import Picture, fitting_size, resized
+
+JPEG = [cv2.IMWRITE_JPEG_QUALITY, 97, cv2.IMWRITE_JPEG_SAMPLING_FACTOR, cv2.IMWRITE_JPEG_SAMPLING_FACTOR_444]
+
+
+@dataclass(frozen=True)
+class Example:
+    """A frame of the training."""
+
+    picture: Picture
+    """At the size of the footage."""
+    frame: SmallFrame
+    moving: UInt8[np.ndarray, "2 h w 3"]
+    """Two successive real frames there, of any size."""
+
+
+@dataclass(frozen=True)
+class References:
+    pictures: list[Picture]
+    frames: list[SmallFrame]
+    object_classes: list[int]
+    """The ids of the classes that move on their own, such as cars."""
+    motion: MeanFlow
+
+    @classmethod
+    def of(cls, examples: Iterable[Example], object_classes: Sequence[int]) -> "References":
+        pictures, frames, moving = [], [], []
+        for example in examples:
+            layout = Layout.of(example.frame, fitting_size(example.frame.label.shape[::-1], SIDE), object_classes)
+            before, after = example.moving
+            moving.append((layout, motion.measured(after, before, layout.objects), after))
+            pictures.append(example.picture)
+            frames.append(example.frame)
+        return cls(pictures, frames, list(object_classes), MeanFlow.of(moving))
+
+    @property
+    def size(self) -> tuple[int, int]:
+        """Width and height of the footage."""
+        return self.pictures[0].shape[1], self.pictures[0].shape[0]
+
+    @property
+    def clip_size(self) -> tuple[int, int]:
+        return self.frames[0].label.shape[1], self.frames[0].label.shape[0]
+
+    @property
+    def guide_size(self) -> tuple[int, int]:
+        return fitting_size(self.clip_size, SIDE)
+
+    @property
+    def scale(self) -> Float32[np.ndarray, "2"]:
+        """Large pixels for one of a guide, across and down."""
+        return np.divide(self.size, self.guide_size, dtype=np.float32)
+
+    def layout(self, frame: SmallFrame) -> Layout:
+        return Layout.of(frame, self.guide_size, self.object_classes)
+
+    @cached_property
+    def layouts(self) -> list[Layout]:
+        return [self.layout(frame) for frame in self.frames]
+
+    @cached_property
+    def colours(self) -> Float32[np.ndarray, "n h w 3"]:
+        """The pictures at the size of the guides."""
+        return np.stack([resized(picture, self.guide_size) for picture in self.pictures]).astype(np.float32)
+
+    @cached_property
+    def guides(self) -> Float32[np.ndarray, "n h w 11"]:
+        return np.stack(list(map(Layout.guide, self.layouts, self.colours)))
+
+    @cached_property
+    def generator_error(self) -> float:
+        """The mean squared difference between generated and real colours. The larger it is, the more real pixels have to offer."""
+        return float(squared_difference(np.stack([layout.rgb for layout in self.layouts]), self.colours).mean())
+
+    def save(self, file: Path) -> None:
+        values: dict[str, Any] = {
+            "generated": np.stack([frame.rgb for frame in self.frames]),
+            "label": np.stack([frame.label for frame in self.frames]),
+            "instance": np.stack([np.zeros_like(frame.label) if frame.instance is None else frame.instance for frame in self.frames]),
+            "object_classes": np.array(self.object_classes, np.uint8),
+            "moving_classes": self.motion.classes,
+            "usual_flows": self.motion.flows.astype(np.float16),
+        }
+        values |= {f"jpeg_{n}": encoded(picture) for n, picture in enumerate(self.pictures)}
+        np.savez_compressed(file, **values)
+
+    @classmethod
+    def load(cls, file: Path) -> "References":
+        with unreadable(f"{file} is damaged: train or export the model again"), np.load(file) as stored:
+            frames = list(map(SmallFrame, stored["generated"], stored["label"], stored["instance"]))
+            pictures = [decoded(stored[f"jpeg_{n}"]) for n in range(len(frames))]
+            mean_flow = MeanFlow(stored["moving_classes"], stored["usual_flows"].astype(np.float32))
+            return cls(pictures, frames, stored["object_classes"].tolist(), mean_flow)
+
+
+def encoded(picture: Picture) -> np.ndarray:
+    return cv2.imencode(".jpg", picture[..., ::-1], JPEG)[1]
+
+
+def decoded(jpeg: np.ndarray) -> Picture:
+    picture = cv2.imdecode(jpeg, cv2.IMREAD_COLOR_RGB)
+    if picture is None:
+        raise ValueError("a picture is not a JPEG")
+    return picture

@@ -1,0 +1,90 @@
+"""The model of a street or another place, with `clips.full_size`. Real pixels of its references replace the small frames that it generates.
+
+pipeline/apps/place/detail/ has the method.
+"""
+
+from collections import deque
+from collections.abc import Iterable, Iterator
+from functools import cached_property
+from itertools import count, repeat
+from pathlib import Path
+
+import cv2
+import numpy as np
+
+from pipeline import paths
+from pipeline.apps.place import large_frames
+from pipeline.apps.place.detail.film import film
+from pipeline.apps.place.detail.guides import SmallFrame
+from pipeline.apps.place.detail.references import References
+from pipeline.conditions.maps import Maps
+from pipeline.io import arrays
+from pipeline.io.images.pixels import Picture, resized
+from pipeline.trained.folder import REFERENCES
+from pipeline.trained.generate import FrameMaps
+from pipeline.trained.map_model import MapModel
+from pipeline.trained.model import GivenMaps, StoredClip
+
+
+class MapsOfVideo(Maps):
+    """Maps, and the folder with the frames in which they were found. The result moves as these frames do."""
+
+    def __init__(self, maps: Maps, clip: Path) -> None:
+        super().__init__(**maps.folders)
+        self.clip = clip
+
+
+class PlaceModel(MapModel):
+    @cached_property
+    def references(self) -> References:
+        return References.load(self.folder.networks / REFERENCES)
+
+    @property
+    def full_size(self) -> tuple[int, int]:
+        return self.references.size
+
+    def generate(self, maps: GivenMaps, *, seed: int = 0, full_size: bool = False) -> Iterator[Picture]:
+        if not full_size:
+            return super().generate(maps, seed=seed)
+        waiting = deque[FrameMaps]()  # the generator reads ahead in another thread, which itertools.tee does not allow
+
+        def remembered() -> Iterator[FrameMaps]:
+            for one in self._checked(maps):
+                waiting.append(fitted := {name: self._at_clip_size(name, values) for name, values in one.items()})
+                yield fitted
+
+        return self._with_detail(super().generate(remembered(), seed=seed), (waiting.popleft() for _ in count()))
+
+    def _at_clip_size(self, name: str, values: np.ndarray) -> np.ndarray:
+        """The generator only knows things of the size that they had in the training. Thin edges stay."""
+        size = self.references.clip_size
+        if values.shape[1::-1] == size:
+            return values
+        if name == "edge":
+            return (resized(values, size) > 0)[..., None] * np.uint8(255)
+        return cv2.resize(values, size, interpolation=cv2.INTER_NEAREST_EXACT)
+
+    def find_maps(self, frames: Iterable[Picture], out: Path, face: int | None = None) -> Maps:
+        return MapsOfVideo(super().find_maps(frames, out, face), out)
+
+    def maps_of_clip(self, clip: str) -> Maps:
+        return MapsOfVideo(super().maps_of_clip(clip), paths.stage(self.name, "clips") / clip)
+
+    def _generate_video(self, maps: Maps, seed: int, first_frames: np.ndarray | None) -> Iterator[Picture]:
+        filmed = arrays.reading(maps.clip / "frames.zip")["rgb"] if isinstance(maps, MapsOfVideo) else None
+        return self._with_detail(super()._generate_video(maps, seed, first_frames), maps.one_by_one(range(len(maps))), filmed)
+
+    def _shown(self, clip: StoredClip, frames: range, made: Iterator[Picture], out: Path) -> Iterator[Picture]:
+        """Also stores the large frames without loss, for the scores."""
+        filmed = arrays.reading(clip.folder / "frames.zip")["rgb"]
+        with arrays.writing(out / large_frames.FILE, {"frames": list(range(len(frames)))}, fast=True) as writer:
+            for rgb in self._with_detail(made, clip.maps.one_by_one(frames), (filmed[t] for t in frames)):
+                writer.append("rgb", rgb)
+                yield rgb
+
+    def _with_detail(
+        self, made: Iterable[Picture], maps: Iterable[FrameMaps], filmed: Iterable[Picture] | None = None
+    ) -> Iterator[Picture]:
+        real: Iterable[Picture | None] = repeat(None) if filmed is None else filmed
+        frames = (SmallFrame(rgb, one["label"], one.get("instance"), seen) for rgb, one, seen in zip(made, maps, real, strict=False))
+        return film(self.references, frames)

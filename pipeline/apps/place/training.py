@@ -1,0 +1,54 @@
+"""Collects the references of a model with `clips.full_size`: large training frames, their maps, and what the generator makes of these."""
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import numpy as np
+import pandas as pd
+
+from pipeline.apps.place import large_frames
+from pipeline.apps.place.detail.guides import SmallFrame
+from pipeline.apps.place.detail.references import Example, References
+from pipeline.conditions.maps import Maps
+from pipeline.errors import InputError
+from pipeline.io import arrays
+from pipeline.params.preprocessing import MOST_REFERENCES
+from pipeline.progress import track
+from pipeline.trained.generate import generate, read_one_by_one
+from pipeline.trained.generator import TrainedGenerator
+
+WARM_UP = 3
+"""Frames that are generated before that of a reference. The first frames of a video are softer than the rest."""
+
+
+def stored_frames(clips: Path, rows: pd.DataFrame) -> list[tuple[str, int]]:
+    """Returns the clip and the number of each large frame in these rows of the data set."""
+    used = {row["clip"]: range(row["start"], row["start"] + row["num_frames"]) for row in rows.to_dict("records")}
+    frames = [(name, t) for name in used for t in large_frames.numbers(clips / name) if t in used[name]]
+    if not frames and (clips / rows["clip"].iloc[0] / large_frames.FILE).is_file():
+        raise InputError("none of the training clips that are used has a frame at clips.full_size: lower clips.reference_every")
+    return frames
+
+
+def collect(
+    frames: list[tuple[str, int]], clips: Path, maps: Maps, generator: TrainedGenerator, device: str, *, with_edges: bool
+) -> References:
+    """Takes at most MOST_REFERENCES of the stored frames, evenly spread.
+
+    Pass `with_edges=False` if the training used `drop_edges`. Drawn maps have few edges, so they match such references better.
+    """
+    assert generator.kind.palette
+    chosen = [frames[n] for n in np.unique(np.linspace(0, len(frames) - 1, MOST_REFERENCES).round().astype(int))]
+
+    def examples() -> Iterator[Example]:
+        for name, t in track(chosen, "references", len(chosen)):
+            seen = list(read_one_by_one(maps.of(name), range(max(0, t - WARM_UP), t + 1), generator))
+            if not with_edges:
+                seen = [{name: np.zeros_like(one) if name == "edge" else one for name, one in each.items()} for each in seen]
+            *_, made = generate(generator, seen, device)
+            filmed = arrays.reading(clips / name / "frames.zip")["rgb"]
+            picture = large_frames.read(clips / name)[large_frames.numbers(clips / name).index(t)]
+            before = max(0, t - 1)
+            yield Example(picture, SmallFrame(made, seen[-1]["label"], seen[-1].get("instance")), filmed[before : before + 2])
+
+    return References.of(examples(), generator.kind.palette.things)

@@ -1,0 +1,88 @@
+"""Makes the frames of a portrait from landmarks, one after the other, at the size of its footage."""
+
+from collections.abc import Iterable, Iterator
+
+import cv2
+import numpy as np
+import torch
+from jaxtyping import Float, Float32
+
+from models.portrait_network import SIDE, PortraitNetwork
+from pipeline.apps.portrait.references import References
+from pipeline.conditions.tensors import frames_to_tensor
+from pipeline.extraction import face_shape
+from pipeline.io.images.pixels import Picture, as_levels, resized
+from pipeline.prefetch import ahead
+from pipeline.vision.boxes import Box, Slices
+from pipeline.vision.warping import pixel_grid, sampled
+
+Choice = Float[np.ndarray, "3 3"]
+"""For each region: the old reference, the new one, and the share of the new one."""
+FADE = np.array([0.15, 0.5, 0.5])
+"""How much that share grows in each frame. Lips and eyelids are fast."""
+NEARER = np.array([0.55, 0.7, 0.65])
+"""A reference is kept until another one has only this share of its distance. Always taking the nearest would flicker."""
+FAINT = 0.004
+"""A picture is left out where its weight is lower."""
+Layers = tuple[list[int], np.ndarray, np.ndarray, np.ndarray]
+"""The numbers of the references, and the parts of a `Mix` with the channels last."""
+
+
+class Animation:
+    def __init__(self, network: PortraitNetwork, references: References) -> None:
+        self.network, self.references, self.side = network, references, len(references.still)
+        self._device = next(network.parameters()).device
+        self._small = frames_to_tensor(references.scaled(SIDE)).contiguous().to(self._device)
+
+    def frames(self, landmarks: Iterable[Float[np.ndarray, "68 2"]]) -> Iterator[Picture]:
+        """Landmarks run from -1 to 1. A thread runs the network for the next frame while this one is put together."""
+
+        def mixes() -> Iterator[Layers]:
+            choice = None
+            for points in landmarks:
+                choice = self.chosen(points, choice)
+                yield self.mixed(points, choice)
+
+        return (self.composed(*layers) for layers in ahead(mixes()))
+
+    def chosen(self, points: Float[np.ndarray, "68 2"], before: Choice | None) -> Choice:
+        distances = self.references.distances(points)
+        nearest = distances.argmin(axis=1)
+        if before is None:
+            return np.stack([nearest, nearest, np.ones(3)], axis=1)
+        old, new, share = before.T
+        changes = (share == 1) & (distances.min(axis=1) < NEARER * distances[range(3), new.astype(int)])
+        return np.where(changes, [new, nearest, FADE], [old, new, np.minimum(share + FADE, 1)]).T
+
+    @torch.inference_mode()
+    def mixed(self, points: Float[np.ndarray, "68 2"], choice: Choice) -> Layers:
+        numbers, shares = choice[:, :2].astype(int).ravel().tolist(), np.stack([1 - choice[:, 2], choice[:, 2]], axis=1).ravel()
+        flows = face_shape.flows(points, self.references.points[numbers]).transpose(0, 3, 1, 2)
+        given = face_shape.masks(points, SIDE).transpose(2, 0, 1) / np.float32(255), flows, shares, self.references.varies[None]
+        masks, *others = (torch.from_numpy(values).float().to(self._device)[None] for values in given)
+        mix = self.network.mix(masks, self._small[[*numbers, -1]][None], *others)
+        flows, weights, added = (part[0].movedim(-3, -1).contiguous().cpu().numpy() for part in (mix.flows, mix.weights, mix.added))
+        return numbers, flows, weights[..., 0], added
+
+    def composed(self, numbers: list[int], flows: np.ndarray, weights: np.ndarray, added: np.ndarray) -> Picture:
+        """Does what `PortraitNetwork.forward` does, but warps bicubically, and each reference only where it shows."""
+        size = self.side, self.side
+        frame, covered = self.references.still.astype(np.float32), resized(weights[-1], size) + np.float32(1e-6)
+        for number, flow, small in zip(numbers, flows, weights, strict=False):
+            if (part := self._shown(small)) is not None:
+                weight, places = resized(small, size)[part], self._pixels(flow)[part]
+                moved = sampled(self.references.rgb[number], places, cv2.INTER_CUBIC)
+                frame[part] = cv2.blendLinear(frame[part], moved.astype(np.float32), 1000 * covered[part], 1000 * weight)
+                covered[part] += weight
+        return as_levels(frame + resized(127.5 * added, size))
+
+    def _shown(self, weight: Float32[np.ndarray, "s s"]) -> Slices | None:
+        """Returns the rows and columns of the frame in which a weight counts."""
+        left, top, width, height = Box.of(weight > FAINT)
+        rows, columns = (
+            slice(start * self.side // SIDE, -(-(start + length) * self.side // SIDE)) for start, length in ((top, height), (left, width))
+        )
+        return (rows, columns) if width else None
+
+    def _pixels(self, flow: Float32[np.ndarray, "s s 2"]) -> Float32[np.ndarray, "side side 2"]:
+        return cv2.scaleAdd(resized(flow, (self.side, self.side)), self.side / 2, pixel_grid(self.side, self.side))

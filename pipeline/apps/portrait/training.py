@@ -1,0 +1,52 @@
+"""Training windows of a portrait: a frame, its landmarks, and the references that suit them."""
+
+from functools import cached_property
+
+import numpy as np
+from torch.utils.data import default_collate
+
+from pipeline.apps.portrait.references import References
+from pipeline.apps.portrait.training_frames import TrainingFrames
+from pipeline.extraction import face_shape
+from pipeline.io.images.pixels import resized
+from pipeline.training.windows import Window, Windows, single_frames
+
+SIDE = 192
+"""The size at which frames are compared."""
+LEAST_APART = 5
+"""A frame may not use references of its own moment, or the network would have nothing to learn."""
+
+
+class PortraitWindows(Windows):
+    @cached_property
+    def footage(self) -> TrainingFrames:
+        return TrainingFrames.clear(self.clips, self.maps, self.index)
+
+    @cached_property
+    def references(self) -> References:
+        return References.of(self.footage)
+
+    @cached_property
+    def _pictures(self) -> np.ndarray:
+        return self.references.scaled(SIDE)
+
+    def __getitem__(self, number: int) -> Window:
+        random = np.random.Generator(np.random.Philox(key=[self.p.seed, number]))
+        return single_frames(default_collate(self.own_part([self._frame(random) for _ in range(self.schedule[number].phase.batch_size)])))
+
+    def _frame(self, random: np.random.Generator) -> dict[str, np.ndarray]:
+        t = int(random.integers(len(self.footage)))
+        points, apart = self.footage.points[t], random.integers(LEAST_APART, LEAST_APART + 1 + len(self.footage) // 8)
+        distances = self.references.distances(points) + 1e3 * (np.abs(self.references.numbers - t) <= apart)
+        nearest = np.argsort(distances, axis=1)[:, np.arange(3) % distances.shape[1]]
+        values = np.take_along_axis(distances, nearest, axis=1)
+        lead = np.abs(values[:, 2:] - values[:, :2]) + 1e-6  # of the two nearest over the third
+        numbers = nearest[:, :2].ravel().tolist()
+        return {
+            "real": resized(self.footage.rgb(t), (SIDE, SIDE))[None],
+            "landmarks": face_shape.masks(points, SIDE)[None],
+            "extra/references": self._pictures[[*numbers, -1]],
+            "extra/flows": face_shape.flows(points, self.references.points[numbers]),
+            "extra/shares": (lead / lead.sum(axis=1, keepdims=True)).ravel().astype(np.float32),
+            "extra/varies": self.references.varies,
+        }
