@@ -15,7 +15,7 @@ import pandas as pd
 
 from benchmarks.measure import print_table
 from pipeline import sample_world
-from pipeline.evaluation.clip_scores import mean_colours
+from pipeline.evaluation.evaluate import mean_colours
 from pipeline.evaluation.frame_metrics import gradient_energy, warping_error
 from pipeline.evaluation.perceptual_distance import FrameFeatures, differences, distance
 from pipeline.sample_world import RenderedFrame

@@ -12,10 +12,11 @@ import numpy as np
 from benchmarks.measure import print_table
 from pipeline import params, paths
 from pipeline.apps.person.figure import boxes
+from pipeline.apps.person.scores import WholeClip
 from pipeline.clips import raw_files
 from pipeline.clips.fit import scaled
 from pipeline.evaluation.metric_names import REAL
-from pipeline.evaluation.scoring import RealClip, WholeClip, real_clips, score
+from pipeline.evaluation.scoring import RealClip, real_clips, score
 from pipeline.io import arrays, video
 from pipeline.io.images.pixels import resized
 from pipeline.params.file import load

@@ -5,16 +5,14 @@ import sys
 from pathlib import Path
 
 from flows import dvc_commands, environment
-from pipeline import fingerprint, params, paths, progress
+from pipeline import fingerprint, paths, progress
 from pipeline.engine import store_admin
 from pipeline.engine.stages import STAGES, require_stage
 from pipeline.io import outputs
+from pipeline.older_releases.projects import warn_of_older_blur
 from pipeline.params.file import load
 from pipeline.project import demos, new_dataset
 from pipeline.project.create import create_if_missing, write_stages
-
-HIDING_REPORT = 3
-"""The first version of the stage `report` that leaves nothing of the footage in what is hidden."""
 
 
 def run(dataset: str, stage: str = "report", path: Path | None = None) -> int:
@@ -49,22 +47,12 @@ def run(dataset: str, stage: str = "report", path: Path | None = None) -> int:
             print(f"\nTo draw on the labels: vid2vid play {dataset}", end="")
         if (warnings := paths.warnings(page.parent)).is_file():
             print("\nPlease check:", *warnings.read_text(encoding="utf-8").splitlines(), sep="\n  ")
-        _warn_of_older_blur(dataset, stage)
+        if stage == "report":
+            warn_of_older_blur(dataset, STAGES[stage].version)
         if result := next(filter(Path.is_file, map(page.with_name, ("result.mov", "result.mp4"))), None):
             print(f"\nThe result is {result}", end="")
         print(f"\nOpen this page in a browser: {page.absolute().as_uri()}")
     return status
-
-
-def _warn_of_older_blur(dataset: str, stage: str) -> None:
-    all_params = load(paths.PARAMS)
-    source = all_params.entry(dataset).source
-    hides = isinstance(source, params.Edit) and any(thing.do in ("blur", "remove", "cut_out") for thing in source.things.values())
-    if stage == "report" and hides and all_params.version(stage, STAGES[stage].version) < HIDING_REPORT:
-        print(
-            "\nwarning: in results of release 0.3, over-exposed detail can stay readable where something is blurred, removed or cut away. "
-            f"Run `vid2vid update`, and then `vid2vid run {dataset}` again."
-        )
 
 
 def run_to_end(command: list[str]) -> int:

@@ -4,8 +4,6 @@ from pathlib import Path
 from typing import Any
 
 from pipeline import paths, weights
-from pipeline.apps.edit import new as new_edit
-from pipeline.apps.portrait import new as new_portrait
 from pipeline.clips import clip_table
 from pipeline.engine import preflight, store_admin
 from pipeline.engine.stages import STAGES
@@ -73,15 +71,11 @@ def new(
         new_dataset.run(name, path, like, weights_from, palette)
         new_from_footage.use_gpu()
         print(f"{paths.PARAMS} has {name} now.")
-    elif path and task == "edit":
-        new_edit.run(name, path, edited, quick=quick, masks=masks)
-        if not quick:
-            new_from_footage.use_gpu()
-    elif path and task == "portrait":
-        new_portrait.run(name, path, quick=quick)
     elif path and task:
-        choices = Choices(frames, labels, palette, *person_masks)
-        new_from_footage.run(name, path, task, quick=quick, weights_from=weights_from, choices=choices)
+        choices = Choices(frames, labels, palette) if frames or labels or palette else None
+        given = {"edited": edited, "weights_from": weights_from, "choices": choices, "mask": next(iter(person_masks), None)}
+        options = {option: value for option, value in given.items() if value} | ({"masks": masks} if any(masks.values()) else {})
+        new_from_footage.of_task(task)(name, path, quick=quick, **options)
         if task == "face":
             print("For the video of one person, --task portrait is faster, and as sharp as the footage.")
     else:

@@ -180,6 +180,12 @@ def syntax_tree(module: str) -> ast.Module:
     return ast.parse(_source(module))
 
 
+def constant(module: str, name: str, default: T) -> T:
+    """Returns the value of a line `NAME = ...`. The module is not imported, because its libraries may be slow or missing."""
+    lines = (node for node in syntax_tree(module).body if isinstance(node, ast.Assign) and ast.unparse(node.targets[0]) == name)
+    return next((ast.literal_eval(line.value) for line in lines), default)
+
+
 def _imports(module: str) -> frozenset[str]:
     names, settings = set[str](), set[str]()
     for node in ast.walk(syntax_tree(module)):

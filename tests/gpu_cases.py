@@ -15,11 +15,12 @@ import torch
 from torchvision import models
 
 from pipeline import paths, sample_world, visualize, weights
+from pipeline.apps.edit import recipes
+from pipeline.apps.portrait.new import PORTRAIT_TRAINING
 from pipeline.engine import runner, store_admin
 from pipeline.engine.stages import STAGES
 from pipeline.io import video
 from pipeline.params import yaml_file
-from pipeline.project import recipes
 from tests.pipeline.extraction.backends.stand_ins import maskrcnn_of_cars
 
 
@@ -170,7 +171,7 @@ CASES = {
             **{stage: {"backend": None} for stage in ("segmentation", "instances", "optical_flow")},
             "edges": {"backend": "face_landmarks"},
             "dataset": {"min_frames": 3},
-            "train": {**recipes.PORTRAIT_TRAINING, "steps": 1},
+            "train": {**PORTRAIT_TRAINING, "steps": 1},
         },
         ["synthesize --model portrait --video face.mp4 --out portrait.mp4"],
         prepare=lambda: video.write_mp4(Path("face.mp4"), video.Video(weights.path_of("demo-face")).read(range(280, 286)), "25/1", 18),

@@ -8,8 +8,10 @@ import pandas as pd
 import pytest
 from ruamel.yaml import YAML
 
-from pipeline import fingerprint, params, paths
+from pipeline import applications, fingerprint, params, paths
+from pipeline.clips.sources import module_name
 from pipeline.engine import preflight
+from pipeline.engine.plan import code_of
 from pipeline.engine.stages import STAGES, Stage
 from pipeline.extraction import backends
 from pipeline.fingerprint import data_files, module_file, reached_modules
@@ -26,10 +28,10 @@ OUTPUTS = ("data/", "reports/")
 
 
 def modules(stage: Stage) -> list[str]:
-    """The modules that the stage imports, for all sources and back-ends that params.yaml can name."""
-    roots = [stage.module]
+    """The modules that the stage imports, for all applications, sources and back-ends that params.yaml can name."""
+    roots = [module for application in applications.TABLE for module in code_of(stage, application)]
     if stage.name == "clips":
-        roots += [f"pipeline.clips.sources.{kind}" for kind in SOURCE_KINDS]
+        roots += [module_name(kind) for kind in SOURCE_KINDS]
     for section in stage.sections().values():
         if issubclass(section, params.Backend) and "pipeline.extraction.backends" in reached_modules(stage.module):
             folder = backends.FOLDER / params.section_name(section)

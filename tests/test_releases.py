@@ -19,11 +19,11 @@ from safetensors.numpy import load_file
 
 import vid2vid
 from pipeline import paths
-from pipeline.apps.place.detail.references import decoded
 from pipeline.engine import store_admin, worker
 from pipeline.engine.plan import Job, plan
 from pipeline.engine.stages import STAGES
 from pipeline.io import arrays, manifest
+from pipeline.io.images.pixels import decoded
 from pipeline.io.store import Store
 from pipeline.params.file import Params, load
 from pipeline.params.tasks import Application

@@ -1,20 +1,17 @@
 """Cuts source videos into clips. All have the same frame size; training clips also have the same length."""
 
-from collections.abc import Iterator
-from functools import partial
+from collections.abc import Callable, Iterator
 from itertools import chain, islice, pairwise
 from pathlib import Path
 from typing import Any
 
 from pipeline import params, paths
-from pipeline.apps.place import large_frames
 from pipeline.clips import clip_files
 from pipeline.clips.fit import fit
-from pipeline.clips.sources import Footage, Item, SourceFrame, module_of, open_item
+from pipeline.clips.sources import Footage, Item, SourceFrame, open_item
 from pipeline.clips.splits import TestFrames
 from pipeline.errors import InputError
 from pipeline.io import arrays, manifest
-from pipeline.io.images.pixels import Picture
 from pipeline.progress import notice
 from pipeline.vision.boxes import Box
 
@@ -25,20 +22,30 @@ frames with labels."""
 MOST_ENLARGED = 1.25
 """If frames are enlarged by more than this factor, a message says so: it takes time and memory, and adds no detail."""
 
+Tap = Callable[[int, Iterator[SourceFrame], Path], Iterator[SourceFrame]]
+"""Sees the frames of a clip before they are scaled, and passes them on. Also takes the number and the folder of the clip."""
+
 
 def run_item(item: Item, root: Path, out: Path, p: params.Clips, made_by: dict[str, Any]) -> None:
-    """Writes the clips of a source item. Clips that the source cannot crop, such as those without a face, are left out and listed."""
-    if write_clips := getattr(module_of(item.kind), "write_clips", None):
-        written = write_clips(item, root, out, p, made_by)
-        own_keys = ["key"] if any("key" in row for row in written) else []  # others get a key that is derived from the item's
-        return manifest.write_table(paths.clips_table(out), [{"key": "", **row} for row in written], COLUMNS + own_keys)
+    """Writes the clips of a source item."""
     footage = open_item(item, root)
+    write_clips(item, footage, plan_cuts(footage, item.parameters["test_frames"], p, item.name), out=out, p=p, made_by=made_by)
+
+
+def write_clips(
+    item: Item,
+    footage: Footage,
+    planned: list[tuple[str, range]],
+    *,
+    out: Path,
+    p: params.Clips,
+    made_by: dict[str, Any],
+    tap: Tap | None = None,
+) -> None:
+    """Clips that the source cannot crop, such as those without a face, are left out and listed."""
     rows: list[dict[str, Any]] = []
     left_out: list[dict[str, Any]] = []
     next_frame = 0  # of `footage.frames`, which is read in order
-    planned = plan_cuts(footage, item.parameters["test_frames"], p, item.name)
-    if footage.for_clips:
-        footage = footage.for_clips([frames for _, frames in planned], made_by.get("device", "cpu"))
     for number, (split, frames) in enumerate(planned):
         first = footage.numbers[frames.start] if footage.numbers else frames.start
         about: dict[str, Any] = {"clip": f"{item.name}_{first:06d}", "split": split, "num_frames": len(frames)}
@@ -53,9 +60,8 @@ def run_item(item: Item, root: Path, out: Path, p: params.Clips, made_by: dict[s
         if footage.box:
             whole = next(clip)
             clip, about["box"] = chain([whole], clip), tuple(footage.box)
-        if p.full_size:
-            chosen = range(len(frames)) if split == "test" else _reference_frames(planned[number:], p.reference_every)
-            clip = large_frames.stored_on_the_way(clip, out / about["clip"], chosen, partial(_at_full_size, p=p, name=item.name))
+        if tap:
+            clip = tap(number, clip, out / about["clip"])
         fitted = (fit_to_clip(frame, p, item.name, boxes[t] if boxes else None) for t, frame in enumerate(clip))
         labelled = clip_files.write(fitted, out / about["clip"], footage, {**made_by, **about, "source_kind": item.kind})
         if footage.box:
@@ -74,18 +80,6 @@ def fit_to_clip(frame: SourceFrame, p: params.Clips, name: str, box: Box | None 
     if max(p.width / box.width, p.height / box.height) > MOST_ENLARGED:
         notice(f"frames are enlarged to {p.width}x{p.height}, because the footage, or the face in it, is smaller: see clips.width")
     return fit(frame, box, p.width, p.height, p.full_size)
-
-
-def _reference_frames(remaining: list[tuple[str, range]], every: int) -> range:
-    """Returns which frames of the first of these clips are stored at full size. They are counted back from the last training frame."""
-    frames_left = sum(len(frames) for split, frames in remaining if split == "train")
-    return range((frames_left - 1) % every, len(remaining[0][1]), every)
-
-
-def _at_full_size(frame: SourceFrame, p: params.Clips, name: str) -> Picture:
-    assert p.full_size
-    box = centre_crop(frame.rgb.shape[1], frame.rgb.shape[0], p.crop, name)
-    return fit(SourceFrame(frame.rgb), box, p.full_size[0], p.full_size[1], p.full_size).rgb
 
 
 def plan_cuts(footage: Footage, test_frames: TestFrames, p: params.Clips, name: str) -> list[tuple[str, range]]:

@@ -10,7 +10,6 @@ import cv2
 import numpy as np
 
 from pipeline import params, paths
-from pipeline.apps.person.figure.screen import scene_statistics
 from pipeline.clips.fit import scaled
 from pipeline.conditions.body_fit import Fit, body_points, find_fit, fit_shots, with_legs
 from pipeline.conditions.condition import Condition, TrainingStatistics
@@ -70,9 +69,7 @@ class Pose(Condition):
         clips = [row["clip"] for row in manifest.clips(paths.stage(dataset, "clips"), "train")]
         files = (arrays.reading(paths.stage(dataset, "pose") / clip / "pose.zip") for clip in clips)
         points = [body_points(file["keypoints"][:][:, 0]) for file in files if "keypoints" in file]
-        if not points:
-            return {}
-        return {"body_points": np.concatenate(points), **scene_statistics([paths.stage(dataset, "clips") / clip for clip in clips])}
+        return {"body_points": np.concatenate(points)} if points else {}
 
     def fit(self, found: arrays.Clip, preprocessing: Preprocessing, statistics: TrainingStatistics, out: Path) -> str:
         trained = statistics.get("body_points")

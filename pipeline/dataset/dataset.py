@@ -15,28 +15,14 @@ from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError
 from pipeline.io import arrays, manifest, palettes
 from pipeline.io.palettes import Palette
-from pipeline.params.tasks import Task
 
 POINTS = ("keypoints", "landmarks")
 """Arrays that have no height and width."""
 
 
-def run_split(
-    split: str,
-    clips: Path,
-    maps: Maps,
-    optical_flow: Path | None,
-    out: Path,
-    p: params.Dataset,
-    task: Task = "maps",
-) -> None:
+def run_split(split: str, clips: Path, maps: Maps, optical_flow: Path | None, out: Path, p: params.Dataset) -> None:
     """Writes `SPLIT.parquet` with the clips to use, `SPLIT_classes.csv` with the share of each class, and a table of the clips left out."""
-    if task == "edit" and not manifest.clips(clips, split):  # paint and grades need no training
-        return pd.DataFrame({"clip": []}).to_parquet(out / f"{split}.parquet", index=False)
-    included = _included_clips(clips, split, p.exclude)
-    if split == "test" and task == "edit":  # the parts of an edit have no files to check
-        return pd.DataFrame(included).assign(start=0).to_parquet(out / f"{split}.parquet", index=False)
-    rows, left_out = _select_frames(included, maps, p.min_frames)
+    rows, left_out = _select_frames(included_clips(clips, split, p.exclude), maps, p.min_frames)
     if left_out:
         pd.DataFrame(left_out).to_csv(paths.clips_left_out(out), index=False, lineterminator="\n")
     if not rows:
@@ -59,7 +45,7 @@ def run_split(
         shares.to_csv(out / f"{split}_classes.csv", index=False, float_format="%.6f", lineterminator="\n")
 
 
-def _included_clips(clips: Path, split: str, exclude: list[str]) -> list[dict[str, Any]]:
+def included_clips(clips: Path, split: str, exclude: list[str]) -> list[dict[str, Any]]:
     """Returns the rows of the clips in manifest.csv, without their keys in the store."""
     unknown = sorted(set(exclude) - manifest.keys(clips).keys())
     if unknown:

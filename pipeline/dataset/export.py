@@ -24,6 +24,7 @@ from pipeline.io.annotations import keypoint_files
 from pipeline.io.video import lossless
 from pipeline.io.video.writing import writing_video
 from pipeline.params.file import load
+from pipeline.params.tasks import require_ability
 from pipeline.progress import track
 
 TABLE, PALETTE = "metadata.csv", "palette.yaml"
@@ -54,8 +55,7 @@ def run(dataset: str, folder: Path, videos: bool = False) -> None:
     all_params = load(paths.PARAMS)
     all_params.require(dataset)
     entry = all_params.entry(dataset)
-    if entry.task in ("edit", "portrait"):
-        raise InputError(f"{dataset} has no maps to export, because its task is {entry.task}: `vid2vid export` copies its model")
+    require_ability(entry.task, "export_maps", dataset)
     outputs.require_new_folder("FOLDER", folder)
     rows = _finished_clips(dataset)
     maps = Maps.of_clip(dataset, rows[0]["clip"])

@@ -16,10 +16,10 @@ from multiprocessing import get_context
 from pathlib import Path
 from typing import Any
 
-from pipeline import launch, params, paths
+from pipeline import applications, launch, params, paths
 from pipeline.clips import clip_files, raw_files
 from pipeline.clips.clips import fit_to_clip
-from pipeline.clips.sources import Item, open_item
+from pipeline.clips.sources import Footage, Item, open_item
 from pipeline.engine import preflight
 from pipeline.engine.plan import Job, job_maker
 from pipeline.engine.stages import STAGES, is_unused
@@ -28,6 +28,7 @@ from pipeline.errors import InputError, one_line
 from pipeline.io import arrays, manifest
 from pipeline.io.store import Store
 from pipeline.params.file import Params
+from pipeline.params.tasks import require_ability
 from pipeline.progress import notice
 from pipeline.report import backends_page
 from pipeline.report.backends_page import Cost, Trial
@@ -43,8 +44,7 @@ STAND_IN_FLOW = params.OpticalFlow(backend="opencv_dis", options={"preset": "fas
 
 def run(dataset: str, all_params: Params, items: list[Item], num_frames: int) -> int:
     """Writes the page, and returns the exit status: 1 if a back-end has failed. `num_frames`: of all clips of the data set."""
-    if all_params.entry(dataset).task == "edit":
-        raise InputError(f"{dataset} is an edit, which has no back-ends: leave out --backends")
+    require_ability(all_params.entry(dataset).task, "backends", dataset)
     if all_params.machine.device == "cuda":
         launch.require_gpus(1)
     item = max(items, key=lambda item: bool(item.truth.get("label")))
@@ -78,12 +78,8 @@ class _Sample:
         return self.folder / stage / CLIP
 
     def write_clip(self, item: Item) -> None:
-        """Takes the frames from the first one that has labels."""
-        footage = open_item(item, raw_files.root(params.raw_path(self.entry.source) or Path()))
-        start = max(0, min(min(item.truth.get("label") or [0]), footage.num_frames - FRAMES))
-        frames = range(start, min(start + FRAMES, footage.num_frames))
-        if footage.for_trial:
-            frames, footage = footage.for_trial(len(frames), self.all_params.machine.device)
+        choose = applications.function(self.entry.application, "trial") or _trial_frames
+        frames, footage = choose(item, raw_files.root(params.raw_path(self.entry.source) or Path()), FRAMES, self.all_params.machine.device)
         boxes = footage.crop(frames) if footage.crop else [None] * len(frames)
         read = islice(footage.frames, frames.start, frames.stop)
         self.of_clip("clips").parent.mkdir()
@@ -160,6 +156,13 @@ class _Sample:
 
     def _job(self, stage: str, **arguments: Any) -> Job:
         return job_maker(STAGES[stage], self.dataset, self.all_params, Store(self.folder / "store"))(CLIP, {}, arguments)
+
+
+def _trial_frames(item: Item, root: Path, length: int, device: str) -> tuple[range, Footage]:
+    """Takes the frames from the first one that has labels."""
+    footage = open_item(item, root)
+    start = max(0, min(min(item.truth.get("label") or [0]), footage.num_frames - length))
+    return range(start, min(start + length, footage.num_frames)), footage
 
 
 def _with_section(job: Job, section: params.Section) -> Job:

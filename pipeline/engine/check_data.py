@@ -55,7 +55,7 @@ def _frames_in_clips(item: Item, root: Path, entry: params.Entry) -> int:
     """Returns how many frames of a sequence are in clips. Raises InputError if the stage `clips` would refuse it. Opens only one file."""
     if item.problem:
         raise InputError(item.problem)
-    if entry.task == "edit":  # its clips have no fixed length
+    if not entry.has_maps:  # its clips have no fixed length
         return 0
     if not item.files:  # it is rendered
         return open_item(item, root).num_frames

@@ -12,9 +12,8 @@ from functools import cache, partial
 from pathlib import Path
 from typing import Any
 
-from pipeline import fingerprint, params, paths, weights
-from pipeline.apps.person.figure import OUTLINE
-from pipeline.clips import raw_files
+from pipeline import applications, fingerprint, params, paths, weights
+from pipeline.clips import raw_files, sources
 from pipeline.clips.sources import items_of
 from pipeline.conditions.maps import Maps
 from pipeline.engine import preflight, store_admin
@@ -27,8 +26,7 @@ from pipeline.io.store import Store
 from pipeline.older_releases.keys import version_in_key
 from pipeline.params.file import Params
 from pipeline.params.section import MOST_THREADS
-from pipeline.params.sources import has_real_person
-from pipeline.vision.tracking.mask_track import TRACKER
+from pipeline.params.tasks import Application
 
 
 @dataclass(frozen=True)
@@ -41,6 +39,8 @@ class Job:
     key: str
     """The name of the result in the store."""
     store: Store
+    called: Stage
+    """The stage with the function to call, which may be that of an application."""
     arguments: dict[str, Any]
     """All arguments of the function except `out` and `work`."""
     libraries: dict[str, str]
@@ -143,17 +143,18 @@ def job_maker(stage: Stage, dataset: str, all_params: Params, store: Store) -> M
     entry, machine, parameters = all_params.entry(dataset), all_params.machine, stage.parameters()
     sections = _sections(stage, entry)
     chosen = _chosen_modules(stage, entry, sections)
-    follows_things = params.has_things(entry.source) and stage.name in ("clips", "synthesize")
-    follows_person = has_real_person(entry.source) and stage.name == "clips"
-    modules = fingerprint.reached_modules(stage.module, *chosen, *[TRACKER] * follows_things, *[OUTLINE] * follows_person)
+    called = stage.for_application(entry.application)
+    network = applications.needs(entry.application, entry.source).networks.get(stage.name)
+    modules = fingerprint.reached_modules(*code_of(stage, entry.application), *chosen.values(), *filter(None, [network]))
     edited, libraries = fingerprint.edited(modules), fingerprint.library_versions(modules)
     installed, of_project = (  # parts of the key
-        version_in_key(stage.name, chosen[0].split(".")[-1] if chosen else "", stage.version_for(entry.application, number))
+        version_in_key(stage.name, next(iter(chosen), ""), stage.version_for(entry.application, number))
         for number in (stage.version, all_params.version(stage.name, stage.version))
     )
-    uses_threads = stage.per == "dataset" or follows_things or follows_person
+    uses_threads = stage.per == "dataset" or bool(network)
     threads = machine.threads if uses_threads else 1
-    uses_torch = follows_person or "torch" in installed.get("libraries", libraries)
+    uses_torch = bool(network) or "torch" in installed.get("libraries", libraries)
+    passed = called.parameters() | (parameters if called.takes("others") else {})
     shared = {
         "format": paths.VERSION,
         "stage": stage.name,
@@ -181,7 +182,7 @@ def job_maker(stage: Stage, dataset: str, all_params: Params, store: Store) -> M
         offered = {
             **arguments,
             **sections,
-            "maps": Maps(**{name: arguments.get(name) for name in MAPS}, picture=arguments.get("clips") if entry.task == "edit" else None),
+            "maps": Maps(**{name: arguments.get(name) for name in MAPS}, picture=None if entry.has_maps else arguments.get("clips")),
             "root": root,
             "task": entry.task,
             "made_by": {"key": key, **shared, "version": stage.version_for(entry.application), "libraries": libraries, "inputs": inputs},
@@ -190,8 +191,8 @@ def job_maker(stage: Stage, dataset: str, all_params: Params, store: Store) -> M
             "stage": stage.name,
             "dataset_name": dataset,
         }
-        arguments = {name: value for name, value in offered.items() if name in parameters}
-        return Job(stage, name, key, store, arguments, libraries, machine.device, threads)
+        arguments = {name: value for name, value in offered.items() if name in passed}
+        return Job(stage, name, key, store, called, arguments, libraries, machine.device, threads)
 
     return make_job
 
@@ -225,8 +226,14 @@ def _sections(stage: Stage, entry: params.Entry) -> dict[str, params.Section]:
     return sections
 
 
-def _chosen_modules(stage: Stage, entry: params.Entry, sections: dict[str, params.Section]) -> list[str]:
-    """Returns the source or back-end, which the stage imports by name."""
+def code_of(stage: Stage, application: Application | None) -> list[str]:
+    """Returns the modules with which the code of a stage begins. A stage that takes the task opens the trained model."""
+    rows = [stage.name, "model"] if stage.takes("task") else [stage.name]
+    return [stage.module, *filter(None, (applications.module_of(application, row) for row in rows))]
+
+
+def _chosen_modules(stage: Stage, entry: params.Entry, sections: dict[str, params.Section]) -> dict[str, str]:
+    """Returns the name and the module of the source or back-end, which the stage imports by name."""
     if stage.per == "item":
-        return [f"pipeline.clips.sources.{entry.source.kind}"]
-    return [backends.module_of(section) for section in sections.values() if isinstance(section, params.Backend) and section.backend]
+        return {entry.source.kind: sources.module_name(entry.source.kind)}
+    return {one.backend: backends.module_of(one) for one in sections.values() if isinstance(one, params.Backend) and one.backend}

@@ -23,10 +23,10 @@ import ast
 import importlib
 import shutil
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Literal
 
-from pipeline import params, paths
+from pipeline import applications, params, paths
 from pipeline.errors import InputError, did_you_mean
 from pipeline.fingerprint import syntax_tree
 from pipeline.io import manifest
@@ -66,6 +66,10 @@ class Stage:
         skipped = {number for number, changed in self.only_for if changed != application}
         return max(set(range(1, (version or self.version) + 1)) - skipped)
 
+    def for_application(self, application: Application | None) -> "Stage":
+        """Returns the stage with the function that the application has in place of the pipeline's, if it has one."""
+        return replace(self, function=applications.name_of(application, self.name) or self.function)
+
     @property
     def folders(self) -> bool:
         """Whether each result has its own folder in the stage's output folder."""
@@ -84,7 +88,7 @@ class Stage:
         """Returns names and annotations of the function's parameters. Parses the source, because importing torch takes seconds."""
         module, name = self.function.split(":")
         function = next(node for node in syntax_tree(module).body if isinstance(node, ast.FunctionDef) and node.name == name)
-        arguments = [*function.args.args, *function.args.kwonlyargs]
+        arguments = [*function.args.args, *function.args.kwonlyargs, *filter(None, [function.args.kwarg])]
         return {argument.arg: ast.unparse(argument.annotation) for argument in arguments if argument.annotation}
 
     def reads(self) -> list[str]:
@@ -123,8 +127,8 @@ STAGES = {
         Stage("quality", "pipeline.dataset.quality:run_clip", per="clip"),
         Stage("quality_page", "pipeline.report.quality_page:run", per="dataset", files=PAGE),
         Stage("dataset", "pipeline.dataset.dataset:run_split", per="split"),
-        Stage("train", "pipeline.training.stage:run", per="dataset", uses="train", distributed=True, files=VIDEO_MODEL),
-        Stage("train_image_generator", "pipeline.training.stage:run", per="dataset", uses="train", distributed=True, files=IMAGE_MODEL),
+        Stage("train", "pipeline.training.train:run", per="dataset", uses="train", distributed=True, files=VIDEO_MODEL),
+        Stage("train_image_generator", "pipeline.training.train:run", per="dataset", uses="train", distributed=True, files=IMAGE_MODEL),
         Stage(
             "synthesize",
             "pipeline.synthesis.synthesize:run_clip",

@@ -13,6 +13,7 @@ from pipeline.io import manifest
 from pipeline.io.folders import is_hidden
 from pipeline.io.outputs import link_or_copy
 from pipeline.io.store import ALL_RESULTS, Store, files_in, is_complete
+from pipeline.older_releases.projects import replace_links
 from pipeline.params import yaml_file
 from pipeline.params.file import load
 from pipeline.progress import track
@@ -97,7 +98,7 @@ def _adopt_outputs(dataset: str) -> None:
     """Adds complete results from `dvc pull` to the store, so that they are not computed again."""
     store = Store(paths.store())
     with store.locked(ALL_RESULTS, shared=True):
-        store.replace_links()
+        replace_links(store)
         for stage in (stage for stage in STAGES.values() if stage.per != "item"):  # the store has all clips of an item under one key
             new = {key: folder for key, folder in _results(stage, dataset).items() if not store.has(key, stage.files)}
             if new and _is_as_recorded(f"{stage.name}@{dataset}"):

@@ -62,7 +62,7 @@ def call(job: Job, out: Path) -> None:
     work = {"work": job.store.work(job.key)} if job.stage.takes("work") else {}
     with launch.reproducible_torch(job.device, job.threads) if "torch" in job.libraries else nullcontext():
         with launch.fast_imports():
-            function = job.stage.load()
+            function = job.called.load()
         function(**job.arguments, **work, out=out)
 
 

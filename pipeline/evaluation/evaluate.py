@@ -1,12 +1,25 @@
-"""Score the generated videos of the test clips -> metrics.json."""
+"""Scores the generated videos of the test clips -> metrics.json.
+
+For comparison, the same scores are computed for two trivial methods (repeat the first frame; paint each label in its mean colour) and
+for the real video.
+"""
 
 import json
+from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 
+import numpy as np
+from jaxtyping import UInt8
+
 from pipeline import params
-from pipeline.apps.edit import scores as edit_scores
+from pipeline.evaluation.clip_scores import labels_of, score_all
+from pipeline.evaluation.metric_names import REAL
+from pipeline.evaluation.scoring import ReadFrame, RealClip, real_clips
+from pipeline.io import arrays
+from pipeline.io.images.pixels import resized
 from pipeline.io.split_table import read_index
-from pipeline.params.tasks import Task
+
+FrameAndLabel = tuple[UInt8[np.ndarray, "h w 3"], UInt8[np.ndarray, "h w"]]
 
 
 def run(
@@ -19,16 +32,42 @@ def run(
     out: Path,
     p: params.Evaluate,
     device: str,
-    root: Path = Path(),
-    task: Task = "maps",
+    scored_as: Callable[[RealClip], RealClip] = lambda clip: clip,
 ) -> None:
-    """Writes metrics.json: the scores of the test clips, for vid2vid and for simple methods to compare with."""
-    if task == "edit":
-        folders = [clips / name for name in read_index(dataset, "test")["clip"]]
-        text = json.dumps(edit_scores.score(folders, synthesize, root))
-    else:
-        from pipeline.evaluation import clip_scores  # imports torch
+    """The paths are the folders of the stages. `scored_as` can compare other frames of a clip than those in frames.zip."""
+    test = [scored_as(clip) for clip in real_clips(clips, optical_flow, dataset, synthesize)]
+    colours = mean_colours(_training_frames(clips, segmentation, dataset)) if segmentation else None
 
-        scores = clip_scores.score_test_clips(clips, segmentation, optical_flow, segmentation_model, dataset, synthesize, p, device)
-        text = json.dumps(scores, indent=1)
-    (out / "metrics.json").write_text(text + "\n")
+    def videos(clip: RealClip) -> dict[str, ReadFrame]:
+        """Returns the video of each method."""
+        first = clip.rgb(0)
+        size = first.shape[1], first.shape[0]
+        found: dict[str, ReadFrame] = {
+            "vid2vid": clip.synthesized(synthesize),
+            "copy_first_frame": lambda t: first,
+            REAL: clip.rgb,
+        }
+        if segmentation and colours is not None:
+            label = labels_of(segmentation, clip.name)
+            found["mean_colour_per_label"] = lambda t: resized(colours[label[clip.times[t]]], size)
+        return found | clip.baselines(synthesize)
+
+    scores = score_all(videos, test, segmentation, segmentation_model, p, device)
+    (out / "metrics.json").write_text(json.dumps(scores, indent=1) + "\n")
+
+
+def mean_colours(frames: Iterable[FrameAndLabel]) -> UInt8[np.ndarray, "256 3"]:
+    """Returns the mean colour of each label id. Ids that never occur get the mean of all pixels."""
+    sums, counts = np.zeros((256, 3)), np.zeros(256)
+    for rgb, label in frames:
+        ids = label.ravel()
+        counts += np.bincount(ids, minlength=256)
+        sums += np.stack([np.bincount(ids, weights=rgb[..., channel].ravel(), minlength=256) for channel in range(3)], axis=1)
+    means = np.where(counts[:, None] > 0, sums / np.maximum(counts, 1)[:, None], sums.sum(axis=0) / counts.sum())
+    return np.round(means).astype(np.uint8)
+
+
+def _training_frames(clips: Path, segmentation: Path, dataset: Path) -> Iterator[FrameAndLabel]:
+    for row in read_index(dataset, "train").to_dict("records"):
+        rgb, label = arrays.reading(clips / row["clip"] / "frames.zip")["rgb"], labels_of(segmentation, row["clip"])
+        yield from ((rgb[t], label[t]) for t in range(row["start"], row["start"] + row["num_frames"]))

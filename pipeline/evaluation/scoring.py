@@ -2,17 +2,14 @@
 
 from collections import defaultdict
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, replace
-from functools import lru_cache
+from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import Any, ClassVar
 
 import numpy as np
 from jaxtyping import Float64, UInt8
 
 from pipeline import params, progress
-from pipeline.apps.person.figure.screen import Scene, real_frames
-from pipeline.apps.place import large_frames
 from pipeline.errors import InputError
 from pipeline.evaluation import motion_distance, perceptual_distance
 from pipeline.evaluation.frame_metrics import gradient_energy, own_flicker, psnr, rounded, squared_error, warping_error
@@ -39,7 +36,8 @@ class RealClip:
     folder: Path
     """Has frames.zip."""
     optical_flow: Path | None
-    """The folder with optical_flow.zip. Portraits have none."""
+    """The folder with optical_flow.zip."""
+    with_frechet_distance: ClassVar[bool] = False
 
     @property
     def frames(self) -> arrays.Clip:
@@ -55,49 +53,9 @@ class RealClip:
         rgb = arrays.reading(stage / self.name / "frames.zip")["rgb"]
         return lambda t: rgb[self.given + t]
 
-
-@dataclass(frozen=True)
-class WholeClip(RealClip):
-    """The clip of a cut-out person, whose whole frames are compared."""
-
-    scene: Scene
-
-    def rgb(self, t: int) -> UInt8[np.ndarray, "h w 3"]:
-        return real_frames(self.folder)[self.times[t]]
-
-    def synthesized(self, stage: Path) -> ReadFrame:
-        made = self.scene.made(stage / self.name, self.times.start - self.given)
-        return lru_cache(2)(lambda t: made(self.given + t))
-
-    @classmethod
-    def of(cls, clip: RealClip) -> RealClip:
-        """Returns other clips as they are. The stored optical flow is that of the box, so it is left out.
-
-        So are black bars, which would raise the scores.
-        """
-        scene = Scene.of(clip.folder)
-        return cls(clip.name, clip.times, clip.given, clip.folder, None, replace(scene, bars=())) if scene else clip
-
-
-@dataclass(frozen=True)
-class LargeClip(RealClip):
-    """A clip with `clips.full_size`, whose frames are compared at that size."""
-
-    def rgb(self, t: int) -> UInt8[np.ndarray, "h w 3"]:
-        return large_frames.read(self.folder)[self.times[t]]
-
-    def synthesized(self, stage: Path) -> ReadFrame:
-        rgb = large_frames.read(stage / self.name)
-        return lru_cache(2)(lambda t: rgb[self.given + t])
-
-    def generated(self, stage: Path) -> ReadFrame:
-        """Opens the generator's own, small frames."""
-        return super().synthesized(stage)
-
-    @classmethod
-    def of(cls, clip: RealClip) -> RealClip:
-        """Returns other clips as they are."""
-        return cls(clip.name, clip.times, clip.given, clip.folder, clip.optical_flow) if large_frames.numbers(clip.folder) else clip
+    def baselines(self, stage: Path) -> dict[str, ReadFrame]:
+        """Returns further videos to compare with, by the name of their method."""
+        return {}
 
 
 Videos = Callable[[RealClip], Mapping[str, ReadFrame]]
@@ -106,6 +64,8 @@ Videos = Callable[[RealClip], Mapping[str, ReadFrame]]
 Features = dict[str, Float64[np.ndarray, "n d"]]
 """The network's features of each window of frames, by method. For the video FID."""
 
+SLOW_CLIP = 20_000_000
+"""With more values in its frames, each video of a clip takes seconds, so progress is shown."""
 FRAMES_FOR_FID = 2000
 """With fewer single frames, the video FID mostly says which ones were chosen."""
 
@@ -137,7 +97,7 @@ def score(videos: Videos, clips: list[RealClip], p: params.Evaluate, device: str
     for clip in progress.track(clips, "scores", len(clips)):
         by_method = videos(clip)
         distances = _distances(by_method, clip, network, p.pairs)
-        bar = "videos at full size" if isinstance(clip, LargeClip) else ""  # each takes seconds
+        bar = f"videos of {clip.name}" if clip.rgb(0).size * len(clip.times) > SLOW_CLIP else ""
         for method, video in progress.track(by_method.items(), bar, len(by_method)):
             values = {**distances[method], **_frame_scores(video, clip, p.stride)}
             rows.append({"clip": clip.name, "method": method, "frames": len(clip.times), **rounded(values)})
@@ -188,7 +148,7 @@ def _distances(videos: Mapping[str, ReadFrame], clip: RealClip, network: FrameFe
     """Compares `pairs` pairs of frames, spread evenly over the clip. All frames would take too long."""
     differences = {method: np.zeros((2, perceptual_distance.LAYERS)) for method in videos}
     movements = {method: np.zeros(2) for method in videos}
-    clouds = {method: FeatureCloud() for method in videos} if isinstance(clip, LargeClip) else {}
+    clouds = {method: FeatureCloud() for method in videos} if clip.with_frechet_distance else {}
     spacing = min(motion_distance.SPACING, len(clip.times) - 1)
     possible = len(clip.times) - spacing
     chosen = min(pairs, possible)
@@ -225,7 +185,7 @@ def _frame_scores(video: ReadFrame, clip: RealClip, stride: int) -> dict[str, fl
             own_errors.append(own_flicker(fake, video(t - 1)))
         if motion and t >= stride:
             optical_flow, confidence = motion[f"optical_flow_{stride}"][time], motion[f"confidence_{stride}"][time]
-            if (size := fake.shape[1::-1]) != confidence.shape[::-1]:  # with `clips.full_size`
+            if (size := fake.shape[1::-1]) != confidence.shape[::-1]:  # the flow may be stored at a smaller size
                 scale = np.divide(size, confidence.shape[::-1], dtype=np.float32)
                 optical_flow, confidence = resized(optical_flow * scale, size).astype(np.float16), resized(confidence, size)
             warping_errors.append(warping_error(fake, video(t - stride), optical_flow=optical_flow, confidence=confidence))

@@ -167,3 +167,11 @@ def _is_named(name: Name, place: int) -> bool:
     """
     is_time = len(name[place + 2]) == 2 and place + 4 < len(name)
     return re.search(r"[^\W\d_]{2}$", name[place - 1]) is not None and not is_time
+
+
+def likeliest_numbers(name: str) -> list[int]:
+    """Returns the numbers in a name: that after `frame` first, then those with the most digits, and of these the last one first."""
+    stem = PurePosixPath(name).stem
+    after_frame = re.findall(r"frame[ _.-]?(\d+)", stem, re.IGNORECASE)
+    by_length = sorted(re.findall(r"\d+", stem), key=len)[::-1]
+    return list(dict.fromkeys(map(int, [*after_frame, *by_length])))

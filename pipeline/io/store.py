@@ -103,14 +103,6 @@ class Store:
             if file.name != SIZES:
                 link_or_copy(file, destination / file.relative_to(entry))
 
-    def replace_links(self) -> None:
-        """Replaces symbolic links by their files. Releases before 0.4 stored links into DVC's cache, which `dvc gc` breaks."""
-        older = (self.path(key) for key in self.keys() if not (self.path(key) / SIZES).exists())
-        for link in (file for entry in older for file in files_in(entry) if file.is_symlink()):
-            real = self.root / "tmp" / uuid.uuid4().hex
-            link_or_copy(link, real)
-            move_finished(real, link)
-
     def remove(self, key: str) -> None:
         """Renames the folder before it deletes the files, so that a kill leaves no incomplete result."""
         removed = self.root / "tmp" / uuid.uuid4().hex

@@ -20,7 +20,7 @@ from pipeline.params.sources import (
     has_labels,
     has_real_person,
 )
-from pipeline.params.tasks import Application, Task
+from pipeline.params.tasks import Application, Task, application_of
 from pipeline.params.training import Train, TrainImageGenerator
 
 
@@ -54,10 +54,12 @@ class Entry(Section):
 
     @property
     def application(self) -> Application | None:
-        """None for the paper's pipeline alone."""
-        if self.task == "maps":
-            return "place" if self.clips.full_size else None
-        return "person" if self.task == "cut_out" else self.task
+        return application_of(self.task, has_full_size=bool(self.clips.full_size))
+
+    @property
+    def has_maps(self) -> bool:
+        """Without any, the model sees the frames themselves."""
+        return bool(self.segmentation.backend or self.pose.backend or self.edges.backend)
 
     @model_validator(mode="after")
     def _sections_fit_together(self) -> "Entry":
@@ -92,7 +94,7 @@ def _problems_of_maps(e: Entry) -> Iterator[str]:
         yield "instances.backend needs label maps, but segmentation.backend is null: set instances.backend to null too"
     if e.instances.backend == "given" and e.source.kind not in ("sample_street", "apolloscape", "paired"):
         yield f"instances.backend is given, but {e.source.kind} does not have the instances of every frame"
-    if not (e.segmentation.backend or e.pose.backend or e.edges.backend):
+    if not e.has_maps:
         yield "segmentation, pose and edges all have backend null, but the model needs at least one of these maps"
     if e.task == "portrait":
         yield from _problems_of_single_frames(e, "a portrait", ("segmentation", "instances", "pose", "optical_flow"))

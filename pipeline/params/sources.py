@@ -297,10 +297,6 @@ def other_paths(source: Source) -> dict[str, Path]:
     return {setting: paths.raw(path) for setting, path in named.items() if path}
 
 
-def has_things(source: Source) -> bool:
-    return isinstance(source, Edit) and bool(source.things)
-
-
 def cuts_out(source: Source) -> bool:
     return isinstance(source, Videos) and source.cut_out
 

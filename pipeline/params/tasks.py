@@ -10,7 +10,7 @@ portrait: real frames of a face are moved by landmarks. edit: the change in some
 """
 Application = Literal["edit", "portrait", "person", "place"]
 """What is built on the pipeline. A person has the task cut_out, and a place the task maps with `clips.full_size`."""
-Ability = Literal["tables", "play", "onnx", "stored_maps", "whole_frame"]
+Ability = Literal["tables", "play", "onnx", "stored_maps", "whole_frame", "backends", "export_maps"]
 """stored_maps: `vid2vid synthesize` takes maps or a clip in place of a video, and can begin with given frames."""
 
 _NEEDS_WHOLE_VIDEO = "{name} is an edit, which needs a whole video: use `vid2vid synthesize --video`, or export it without --onnx"
@@ -21,12 +21,15 @@ REFUSALS: dict[Task, dict[Ability, str]] = {
     "maps": {"whole_frame": _NO_WHOLE_FRAME},
     "cut_out": {"whole_frame": _NO_WHOLE_FRAME},
     "portrait": {
+        "export_maps": "{name} has no maps to export, because its task is portrait: `vid2vid export` copies its model",
         "tables": "{name} is a portrait, but the paper's tables compare models of sketches: make a data set with --task face",
         "onnx": "{name} is a portrait, which has no ONNX form: export it without --onnx, or train a model with --task face",
         "stored_maps": _ONLY_VIDEO
         + "it is a portrait, which is made of its own footage; a model of the task face takes maps and first frames",
     },
     "edit": {
+        "export_maps": "{name} has no maps to export, because its task is edit: `vid2vid export` copies its model",
+        "backends": "{name} is an edit, which has no back-ends: leave out --backends",
         "tables": "{name} is an edit, but the paper's tables compare models of maps: its report has the scores",
         "play": _NEEDS_WHOLE_VIDEO,
         "onnx": _NEEDS_WHOLE_VIDEO,
@@ -35,6 +38,13 @@ REFUSALS: dict[Task, dict[Ability, str]] = {
     },
 }
 """For each task, what it cannot do, with the message that says so. It can do all that is not listed."""
+
+
+def application_of(task: Task, *, has_full_size: bool) -> Application | None:
+    """Returns None for the paper's pipeline alone."""
+    if task == "maps":
+        return "place" if has_full_size else None
+    return "person" if task == "cut_out" else task
 
 
 def has_ability(task: Task, ability: Ability) -> bool:

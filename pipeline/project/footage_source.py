@@ -32,12 +32,11 @@ FEW_COLOURS, FLAT = 32, 0.85
 
 @dataclass(frozen=True)
 class Choices:
-    """The options --frames, --labels, --palette and --cut-out. What is empty is found out from the files."""
+    """The options --frames, --labels and --palette. What is empty is found out from the files."""
 
     frames: str = ""
     labels: str = ""
     palette: str = ""
-    mask: Path | None = None
 
 
 def find(

@@ -1,26 +1,23 @@
 """`vid2vid new PATH --task TASK`: looks at the footage, and adds a data set with settings that suit it."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping
 from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
 from itertools import chain
 from math import ceil, sqrt
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
-from pipeline import launch, params, paths
-from pipeline.apps.person import new as new_person
-from pipeline.apps.person.figure.boxes import ASPECT
-from pipeline.clips import raw_files, scene_cuts, trimming
+from pipeline import applications, launch, params, paths
+from pipeline.clips import raw_files, scene_cuts
 from pipeline.clips.clips import plan_cuts
 from pipeline.clips.sources import Footage, items_of, open_item
 from pipeline.engine.stages import has_own_model
 from pipeline.errors import InputError
 from pipeline.io import palettes
 from pipeline.io.file_order import gaps
-from pipeline.io.images.pixels import fitting_size
 from pipeline.params.file import Params, load
-from pipeline.params.preprocessing import LARGEST_RESULT, MOST_REFERENCES, has_similar_shape
-from pipeline.params.sources import cuts_out
 from pipeline.progress import notice
 from pipeline.project import edit_params, footage_source, new_dataset
 from pipeline.project.footage_source import Choices, Task
@@ -32,18 +29,38 @@ CLIP_FRAMES = (range(40, 19, -1), range(19, 9, -1))
 MOST_CUTS = 5
 """In footage with more cuts, no labels are looked for: each scene would get its own."""
 
-BOX_PIXELS = 1.25
-"""The box of a cut-out person may have more pixels than a frame, because the generator has no branch for a background."""
-
-LEAST_SHRINKING = 1.25
-"""Footage that is at least this many times as wide and high as the clips gives results of its own size."""
-
 DINOV2 = {"architecture": "dinov2"}
 LIGHT_LINES = {"light_lines": True}
 
 
-def run(name: str, path: Path, task: Task, *, quick: bool, weights_from: str | None = None, choices: Choices | None = None) -> None:
-    """Adds the data set to params.yaml and prints what was chosen. `weights_from`: a data set or a finished model that labels a street."""
+@dataclass
+class Draft:
+    """A new data set, before its clips are planned."""
+
+    name: str
+    source: params.Videos | params.Frames | params.FaceForensics
+    footage: dict[str, Footage]
+    size: tuple[int, int]
+    """Width and height of the footage."""
+    recipe: Recipe
+    sections: dict[str, dict[str, Any]]
+    """Settings that differ from the defaults."""
+    results: str = ""
+    """What the summary says about them."""
+
+
+def of_task(task: str) -> Callable[..., None]:
+    """Returns the function for `vid2vid new --task`. It takes the name of the data set, the path, and options."""
+    return applications.function(applications.OF_TASK.get(task), "new") or partial(run, task=cast("Task", task))
+
+
+def run(name: str, path: Path, task: Task, **options: Any) -> None:
+    """Adds the data set to params.yaml and prints what was chosen."""
+    add(draft_of(name, path, task, **options))
+
+
+def draft_of(name: str, path: Path, task: Task, *, quick: bool, weights_from: str | None = None, choices: Choices | None = None) -> Draft:
+    """`weights_from`: a data set or a finished model that labels a street."""
     all_params, path, gpu = load(paths.PARAMS), paths.as_setting(path), not quick and _has_gpu()
     new_dataset.require_new(name, all_params)
     if not path.exists():
@@ -64,48 +81,30 @@ def run(name: str, path: Path, task: Task, *, quick: bool, weights_from: str | N
         maps["segmentation_model"] = {"pretrained_weights": pretrained}
         del maps["segmentation"]["options"]  # only the classes of this model
     height, width = next(next(iter(footage.values())).frames).rgb.shape[:2]
-    mask = choices.mask if choices else None
-    person = new_person.cut_out(source, [*footage.values()], raw_files.root(path) / items[0].files[0], mask) if task == "person" else None
-    if person:
-        source = person
-        footage = {item: trimming.within(one, person.frame_range) for item, one in footage.items()}
-    elif mask:
-        raise InputError(f"--cut-out {mask}: the person cannot be cut out of this footage, so leave the option out")
-    clips, test_frames = fitting_clips(footage, recipe, all_params.shared(params.Clips))
-    frame = frame_size(1.0 if task == "face" else width / height, min(recipe.pixels, width * height))
-    source = source.model_copy(update={"test_frames": test_frames})
-    if person:
-        frame = frame_size(ASPECT, int(min(BOX_PIXELS * recipe.pixels, height**2 * ASPECT)))
-        # A frame without the person is an empty screen, so it must not get the pose of the frame before.
-        maps |= {"pose": {"backend": "given", "carry": 0}, "train": {"generator": {"warping": False}, "optimizer": "muon"}}
-    sizes: dict[str, Any] = {"width": frame[0], "height": frame[1]}
-    if task == "street" and maps["segmentation"].get("backend", "trained"):
-        sizes |= _full_size(clips.crop or [width, height], frame, _training_frames(footage, test_frames, clips))
+    sizes = frame_size(1.0 if task == "face" else width / height, min(recipe.pixels, width * height))
     chosen = footage_source.with_face(source, all_params) if task == "face" else source
+    return Draft(name, chosen, footage, (width, height), recipe, {"clips": {"width": sizes[0], "height": sizes[1]}, **maps})
+
+
+def add(draft: Draft) -> None:
+    clips, test_frames = fitting_clips(draft.footage, draft.recipe, load(paths.PARAMS).shared(params.Clips))
     settings = {
-        "source": {"kind": chosen.kind, **chosen.model_dump(exclude_defaults=True)},
-        "clips": {**clips.model_dump(exclude_none=True, exclude_defaults=True), **sizes},
-        **maps,
-        "train": {**recipe.train, **maps.get("train", {})},
+        **draft.sections,
+        "source": {"kind": draft.source.kind, **draft.source.model_dump(exclude_defaults=True), "test_frames": test_frames},
+        "clips": clips.model_dump(exclude_none=True, exclude_defaults=True) | draft.sections["clips"],
+        "train": draft.recipe.train | draft.sections.get("train", {}),
     }
-    new_dataset.add(name, settings)
-    if gpu:
+    new_dataset.add(draft.name, settings)
+    if draft.recipe is ON_GPU:
         use_gpu()
-    _print_choices(name, footage, test_frames)
+    _print_choices(draft.name, draft.footage, test_frames, draft.results)
 
 
-def _full_size(footage: Sequence[int], frame: tuple[int, int], training_frames: int) -> dict[str, Any]:
-    """Returns the settings that give results the width and height of the footage, if the clips are much smaller."""
-    if min(footage[0] / frame[0], footage[1] / frame[1]) < LEAST_SHRINKING or not has_similar_shape(footage, frame):
-        return {}
-    return {"full_size": [*fitting_size(tuple(footage), LARGEST_RESULT)], "reference_every": ceil(training_frames / MOST_REFERENCES)}
-
-
-def _training_frames(footage: Mapping[str, Footage], test_frames: int, clips: params.Clips) -> int:
+def training_frames(footage: Mapping[str, Footage], test_frames: int, clips: params.Clips) -> int:
     return sum(len(part) for name, one in footage.items() for split, part in plan_cuts(one, test_frames, clips, name) if split == "train")
 
 
-def _print_choices(name: str, footage: Mapping[str, Footage], test_frames: int) -> None:
+def _print_choices(name: str, footage: Mapping[str, Footage], test_frames: int, results: str) -> None:
     all_params = load(paths.PARAMS)
     entry = all_params.entry(name)
     planned = [clip for item, one in footage.items() for clip in plan_cuts(one, test_frames, entry.clips, item)]
@@ -128,10 +127,8 @@ def _print_choices(name: str, footage: Mapping[str, Footage], test_frames: int) 
     lines["training"] = (
         f"{num_clips} {'clip' if num_clips == 1 else 'clips'} of {entry.clips.frames} frames, at {entry.clips.width}x{entry.clips.height}"
     )
-    if cuts_out(entry.source):
-        lines["training"] += ", of a box around the person; results are made of real frames, which the model holds"
-    if size := entry.clips.full_size:
-        lines["results"] = f"{size[0]}x{size[1]}, made of real pixels of the training frames, which the model holds"
+    if results:
+        lines["results"] = results
     lines["testing"] = f"the last {test_frames} frames" + (" of each sequence" if len(footage) > 1 else "")
     lines["time"] = expected_time(entry, sum(len(frames) for _, frames in planned), all_params.machine)
     print(f"{paths.PARAMS} has {name} now:")
@@ -171,7 +168,7 @@ def fitting_clips(footage: Mapping[str, Footage], recipe: Recipe, shared: params
             test_frames += missing if is_short else ceil(missing / frames) * frames
             if test_frames <= num_frames // 2:
                 with suppress(InputError):  # no shot for training is long enough
-                    options.append((_training_frames(footage, test_frames, clips), clips, test_frames))
+                    options.append((training_frames(footage, test_frames, clips), clips, test_frames))
         if options:
             used, clips, test_frames = max(options, key=lambda option: option[0])
             stride = ceil(clips.frames * used / recipe.train_frames) if used > recipe.train_frames else None

@@ -1,6 +1,6 @@
 """How much `vid2vid new` lets a data set compute, and how long that takes."""
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import cache
 from time import process_time
 from typing import Any
@@ -46,44 +46,6 @@ ON_GPU = Recipe(
 )
 
 
-PORTRAIT_TRAINING: dict[str, Any] = {
-    "generator": {"width": 16, "blocks": 2, "warping": False},
-    **{"earlier_phases": [], "steps": 500, "learning_rate": 0.002, "optimizer": "muon", "discriminators": False},
-    **{"window_frames": 1, "sequence_frames": 1, "batch_size": 1, "video_discriminator": {"strides": []}},
-    **{"weights": {"reconstruction": 10.0}, "save_every": 100, "preview_every": 250},
-}
-QUICK_PORTRAIT = Recipe(pixels=0, train_frames=600, test_frames=60, train=PORTRAIT_TRAINING)
-GOOD_PORTRAIT = replace(QUICK_PORTRAIT, train_frames=3000)
-"""The same training; from long footage, more frames are looked at. The size is that of the footage."""
-
-
-@dataclass(frozen=True)
-class EditRecipe:
-    side: int
-    """The network sees frames whose longer side has at most this many pixels."""
-    truth_keys: int
-    """How many frames of a pair of videos are learned from."""
-    train: dict[str, Any]
-
-
-def _edit_training(plain_steps: int, sharp_steps: int) -> dict[str, Any]:
-    """Crops of single frames. In the last steps, a discriminator sharpens painted strokes."""
-    return {
-        "generator": {"width": 24, "blocks": 2, "warping": False},
-        "earlier_phases": [{"steps": plain_steps, "decay_from": 0.9, "discriminators": False}] if sharp_steps else [],
-        **{"steps": sharp_steps or plain_steps, "discriminators": bool(sharp_steps)},
-        "discriminators_see": "features" if sharp_steps else "maps_and_frames",  # with features, each step would compute them
-        **{"window_frames": 1, "sequence_frames": 1, "batch_size": 4, "learning_rate": 0.003, "optimizer": "muon"},
-        "video_discriminator": {"strides": []},
-        "weights": {"perceptual": 5.0 if sharp_steps else 0.0, "image_gan": 0.1},
-        **{"save_every": 100, "preview_every": 250},
-    }
-
-
-EDIT_CROP = 128
-QUICK_EDIT = EditRecipe(side=960, truth_keys=12, train=_edit_training(1200, 0))
-GOOD_EDIT = EditRecipe(side=1280, truth_keys=32, train=_edit_training(1500, 700))
-
 CORE_SPEED = 64.0
 """The speed of the cores on which the times below were measured (AMD EPYC), as `core_speed` gives it."""
 
@@ -117,15 +79,8 @@ def expected_minutes(entry: params.Entry, num_frames: int, threads: int, speed: 
     return minutes * CORE_SPEED / speed
 
 
-def expected_edit_time(train: dict[str, Any], num_frames: int, size: tuple[int, int]) -> str:
-    """Two cores take 0.06 seconds for a plain step, and 0.2 with the perceptual loss. Starting the stages takes 40 seconds."""
-    steps = train["steps"] + sum(phase["steps"] for phase in train["earlier_phases"])
-    seconds = 40 + steps * (0.2 if train["weights"]["perceptual"] else 0.06) + num_frames * (0.3 + 0.25 * size[0] * size[1] / 1e6)
-    return f"about {max(2, round(seconds / 60 * CORE_SPEED / core_speed()))} minutes on 2 CPU cores"
-
-
-def expected_portrait_time(num_frames: int, side: int) -> str:
-    seconds = 140 + num_frames * (0.1 + 0.2 * side**2 / 1e6)
+def on_two_cores(seconds: float) -> str:
+    """Converts a time that was measured at CORE_SPEED for this machine."""
     return f"about {max(2, round(seconds / 60 * CORE_SPEED / core_speed()))} minutes on 2 CPU cores"
 
 

@@ -5,8 +5,7 @@ The page can be opened from disk. It has no dates, host names or paths, so that 
 
 import json
 import shutil
-from collections.abc import Hashable, Mapping
-from dataclasses import replace
+from collections.abc import Callable, Hashable, Mapping
 from fractions import Fraction
 from pathlib import Path
 from typing import Any
@@ -15,16 +14,11 @@ import numpy as np
 import pandas as pd
 
 from pipeline import params, paths, visualize
-from pipeline.apps.edit import report as edit_report
-from pipeline.apps.person.figure.screen import PERSON_FILE, Scene, real_frames
-from pipeline.apps.place import large_frames
-from pipeline.clips.fit import with_bars
 from pipeline.conditions.maps import Maps
 from pipeline.evaluation.metric_names import METHOD_LABELS, METRICS, REAL
 from pipeline.io import arrays
 from pipeline.io.palettes import Class, Palette
 from pipeline.io.split_table import read_index
-from pipeline.params.tasks import Task
 from pipeline.report import page
 from pipeline.report.players import Video, name_of_real, write_videos
 
@@ -32,6 +26,9 @@ STILLS = 5
 """Number of frames in the picture that shows a clip from the first frame to the last."""
 PREVIEWS = 3
 """Number of preview images from the training."""
+
+ShownAs = Callable[[tuple[Video, ...], Path, Path, int], tuple[Video, ...]]
+"""Can replace the videos of a clip. Also takes the folders of the real and the generated clip, and the first frame that is used."""
 
 
 def run(
@@ -46,47 +43,50 @@ def run(
     training: params.Train,
     dataset_name: str,
     made_by: dict[str, Any],
-    root: Path = Path(),
-    task: Task = "maps",
+    template: str = "report.html.j2",
+    shown_as: ShownAs = lambda videos, clip, made, first: videos,
 ) -> None:
     """Writes `index.html`, and the videos and pictures that it shows."""
-    test, media = read_index(dataset, "test"), out / "media"
-    scores, remarks = json.loads((evaluate / "metrics.json").read_text()), train / "remarks.txt"
-    clip, methods = test["clip"].iloc[0], dict(METHOD_LABELS)
-    made = arrays.reading(synthesize / clip / "frames.zip").attributes
-    if task == "edit":
-        template, methods[REAL] = "edit_report.html.j2", "truth"
-        values = edit_report.write_media([clips / name for name in test["clip"]], synthesize, root, scores, out, p.crf, dataset_name)
-    else:
-        longest_first = test.sort_values("num_frames", ascending=False, kind="stable").to_dict("records")
-        template, methods[REAL] = "report.html.j2", name_of_real(arrays.reading(clips / clip / "frames.zip"))
-        kind = maps.of(clip).kind
-        values = {
-            "maps_are": " and ".join(kind.names()),
-            "given_frames": arrays.reading(synthesize / longest_first[0]["clip"] / "frames.zip").attributes["given_frames"],
-            "clips": [_write_videos(row, clips, maps, synthesize, media, p.crf) for row in longest_first[: p.clips]],
-            "live": "what you draw" if kind.palette else "what a camera sees",
-            "has_references": bool(large_frames.numbers(clips / clip)),
-            "has_real_person": (synthesize / clip / PERSON_FILE).is_file(),
-            "takes_video": not kind.palette,
-            "classes": _classes(dataset, kind.palette) if kind.palette else [],
-        }
-    values |= {
+    longest_first = read_index(dataset, "test").sort_values("num_frames", ascending=False, kind="stable").to_dict("records")
+    clip = longest_first[0]["clip"]
+    kind = maps.of(clip).kind
+    values = {
         "name": dataset_name,
-        "metrics": METRICS,
-        "methods": {key: name for key, name in methods.items() if key in scores},
-        "scores": scores,
-        "remarks": remarks.read_text().splitlines() if remarks.is_file() else [],
-        "curves": loss_curves(pd.read_csv(paths.losses(train))),
-        "previews": _copy_previews(train, media),
-        "settings": pd.json_normalize(training.counted()).to_dict("records")[0],
-        "libraries": made["libraries"],
         "key": made_by["key"],
+        "maps_are": " and ".join(kind.names()),
+        "given_frames": arrays.reading(synthesize / clip / "frames.zip").attributes["given_frames"],
+        "clips": [_write_videos(row, clips, maps, synthesize, out / "media", p.crf, shown_as) for row in longest_first[: p.clips]],
+        "live": "what you draw" if kind.palette else "what a camera sees",
+        "takes_video": not kind.palette,
+        "classes": _classes(dataset, kind.palette) if kind.palette else [],
+        **about_scores(evaluate, name_of_real(arrays.reading(clips / clip / "frames.zip"))),
+        **about_training(train, training, synthesize / clip, out / "media"),
     }
     page.write(out, template, values)
 
 
-def _write_videos(row: Mapping[Hashable, Any], clips: Path, maps: Maps, synthesize: Path, media: Path, crf: int) -> dict[str, Any]:
+def about_scores(evaluate: Path, real: str) -> dict[str, Any]:
+    """Returns the values for the table of scores. `real` is the name of the real video there."""
+    scores = json.loads((evaluate / "metrics.json").read_text())
+    methods = {key: name for key, name in {**METHOD_LABELS, REAL: real}.items() if key in scores}
+    return {"metrics": METRICS, "methods": methods, "scores": scores}
+
+
+def about_training(train: Path, p: params.Train, made: Path, media: Path) -> dict[str, Any]:
+    """Returns the values for training.html.j2. `made` is the folder of any generated clip."""
+    remarks = train / "remarks.txt"
+    return {
+        "remarks": remarks.read_text().splitlines() if remarks.is_file() else [],
+        "curves": loss_curves(pd.read_csv(paths.losses(train))),
+        "previews": _copy_previews(train, media),
+        "settings": pd.json_normalize(p.counted()).to_dict("records")[0],
+        "libraries": arrays.reading(made / "frames.zip").attributes["libraries"],
+    }
+
+
+def _write_videos(
+    row: Mapping[Hashable, Any], clips: Path, maps: Maps, synthesize: Path, media: Path, crf: int, shown_as: ShownAs
+) -> dict[str, Any]:
     """Writes the videos and the stills of a clip. Returns what the page needs to show them.
 
     `row`: the clip in the table of the data set.
@@ -94,17 +94,13 @@ def _write_videos(row: Mapping[Hashable, Any], clips: Path, maps: Maps, synthesi
     name, first, num_frames = row["clip"], row["start"], row["num_frames"]
     real = arrays.reading(clips / name / "frames.zip")
     made = arrays.reading(synthesize / name / "frames.zip")["rgb"]  # begins with frame `first` of the clip
-    clip_maps, scene, filmed = maps.of(name), Scene.of(clips / name), real_frames(clips / name)
-    placed = scene.on_black if scene else lambda rgb, t: rgb
-    videos: tuple[Video, ...] = (
-        Video("made", "made by vid2vid", scene.made(synthesize / name, first) if scene else lambda t: made[t]),
-        Video("maps", f"from these {' and '.join(clip_maps.kind.names())}", lambda t: placed(clip_maps.picture(first + t), first + t)),
-        Video("real", name_of_real(real), lambda t: with_bars(filmed[first + t], scene.bars if scene else ())),
+    clip_maps = maps.of(name)
+    stored = (
+        Video("made", "made by vid2vid", lambda t: made[t]),
+        Video("maps", f"from these {' and '.join(clip_maps.kind.names())}", lambda t: clip_maps.picture(first + t)),
+        Video("real", name_of_real(real), lambda t: real["rgb"][first + t]),
     )
-    if large_frames.numbers(clips / name):
-        result, footage = large_frames.read(synthesize / name), large_frames.read(clips / name)
-        small = Video("small", "the network's own frames", lambda t: made[t])
-        videos = (replace(videos[0], frame=lambda t: result[t]), videos[1], small, replace(videos[2], frame=lambda t: footage[first + t]))
+    videos = shown_as(stored, clips / name, synthesize / name, first)
     stills = [videos[0].frame(t) for t in np.linspace(0, num_frames - 1, STILLS).round().astype(int).tolist()]
     visualize.save(media / f"{name}.stills.png", visualize.side_by_side(stills))
     rate = Fraction(real.attributes["frames_per_second"])

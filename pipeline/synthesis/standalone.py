@@ -12,7 +12,6 @@ import numpy as np
 from jaxtyping import UInt8
 
 from pipeline import launch, params, paths
-from pipeline.apps.place.model import PlaceModel
 from pipeline.clips import raw_files
 from pipeline.clips.sources import image_files
 from pipeline.conditions.maps import Maps
@@ -76,7 +75,7 @@ def run(
     if isinstance(original, Video):
         for line in sound.notices(original.path, prores=out.suffix.lower() == ".mov"):
             notice(line)  # before the work
-    is_edit = trained.task == "edit"
+    is_edit = trained.shows_footage
     writing = partial(writing_video, like=original, crf=crf, shows_original=is_edit, edited=is_edit)
 
     def write(made: Iterable[np.ndarray], file: Path, images: Path | None) -> None:
@@ -98,7 +97,7 @@ def run(
             stored = trained.find_maps(original, Path(temporary), face)
         elif maps:
             size = (entry.clips.width, entry.clips.height) if entry and model == trained.name else None
-            size = trained.references.clip_size if isinstance(trained, PlaceModel) else size
+            size = trained.map_size or size
             instances = entry.instances if entry else all_params.shared(params.Instances)
             palette = palette or _usual_palette(trained)
             stored = map_files.store(maps, Path(temporary), trained.kind, size, instances.min_pixels, palette, trained.full_size)

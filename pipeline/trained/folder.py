@@ -17,8 +17,7 @@ from pathlib import Path
 
 import numpy as np
 
-from pipeline import params, paths, weights
-from pipeline.apps.person.figure.screen import Scene
+from pipeline import applications, params, paths, weights
 from pipeline.conditions.condition import TrainingStatistics
 from pipeline.conditions.maps import MapKind, Maps
 from pipeline.conditions.preprocessing import FaceCrop, Preprocessing
@@ -28,7 +27,7 @@ from pipeline.extraction.segmenter.metadata import palette_in
 from pipeline.io import manifest, outputs
 from pipeline.params.file import load
 from pipeline.params.sources import cuts_out
-from pipeline.params.tasks import Task
+from pipeline.params.tasks import Application, Task, application_of
 from pipeline.progress import notice
 from pipeline.weights import hub
 
@@ -75,6 +74,9 @@ class ModelFolder:
             return "cut_out"
         return TASK_OF_NETWORK.get(network, "maps")
 
+    def application(self, task: Task) -> Application | None:
+        return application_of(task, has_full_size=(self.networks / REFERENCES).is_file())
+
     def is_trained(self) -> bool:
         """Returns False for an edit that has no look."""
         return not json.loads((self.networks / "generator.json").read_text()).get("untrained")
@@ -84,7 +86,7 @@ class ModelFolder:
             return "background" in self.training_statistics(kind)
         clips = paths.stage(self.name, "clips")
         rows = manifest.clips(clips, "train") if paths.manifest(clips).is_file() else []
-        return Scene.of(clips / rows[0]["clip"]) is not None if rows else self.entry.task == "cut_out"
+        return (clips / rows[0]["clip"] / "scene.zip").is_file() if rows else self.entry.task == "cut_out"
 
     def preprocessing(self, kind: MapKind) -> Preprocessing | None:
         """Returns None for a folder that does not say how its maps are found."""
@@ -104,7 +106,8 @@ class ModelFolder:
 
     def training_statistics(self, kind: MapKind) -> TrainingStatistics:
         if self.entry:
-            return kind.only.training_statistics(self.name, self.entry.source) if kind.only else {}
+            finders = kind.only and kind.only.training_statistics, applications.function(self.application(self.task()), "statistics")
+            return {name: value for find in finders if find for name, value in find(self.name, self.entry.source).items()}
         file = self.networks / STATISTICS_FILE
         if not file.is_file():
             return {}

@@ -2,10 +2,10 @@
 
 from pathlib import Path
 
-from pipeline import launch
+from pipeline import applications, launch
 from pipeline.errors import InputError
 from pipeline.params.tasks import Task
-from pipeline.trained.folder import REFERENCES, ModelFolder
+from pipeline.trained.folder import ModelFolder
 from pipeline.trained.model import Model
 
 
@@ -27,25 +27,8 @@ def open_networks(networks: Path, task: Task, device: str) -> Model:
 
 
 def _model_of(folder: ModelFolder, task: Task, device: str) -> Model:
-    """Imports only the class of this task, because torch takes seconds. The imports are statements, so that fingerprint.py finds them."""
-    match task:
-        case "maps" if (folder.networks / REFERENCES).is_file():
-            from pipeline.apps.place.model import PlaceModel
+    if own := applications.function(folder.application(task), "model"):
+        return own(folder, task, device)
+    from pipeline.trained.map_model import MapModel  # imports torch, which takes seconds
 
-            return PlaceModel(folder, task, device)
-        case "maps":
-            from pipeline.trained.map_model import MapModel
-
-            return MapModel(folder, task, device)
-        case "cut_out":
-            from pipeline.apps.person.model import CutOutModel
-
-            return CutOutModel(folder, task, device)
-        case "portrait":
-            from pipeline.apps.portrait.model import PortraitModel
-
-            return PortraitModel(folder, task, device)
-        case "edit":
-            from pipeline.apps.edit.model import EditModel
-
-            return EditModel(folder, task, device)
+    return MapModel(folder, task, device)

@@ -1,4 +1,4 @@
-"""A model that generates frames from maps, such as labels, edges or poses. Places, portraits and cut-out people build on it."""
+"""A model that generates frames from maps, such as labels, edges or poses."""
 
 from collections.abc import Iterable, Iterator
 from fractions import Fraction
@@ -27,8 +27,8 @@ from pipeline.weights import load_once
 
 class MapModel(Model):
     @property
-    def full_size(self) -> tuple[int, int] | None:
-        """Width and height of the results, if real pixels give them the size of the footage: see place_model.py."""
+    def map_size(self) -> tuple[int, int] | None:
+        """Width and height of the maps, if the model takes no others."""
         return None
 
     def _translate(self, frames: Iterable[Picture], options: Options) -> Iterator[Picture]:

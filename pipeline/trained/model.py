@@ -1,6 +1,6 @@
 """A trained model that turns videos or maps into frames: what `vid2vid.load` returns.
 
-Each task has a subclass: see loading.py. Importing this module does not import torch.
+MapModel is that of the paper, and each application has its own. Importing this module does not import torch.
 """
 
 from abc import ABC, abstractmethod
@@ -50,6 +50,11 @@ class StoredClip:
 
 
 class Model(ABC):
+    shows_footage = False
+    """Whether results are the footage itself, with changes."""
+    frames_file = "frames.zip"
+    """In the folder of a clip: the frames that have the size of the results."""
+
     def __init__(self, folder: ModelFolder, task: Task, device: str) -> None:
         self.folder = folder
         self.name = folder.name
@@ -65,6 +70,15 @@ class Model(ABC):
     @property
     def kind(self) -> MapKind:
         return self.generator.kind
+
+    @property
+    def full_size(self) -> tuple[int, int] | None:
+        """Width and height of the results, if these are larger than the maps."""
+        return None
+
+    def photographs(self) -> list[str]:
+        """For the model card: sentences that say which of its files hold real pictures."""
+        return []
 
     def __repr__(self) -> str:
         return f"<model {self.name}: {self.kind} to video>"

@@ -15,20 +15,12 @@ from functools import partial
 from pathlib import Path
 from types import FrameType
 
-from models.edit_network import EditNetwork
-from models.portrait_network import PortraitNetwork
 from models.video_generator import VideoGenerator
 from pipeline import params, paths
-from pipeline.apps.edit.keyframe_crops import KeyframeCrops
-from pipeline.apps.person.references import References as PersonReferences
-from pipeline.apps.place import training as place_references
-from pipeline.apps.portrait.training import PortraitWindows
 from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError, is_out_of_memory
 from pipeline.io.split_table import read_index
-from pipeline.params.tasks import Task
-from pipeline.trained.folder import REFERENCES
-from pipeline.trained.generator import Network, TrainedGenerator
+from pipeline.trained.generator import Network
 from pipeline.training import appearance, diagnostics, memory_probe, setup
 from pipeline.training.batch import StepInput, batches, carry, start_of_sequence
 from pipeline.training.devices import Devices
@@ -39,11 +31,6 @@ from pipeline.training.training_state import Row, TrainingState
 from pipeline.training.validation import Validation, hold_out
 from pipeline.training.windows import Windows
 
-OWN_NETWORKS: dict[Task, tuple[type[Network], type[Windows]]] = {
-    "edit": (EditNetwork, KeyframeCrops),
-    "portrait": (PortraitNetwork, PortraitWindows),
-}
-"""Tasks with a network of their own, and what reads its training data."""
 SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
 
 
@@ -70,18 +57,16 @@ def run(
     stage: str,
     image: params.TrainImageGenerator | None = None,
     network: type[Network] = VideoGenerator,
-    task: Task = "maps",
-) -> None:
-    """Writes `networks/` (the trained generator), `losses.csv`, `remarks.txt` and `previews/`.
+    reader: type[Windows] = Windows,
+) -> Windows:
+    """Writes `networks/` (the trained generator), `losses.csv`, `remarks.txt` and `previews/`. Returns the training data.
 
-    `image` is given only for the stage train_image_generator, and `network` only for baselines: see pipeline/tables/methods.py.
+    `image` is given only for the stage train_image_generator. Another `network`, such as a baseline, may need another `reader`.
     """
     # Build the networks, and find the clips.
     devices = Devices(device)
     training_clips, validation_clips = hold_out(read_index(dataset, "train"), p.validation)
     kind = maps.of(training_clips["clip"].iloc[0]).kind
-    large_frames = place_references.stored_frames(clips, training_clips) if stage == "train" else []  # `tables` compares networks alone
-    network, reader = OWN_NETWORKS.get(task, (network, Windows))
     may_need_much_memory = devices.device.type == "cuda" and reader is Windows and not image
     if may_need_much_memory and not devices.any(paths.training_state(work).is_file()):
         memory_probe.require_memory(p, training_clips, kind, devices, network)
@@ -108,15 +93,8 @@ def run(
         for networks in (paths.networks(out), *paths.checkpoints(out).glob("*")):
             if p.appearance:
                 appearance.fit(networks, clips, maps, training_clips, device)
-            if isinstance(windows, PortraitWindows):
-                windows.references.save(networks)
-        if large_frames:
-            generator = TrainedGenerator(paths.networks(out), device)
-            references = place_references.collect(large_frames, clips, maps, generator, device, with_edges=not p.augmentation.drop_edges)
-            references.save(paths.networks(out) / REFERENCES)
-        if stage == "train" and (person := PersonReferences.of([clips / name for name in training_clips["clip"]])):
-            person.save(paths.networks(out) / REFERENCES)
     devices.wait()
+    return windows
 
 
 def _train(

@@ -6,5 +6,5 @@ camera.py            the camera's motion.
 inpainting.py        fills a hole from the rest of its picture.
 shots.py             footage without a cut, and where its tracks are stored.
 tracking/            follows a mask through a shot, with the network in sam2/.
-removal/             finds the background behind such a mask.
+cut_outs.py          gives a matte the colours of its own side of the outline.
 """

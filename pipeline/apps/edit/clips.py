@@ -14,7 +14,7 @@ from typing import Any
 
 import numpy as np
 
-from pipeline import params
+from pipeline import params, paths
 from pipeline.apps.edit import stored_parts
 from pipeline.apps.edit.edit import Edit
 from pipeline.apps.edit.keyframes.files import DRAFTS, find_keyframes, read_keyframe, with_settings
@@ -26,10 +26,11 @@ from pipeline.apps.edit.survey import stored_survey
 from pipeline.apps.edit.things.footage import MarkedFootage
 from pipeline.apps.edit.things.mask_files import read_things
 from pipeline.apps.edit.things.thing import FollowedThing
+from pipeline.clips.clips import COLUMNS
 from pipeline.clips.sources import Item, item_name, rate
 from pipeline.errors import InputError
 from pipeline.fingerprint import key_of
-from pipeline.io import arrays, folders
+from pipeline.io import arrays, folders, manifest
 from pipeline.io.images.files import images_among
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.io.recording import Recording, files_of, frame_at, open_recording
@@ -56,8 +57,8 @@ def items(source: params.Edit, files: list[str]) -> list[Item]:
     return [Item(item_name(Path(source.path).stem), source.kind, tuple(own), parameters, hashed, folders=roots)] if own else []
 
 
-def write_clips(item: Item, root: Path, out: Path, p: params.Clips, made_by: dict[str, Any]) -> list[dict[str, Any]]:
-    """Returns a row of the manifest for each clip."""
+def run_item(item: Item, root: Path, out: Path, p: params.Clips, made_by: dict[str, Any]) -> None:
+    """The stage `clips`."""
     settings = item.parameters
     accurate, is_pair = settings.get("accurate_colours", False), settings["keys"] is None
     recording, truth = open_recording(root, item.files, accurate=accurate), None
@@ -88,7 +89,9 @@ def write_clips(item: Item, root: Path, out: Path, p: params.Clips, made_by: dic
             clips.write_shot(keyframes, stored_parts.shot_of(recording, shot, survey.content(shot), made_by.get("device", "cpu")))
         else:
             clips.write_look(own, read_keyframe_at, shot)
-    return sorted(clips.rows, key=lambda row: row["split"] == "test")
+    rows = sorted(clips.rows, key=lambda row: row["split"] == "test")
+    own_keys = ["key"] if any("key" in row for row in rows) else []  # others get a key that is derived from the item's
+    manifest.write_table(paths.clips_table(out), [{"key": "", **row} for row in rows], COLUMNS + own_keys)
 
 
 def _has_layers(settings: dict[str, Any]) -> bool:

@@ -10,7 +10,7 @@ import numpy as np
 from jaxtyping import Float, Float32, Int
 
 from pipeline.apps.edit.layers import Drawn
-from pipeline.io.images.pixels import Picture, as_levels
+from pipeline.io.images.pixels import LUMA, Picture, as_levels
 
 SIZE = 33
 """The LUT has this many entries for each of red, green and blue, as is usual in .cube files."""
@@ -30,7 +30,6 @@ ROUNDS = 6
 """The fit is repeated this often, each time with less tolerance for outliers."""
 TALLEST = 32_000
 """OpenCV warps no image with more rows."""
-LUMA = np.array([0.2126, 0.7152, 0.0722])
 
 
 @dataclass(frozen=True)

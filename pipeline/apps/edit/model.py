@@ -20,7 +20,6 @@ from pipeline.apps.edit.stored_parts import StoredPart
 from pipeline.apps.edit.survey import Survey
 from pipeline.apps.edit.things.effects import hidden_by
 from pipeline.apps.edit.things.footage import MarkedFootage
-from pipeline.apps.edit.things.pixels import as_rgba
 from pipeline.apps.edit.things.thing import FollowedThing, Thing
 from pipeline.apps.edit.things.warnings import Warnings
 from pipeline.conditions.preprocessing import Preprocessing
@@ -37,10 +36,13 @@ from pipeline.progress import notice, notice_all, track
 from pipeline.trained.folder import PREPROCESSING_FILE
 from pipeline.trained.model import GivenMaps, Model, Options, StoredClip
 from pipeline.trained.video_maps import rereadable
+from pipeline.vision.cut_outs import as_rgba
 from pipeline.vision.shots import Shot
 
 
 class EditModel(Model):
+    shows_footage = True
+
     def write_clip(self, clip: StoredClip, out: Path, p: params.Synthesize, made_by: dict[str, Any]) -> None:
         """Writes `frames.zip` at the size of the footage, with each thing's matte and the confidence, and a .cube file for each grade."""
         part = StoredPart(clip.folder)

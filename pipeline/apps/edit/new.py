@@ -7,9 +7,9 @@ from pathlib import Path
 from typing import Any
 
 from pipeline import params, paths, visualize
-from pipeline.apps.edit import new_things
+from pipeline.apps.edit import new_things, recipes
 from pipeline.apps.edit.clips import require_same_frames
-from pipeline.apps.edit.keyframes.files import find_keyframes, likeliest_numbers, note_draft, read_keyframe
+from pipeline.apps.edit.keyframes.files import find_keyframes, note_draft, read_keyframe
 from pipeline.apps.edit.keyframes.strokes import are_strokes
 from pipeline.apps.edit.look.parts import worst_covered
 from pipeline.apps.edit.stored_parts import StoredPart
@@ -17,13 +17,14 @@ from pipeline.apps.edit.survey import stored_survey
 from pipeline.clips import raw_files, trimming
 from pipeline.errors import InputError
 from pipeline.io import arrays, manifest, outputs
+from pipeline.io.file_order import likeliest_numbers
 from pipeline.io.images.files import images_among
 from pipeline.io.images.pixels import Picture, fitting_size
 from pipeline.io.recording import USUAL_RATE, FrameFolder, Recording, files_of, frame_at, open_recording
 from pipeline.io.video.writing import losses
 from pipeline.params.file import load
 from pipeline.progress import notice, notice_all, track
-from pipeline.project import new_dataset, recipes
+from pipeline.project import new_dataset, new_from_footage
 
 POSITIONS = (0.1, 0.5, 0.9)
 """Where the keyframes of a shot are, as shares of its length."""
@@ -33,7 +34,13 @@ SCENE_THRESHOLD = 3.0
 
 
 def run(
-    name: str, path: Path, edited: Path | None, *, quick: bool, truth: Path | None = None, masks: Mapping[str, Sequence[Path]] | None = None
+    name: str,
+    path: Path,
+    edited: Path | None = None,
+    *,
+    quick: bool,
+    truth: Path | None = None,
+    masks: Mapping[str, Sequence[Path]] | None = None,
 ) -> None:
     """`edited`: a folder of keyframes, or all frames after the edit. `truth`: all frames after the edit, only to score the result.
 
@@ -65,6 +72,8 @@ def run(
     source = _source(path, folder, truth, recipe) | ({"things": {name: thing.settings for name, thing in things.items()}} if things else {})
     about_things = new_things.copy(things, paths.things(name), recording) if things else ""
     new_dataset.add(name, _settings(name, source, recipe, fitting_size(recording.size, recipe.side)))
+    if not quick:
+        new_from_footage.use_gpu()
     rate = f"; its rate is source.frames_per_second, now {USUAL_RATE}" if isinstance(recording, FrameFolder) else ""
     print(f"{paths.PARAMS} has {name} now:")
     print(f"  footage   {len(recording)} frames of {recording.width}x{recording.height}{rate}")

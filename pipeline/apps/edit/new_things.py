@@ -6,11 +6,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from pipeline.apps.edit.keyframes.files import likeliest_numbers
-from pipeline.apps.edit.things.mask_files import by_frame, read_masks, too_large
+from pipeline.apps.edit.things.mask_files import by_frame, too_large
 from pipeline.clips.sources import item_name
 from pipeline.errors import InputError
 from pipeline.io import folders, outputs
+from pipeline.io.annotations.mask_files import read_masks
+from pipeline.io.file_order import likeliest_numbers
 from pipeline.io.images.files import images_among
 from pipeline.io.recording import Recording
 from pipeline.progress import notice, notice_all

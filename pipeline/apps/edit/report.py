@@ -10,16 +10,19 @@ import cv2
 import numpy as np
 from PIL import Image
 
-from pipeline import paths
+from pipeline import params, paths
 from pipeline.apps.edit.layers import Drawn
 from pipeline.apps.edit.look.parts import worst_covered
 from pipeline.apps.edit.result import EditResult
 from pipeline.apps.edit.things import warnings
 from pipeline.frame_lists import format_frames
 from pipeline.io.images.pixels import Picture, fitting_size, resized
+from pipeline.io.split_table import read_index
 from pipeline.io.video import Video
 from pipeline.io.video.writing import lost_in_picture, writing_video
 from pipeline.prefetch import behind
+from pipeline.report import page
+from pipeline.report.report import about_scores, about_training
 from pipeline.vision.masks import Mask
 from pipeline.vision.shots import LOST
 
@@ -30,8 +33,17 @@ WORST, WELL_COVERED = 4, 0.99
 OUTLINE_COLOURS = (255, 214, 10), (10, 214, 255), (255, 90, 200), (120, 255, 90)
 
 
+def run(clips: Path, dataset: Path, synthesize: Path, root: Path, out: Path, p: params.Report, dataset_name: str, **others: Any) -> None:
+    """The stage `report`."""
+    parts = [clips / name for name in read_index(dataset, "test")["clip"]]
+    values = about_scores(others["evaluate"], "truth")
+    values |= write_media(parts, synthesize, root, values["scores"], out, p.crf, dataset_name)
+    values |= about_training(others["train"], others["training"], synthesize / parts[0].name, out / "media")
+    page.write(out, "apps/edit/report.html.j2", values | {"name": dataset_name, "key": others["made_by"]["key"]})
+
+
 def write_media(clips: list[Path], synthesize: Path, root: Path, scores: dict[str, Any], out: Path, crf: int, name: str) -> dict[str, Any]:
-    """Writes the result, the masks and the folder `media`. Returns the values for edit_report.html.j2.
+    """Writes the result, the masks and the folder `media`. Returns the values for report.html.j2.
 
     `clips` are the folders of the parts, and `name` is that of the data set.
     """

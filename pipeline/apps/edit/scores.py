@@ -1,5 +1,6 @@
 """Scores an edit: how much it flickers, how well the keyframes cover each frame, and how near it is to the truth, if there is one."""
 
+import json
 from collections import defaultdict
 from collections.abc import Iterator
 from itertools import zip_longest
@@ -14,12 +15,19 @@ from pipeline.evaluation.frame_metrics import psnr, rounded
 from pipeline.evaluation.metric_names import REAL, UNEDITED
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture, fitting_size, resized
+from pipeline.io.split_table import read_index
 from pipeline.prefetch import ahead
 from pipeline.progress import track
 from pipeline.vision import warping
 
 NEAR_KEYFRAME = 3
 """Frames up to this distance from a keyframe are not compared with the truth: they would be too easy."""
+
+
+def run(clips: Path, dataset: Path, synthesize: Path, root: Path, out: Path) -> None:
+    """The stage `evaluate`."""
+    parts = [clips / name for name in read_index(dataset, "test")["clip"]]
+    (out / "metrics.json").write_text(json.dumps(score(parts, synthesize, root)) + "\n")
 
 
 def score(clips: list[Path], synthesize: Path, root: Path) -> dict[str, Any]:

@@ -6,10 +6,11 @@ from typing import Any
 
 import numpy as np
 
-from pipeline import paths
-from pipeline.apps.edit.keyframes.keyframe import ARRAYS, Keyframe, Keyframes, paint_arrays, with_paint_arrays
+from pipeline import params, paths
+from pipeline.apps.edit.keyframes.keyframe import ARRAYS, Keyframe, Keyframes, as_arrays, paint_arrays, with_paint_arrays
 from pipeline.apps.edit.things.footage import MarkedFootage
 from pipeline.apps.edit.things.thing import Thing, from_json, masks_of, to_json
+from pipeline.errors import InputError
 from pipeline.io import arrays, manifest
 from pipeline.io.recording import Recording, open_recording
 from pipeline.io.store import Store
@@ -103,3 +104,13 @@ def marked_footage(clips: Path) -> MarkedFootage | None:
         return None
     thumbnails = np.concatenate([arrays.reading(part.folder / FILE)["thumbnails"][:] for part in parts])
     return MarkedFootage(things, thumbnails, [part.frames for part in parts])
+
+
+def statistics(dataset: str, source: params.Source) -> dict[str, np.ndarray]:
+    """The keyframes that somebody has edited, at the size of the footage, and the things. A pair of videos has none."""
+    clips = paths.stage(dataset, "clips")
+    marked = marked_footage(clips)
+    stored = {thing.name: thing.settings for thing in marked.things} if marked else {}
+    if isinstance(source, params.Edit) and source.things != stored:  # a newly added face would not be blurred
+        raise InputError(f"the things of {dataset} have changed since its last run: run `vid2vid run {dataset}` first")
+    return as_arrays(all_keyframes(clips)) | (marked.as_arrays() if marked else {})

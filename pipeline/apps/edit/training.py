@@ -1,16 +1,29 @@
-"""The result of a training of zero steps. An edit gets it if its keyframes have only paint and grades, which need no network."""
+"""The stage `train` of an edit. Only a look has training clips: paint and grades need no network."""
 
 import json
 from pathlib import Path
+from typing import Any
 
 from safetensors.numpy import save_file
 
-from pipeline import params, paths
+from pipeline import launch, params, paths
 from pipeline.conditions.maps import MapKind
 from pipeline.conditions.picture import InputVideo
+from pipeline.io import manifest
 
 
-def write(out: Path, p: params.Train) -> None:
+def run(clips: Path, out: Path, p: params.Train, **others: Any) -> None:
+    if not manifest.clips(clips, "train"):
+        return _write_untrained(out, p)
+    with launch.fast_imports():  # torch takes seconds
+        from models.edit_network import EditNetwork
+        from pipeline.apps.edit.keyframe_crops import KeyframeCrops
+        from pipeline.training import train
+
+    train.run(clips, out=out, p=p, network=EditNetwork, reader=KeyframeCrops, **others)
+
+
+def _write_untrained(out: Path, p: params.Train) -> None:
     """Writes all files of the stage `train`. The network has no stored weights: as it is built, it changes nothing."""
     description = {
         "class": "EditNetwork",

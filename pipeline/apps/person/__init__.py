@@ -1,7 +1,16 @@
-"""Makes a cut-out person of real frames, for `source.real_pixels`.
+"""A person who is cut out of their footage, and put back in new poses. With `source.real_pixels`, they are made of real frames.
 
+figure/         finds the person, their outline and their background, for clips.py
 references.py   the real frames, each with its skeleton and its shadow
 choice.py       which reference each part of the body shows in each frame
 bending.py      bends them to the pose, and joins them. A soft person shows where none fits.
 mannequin.py    that soft person, in poses in which the generated one fails
 """
+
+from pipeline import params
+from pipeline.applications import Needs
+from pipeline.apps.person.figure import OUTLINE
+
+
+def needs(source: params.Videos) -> Needs:
+    return Needs(["sam2.1-hiera-tiny", "mediapipe-*"], {"clips": OUTLINE}) if source.real_pixels else Needs(["mediapipe-*"])

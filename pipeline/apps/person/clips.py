@@ -1,43 +1,51 @@
-"""Turns the footage of a video into that of its cut-out person."""
+"""The stage `clips` of a cut-out person: a box that follows them, before a screen of one colour."""
 
 from dataclasses import replace
 from fractions import Fraction
 from pathlib import Path
+from typing import Any
 
-from pipeline.apps.edit.keyframes.files import likeliest_numbers
-from pipeline.apps.edit.things.mask_files import read_mask
+from pipeline import params
 from pipeline.apps.person.figure import identity
 from pipeline.apps.person.figure.cut_out import CutOut
 from pipeline.apps.person.figure.identity import Marked
 from pipeline.apps.person.figure.nearest_person import NearestPerson
 from pipeline.apps.person.figure.tracked import Tracked
-from pipeline.clips.sources import Footage, Item, SourceFrame
+from pipeline.clips.clips import plan_cuts, write_clips
+from pipeline.clips.sources import Footage, Item, SourceFrame, open_item
 from pipeline.errors import InputError
 from pipeline.io import video
+from pipeline.io.annotations.mask_files import read_mask
+from pipeline.io.file_order import likeliest_numbers
 
 
-def of_person(footage: Footage, item: Item, root: Path) -> Footage:
-    """The person is looked for once the frames of the clips are known."""
-    name, test_frames = item.files[0], item.parameters["test_frames"]
-    marked = given_mask(item.folders["mask"], root / name, footage) if "mask" in item.folders else None
+def run_item(item: Item, root: Path, out: Path, p: params.Clips, made_by: dict[str, Any]) -> None:
+    footage, marked = _open(item, root)
+    test_frames = item.parameters["test_frames"]
+    train_frames = 0 if test_frames == "all" else footage.num_frames - test_frames
+    planned = plan_cuts(footage, test_frames, p, item.name)
+    cls = CutOut if item.parameters.get("same_person") else NearestPerson
+    person = cls(item.files[0], footage, [frames for _, frames in planned], train_frames=train_frames, marked=marked)
+    write_clips(item, _in_boxes(person, item, made_by.get("device", "cpu")), planned, out=out, p=p, made_by=made_by)
 
-    def in_boxes(person: CutOut, device: str) -> Footage:
-        cut = Tracked(person, device) if item.parameters.get("real_pixels") else person
-        frames = (SourceFrame(rgb, keypoints=keypoints) for rgb, keypoints in cut.in_boxes())
-        return replace(footage, frames=frames, truth=frozenset({"keypoints"}), write_more=cut.write)
 
-    def for_clips(clips: list[range], device: str) -> Footage:
-        cls = CutOut if item.parameters.get("same_person") else NearestPerson
-        train_frames = 0 if test_frames == "all" else footage.num_frames - test_frames
-        return in_boxes(cls(name, footage, clips, train_frames=train_frames, marked=marked), device)
+def trial_frames(item: Item, root: Path, length: int, device: str) -> tuple[range, Footage]:
+    """Chooses a few frames that show the person, and looks at no others."""
+    footage, marked = _open(item, root)
+    seen = list(identity.survey(footage, marked)) or [0]
+    frames = range(footage.num_frames)[: seen[len(seen) // 2] + length][-length:]
+    return frames, _in_boxes(CutOut(item.files[0], footage, [frames], marked=marked), item, device)
 
-    def for_trial(length: int, device: str) -> tuple[range, Footage]:
-        seen = list(identity.survey(footage, marked)) or [0]
-        start = min(seen[len(seen) // 2], footage.num_frames - length)
-        frames = range(start, start + length)
-        return frames, in_boxes(CutOut(name, footage, [frames], marked=marked), device)
 
-    return replace(footage, for_clips=for_clips, for_trial=for_trial)
+def _open(item: Item, root: Path) -> tuple[Footage, Marked | None]:
+    footage = open_item(item, root)
+    return footage, given_mask(item.folders["mask"], root / item.files[0], footage) if "mask" in item.folders else None
+
+
+def _in_boxes(person: CutOut, item: Item, device: str) -> Footage:
+    cut = Tracked(person, device) if item.parameters.get("real_pixels") else person
+    frames = (SourceFrame(rgb, keypoints=keypoints) for rgb, keypoints in cut.in_boxes())
+    return replace(person.footage, frames=frames, truth=frozenset({"keypoints"}), write_more=cut.write)
 
 
 def given_mask(file: Path, path: Path, footage: Footage) -> Marked:

@@ -1,6 +1,6 @@
 """The model of a cut-out person. It generates a box around them, before a screen of one colour, and puts that into their scene.
 
-If it has references, real frames replace the generated person: see pipeline.apps.person/.
+If it has references, real frames replace the generated person: see bending.py.
 """
 
 from collections.abc import Callable, Iterator
@@ -44,6 +44,11 @@ class CutOutModel(MapModel):
     def references(self) -> References | None:
         file = self.folder.networks / REFERENCES
         return References.load(file) if file.is_file() else None
+
+    def photographs(self) -> list[str]:
+        person = "The file `references.npz` holds photographs of the person. Results are made of their pixels."
+        background = "The file `usual.npz` holds the background, which is a photograph of the real place."
+        return [person, background] if self.references else [background]
 
     def maps_of_clip(self, clip: str) -> Maps:
         maps = super().maps_of_clip(clip)

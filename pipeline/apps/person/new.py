@@ -2,26 +2,50 @@
 
 from collections.abc import Sequence
 from pathlib import Path
+from typing import Any
 
 import numpy as np
 
 from pipeline import params, paths
 from pipeline.apps.person.clips import given_mask
 from pipeline.apps.person.figure import identity, skeleton
+from pipeline.apps.person.figure.boxes import ASPECT
 from pipeline.apps.person.figure.cut_out import only_sways
-from pipeline.clips import trimming
-from pipeline.clips.sources import Footage
+from pipeline.clips import raw_files, trimming
+from pipeline.clips.sources import Footage, items_of
 from pipeline.errors import InputError
 from pipeline.progress import notice
+from pipeline.project.new_from_footage import add, draft_of, frame_size
 
+BOX_PIXELS = 1.25
+"""The box of a cut-out person may have more pixels than a frame, because the generator has no branch for a background."""
 ARRIVED = 0.85
 """Somebody is still walking in, or up to the camera, while less than this share of their usual points is in the picture."""
 
 
-def cut_out(source: params.Videos | params.Frames, footage: Sequence[Footage], video: Path, mask: Path | None) -> params.Videos | None:
+def run(name: str, path: Path, *, mask: Path | None = None, **options: Any) -> None:
+    draft = draft_of(name, path, "person", **options)
+    if source := _cut_out(draft.source, [*draft.footage.values()], mask):
+        width, height = frame_size(ASPECT, int(min(BOX_PIXELS * draft.recipe.pixels, draft.size[1] ** 2 * ASPECT)))
+        draft.source = source
+        draft.footage = {item: trimming.within(one, source.frame_range) for item, one in draft.footage.items()}
+        draft.sections |= {
+            "clips": {"width": width, "height": height},
+            "pose": {"backend": "given", "carry": 0},  # a frame without the person is an empty screen, so it must get no pose
+            "train": {"generator": {"warping": False}, "optimizer": "muon"},
+        }
+        draft.results = "made of real frames, which the model holds; the clips show a box around the person"
+    elif mask:
+        raise InputError(f"--cut-out {mask}: the person cannot be cut out of this footage, so leave the option out")
+    add(draft)
+
+
+def _cut_out(source: params.Source, footage: Sequence[Footage], mask: Path | None) -> params.Videos | None:
     """Returns the source with the settings for a cut-out person. If the footage has no single background, says so and returns None."""
     reason = "The footage is not one video without cuts"
     if isinstance(source, params.Videos) and len(footage) == 1:
+        path = paths.raw(source.path)
+        video = raw_files.root(path) / items_of(source, raw_files.names(path))[0].files[0]
         marked = given_mask(mask, video, footage[0]) if mask else None
         seen = {t: skeleton.share_seen(one.keypoints) for t, one in identity.survey(footage[0], marked).items()}
         usual = np.median([*seen.values()] or [1.0])

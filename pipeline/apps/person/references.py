@@ -13,9 +13,9 @@ from jaxtyping import Float32, UInt8
 from pipeline.apps.person.figure import skeleton
 from pipeline.apps.person.figure.screen import PERSON_FILE
 from pipeline.apps.person.figure.skeleton import Skeleton
-from pipeline.apps.place.detail.references import decoded, encoded
 from pipeline.errors import unreadable
 from pipeline.io import arrays
+from pipeline.io.images.pixels import decoded, encoded
 from pipeline.progress import track
 
 MOST = 400

@@ -3,25 +3,47 @@
 A test clip has all of its frames there. A training clip has those that can become references: see pipeline/apps/place/detail/.
 """
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
-from pipeline.clips.sources import SourceFrame
+from pipeline import params
+from pipeline.clips.clips import centre_crop, plan_cuts, write_clips
+from pipeline.clips.fit import fit
+from pipeline.clips.sources import Item, SourceFrame, open_item
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 
 FILE = "large.zip"
 
 
-def stored_on_the_way(
-    frames: Iterable[SourceFrame], clip: Path, chosen: range, to_picture: Callable[[SourceFrame], Picture]
-) -> Iterator[SourceFrame]:
-    """Yields all frames of a clip, and writes the chosen ones to its folder."""
-    with arrays.writing(clip / FILE, {"frames": list(chosen)}, fast=True) as writer:
-        for t, frame in enumerate(frames):
-            if t in chosen:
-                writer.append("rgb", to_picture(frame))
-            yield frame
+def run_item(item: Item, root: Path, out: Path, p: params.Clips, made_by: dict[str, Any]) -> None:
+    """The stage `clips`."""
+    footage = open_item(item, root)
+    planned = plan_cuts(footage, item.parameters["test_frames"], p, item.name)
+
+    def stored(number: int, frames: Iterator[SourceFrame], clip: Path) -> Iterator[SourceFrame]:
+        split, times = planned[number]
+        chosen = range(len(times)) if split == "test" else _reference_frames(planned[number:], p.reference_every)
+        with arrays.writing(clip / FILE, {"frames": list(chosen)}, fast=True) as writer:
+            for t, frame in enumerate(frames):
+                if t in chosen:
+                    writer.append("rgb", _at_full_size(frame, p, item.name))
+                yield frame
+
+    write_clips(item, footage, planned, out=out, p=p, made_by=made_by, tap=stored)
+
+
+def _reference_frames(remaining: list[tuple[str, range]], every: int) -> range:
+    """Returns which frames of the first of these clips are stored at full size. They are counted back from the last training frame."""
+    frames_left = sum(len(frames) for split, frames in remaining if split == "train")
+    return range((frames_left - 1) % every, len(remaining[0][1]), every)
+
+
+def _at_full_size(frame: SourceFrame, p: params.Clips, name: str) -> Picture:
+    assert p.full_size
+    box = centre_crop(frame.rgb.shape[1], frame.rgb.shape[0], p.crop, name)
+    return fit(SourceFrame(frame.rgb), box, p.full_size[0], p.full_size[1], p.full_size).rgb
 
 
 def numbers(clip: Path) -> list[int]:

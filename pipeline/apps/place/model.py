@@ -35,6 +35,8 @@ class MapsOfVideo(Maps):
 
 
 class PlaceModel(MapModel):
+    frames_file = large_frames.FILE
+
     @cached_property
     def references(self) -> References:
         return References.load(self.folder.networks / REFERENCES)
@@ -42,6 +44,14 @@ class PlaceModel(MapModel):
     @property
     def full_size(self) -> tuple[int, int]:
         return self.references.size
+
+    @property
+    def map_size(self) -> tuple[int, int]:
+        return self.references.clip_size
+
+    def photographs(self) -> list[str]:
+        place = "the place, with the people and number plates that were there"
+        return [f"The file `references.npz` holds photographs of {place}. Results are made of their pixels."]
 
     def generate(self, maps: GivenMaps, *, seed: int = 0, full_size: bool = False) -> Iterator[Picture]:
         if not full_size:

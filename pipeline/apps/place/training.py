@@ -2,23 +2,39 @@
 
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
 import numpy as np
 import pandas as pd
 
+from pipeline import launch, params, paths
 from pipeline.apps.place import large_frames
 from pipeline.apps.place.detail.guides import SmallFrame
 from pipeline.apps.place.detail.references import Example, References
 from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError
 from pipeline.io import arrays
+from pipeline.io.split_table import read_index
 from pipeline.params.preprocessing import MOST_REFERENCES
 from pipeline.progress import track
+from pipeline.trained.folder import REFERENCES
 from pipeline.trained.generate import generate, read_one_by_one
 from pipeline.trained.generator import TrainedGenerator
+from pipeline.training import train
+from pipeline.training.validation import hold_out
 
 WARM_UP = 3
 """Frames that are generated before that of a reference. The first frames of a video are softer than the rest."""
+
+
+def run(clips: Path, maps: Maps, dataset: Path, out: Path, p: params.Train, device: str, **others: Any) -> None:
+    """The stage `train`."""
+    training_clips, _ = hold_out(read_index(dataset, "train"), p.validation)
+    frames = stored_frames(clips, training_clips)
+    train.run(clips, maps, dataset=dataset, out=out, p=p, device=device, **others)
+    if frames and launch.this_process().rank == 0:
+        generator = TrainedGenerator(paths.networks(out), device)
+        collect(frames, clips, maps, generator, device, with_edges=not p.augmentation.drop_edges).save(paths.networks(out) / REFERENCES)
 
 
 def stored_frames(clips: Path, rows: pd.DataFrame) -> list[tuple[str, int]]:

@@ -24,6 +24,9 @@ class PortraitModel(MapModel):
     def animation(self) -> Animation:
         return Animation(self.generator.network, References.load(self.folder.networks))
 
+    def photographs(self) -> list[str]:
+        return ["The file `references.npz` holds photographs of the person, and one of the room around them."]
+
     def _translate(self, frames: Iterable[Picture], options: Options) -> Iterator[Picture]:
         references = self.animation.references
         with arrays.temporary_folder() as temporary:

@@ -1,6 +1,8 @@
 """`vid2vid new VIDEO --task portrait`: finds the face's crop, and adds a data set that stores it at its own size."""
 
+from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
 from pipeline import params, paths
 from pipeline.clips import raw_files
@@ -11,6 +13,15 @@ from pipeline.project import footage_source, new_dataset, recipes
 from pipeline.project.new_from_footage import fitting_clips
 
 LARGEST = 1024
+PORTRAIT_TRAINING: dict[str, Any] = {
+    "generator": {"width": 16, "blocks": 2, "warping": False},
+    **{"earlier_phases": [], "steps": 500, "learning_rate": 0.002, "optimizer": "muon", "discriminators": False},
+    **{"window_frames": 1, "sequence_frames": 1, "batch_size": 1, "video_discriminator": {"strides": []}},
+    **{"weights": {"reconstruction": 10.0}, "save_every": 100, "preview_every": 250},
+}
+QUICK_PORTRAIT = recipes.Recipe(pixels=0, train_frames=600, test_frames=60, train=PORTRAIT_TRAINING)
+GOOD_PORTRAIT = replace(QUICK_PORTRAIT, train_frames=3000)
+"""The same training; from long footage, more frames are looked at. The size is that of the footage."""
 
 
 def run(name: str, path: Path, *, quick: bool) -> None:
@@ -24,7 +35,7 @@ def run(name: str, path: Path, *, quick: bool) -> None:
     if len(items := items_of(source, files)) > 1:
         raise InputError(f"{path} has {len(items)} videos, but a portrait is made of one: name that file, or use --task face")
     print("finding the face", flush=True)
-    footage, recipe = open_item(items[0], raw_files.root(path)), recipes.QUICK_PORTRAIT if quick else recipes.GOOD_PORTRAIT
+    footage, recipe = open_item(items[0], raw_files.root(path)), QUICK_PORTRAIT if quick else GOOD_PORTRAIT
     assert footage.box
     clips, test_frames = fitting_clips({items[0].name: footage}, recipe, all_params.shared(params.Clips))
     side = max(32, min(footage.box.width, LARGEST))
@@ -38,5 +49,6 @@ def run(name: str, path: Path, *, quick: bool) -> None:
     }
     new_dataset.add(name, settings)
     print(f"{paths.PARAMS} has {name} now:\n  footage   {footage.num_frames} frames; the last {test_frames} are for testing")
-    print(f"  result    {side}x{side}\n  time      {recipes.expected_portrait_time(min(footage.num_frames, recipe.train_frames), side)}")
+    seconds = 140 + min(footage.num_frames, recipe.train_frames) * (0.1 + 0.2 * side**2 / 1e6)
+    print(f"  result    {side}x{side}\n  time      {recipes.on_two_cores(seconds)}")
     print("A portrait holds photographs of a real person: ask for their consent.")

@@ -7,14 +7,17 @@ from pathlib import Path
 from typing import Any
 
 import numpy as np
+from starlette.applications import Starlette
 
 from pipeline import visualize
 from pipeline.apps.portrait.animation import Animation
 from pipeline.apps.portrait.driving import HEAD, Driving, measures
+from pipeline.apps.portrait.model import PortraitModel
 from pipeline.conditions.condition import TrainingStatistics
 from pipeline.conditions.landmarks import Landmarks
 from pipeline.extraction import face_shape
 from pipeline.io.images.pixels import Picture, resized
+from pipeline.web.play.server import Player, application
 
 EXAMPLE_FRAMES = 120
 RATE = 25
@@ -23,6 +26,11 @@ REMEMBERED = 300
 """Number of pictures of a camera that say what is usual for the face before it."""
 STEADY = 0.6
 """How much the head keeps of its last place and turn in each picture. The expression follows at once."""
+
+
+def served(model: PortraitModel, folder: Path) -> Starlette:
+    live = LivePortrait(model.name, model.animation, folder, model.folder.training_statistics(model.kind))
+    return application(folder, live.camera, Player(live))
 
 
 class LivePortrait:

@@ -1,20 +1,34 @@
 """Training windows of a portrait: a frame, its landmarks, and the references that suit them."""
 
 from functools import cached_property
+from pathlib import Path
+from typing import Any
 
 import numpy as np
 from torch.utils.data import default_collate
 
+from models.portrait_network import PortraitNetwork
+from pipeline import launch, paths
 from pipeline.apps.portrait.references import References
 from pipeline.apps.portrait.training_frames import TrainingFrames
 from pipeline.extraction import face_shape
 from pipeline.io.images.pixels import resized
+from pipeline.training import train
 from pipeline.training.windows import Window, Windows, single_frames
 
 SIDE = 192
 """The size at which frames are compared."""
 LEAST_APART = 5
 """A frame may not use references of its own moment, or the network would have nothing to learn."""
+
+
+def run(out: Path, **others: Any) -> None:
+    """The stage `train`."""
+    windows = train.run(out=out, network=PortraitNetwork, reader=PortraitWindows, **others)
+    assert isinstance(windows, PortraitWindows)
+    if launch.this_process().rank == 0:
+        for networks in (paths.networks(out), *paths.checkpoints(out).glob("*")):
+            windows.references.save(networks)
 
 
 class PortraitWindows(Windows):

@@ -3,7 +3,7 @@
 items(source, files) -> list[Item]      finds the sequences from the names of the files
 open_item(item, root) -> Footage        reads the frames of a sequence one by one
 
-A source whose clips have another form has `write_clips` in place of `open_item`: see edit.py.
+It names the weights that it needs in `WEIGHTS`, as a back-end does.
 """
 
 import hashlib
@@ -20,7 +20,7 @@ from typing import Any
 import numpy as np
 from jaxtyping import Bool, Float32, UInt8, UInt16
 
-from pipeline import params, paths
+from pipeline import applications, params, paths
 from pipeline.errors import InputError
 from pipeline.io import folders
 from pipeline.io.palettes import Palette
@@ -106,10 +106,6 @@ class Footage:
     """If frames of the file are left out, the number that each of the others has in it."""
     bars: Bars = ()
     """The bars that were cut off, if results are to get them back."""
-    for_clips: Callable[[list[range], str], "Footage"] | None = None
-    """For a source whose frames take long. Takes the frames of all clips and the device, and returns footage that has only these."""
-    for_trial: Callable[[int, str], tuple[range, "Footage"]] | None = None
-    """Like `for_clips`, but takes a number of frames, and chooses that many suitable ones."""
 
 
 def items_of(source: params.Source, files: list[str]) -> list[Item]:
@@ -148,7 +144,11 @@ def open_item(item: Item, root: Path) -> Footage:
 
 
 def module_of(kind: str) -> ModuleType:
-    return importlib.import_module(f"pipeline.clips.sources.{kind}")
+    return importlib.import_module(module_name(kind))
+
+
+def module_name(kind: str) -> str:
+    return applications.module_of(kind, "source") or f"pipeline.clips.sources.{kind}"
 
 
 def item_name(path: str) -> str:

@@ -23,6 +23,8 @@ from pipeline.io import folders
 from pipeline.progress import notice
 from pipeline.vision.boxes import Box
 
+WEIGHTS = ("mediapipe-*",)
+
 MANIPULATED = {"manipulated_sequences", "altered", "mask", "masks"}
 """Names of folders with manipulated videos."""
 

@@ -56,12 +56,7 @@ def open_item(item: Item, root: Path) -> Footage:
         pictures_at=partial(video.frames_at, path, frames_per_second, accurate=accurate),
     )
     footage = trimming.within(trimming.trimmed(whole, item), item.parameters.get("frame_range"))
-    footage = scene_cuts.with_cuts(footage, item)
-    if not item.parameters.get("cut_out"):
-        return footage
-    from pipeline.apps.person.clips import of_person  # slow to import
-
-    return of_person(footage, item, root)
+    return scene_cuts.with_cuts(footage, item)
 
 
 def rate_to_use(paths: list[Path]) -> float | None:

@@ -38,6 +38,11 @@ def load(section: params.Backend, **passed: Any) -> Any:
     return build(**section.options, **{name: value for name, value in passed.items() if name in accepted})
 
 
+def chosen(entry: params.Entry) -> list[params.Backend]:
+    """Returns the sections of a data set that have a back-end."""
+    return [section for _, section in entry if isinstance(section, params.Backend) and section.backend]
+
+
 def module_of(section: params.Backend) -> str:
     """Returns the name of the back-end's module. Raises InputError if there is no such back-end."""
     modality = params.section_name(type(section))

@@ -6,6 +6,9 @@ import cv2
 import numpy as np
 from jaxtyping import Bool, Float32, Real, UInt8
 
+LUMA = np.array([0.2126, 0.7152, 0.0722])
+JPEG = [cv2.IMWRITE_JPEG_QUALITY, 97, cv2.IMWRITE_JPEG_SAMPLING_FACTOR, cv2.IMWRITE_JPEG_SAMPLING_FACTOR_444]
+
 Picture = UInt8[np.ndarray, "_ _ 3"]
 Levels = Real[np.ndarray, "_ _ 3"]
 """A Picture, or the same as floats that have not been rounded."""
@@ -97,3 +100,14 @@ def as_png(image: np.ndarray) -> bytes:
     """Takes a mask, RGB or RGBA."""
     ordered = image if image.ndim == 2 else image[..., [2, 1, 0, 3][: image.shape[2]]]
     return cv2.imencode(".png", ordered)[1].tobytes()
+
+
+def encoded(picture: Picture) -> np.ndarray:
+    return cv2.imencode(".jpg", picture[..., ::-1], JPEG)[1]
+
+
+def decoded(jpeg: np.ndarray) -> Picture:
+    picture = cv2.imdecode(jpeg, cv2.IMREAD_COLOR_RGB)
+    if picture is None:
+        raise ValueError("a picture is not a JPEG")
+    return picture

@@ -9,16 +9,12 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from threading import Thread
 
-from pipeline import launch, paths
-from pipeline.apps.place.model import PlaceModel
-from pipeline.apps.portrait.model import PortraitModel
-from pipeline.apps.portrait.page import LivePortrait
+from pipeline import applications, launch
 from pipeline.errors import InputError
 from pipeline.io import outputs
 from pipeline.report import model_card
 from pipeline.synthesis import pretrained
 from pipeline.trained.folder import ModelFolder
-from pipeline.trained.generator import TrainedGenerator
 from pipeline.trained.onnx.run_model import Model
 from pipeline.web import local_page
 from pipeline.web.play import page
@@ -34,11 +30,10 @@ def play(model: str, size: str | None, port: int | None, browser: bool) -> None:
             raise InputError(f"--size: {model} is an exported model of one size: export it again with another --size")
         return local_page.serve(application(folder, None), listener, does, browser)
     trained = TrainedModel(model, _size(size))
-    if isinstance(trained.model, PortraitModel):
+    if own_page := applications.function(trained.folder.application(trained.task), "page"):
         with TemporaryDirectory() as described:
-            live = LivePortrait(trained.name, trained.model.animation, Path(described), trained.folder.training_statistics(trained.kind))
-            return local_page.serve(application(Path(described), live.camera, Player(live)), listener, does, browser)
-    place = trained.model if isinstance(trained.model, PlaceModel) else None
+            return local_page.serve(own_page(trained.model, Path(described)), listener, does, browser)
+    place = trained.model if trained.model.full_size else None
     if exported := trained.exported():
         player = Player(Model(exported), trained.backdrop())
         return local_page.serve(application(exported, trained.camera(exported), player, place), listener, does, browser)
@@ -79,18 +74,10 @@ def export(model: str, folder: Path, onnx: bool, size: str | None, licence: str 
         if size:
             raise InputError("--size needs --onnx")
         found = ModelFolder.find(model)
-        name = found.name
         pretrained.export(model, folder)
-        if found.entry and found.task() == "edit":
-            if licence:
-                with outputs.replacing(folder / "README.md") as card:
-                    card.write_text(model_card.of_edit(name, licence), encoding="utf-8")
-            print(f"{folder} is ready. It holds the keyframes and any masks, so whoever gets it can see these original frames.")
-        elif found.entry and paths.stage(name, "clips").is_dir():
-            model_card.write(name, found.task(), TrainedGenerator(folder, "cpu").kind, folder, licence)
-            print(f"{folder} is ready. To share it on the Hugging Face hub: hf upload OWNER/{name} {folder}")
-            if not licence:
-                print("README.md there names no licence yet: add one with --licence, or others may not use the model")
+        if found.entry:
+            write_card = applications.function(found.application(found.task()), "card") or model_card.write
+            write_card(found.name, folder, licence)
         return
     if licence:
         raise InputError("--licence is for the model card, which --onnx does not write")

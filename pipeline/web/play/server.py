@@ -5,6 +5,7 @@ from fractions import Fraction
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from threading import Event, Lock
+from typing import Any
 
 import numpy as np
 from starlette.applications import Starlette
@@ -14,13 +15,11 @@ from starlette.responses import JSONResponse, Response, StreamingResponse
 from starlette.routing import Mount, Route
 from starlette.staticfiles import StaticFiles
 
-from pipeline.apps.place.model import PlaceModel
-from pipeline.apps.portrait.page import LivePortrait
 from pipeline.conditions.condition import Camera
 from pipeline.errors import InputError
 from pipeline.io.video.encoding import encoding
+from pipeline.trained import model as trained
 from pipeline.trained.onnx.run_model import Model
-from pipeline.trained.onnx.step_module import StepByStep
 from pipeline.web.local_page import guarded, reading_request
 
 FILM_CRF = 18
@@ -31,8 +30,8 @@ KEPT_VIDEOS = 8
 class Player:
     """Runs one step after another, for several pages."""
 
-    def __init__(self, model: Model | StepByStep | LivePortrait, finish: Callable[[np.ndarray], np.ndarray] | None = None) -> None:
-        """`finish` changes each frame before it is shown."""
+    def __init__(self, model: Any, finish: Callable[[np.ndarray], np.ndarray] | None = None) -> None:
+        """`model` has `about`, `state` and `frame`, as in run_model.py. `finish` changes each frame before it is shown."""
         self.model, self.finish, self.lock = model, finish, Lock()
         self.states: dict[str, dict[str, np.ndarray]] = {}
         """By video."""
@@ -51,7 +50,7 @@ class Player:
         return (self.finish(rgb) if self.finish else rgb).tobytes()
 
 
-def rendered(place: PlaceModel, maps: np.ndarray, frames_per_second: float, seed: int) -> Iterator[bytes]:
+def rendered(place: trained.Model, maps: np.ndarray, frames_per_second: float, seed: int) -> Iterator[bytes]:
     """Yields a byte when a frame is finished, and then an mp4 of all frames, at the size of the footage."""
     frames = place.generate({one.name: maps[one.name] for one in place.kind}, seed=seed, full_size=True)
     with TemporaryDirectory() as folder:
@@ -63,7 +62,7 @@ def rendered(place: PlaceModel, maps: np.ndarray, frames_per_second: float, seed
         yield file.read_bytes()
 
 
-def application(folder: Path, camera: Camera | None, player: Player | None = None, place: PlaceModel | None = None) -> Starlette:
+def application(folder: Path, camera: Camera | None, player: Player | None = None, place: trained.Model | None = None) -> Starlette:
     """`folder` has an exported model, or only its description if there is a `player`, whose model can change at any time.
 
     `place`: the trained model, if it can render a film at the size of its footage.

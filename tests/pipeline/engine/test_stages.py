@@ -32,7 +32,7 @@ def test_unused_stage_imports_nothing_slow(project):
 
 @pytest.mark.slow
 def test_the_stages_of_an_edit_start_without_slow_libraries():
-    modules = [STAGES[name].module for name in ("clips", "dataset", "train", "synthesize", "evaluate", "report")]
+    modules = [STAGES[name].for_application("edit").module for name in ("clips", "dataset", "train", "synthesize", "evaluate", "report")]
     program = f"import sys, pipeline.engine.runner, pipeline.apps.edit.model, {', '.join(modules)}; print(*sys.modules)"
     done = subprocess.run([sys.executable, "-c", program], cwd=REPOSITORY, capture_output=True, text=True, check=True)
     assert not {"scipy.ndimage", "torch", "zarr"} & set(done.stdout.split())

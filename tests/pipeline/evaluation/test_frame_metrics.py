@@ -2,7 +2,7 @@ import numpy as np
 import pytest
 from skimage.metrics import peak_signal_noise_ratio
 
-from pipeline.evaluation.clip_scores import mean_colours
+from pipeline.evaluation.evaluate import mean_colours
 from pipeline.evaluation.frame_metrics import gradient_energy, psnr, squared_error, warping_error
 
 PICTURE = np.random.default_rng(0).integers(0, 200, (24, 32, 3), np.uint8)

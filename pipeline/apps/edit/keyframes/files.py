@@ -1,6 +1,5 @@
 """Reads keyframes as people save them: in any size, format and colour profile, and with any numbers in their names."""
 
-import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -15,6 +14,8 @@ from pipeline.apps.edit.keyframes.strokes import are_strokes
 from pipeline.apps.edit.layers import frames_between
 from pipeline.errors import InputError
 from pipeline.io import images
+from pipeline.io.annotations.mask_files import MOST_STRETCHED
+from pipeline.io.file_order import likeliest_numbers
 from pipeline.io.images.pixels import Picture, as_levels, resized
 from pipeline.io.recording import Recording, frame_at
 from pipeline.io.video import Video
@@ -24,8 +25,8 @@ from pipeline.vision.shots import pixel_hash
 DRAFTS = "drafts.txt"
 """A draft shows the result so far, for people to correct. This file has a hash of each: it is no keyframe until it changes."""
 NOT_EDITED = "left out, because they are not edited"
-SAME_SHAPE, MOST_STRETCHED = 0.01, 0.06
-"""By how much the aspect ratio of a keyframe may differ from that of the frames: without a notice, and at most."""
+SAME_SHAPE = 0.01
+"""By how much the aspect ratio of a keyframe may differ from that of the frames without a notice."""
 SEARCHED = 3
 """A keyframe is first compared with this many frames on each side."""
 CLEAR_PEAK = 0.7
@@ -83,14 +84,6 @@ def read_drafts(folder: Path) -> list[str]:
 def note_draft(folder: Path, rgb: Picture) -> None:
     with (folder / DRAFTS).open("a") as file:
         file.write(f"{pixel_hash(rgb)}\n")
-
-
-def likeliest_numbers(name: str) -> list[int]:
-    """Returns the numbers in a name: that after `frame` first, then those with the most digits, and of these the last one first."""
-    stem = Path(name).stem
-    after_frame = re.findall(r"frame[ _.-]?(\d+)", stem, re.IGNORECASE)
-    by_length = sorted(re.findall(r"\d+", stem), key=len)[::-1]
-    return list(dict.fromkeys(map(int, [*after_frame, *by_length])))
 
 
 def read_keyframe(path: Path, recording: Recording, t: int) -> KeyframeFile:

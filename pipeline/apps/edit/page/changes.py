@@ -18,7 +18,7 @@ from pydantic import Base64Bytes, Field
 
 from pipeline import params
 from pipeline.apps.edit.edit import has_paint_at
-from pipeline.apps.edit.keyframes.files import likeliest_numbers, note_draft, read_keyframe
+from pipeline.apps.edit.keyframes.files import note_draft, read_keyframe
 from pipeline.apps.edit.keyframes.splitting import regions_in
 from pipeline.apps.edit.keyframes.strokes import ENDING, Strokes
 from pipeline.apps.edit.page import drawing
@@ -31,6 +31,7 @@ from pipeline.apps.edit.page.so_far import FollowedSoFar
 from pipeline.apps.edit.paint.decal import Decal, Region
 from pipeline.errors import InputError
 from pipeline.io import folders, images
+from pipeline.io.file_order import likeliest_numbers
 from pipeline.io.images.files import images_among
 from pipeline.io.images.pixels import as_png
 from pipeline.vision.masks import Mask, deepest_point

@@ -13,6 +13,7 @@ from starlette.applications import Starlette
 
 from pipeline import params, paths
 from pipeline.apps.edit import new as new_edit
+from pipeline.apps.edit import recipes
 from pipeline.apps.edit.keyframes.keyframe import Keyframes
 from pipeline.apps.edit.look.layer import Network
 from pipeline.apps.edit.page.files import Files
@@ -32,7 +33,7 @@ from pipeline.io.store import Store
 from pipeline.io.video.writing import lost_in_picture
 from pipeline.params.file import load, parse
 from pipeline.progress import notice_all
-from pipeline.project import demos, edit_params, recipes
+from pipeline.project import demos, edit_params
 from pipeline.project.create import create_if_missing
 from pipeline.web import local_page
 

@@ -9,12 +9,12 @@ from threading import RLock
 from typing import Any
 
 from pipeline import params, paths
-from pipeline.apps.edit.keyframes.files import likeliest_numbers
 from pipeline.apps.edit.keyframes.strokes import Strokes, are_strokes, find_strokes, read_strokes
 from pipeline.apps.edit.things.mask_files import read_things
 from pipeline.apps.edit.things.thing import Thing
 from pipeline.errors import InputError
 from pipeline.io import folders, outputs
+from pipeline.io.file_order import likeliest_numbers
 from pipeline.io.images.files import images_among
 from pipeline.io.recording import Recording
 from pipeline.params.file import load

@@ -10,14 +10,14 @@ from functools import cached_property, partial
 import cv2
 import numpy as np
 
-from pipeline.apps.edit.grade import LUMA, LUT
+from pipeline.apps.edit.grade import LUT
 from pipeline.apps.edit.keyframes.keyframe import GLOBAL_EDIT_SHARE, NOISE, Keyframe, Keyframes, with_margin
 from pipeline.apps.edit.keyframes.splitting import fit_lut
 from pipeline.apps.edit.removal.background import Hole
 from pipeline.apps.edit.things.pixels import blurred_inside, blurred_outside, tint, with_lut
 from pipeline.apps.edit.things.thing import FollowedThing, union
 from pipeline.errors import InputError
-from pipeline.io.images.pixels import Picture, as_levels
+from pipeline.io.images.pixels import LUMA, Picture, as_levels
 from pipeline.vision.masks import Area, Mask, within_distance
 
 REACH = 0.02

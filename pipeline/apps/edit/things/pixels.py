@@ -2,11 +2,11 @@
 
 import cv2
 import numpy as np
-from jaxtyping import Float32
 
-from pipeline.apps.edit.grade import LUMA, LUT, NODES
-from pipeline.io.images.pixels import Picture, as_levels, resized
+from pipeline.apps.edit.grade import LUT, NODES
+from pipeline.io.images.pixels import LUMA, Picture, as_levels
 from pipeline.vision.boxes import Box
+from pipeline.vision.cut_outs import mean_around, smooth
 from pipeline.vision.masks import Mask, composited
 
 BLUR, BLUR_MARGIN = 1 / 6, 1 / 16
@@ -15,10 +15,6 @@ LEAST_BLUR = 4.0
 """In pixels."""
 BACKGROUND_BLUR = 0.015
 """As a share of the longer side: the Gaussian for everything but a thing."""
-EDGE_REACH = 0.006
-"""As a share of the longer side. The colours of a soft edge are estimated from this far around it."""
-BLEED = 4
-"""In pixels. Colours go on this far beyond a cut-out, so that its edge stays clean when it is scaled or compressed."""
 DARKEST = 12.0
 """In levels of 255. It is added to the brightness of a thing, so that the noise of a black one is not magnified."""
 HIGHLIGHTS = 0.7
@@ -50,7 +46,7 @@ def blurred_inside(rgb: Picture, matte: Mask, least_area: float, strength: float
         sigma, margin = strength * max(BLUR * size, LEAST_BLUR), blur_margin(size)
         box = Box.of(matte, round(2 * margin + sigma)).slices
         distance = cv2.distanceTransform((matte[box] == 0).astype(np.uint8), cv2.DIST_L2, 3)
-        result[box] = composited(rgb[box], _smooth(rgb[box].astype(np.float32), sigma), as_levels(255 * (2 - distance / margin)))
+        result[box] = composited(rgb[box], smooth(rgb[box].astype(np.float32), sigma), as_levels(255 * (2 - distance / margin)))
     return result
 
 
@@ -61,52 +57,7 @@ def blur_margin(size: float) -> float:
 
 def blurred_outside(rgb: Picture, matte: Mask, strength: float) -> Picture:
     """The colours of the thing do not bleed into the background."""
-    return composited(rgb, _mean_around(rgb, ~matte, strength * BACKGROUND_BLUR * max(matte.shape)), ~matte)
-
-
-def as_rgba(rgb: np.ndarray, alpha: Mask) -> np.ndarray:
-    """Returns a cut-out, whose colours are not multiplied by alpha. What has been cut away is black, so that nobody can bring it back."""
-    rounded = as_levels(rgb)
-    edge = np.where((alpha > 0)[..., None], _with_own_colours(rounded, alpha), _bleeding(rounded, alpha))
-    return np.dstack([np.where((alpha == 255)[..., None], rgb, edge), alpha])
-
-
-def _bleeding(rgb: Picture, alpha: Mask) -> Picture:
-    """Returns the mean colours of the cut-out up to BLEED pixels around it, and black elsewhere."""
-    result, is_near = np.zeros_like(rgb), cv2.dilate(alpha, np.ones((2 * BLEED + 1,) * 2, np.uint8))
-    if is_near.any():
-        box = Box.of(is_near).slices
-        share = cv2.merge([alpha[box].astype(np.float32)] * 3)
-        result[box] = as_levels(_smooth(rgb[box] * share, BLEED) / (_smooth(share, BLEED) + 1e-6)) * (is_near[box][..., None] > 0)
-    return result
-
-
-def _with_own_colours(rgb: Picture, alpha: Mask) -> Picture:
-    """Takes the old background out of soft edges, where it would show as a fringe on a new one. With the means around a pixel:
-
-    own = inside + alpha * (rgb - alpha * inside - (1 - alpha) * outside)
-    """
-    result, is_soft = rgb.copy(), cv2.inRange(alpha, np.array(1), np.array(254))
-    if is_soft.any():
-        sigma = max(EDGE_REACH * max(alpha.shape), 1)
-        box = Box.of(is_soft, round(2 * sigma)).slices
-        where = is_soft[box] > 0
-        inside, outside = (_mean_around(rgb[box], weight, sigma)[where] for weight in (alpha[box], ~alpha[box]))
-        share = alpha[box][where][:, None] / np.float32(255)
-        result[box][where] = as_levels(inside + share * (rgb[box][where] - share * inside - (1 - share) * outside))
-    return result
-
-
-def _mean_around(rgb: Picture, weight: Mask, sigma: float) -> Float32[np.ndarray, "h w 3"]:
-    share = cv2.merge([weight + np.float32(0.01)] * 3)
-    return _smooth(rgb * share, sigma) / _smooth(share, sigma)
-
-
-def _smooth(image: Float32[np.ndarray, "h w 3"], sigma: float) -> Float32[np.ndarray, "h w 3"]:
-    """A Gaussian blur, computed at a small size. That is faster, and the detail cannot be computed back."""
-    size, scale = image.shape[1::-1], max(sigma / 2, 1)
-    small = resized(image, tuple(max(round(side / scale), 1) for side in size))
-    return resized(cv2.GaussianBlur(small, (0, 0), sigma / scale), size)
+    return composited(rgb, mean_around(rgb, ~matte, strength * BACKGROUND_BLUR * max(matte.shape)), ~matte)
 
 
 def on_chessboard(rgba: np.ndarray) -> Picture:

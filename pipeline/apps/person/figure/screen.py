@@ -11,10 +11,11 @@ import cv2
 import numpy as np
 from jaxtyping import Float, Float32, UInt8
 
+from pipeline import params, paths
 from pipeline.apps.person.figure import boxes
 from pipeline.clips.fit import with_bars
 from pipeline.clips.sources import Bars
-from pipeline.io import arrays
+from pipeline.io import arrays, manifest
 from pipeline.io.images.pixels import Picture, as_levels
 from pipeline.vision.boxes import Box
 
@@ -128,8 +129,10 @@ class Scene:
         return with_bars(cv2.warpAffine(rgb, back, self.background.shape[1::-1]), self.bars)
 
 
-def scene_statistics(clips: list[Path]) -> dict[str, np.ndarray]:
+def statistics(dataset: str, source: params.Source) -> dict[str, np.ndarray]:
     """Returns what the model of a cut-out person remembers of the scene of its training clips. Empty for other clips."""
+    folder = paths.stage(dataset, "clips")
+    clips = [folder / row["clip"] for row in manifest.clips(folder, "train")]
     scene = Scene.of(clips[0])
     if not scene:
         return {}

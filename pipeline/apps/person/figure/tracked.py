@@ -18,7 +18,6 @@ import cv2
 import numpy as np
 from jaxtyping import Float32
 
-from pipeline.apps.edit.things.pixels import as_rgba
 from pipeline.apps.person.figure import OUTLINE, boxes, ground, screen, skeleton
 from pipeline.apps.person.figure.background import View, median, without_shadows
 from pipeline.apps.person.figure.cut_out import BACKGROUND_FRAMES, LOOSE, CutOut, InBox
@@ -29,6 +28,7 @@ from pipeline.io.images.pixels import Picture, as_levels
 from pipeline.progress import notice, track
 from pipeline.vision.boxes import Box
 from pipeline.vision.camera import shown, stabilized
+from pipeline.vision.cut_outs import as_rgba
 from pipeline.vision.inpainting import textured_fill
 from pipeline.vision.masks import Area, Mask, distance_to
 from pipeline.vision.tracking.coarse_mask import CoarseMask

@@ -6,7 +6,6 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-import cv2
 import numpy as np
 from jaxtyping import Float32, UInt8
 
@@ -14,9 +13,7 @@ from pipeline.apps.place.detail import motion
 from pipeline.apps.place.detail.guides import SIDE, Layout, SmallFrame, squared_difference
 from pipeline.apps.place.detail.motion import MeanFlow
 from pipeline.errors import unreadable
-from pipeline.io.images.pixels import Picture, fitting_size, resized
-
-JPEG = [cv2.IMWRITE_JPEG_QUALITY, 97, cv2.IMWRITE_JPEG_SAMPLING_FACTOR, cv2.IMWRITE_JPEG_SAMPLING_FACTOR_444]
+from pipeline.io.images.pixels import Picture, decoded, encoded, fitting_size, resized
 
 
 @dataclass(frozen=True)
@@ -107,14 +104,3 @@ class References:
             pictures = [decoded(stored[f"jpeg_{n}"]) for n in range(len(frames))]
             mean_flow = MeanFlow(stored["moving_classes"], stored["usual_flows"].astype(np.float32))
             return cls(pictures, frames, stored["object_classes"].tolist(), mean_flow)
-
-
-def encoded(picture: Picture) -> np.ndarray:
-    return cv2.imencode(".jpg", picture[..., ::-1], JPEG)[1]
-
-
-def decoded(jpeg: np.ndarray) -> Picture:
-    picture = cv2.imdecode(jpeg, cv2.IMREAD_COLOR_RGB)
-    if picture is None:
-        raise ValueError("a picture is not a JPEG")
-    return picture

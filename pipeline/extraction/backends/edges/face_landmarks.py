@@ -4,6 +4,8 @@ from dataclasses import replace
 
 from pipeline.extraction.backends.edges import LandmarkDetector, face_sketch
 
+WEIGHTS = ("mediapipe-*",)
+
 
 def build() -> LandmarkDetector:
     return replace(face_sketch.build(), sketches=False)

@@ -7,6 +7,8 @@ from pipeline.clips import face_mesh, face_tracking
 from pipeline.extraction.backends.edges import Frames, LandmarkDetector
 from pipeline.prefetch import ahead
 
+WEIGHTS = ("mediapipe-*",)
+
 BOX_SMOOTHING = 2.0
 """Standard deviation in frames. Without smoothing, the landmarks jitter with the bounding box."""
 

@@ -8,6 +8,8 @@ from pipeline.extraction.backends.edges import Draw
 from pipeline.params import Fraction
 from pipeline.weights.hed import LARGEST, Hed
 
+WEIGHTS = ("hed-bsds500",)
+
 INTEGERS = 10_000
 """cv2.Canny needs integers: this is a probability of 1."""
 

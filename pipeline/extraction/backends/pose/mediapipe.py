@@ -3,6 +3,8 @@
 from pipeline.clips.body_tracking import People
 from pipeline.extraction.backends.pose import Person, Poses
 
+WEIGHTS = ("mediapipe-*",)
+
 
 def build() -> Poses:
     people = People()

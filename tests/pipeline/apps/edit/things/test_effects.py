@@ -14,10 +14,10 @@ from pipeline.apps.edit.edit import Edit
 from pipeline.apps.edit.keyframes.keyframe import Keyframe
 from pipeline.apps.edit.keyframes.strokes import with_strokes
 from pipeline.apps.edit.layers import ALWAYS
-from pipeline.apps.edit.things.mask_files import read_mask, read_masks
-from pipeline.apps.edit.things.pixels import as_rgba
 from pipeline.apps.edit.things.thing import FollowedThing, Thing
 from pipeline.apps.edit.things.warnings import Warnings
+from pipeline.io.annotations.mask_files import read_mask, read_masks
+from pipeline.vision.cut_outs import as_rgba
 from pipeline.vision.masks import within_distance
 from pipeline.vision.shots import Shot
 from tests.pipeline.apps.edit.things.square import EMPTY, FILMED, LENGTH, MASKS

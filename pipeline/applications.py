@@ -1,0 +1,97 @@
+"""What the applications in pipeline/apps/ do in place of the pipeline's own way. The pipeline reaches them only through this table.
+
+A row with the name of a stage replaces the function of that stage. It gets the arguments that it names, and with `**others` all that the
+pipeline's function would get. The other rows:
+
+new           `vid2vid new`
+demo          adds the data set of a demo, if `new` is not enough
+source        the module of a source with the name of the application: see clips/sources/
+trial         the frames for `vid2vid check --backends`
+needs         its weights, and the networks that its stages import by name: see `Needs`
+model         its subclass of `Model`
+statistics    what its exported model remembers of the training clips
+card          writes the card of its exported model
+page          what `vid2vid play` shows
+"""
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from importlib import import_module
+from typing import Any
+
+TABLE: dict[str | None, dict[str, str]] = {
+    "edit": {
+        "new": "new:run",
+        "demo": "demos:add",
+        "source": "clips:items",
+        "needs": ":needs",
+        "clips": "clips:run_item",
+        "dataset": "dataset:run",
+        "train": "training:run",
+        "model": "model:EditModel",
+        "statistics": "stored_parts:statistics",
+        "evaluate": "scores:run",
+        "report": "report:run",
+        "card": "card:write",
+    },
+    "portrait": {
+        "new": "new:run",
+        "train": "training:run",
+        "model": "model:PortraitModel",
+        "report": "report:run",
+        "page": "page:served",
+    },
+    "person": {
+        "new": "new:run",
+        "needs": ":needs",
+        "trial": "clips:trial_frames",
+        "clips": "clips:run_item",
+        "train": "training:run",
+        "model": "model:CutOutModel",
+        "statistics": "figure.screen:statistics",
+        "evaluate": "scores:run",
+        "report": "report:run",
+    },
+    "place": {
+        "new": "new:run",
+        "clips": "large_frames:run_item",
+        "train": "training:run",
+        "model": "model:PlaceModel",
+        "evaluate": "scores:run",
+        "report": "report:run",
+    },
+}
+"""`module:function`, inside pipeline/apps/APPLICATION/. Without a module, the function is in `__init__.py`."""
+
+OF_TASK = {"edit": "edit", "portrait": "portrait", "person": "person", "street": "place"}
+"""By the value of `vid2vid new --task`."""
+
+
+@dataclass(frozen=True)
+class Needs:
+    weights: Sequence[str] = ()
+    """Names in weights.csv; * stands for any text."""
+    networks: Mapping[str, str] = field(default_factory=dict)
+    """Stage -> a module that it imports by name. So the device and the threads only count in the keys of data sets that use it."""
+
+
+def name_of(application: str | None, row: str) -> str | None:
+    """Returns `module:function`, or None if the application does this as the pipeline does."""
+    name = TABLE.get(application, {}).get(row)
+    return name and f"pipeline.apps.{application}.{name}".replace(".:", ":")
+
+
+def module_of(application: str | None, row: str) -> str | None:
+    name = name_of(application, row)
+    return name and name.partition(":")[0]
+
+
+def function(application: str | None, row: str) -> Callable[..., Any] | None:
+    module, _, name = (name_of(application, row) or "").partition(":")
+    return getattr(import_module(module), name) if module else None
+
+
+def needs(application: str | None, source: object) -> Needs:
+    """`source`: the settings of the data set's source."""
+    own = function(application, "needs")
+    return own(source) if own else Needs()

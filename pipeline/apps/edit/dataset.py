@@ -1,0 +1,19 @@
+"""The stage `dataset` of an edit. Only a look has training clips."""
+
+from pathlib import Path
+from typing import Any
+
+import pandas as pd
+
+from pipeline import params
+from pipeline.dataset.dataset import included_clips, run_split
+from pipeline.io import manifest
+
+
+def run(split: str, clips: Path, out: Path, p: params.Dataset, **others: Any) -> None:
+    if not manifest.clips(clips, split):
+        pd.DataFrame({"clip": []}).to_parquet(out / f"{split}.parquet", index=False)
+    elif split == "test":  # the parts of an edit have no files to check
+        pd.DataFrame(included_clips(clips, split, p.exclude)).assign(start=0).to_parquet(out / f"{split}.parquet", index=False)
+    else:
+        run_split(split, clips, out=out, p=p, **others)

@@ -1,0 +1,26 @@
+"""The stage `report` of a person. It shows whole frames in place of the box."""
+
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from pipeline.apps.person.figure.screen import PERSON_FILE, Scene, real_frames
+from pipeline.clips.fit import with_bars
+from pipeline.report import report
+from pipeline.report.players import Video
+
+
+def run(synthesize: Path, **others: Any) -> None:
+    template = "apps/person/report.html.j2" if any(synthesize.glob(f"*/{PERSON_FILE}")) else "report.html.j2"
+    report.run(synthesize=synthesize, **others, template=template, shown_as=_whole)
+
+
+def _whole(videos: tuple[Video, ...], clip: Path, synthesized: Path, first: int) -> tuple[Video, ...]:
+    made, maps, real = videos
+    scene, filmed = Scene.of(clip), real_frames(clip)
+    assert scene, "each clip of a cut-out person has a scene"
+    return (
+        replace(made, frame=scene.made(synthesized, first)),
+        replace(maps, frame=lambda t: scene.on_black(maps.frame(t), first + t)),
+        replace(real, frame=lambda t: with_bars(filmed[first + t], scene.bars)),
+    )

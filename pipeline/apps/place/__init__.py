@@ -1,0 +1,1 @@
+"""A street or another place at the size of its footage, with `clips.full_size`. detail/ has the method."""

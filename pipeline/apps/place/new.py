@@ -1,0 +1,27 @@
+"""`vid2vid new --task street`. If the footage is much larger than the clips, results get its size."""
+
+from math import ceil
+from pathlib import Path
+from typing import Any
+
+from pipeline import params, paths
+from pipeline.io.images.pixels import fitting_size
+from pipeline.params.file import load
+from pipeline.params.preprocessing import LARGEST_RESULT, MOST_REFERENCES, has_similar_shape
+from pipeline.project.new_from_footage import add, draft_of, fitting_clips, training_frames
+
+LEAST_SHRINKING = 1.25
+"""Footage that is at least this many times as wide and high as the clips gives results of its own size."""
+
+
+def run(name: str, path: Path, **options: Any) -> None:
+    draft = draft_of(name, path, "street", **options)
+    clips, test_frames = fitting_clips(draft.footage, draft.recipe, load(paths.PARAMS).shared(params.Clips))
+    large, small = tuple(clips.crop or draft.size), (draft.sections["clips"]["width"], draft.sections["clips"]["height"])
+    has_labels = draft.sections["segmentation"].get("backend", "trained")
+    if has_labels and min(large[0] / small[0], large[1] / small[1]) >= LEAST_SHRINKING and has_similar_shape(large, small):
+        width, height = fitting_size(large, LARGEST_RESULT)
+        every = ceil(training_frames(draft.footage, test_frames, clips) / MOST_REFERENCES)
+        draft.sections["clips"] |= {"full_size": [width, height], "reference_every": every}
+        draft.results = f"{width}x{height}, made of real pixels of the training frames, which the model holds"
+    add(draft)

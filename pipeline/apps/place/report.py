@@ -1,0 +1,20 @@
+"""The stage `report` of a place. It shows the film and the footage at their full size."""
+
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from pipeline.apps.place import large_frames
+from pipeline.report import report
+from pipeline.report.players import Video
+
+
+def run(**others: Any) -> None:
+    report.run(**others, template="apps/place/report.html.j2", shown_as=_large)
+
+
+def _large(videos: tuple[Video, ...], clip: Path, synthesized: Path, first: int) -> tuple[Video, ...]:
+    made, maps, real = videos
+    film, footage = large_frames.read(synthesized), large_frames.read(clip)
+    small = Video("small", "the network's own frames", made.frame)
+    return replace(made, frame=lambda t: film[t]), maps, small, replace(real, frame=lambda t: footage[first + t])
