@@ -13,8 +13,8 @@ stages:
       cmd: python -m flows.stage clips --dataset ${key}
       deps:
         - data/${key}.files.csv
+        - pipeline/apps
         - pipeline/clips
-        - pipeline/editing
         - pipeline/io
         - pipeline/params
         - pipeline/sample_world
@@ -165,7 +165,6 @@ stages:
         - pipeline/clips
         - pipeline/conditions
         - pipeline/dataset
-        - pipeline/editing
         - pipeline/extraction
         - pipeline/io
         - pipeline/params
@@ -186,10 +185,10 @@ stages:
         - data/${key}/optical_flow/manifest.csv
         - data/${key}/pose/manifest.csv
         - data/${key}/segmentation/manifest.csv
+        - pipeline/apps
         - pipeline/clips
         - pipeline/conditions
         - pipeline/dataset
-        - pipeline/editing
         - pipeline/extraction
         - pipeline/io
         - pipeline/params
@@ -211,10 +210,9 @@ stages:
         - data/${key}/pose/manifest.csv
         - data/${key}/segmentation/manifest.csv
         - models
+        - pipeline/apps
         - pipeline/clips
         - pipeline/conditions
-        - pipeline/detail
-        - pipeline/editing
         - pipeline/extraction
         - pipeline/io
         - pipeline/params
@@ -258,10 +256,9 @@ stages:
         - data/${key}/train/manifest.csv
         - data/${key}/train_image_generator/manifest.csv
         - models
+        - pipeline/apps
         - pipeline/clips
         - pipeline/conditions
-        - pipeline/detail
-        - pipeline/editing
         - pipeline/extraction
         - pipeline/io
         - pipeline/params
@@ -284,13 +281,12 @@ stages:
         - data/${key}/synthesize/manifest.csv
         - data/${item.segmentation.weights_from}/segmentation_model/manifest.csv
         - models
+        - pipeline/apps
         - pipeline/clips
-        - pipeline/editing
         - pipeline/evaluation
         - pipeline/extraction
         - pipeline/io
         - pipeline/params
-        - pipeline/synthesis
         - pipeline/vision
         - pipeline/weights
       params:
@@ -315,15 +311,14 @@ stages:
         - data/${key}/segmentation/manifest.csv
         - data/${key}/synthesize/manifest.csv
         - data/${key}/train/manifest.csv
+        - pipeline/apps
         - pipeline/clips
         - pipeline/conditions
-        - pipeline/editing
         - pipeline/evaluation
         - pipeline/extraction
         - pipeline/io
         - pipeline/params
         - pipeline/report
-        - pipeline/synthesis
         - pipeline/vision
         - pipeline/weights
       params:

@@ -4,7 +4,7 @@ import fcntl
 import re
 import subprocess
 import sys
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
@@ -76,12 +76,18 @@ def _has_locks(path: Path) -> bool:
     return True
 
 
-def options_to_heal(datasets: Iterable[str], stages: Iterable[str] = STAGES) -> list[str]:
-    """Returns `--force` if an output is incomplete, because DVC may have recorded it as finished. Complete results are reused."""
+def options_to_heal(datasets: Collection[str], stages: Collection[str] = STAGES) -> list[str]:
+    """Returns `--force` if DVC may take a wrong output for finished: it is incomplete, or the user has edited its back-end.
+
+    Valid results are then reused from the store. DVC's run cache could bring back those of an older back-end, so it is not used for these.
+    """
+    are_edited = [is_edited for dataset in datasets for stage, is_edited in store_admin.own_backends(dataset).items() if stage in stages]
     folders = [folder for dataset in datasets for folder in store_admin.incomplete(dataset, stages)]
     for folder in folders:
         notice(f"{folder} is incomplete, so its stage runs again")
-    return ["--force"] if folders else []
+    if folders or any(are_edited):
+        return ["--force"]
+    return ["--no-run-cache"] if are_edited else []
 
 
 def upstream_stages(target: str) -> dict[str, set[str]]:

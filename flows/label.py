@@ -43,6 +43,8 @@ def _require_found_labels(dataset: str, all_params: Params) -> None:
     labeller = entry.segmentation.weights_from
     if entry.segmentation.backend is None:
         raise InputError(f"{dataset} learns without labels: `vid2vid new PATH --task street --name NAME` adds the same footage with labels")
+    if file := entry.segmentation.own_file:
+        raise InputError(f"the labels of {dataset} come from {file}: change them there")
     if labeller != dataset:
         raise InputError(f"the labels of {dataset} come from the segmentation model of {labeller}: run `vid2vid label {labeller}`")
     if params.has_labels(entry.source):

@@ -48,8 +48,8 @@ def run() -> int:
 
 
 def _with_installed_versions(text: str) -> str:
-    for name, stage in STAGES.items():
-        text = edit_params.put(text, "versions", name, stage.version)
+    for name, version in create.installed_versions().items():
+        text = edit_params.put(text, "versions", name, version)
     return text
 
 

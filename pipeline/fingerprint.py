@@ -9,6 +9,7 @@ import ast
 import csv
 import hashlib
 import json
+import runpy
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import asdict, dataclass
@@ -27,7 +28,7 @@ DATA_ENDINGS = (".css", ".csv", ".j2", ".js", ".yaml")
 NOT_INSTALLED = "not installed"
 
 RELEASED = Path(__file__).with_name("released.csv")
-"""The columns are module and hash."""
+"""The columns are module, hash, and the VERSION of a back-end. engine/release_hashes.py writes it."""
 
 SETTINGS_READERS = {"pipeline.params", "pipeline.params.entry", "pipeline.params.file"}
 """They read the settings, whose values are in the key. The modules that define the settings of a stage do count."""
@@ -136,11 +137,6 @@ def all_modules() -> list[str]:
     return sorted(".".join(file.with_suffix("").parts).removesuffix(".__init__") for file in files)
 
 
-def released_table() -> str:
-    """Returns what released.csv should contain. A module that is not in it counts as edited."""
-    return "".join(["module,hash\n", *(f"{module},{module_hash(module)}\n" for module in all_modules())])
-
-
 def data_files(module: str) -> list[Path]:
     """Returns files with the same name as the module but another extension, such as page.html.j2 for page.py."""
     path = module_file(module)
@@ -151,7 +147,11 @@ def data_files(module: str) -> list[Path]:
 def library_versions(modules: list[str]) -> dict[str, str]:
     """Returns the versions of the libraries in COMPUTING that the modules import."""
     imported = {name.split(".")[0] for module in modules for name in _summary(module).imports}
-    return {COMPUTING[name]: _version(name) for name in sorted(imported & COMPUTING.keys())}
+    return versions_of(imported & COMPUTING.keys())
+
+
+def versions_of(imported: Iterable[str]) -> dict[str, str]:
+    return {COMPUTING[name]: _version(name) for name in sorted(imported)}
 
 
 @cache
@@ -239,4 +239,4 @@ def _is_docstring(node: object) -> bool:
 
 
 if __name__ == "__main__":
-    RELEASED.write_text(released_table(), encoding="utf-8")
+    runpy.run_module("pipeline.engine.release_hashes", run_name="__main__")

@@ -18,10 +18,9 @@ stages:
         - data/${key}/pose/manifest.csv
         - data/${key}/segmentation/manifest.csv
         - models
+        - pipeline/apps
         - pipeline/clips
         - pipeline/conditions
-        - pipeline/detail
-        - pipeline/editing
         - pipeline/extraction
         - pipeline/io
         - pipeline/params
@@ -60,8 +59,6 @@ stages:
         - models
         - pipeline/clips
         - pipeline/conditions
-        - pipeline/detail
-        - pipeline/editing
         - pipeline/evaluation
         - pipeline/extraction
         - pipeline/io

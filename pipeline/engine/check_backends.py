@@ -25,6 +25,7 @@ from pipeline.engine.plan import Job, job_maker
 from pipeline.engine.stages import STAGES, is_unused
 from pipeline.engine.worker import call
 from pipeline.errors import InputError, one_line
+from pipeline.extraction.backends import uses_segmentation_model
 from pipeline.io import arrays, manifest
 from pipeline.io.store import Store
 from pipeline.params.file import Params
@@ -129,7 +130,8 @@ class _Sample:
         """Returns the folder of the trained model, or else of the one that was tried. Also returns a note for the page."""
         owner = self.entry.segmentation.weights_from
         trained, tried = paths.stage(owner, "segmentation_model").absolute(), self.folder / "segmentation_model"
-        if self.entry.segmentation.backend == "given" or (trained / "network.safetensors").is_file():
+        needs_model = self.entry.segmentation.backend != "given" and uses_segmentation_model(self.entry.segmentation)
+        if not needs_model or (trained / "network.safetensors").is_file():
             return trained, ""
         if not (tried / "network.safetensors").is_file():
             raise InputError(f"it needs the model that `vid2vid run {owner} --stage segmentation_model` trains")

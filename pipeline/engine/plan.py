@@ -2,6 +2,7 @@
 
 The key of a result is a hash of its inputs, settings and weights, and of the version of the stage, which rises when a release changes
 its results. If the stage uses torch, the device and the number of threads count, too; if somebody has edited its code, the code does.
+A back-end adds its own version, or the content of its file if it is the user's.
 Finished results of another device or number of threads are kept, because these are settings of the machine, not of a data set.
 """
 
@@ -147,10 +148,10 @@ def job_maker(stage: Stage, dataset: str, all_params: Params, store: Store) -> M
     network = applications.needs(entry.application, entry.source).networks.get(stage.name)
     modules = fingerprint.reached_modules(*code_of(stage, entry.application), *chosen.values(), *filter(None, [network]))
     edited, libraries = fingerprint.edited(modules), fingerprint.library_versions(modules)
-    installed, of_project = (  # parts of the key
-        version_in_key(stage.name, next(iter(chosen), ""), stage.version_for(entry.application, number))
-        for number in (stage.version, all_params.version(stage.name, stage.version))
-    )
+    own_file = next((backends.own_hash(one) for one in sections.values() if isinstance(one, params.Backend)), None)
+    if own_file:  # it may import anything
+        libraries |= fingerprint.versions_of(["cv2", "torch"])
+    installed, of_project = _versions(stage, entry.application, chosen, all_params)
     uses_threads = stage.per == "dataset" or bool(network)
     threads = machine.threads if uses_threads else 1
     uses_torch = bool(network) or "torch" in installed.get("libraries", libraries)
@@ -167,6 +168,7 @@ def job_maker(stage: Stage, dataset: str, all_params: Params, store: Store) -> M
         **({"dataset_name": dataset} if "dataset_name" in parameters else {}),
         **({"device": machine.device, "threads": threads} if uses_torch else {}),
         **({"edited": edited} if edited else {}),
+        **({"own_file": own_file} if own_file else {}),
     }
 
     other_device = {"device": "cpu" if machine.device == "cuda" else "cuda"} if uses_torch else {}
@@ -195,6 +197,17 @@ def job_maker(stage: Stage, dataset: str, all_params: Params, store: Store) -> M
         return Job(stage, name, key, store, called, arguments, libraries, machine.device, threads)
 
     return make_job
+
+
+def _versions(stage: Stage, application: Application | None, chosen: dict[str, str], all_params: Params) -> list[dict[str, Any]]:
+    """Returns a part of the key: for the installed versions of the stage and its back-end, and for those of the project."""
+    name = next(iter(chosen), "")
+    of_backend = fingerprint.constant(chosen[name], "VERSION", 1) if name else 1
+    of_project = all_params.version(stage.name, stage.version), all_params.version(f"{stage.name}_{name}", of_backend, unlisted=1)
+    return [
+        version_in_key(stage.name, name, stage.version_for(application, number)) | ({"backend_version": backend} if backend > 1 else {})
+        for number, backend in ((stage.version, of_backend), of_project)
+    ]
 
 
 def _key_chooser(stage: Stage, dataset: str, store: Store, *, other_threads: bool) -> Callable[[list[dict[str, Any]]], str | None]:

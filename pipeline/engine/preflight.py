@@ -67,7 +67,7 @@ def _unnamed_weights(dataset: str, all_params: Params) -> Iterator[str]:
     if entry.train.weights.perceptual and entry.train.vgg_weights is None:
         yield "mobilenet_v2-imagenet"
     model = labelled_by.segmentation_model
-    architecture = model.architecture if entry.segmentation.backend and not model.pretrained_weights else None
+    architecture = model.architecture if backends.uses_segmentation_model(entry.segmentation) and not model.pretrained_weights else None
     if architecture == "efficientnet_lite0":
         yield "efficientnet_lite0-imagenet"
     if architecture == "dinov2":
@@ -82,7 +82,7 @@ def _unnamed_weights(dataset: str, all_params: Params) -> Iterator[str]:
 def _check_segmentation_model(dataset: str, all_params: Params, where: str) -> None:
     """Checks that the data set in `weights_from` has a segmentation model, and labels to train it, unless it finds parts itself."""
     segmentation = all_params.entry(dataset).segmentation
-    if segmentation.backend in (None, "given"):
+    if segmentation.backend == "given" or not backends.uses_segmentation_model(segmentation):
         return
     name = segmentation.weights_from
     if not has_own_model(name, all_params):

@@ -28,6 +28,7 @@ from typing import Literal
 
 from pipeline import applications, params, paths
 from pipeline.errors import InputError, did_you_mean
+from pipeline.extraction.backends import uses_segmentation_model
 from pipeline.fingerprint import syntax_tree
 from pipeline.io import manifest
 from pipeline.params.file import Params, load
@@ -182,5 +183,5 @@ def is_unused(stage: str, dataset: str, all_params: Params) -> bool:
 def has_own_model(dataset: str, all_params: Params) -> bool:
     """Returns whether the data set has its own segmentation model, instead of that of another data set or none."""
     entry = all_params.entry(dataset)
-    uses_it = entry.segmentation.backend is not None and entry.segmentation.weights_from == dataset
+    uses_it = uses_segmentation_model(entry.segmentation) and entry.segmentation.weights_from == dataset
     return uses_it and bool(entry.segmentation_model.architecture or entry.segmentation_model.pretrained_weights)

@@ -9,7 +9,8 @@ from pipeline import params, paths
 from pipeline.clips import raw_files
 from pipeline.engine.stages import STAGES, Stage
 from pipeline.errors import InputError
-from pipeline.io import manifest
+from pipeline.extraction import backends
+from pipeline.io import arrays, manifest
 from pipeline.io.folders import is_hidden
 from pipeline.io.outputs import link_or_copy
 from pipeline.io.store import ALL_RESULTS, Store, files_in, is_complete
@@ -80,6 +81,18 @@ def incomplete(dataset: str, stages: Iterable[str] = STAGES) -> list[Path]:
         return all(is_complete(folder, stage.files) for folder in _results(stage, dataset).values())
 
     return [paths.stage(dataset, name) for name in stages if not has_all(STAGES[name])]
+
+
+def own_backends(dataset: str) -> dict[str, bool]:
+    """Returns the stages whose back-end is a file of the project, and whether other code has made their output."""
+    found = {}
+    for section in (one for one in backends.chosen(load(paths.PARAMS).entry(dataset)) if one.own_file):
+        name = params.section_name(type(section))
+        files = (folder / f"{name}.zip" for folder in _results(STAGES[name], dataset).values())
+        stored = next(filter(Path.is_file, files), None)
+        made_by = arrays.reading(stored).attributes.get("own_file") if stored else None
+        found[name] = made_by not in (None, backends.own_hash(section))
+    return found
 
 
 def require_complete(stages: Iterable[str], dataset: str) -> None:

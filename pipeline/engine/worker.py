@@ -14,6 +14,7 @@ from threading import local
 from pipeline import launch, paths
 from pipeline.engine.plan import Job
 from pipeline.errors import InputError, named, storage_problem
+from pipeline.extraction.backends import own_hash
 from pipeline.io.manifest import WHOLE
 
 
@@ -64,6 +65,9 @@ def call(job: Job, out: Path) -> None:
         with launch.fast_imports():
             function = job.called.load()
         function(**job.arguments, **work, out=out)
+    planned = job.arguments.get("made_by", {}).get("own_file")
+    if planned and planned != own_hash(job.arguments["p"]):  # the result would get the key of the older code
+        raise InputError(f"{job.arguments['p'].backend} was edited during the run: run again")
 
 
 def compute_in_workers(jobs: list[Job], workers: int) -> Iterator[Outcome]:

@@ -38,10 +38,13 @@ class Params:
                 check_name(name, f"{path}: {group}.{name}")
         self.machine = _checked(params.Machine, values.get("machine"), f"{path}: machine")
 
-    def version(self, stage: str, installed: int) -> int:
-        """Returns the version of a stage that this project uses. Without the section `versions`, it is the installed one."""
-        versions = self._values.get("versions") or {}
-        version = versions.get(stage, installed) if isinstance(versions, dict) else None
+    def version(self, stage: str, installed: int, *, unlisted: int | None = None) -> int:
+        """Returns the version of a stage or back-end that this project uses. Without the section `versions`, it is the installed one.
+
+        `unlisted`: the version if that section lacks the name; None = the installed one.
+        """
+        versions = self._values.get("versions") or {stage: installed}
+        version = versions.get(stage, unlisted or installed) if isinstance(versions, dict) else None
         if type(version) is not int or version < 1:
             raise InputError(f"{self._path}: versions.{stage} is {shown(version)}, but must be a whole number: `vid2vid update` sets it")
         if version > installed:

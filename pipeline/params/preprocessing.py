@@ -1,6 +1,7 @@
 """Settings of the stages from `clips` to `dataset`."""
 
 from collections.abc import Sequence
+from pathlib import Path
 from typing import Annotated, Any, ClassVar, Literal
 
 from pydantic import Field, NonNegativeFloat, PositiveFloat, model_validator
@@ -103,9 +104,14 @@ class Backend(Section):
     """Settings of a stage that can use different libraries."""
 
     backend: str
-    """Name of a file in pipeline/extraction/backends/STAGE/, without .py."""
+    """Name of a file in pipeline/extraction/backends/STAGE/, without .py; or the path of your own file, with .py."""
     options: dict[str, Any]
     """Keyword arguments of `build` in the file of the back-end."""
+
+    @property
+    def own_file(self) -> Path | None:
+        """None for a built-in back-end."""
+        return Path(self.backend).expanduser() if str(self.backend).endswith(".py") else None
 
 
 class OptionalBackend(Backend):

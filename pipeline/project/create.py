@@ -19,6 +19,7 @@ from ruamel.yaml import YAML
 from pipeline import paths
 from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError
+from pipeline.extraction.backends import raised_versions
 
 IGNORED_BY_GIT = ("/.prefect/", "/.store/", "/dvc_plots/", "/reports/*.backends/", "/runs/")
 IGNORED_BY_DVC = ("/.prefect", "/.store", "/runs")
@@ -87,12 +88,16 @@ def new_params() -> str:
     before_datasets = re.split(r"^(?:#.*\n)*unchanged:", released, flags=re.MULTILINE)[0]  # also without the comment above this key
     defaults = before_datasets[before_datasets.index("\nmachine:") + 1 :]
     threads = min(max(psutil.cpu_count(logical=False) or 2, 2), 8)  # more wait for each other
-    versions = "".join(f"  {name}: {stage.version}\n" for name, stage in STAGES.items())
+    versions = "".join(f"  {name}: {version}\n" for name, version in installed_versions().items())
     return (
         PARAMS_BEGINNING
         + defaults.replace("  threads: 2\n", f"  threads: {threads}\n")
         + f"# Versions of the stages, by which DVC knows what is out of date. `vid2vid update` raises them.\nversions:\n{versions}"
     )
+
+
+def installed_versions() -> dict[str, int]:
+    return {name: stage.version for name, stage in STAGES.items()} | raised_versions()
 
 
 def write_stages(file: Path = paths.DVC_YAML) -> None:
@@ -109,11 +114,12 @@ def write_stages(file: Path = paths.DVC_YAML) -> None:
 
 def _without_code(name: str, stage: dict[str, Any]) -> dict[str, Any]:
     outputs = (f"{paths.DATA}/", f"{paths.REPORTS}/")
+    versions = [name, *(backend for backend in raised_versions() if backend.startswith(f"{name}_"))]
     return {
         **stage,
         "cmd": f"vid2vid stage {name} --dataset ${{key}}",
         "deps": [dependency for dependency in stage["deps"] if dependency.startswith(outputs)],
-        "params": [*stage.get("params", []), f"versions.{name}"],
+        "params": [*stage.get("params", []), *(f"versions.{one}" for one in versions)],
     }
 
 

@@ -93,7 +93,7 @@ class ModelFolder:
         if not self.entry:
             file = self.networks / PREPROCESSING_FILE
             with unreadable(f"{file} is damaged: export the model again"):
-                return Preprocessing.model_validate_json(file.read_bytes()) if file.is_file() else None
+                return Preprocessing.model_validate_json(file.read_bytes()).without_code() if file.is_file() else None
         source, crop = self.entry.source, None
         if isinstance(source, params.FaceForensics):
             crop = FaceCrop(every=source.face_every, enlarge=source.face_enlarge, follow=source.face_follow)
@@ -141,6 +141,9 @@ class ModelFolder:
             notice(f"{out / REFERENCES} holds photographs of {of_place if kind.palette else of_person}")
         if not preprocessing:
             return notice(f"{out} takes maps, but no video: that needs the data set of the model, with its clips")
+        preprocessing = preprocessing.without_code()
+        if preprocessing.unavailable:
+            notice(f"{out} takes maps, but no video, because your own back-end finds its {' and '.join(preprocessing.unavailable)}")
         if statistics:
             with outputs.replacing(out / STATISTICS_FILE) as file:
                 np.savez_compressed(file, **statistics)  # type: ignore[arg-type]
@@ -175,7 +178,14 @@ def _as_stored(dataset: str, entry: params.Entry) -> params.Entry:
     stored = {"clips": entry.clips.model_copy(update={side: rows[0][side] for side in ("width", "height") if side in rows[0]})}
     for stage, file in Maps.of_clip(dataset, rows[0]["clip"]).files().items():
         if section := file.attributes.get("parameters", {}).get("p"):
-            stored[stage] = getattr(entry, stage).model_copy(update=section)
+            used = stored[stage] = getattr(entry, stage).model_copy(update=section)
+            if isinstance(used, params.Backend) and used.own_file not in (
+                None,
+                getattr(entry, stage).own_file,
+            ):  # only params.yaml names code
+                raise InputError(
+                    f"{dataset} was trained with {stage}.backend {used.backend}: set that again, or run `vid2vid run {dataset}`"
+                )
     return entry.model_copy(update=stored)
 
 

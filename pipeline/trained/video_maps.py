@@ -79,7 +79,13 @@ def find_maps(clip: Path, preprocessing: Preprocessing, labeller: Path, device: 
 
 def require_finders(preprocessing: Preprocessing, labeller: Path, name: str) -> None:
     """Raises InputError if something is missing that `find_maps` needs. `name` is that of the model."""
-    if "segmentation" in preprocessing.stages and not labeller.is_file():
+    if stages := " and ".join(preprocessing.unavailable):
+        raise InputError(
+            f"{name} needs a back-end of its own project for {stages}, but a model's folder never runs code: "
+            "give it maps with --maps, or use the name of its data set in that project"
+        )
+    needs_labeller = "segmentation" in preprocessing.stages and backends.uses_segmentation_model(preprocessing.section("segmentation"))
+    if needs_labeller and not labeller.is_file():
         raise InputError(f"{name} has no segmentation model to label a video ({labeller} is missing): give it label maps with --maps")
     for section in map(preprocessing.section, preprocessing.stages):
         if missing := backends.missing_libraries(section):

@@ -2,6 +2,7 @@ import grimp
 import pytest
 
 from pipeline import fingerprint
+from pipeline.engine import release_hashes
 from pipeline.engine.stages import STAGES
 from pipeline.fingerprint import SETTINGS_READERS, edited, library_versions, reached, reached_modules
 
@@ -45,7 +46,7 @@ def test_a_kept_hash_is_used_until_the_module_changes(tmp_path, monkeypatch):
 
 def test_the_hashes_of_the_release_are_current():
     """If this fails: see "Change the code of a stage" in CONTRIBUTING.md."""
-    assert fingerprint.RELEASED.read_text() == fingerprint.released_table()
+    assert fingerprint.RELEASED.read_text() == release_hashes.table()
 
 
 @pytest.fixture(scope="module")

@@ -1,6 +1,7 @@
 """Back-ends compute the maps: segmentation, instances, optical flow, poses and edges.
 
 Each is one file, `<modality>/<backend>.py`. params.yaml chooses it by its name, for example `edges.backend: canny`.
+A file of the user's project is chosen by its path: `edges.backend: backends/mine.py`.
 
 A back-end has one function, `build`. The `__init__.py` of its folder defines what `build` returns.
 If `build` has one of these arguments, the stage passes it. All other arguments are options in params.yaml.
@@ -10,6 +11,11 @@ segmentation_model  folder of the stage segmentation_model (segmentation only)
 palette             palette of the labels (instances only)
 min_pixels          smaller objects are left out (instances only)
 device              "cpu" or "cuda"
+
+A built-in back-end may also have these constants. They are read without importing the file.
+
+WEIGHTS             the names in weights.csv that it needs without an option; * stands for any text
+VERSION             raise it when its results change; the default is 1
 """
 
 import importlib
@@ -21,6 +27,7 @@ from pydantic import ConfigDict, ValidationError, create_model
 
 from pipeline import fingerprint, params
 from pipeline.errors import InputError
+from pipeline.extraction.backends import _own_files
 from pipeline.params.file import format_error
 
 FOLDER = Path(__file__).parent
@@ -33,9 +40,39 @@ BUILT_FROM_SOURCE = ("detectron2", "detectron2-densepose", "pyopenpose")
 
 def load(section: params.Backend, **passed: Any) -> Any:
     """Calls `build` of the chosen back-end with its options, and with those `passed` arguments that it accepts."""
-    build = importlib.import_module(module_of(section)).build
+    build = _build_of(section)
     accepted = inspect.signature(build).parameters
-    return build(**section.options, **{name: value for name, value in passed.items() if name in accepted})
+    built = build(**section.options, **{name: value for name, value in passed.items() if name in accepted})
+    if not section.own_file:
+        return built
+    # It is imported by name, so that the contracts of other kinds do not count as code of a stage.
+    contract = importlib.import_module(f"{__name__}._contracts").Contract(params.section_name(type(section)), section.own_file)
+    return getattr(contract, contract.kind)(built)
+
+
+def _build_of(section: params.Backend) -> Any:
+    return (_own_files.imported(section.own_file) if section.own_file else importlib.import_module(module_of(section))).build
+
+
+def own_hash(section: params.Backend) -> str | None:
+    """Returns the sha256 of a user's back-end."""
+    return _own_files.sha256(section.own_file) if section.own_file else None
+
+
+def uses_segmentation_model(section: params.Segmentation) -> bool:
+    """With given labels, the model only scores the generated videos."""
+    return _own_files.takes(section.own_file, "segmentation_model") if section.own_file else section.backend is not None
+
+
+def built_in() -> dict[str, str]:
+    """Returns the module of each back-end, by a name such as `edges_canny`."""
+    files = sorted(FOLDER.glob("*/[!_]*.py"))
+    return {f"{file.parent.name}_{file.stem}": f"{__name__}.{file.parent.name}.{file.stem}" for file in files}
+
+
+def raised_versions() -> dict[str, int]:
+    """Returns the versions above 1, by the names of `built_in`. A project has them under `versions` in params.yaml."""
+    return {name: version for name, module in built_in().items() if (version := fingerprint.constant(module, "VERSION", 1)) > 1}
 
 
 def chosen(entry: params.Entry) -> list[params.Backend]:
@@ -44,11 +81,13 @@ def chosen(entry: params.Entry) -> list[params.Backend]:
 
 
 def module_of(section: params.Backend) -> str:
-    """Returns the name of the back-end's module. Raises InputError if there is no such back-end."""
+    """Returns the name of the back-end's module; for a user's file, that of its contract. Raises InputError if there is no such back-end."""
     modality = params.section_name(type(section))
+    if section.own_file:
+        return f"{__name__}.{modality}"
     names = sorted(file.stem for file in (FOLDER / modality).glob("[!_]*.py"))
     if section.backend not in names:
-        raise InputError(f"{modality}.backend is {section.backend!r}: there are {', '.join(names)}")
+        raise InputError(f"{modality}.backend is {section.backend!r}: there are {', '.join(names)}; the path of your own ends in .py")
     return f"pipeline.extraction.backends.{modality}.{section.backend}"
 
 
@@ -61,12 +100,18 @@ def missing_libraries(section: params.Backend) -> list[str]:
 
 def check_options(section: params.Backend) -> None:
     """Raises InputError if the options do not fit the signature of `build`. The libraries of the back-end must be installed."""
+    try:
+        parameters = inspect.signature(_build_of(section), eval_str=True).parameters.values()
+    except NameError as error:
+        raise InputError(f"{section.backend}: in the annotations of `build`, {error}: import it") from None
     fields: dict[str, Any] = {
-        name: (parameter.annotation, ... if parameter.default is parameter.empty else parameter.default)
-        for name, parameter in inspect.signature(importlib.import_module(module_of(section)).build).parameters.items()
-        if name not in PASSED_BY_STAGE
+        one.name: (Any if one.annotation is one.empty else one.annotation, ... if one.default is one.empty else one.default)
+        for one in parameters
+        if one.name not in PASSED_BY_STAGE and one.kind not in (one.VAR_POSITIONAL, one.VAR_KEYWORD)
     }
-    options = create_model("Options", __config__=ConfigDict(extra="forbid", strict=True, allow_inf_nan=False), **fields)
+    takes_any = any(one.kind is one.VAR_KEYWORD for one in parameters)
+    config = ConfigDict(extra="allow" if takes_any else "forbid", strict=True, allow_inf_nan=False, arbitrary_types_allowed=True)
+    options = create_model("Options", __config__=config, **fields)
     try:
         options.model_validate(section.options)
     except ValidationError as error:

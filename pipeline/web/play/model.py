@@ -107,7 +107,7 @@ class TrainedModel:
 
     def camera(self, exported: Path) -> Camera | None:
         """Returns None for models that need maps that are not found in single pictures, such as labels."""
-        if not self.kind.only or self.kind.palette:
+        if not self.kind.only or self.kind.palette or (self.preprocessing and self.preprocessing.unavailable):
             return None
         about = json.loads((exported / "model.json").read_text())
         preprocessing = self._camera_preprocessing(self.kind.only, about["width"], about["height"])

@@ -1,0 +1,59 @@
+"""Writes released.csv, and so declares that the code gives the results of its versions: see pipeline/fingerprint.py.
+
+The stored projects in tests/releases/ check that for the stages and for some back-ends. If the code of another back-end has changed, but
+not its VERSION, this asks whether its results are the same. The variable SAME answers without a terminal: SAME="edges_hed pose_openpose".
+"""
+
+import csv
+import os
+import sys
+
+from pipeline import fingerprint
+from pipeline.extraction import backends
+
+CHECKED = {
+    "edges_canny",
+    "edges_face_landmarks",
+    "instances_components",
+    "optical_flow_opencv_dis",
+    "pose_given",
+    "segmentation_given",
+    "segmentation_trained",
+}
+"""The back-ends that a stored project runs."""
+
+
+def table() -> str:
+    """Returns what released.csv should contain. A module that is not in it counts as edited."""
+    versions = {module: fingerprint.constant(module, "VERSION", 1) for module in backends.built_in().values()}
+    rows = (f"{module},{fingerprint.module_hash(module)},{versions.get(module, '')}\n" for module in fingerprint.all_modules())
+    return "module,hash,version\n" + "".join(rows)
+
+
+def in_doubt() -> dict[str, list[str]]:
+    """Returns the unchecked back-ends that still have their released version, with their changed modules."""
+    with fingerprint.RELEASED.open(newline="", encoding="utf-8") as file:
+        released = {row["module"]: int(row.get("version") or 1) for row in csv.DictReader(file)}
+    found = {}
+    for name, module in backends.built_in().items():
+        if name not in CHECKED and fingerprint.constant(module, "VERSION", 1) <= released.get(module, 0):
+            of_stage = fingerprint.reached_modules(f"pipeline.extraction.{module.split('.')[-2]}")
+            if changed := fingerprint.edited(set(fingerprint.reached_modules(module)) - set(of_stage)):
+                found[name] = sorted(changed)
+    return found
+
+
+def main() -> None:
+    doubts = {name: changed for name, changed in in_doubt().items() if name not in os.environ.get("SAME", "").split()}
+    unanswered = []
+    for name, changed in doubts.items():
+        print(f"No stored project runs the back-end {name}, and its code has changed: {', '.join(changed)}")
+        if not (sys.stdin.isatty() and input("Are its results the same? [y/N] ").lower() in ("y", "yes")):
+            unanswered.append(name)
+    if unanswered:
+        sys.exit(f'error: raise VERSION in each back-end whose results change, and name the others: SAME="{" ".join(unanswered)}"')
+    fingerprint.RELEASED.write_text(table(), encoding="utf-8")
+
+
+if __name__ == "__main__":
+    main()

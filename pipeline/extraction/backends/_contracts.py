@@ -1,0 +1,107 @@
+"""Checks what a user's back-end returns against the contract in the `__init__.py` of its kind. Tests do that for the built-in ones."""
+
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any, NoReturn
+
+import numpy as np
+
+from pipeline.errors import InputError
+from pipeline.extraction.backends._own_files import GUIDE
+from pipeline.extraction.backends.edges import LandmarkDetector
+from pipeline.extraction.backends.instances import DetectedObject, Objects
+from pipeline.extraction.backends.optical_flow import KnownMotion, Motion
+from pipeline.extraction.backends.pose import Person, Poses
+from pipeline.extraction.backends.segmentation import Labels
+from pipeline.io.keypoints import POINTS
+from pipeline.io.palettes import VOID, Palette
+
+
+@dataclass(frozen=True)
+class Contract:
+    """The methods with the name of a kind take what `build` has returned, and return the same with checks."""
+
+    kind: str
+    file: Path
+
+    def edges(self, built: Any) -> Any:
+        if isinstance(built, LandmarkDetector):
+            return replace(built, locate=lambda rgb: self._array(built.locate(rgb), "landmarks", "float32", (sum(1 for _ in rgb), 68, 2)))
+        self._instance(built, "the result of `build`", Callable)
+        return lambda rgb: self._array(built(rgb), "edges", "uint8", (*rgb.shape[:2], 1))
+
+    def optical_flow(self, built: Any) -> Any:
+        def motions(strides: list[int]) -> Iterator[dict[int, Motion]]:
+            for found in built.motions(strides):
+                self._instance(found, "the result for a frame", dict)
+                for k in strides:
+                    self._instance(found.get(k), f"stride {k}", Motion)
+                    self._array(found[k].confidence, "confidence", "uint8", np.shape(found[k].optical_flow)[:-1])
+                yield found
+
+        if isinstance(built, KnownMotion):
+            return KnownMotion(motions)
+        self._instance(built, "the result of `build`", Callable)
+        return lambda source, target: self._array(built(source, target), "flow", "float32", (*source.shape[:3], 2))
+
+    def segmentation(self, built: Any) -> Any:
+        def find(rgb: np.ndarray) -> np.ndarray:
+            labels = self._array(built.find(rgb), "labels", "uint8", rgb.shape[:3])
+            if unknown := set(np.flatnonzero(np.bincount(labels.ravel())).tolist()) - {VOID, *built.palette.names()}:
+                self._refuse(f"the label id {min(unknown)}", f"ids of its palette, or {VOID}")
+            return labels
+
+        self._instance(built, "the result of `build`", Labels)
+        self._instance(built.palette, "the palette", Palette)
+        return replace(built, find=find)
+
+    def instances(self, built: Any) -> Any:
+        def find(rgb: np.ndarray, labels: np.ndarray) -> list[Objects]:
+            found = self._per_frame(built(rgb, labels), Objects, len(rgb))
+            for objects in found:
+                self._instance(objects.things, "things", dict)
+                for number in filter(None, np.unique(self._array(objects.instance, "instances", "uint16", rgb.shape[1:3])).tolist()):
+                    self._instance(objects.things.get(number), f"things[{number}]", DetectedObject)
+            # NumPy's numbers cannot be stored as JSON.
+            return [
+                replace(one, things={int(n): DetectedObject(int(x.label), float(x.score)) for n, x in one.things.items()}) for one in found
+            ]
+
+        self._instance(built, "the result of `build`", Callable)
+        return find
+
+    def pose(self, built: Any) -> Any:
+        def find(rgb: np.ndarray) -> list[list[Person]]:
+            found = self._per_frame(built.find(rgb), list, len(rgb))
+            for person in (person for people in found for person in people):
+                self._instance(person, "a person", Person)
+                if built.keypoints:
+                    self._array(person.keypoints, "keypoints", "float32", (POINTS, 3))
+                if built.surface:
+                    self._array(person.surface, "the surface", "uint8", rgb.shape[1:])
+            return found
+
+        self._instance(built, "the result of `build`", Poses)
+        return replace(built, find=find)
+
+    def _array(self, value: Any, what: str, dtype: str, shape: tuple[int, ...]) -> np.ndarray:
+        if not isinstance(value, np.ndarray) or value.dtype != dtype or value.shape != shape:
+            found = f"{value.dtype} {value.shape}" if isinstance(value, np.ndarray) else type(value).__name__
+            self._refuse(f"{found} as {what}", f"a NumPy array of {dtype} {shape}")
+        return value
+
+    def _per_frame(self, values: Any, cls: type, frames: int) -> list[Any]:
+        self._instance(values, "the result for a batch", list)
+        if len(values) != frames:
+            self._refuse(f"{len(values)} results for {frames} frames", "one for each frame")
+        for one in values:
+            self._instance(one, "the result for a frame", cls)
+        return values
+
+    def _instance(self, value: Any, what: str, cls: Any) -> None:
+        if not isinstance(value, cls):
+            self._refuse(f"{type(value).__name__} as {what}", "a function" if cls is Callable else f"`{cls.__name__}`")
+
+    def _refuse(self, found: str, wanted: str) -> NoReturn:
+        raise InputError(f"{self.file} returned {found}, but the contract of {self.kind} asks for {wanted}: see {GUIDE}")

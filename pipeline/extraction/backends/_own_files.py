@@ -1,0 +1,59 @@
+"""Loads a back-end that is a file of the user's project."""
+
+import ast
+import hashlib
+import sys
+import traceback
+from functools import cache
+from pathlib import Path
+from types import ModuleType
+
+from pipeline.errors import InputError, one_line
+
+GUIDE = "docs/guide/own-backends.md"
+
+
+def sha256(file: Path) -> str:
+    return hashlib.sha256(_read(file)).hexdigest()
+
+
+def imported(file: Path) -> ModuleType:
+    return _run(file, file.absolute(), _read(file))
+
+
+def takes(file: Path, argument: str) -> bool:
+    """Whether a function in the file has this argument. The file is not run, because its libraries may take seconds."""
+    return any(isinstance(node, ast.arg) and node.arg == argument for node in ast.walk(_parsed(file, _read(file))))
+
+
+def _read(file: Path) -> bytes:
+    try:
+        return file.read_bytes()
+    except OSError as error:
+        raise InputError(f"the back-end {file} cannot be read ({error.strerror}): give its path from the folder of params.yaml") from None
+
+
+def _parsed(file: Path, source: bytes) -> ast.Module:
+    try:
+        return ast.parse(source)
+    except (SyntaxError, ValueError) as error:
+        raise InputError(f"{file}, line {getattr(error, 'lineno', 1) or 1}: {error.args[0]}: correct the back-end") from None
+
+
+@cache
+def _run(file: Path, absolute: Path, source: bytes) -> ModuleType:
+    """Python's own import could take an older version from __pycache__, if an edit keeps the size and the second of the file."""
+    code = compile(_parsed(file, source), absolute, "exec")
+    module = ModuleType(f"own_backend_{hashlib.sha256(source).hexdigest()[:16]}")
+    module.__file__ = str(absolute)
+    sys.modules[module.__name__] = module
+    if str(absolute.parent) not in sys.path:
+        sys.path.append(str(absolute.parent))  # last, so that the files beside it hide no library
+    try:
+        exec(code, vars(module))
+    except Exception as error:
+        line = [frame.lineno for frame in traceback.extract_tb(error.__traceback__) if frame.filename == str(absolute)][-1]
+        raise InputError(f"{file}, line {line}: {type(error).__name__}: {one_line(error)}") from None
+    if not callable(getattr(module, "build", None)):
+        raise InputError(f"{file} has no function `build`: {GUIDE} shows one")
+    return module

@@ -1,0 +1,54 @@
+"""The versions of back-ends."""
+
+import pytest
+
+from pipeline import fingerprint, params, paths
+from pipeline.engine import release_hashes
+from pipeline.engine.plan import job_maker
+from pipeline.engine.stages import STAGES
+from pipeline.extraction import backends
+from pipeline.io.store import Store
+from pipeline.params import yaml_file
+from pipeline.params.file import load
+from pipeline.project import create
+from tests.pipeline.params.settings import changed
+from tests.test_releases import STORED
+
+HED = "pipeline.extraction.backends.edges.hed"
+
+
+def raise_version(monkeypatch):
+    read = fingerprint.constant
+    monkeypatch.setattr(fingerprint, "constant", lambda *asked: 2 if asked[:2] == (HED, "VERSION") else read(*asked))
+
+
+def test_the_checked_back_ends_are_those_of_the_stored_projects():
+    used = [one for stored in STORED for one in backends.chosen(load(stored.folder / paths.PARAMS).entry(stored.name))]
+    assert {f"{params.section_name(type(one))}_{one.backend}" for one in used} == release_hashes.CHECKED
+
+
+@pytest.mark.parametrize("answer", ["same", "version"])
+def test_changed_code_of_an_unchecked_back_end_needs_an_answer(tmp_path, monkeypatch, answer):
+    before = f"module,hash,version\n{HED},0,1\n"
+    (file := tmp_path / "released.csv").write_text(before)
+    monkeypatch.setattr(fingerprint, "RELEASED", file)
+    monkeypatch.setattr(fingerprint, "edited", lambda modules: dict.fromkeys({"pipeline.weights.hed"} & modules, "new"))
+    with pytest.raises(SystemExit, match='SAME="edges_hed"'):
+        release_hashes.main()
+    assert file.read_text() == before
+    monkeypatch.setenv("SAME", "edges_hed") if answer == "same" else raise_version(monkeypatch)
+    release_hashes.main()
+    assert f"{HED},{fingerprint.module_hash(HED)},{1 + (answer == 'version')}\n" in file.read_text()
+
+
+def test_a_project_keeps_the_results_of_a_back_end_until_its_update(project, monkeypatch):
+    def key(versions):
+        all_params = changed({"datasets.smoke.edges.backend": "hed", "versions": versions})
+        return job_maker(STAGES["edges"], "smoke", all_params, Store(project))("*", {}, {}).key
+
+    old = create.installed_versions()
+    with Store(project).writing(first := key(old)):
+        raise_version(monkeypatch)
+    assert key(old) == first != key(create.installed_versions()) == key(None)
+    create.write_stages()
+    assert "versions.edges_hed" in yaml_file.read(paths.DVC_YAML)["stages"]["edges"]["do"]["params"]
