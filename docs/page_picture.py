@@ -95,4 +95,6 @@ if __name__ == "__main__":
         with opened(video, 1120, 700) as (editor, _, _):
             record(film := Film(editor))
     first, *others = film.frames
-    first.save(Path(__file__).with_name("edit-page.webp"), save_all=True, append_images=others, duration=film.durations, loop=0, quality=55)
+    first.save(
+        Path(__file__).parent / "images/edit-page.webp", save_all=True, append_images=others, duration=film.durations, loop=0, quality=55
+    )

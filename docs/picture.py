@@ -22,7 +22,7 @@ from pipeline.trained import examples
 from pipeline.trained.loading import load
 from pipeline.vision.boxes import Box
 
-FOLDER = Path(__file__).parent
+FOLDER = Path(__file__).with_name("images")
 GAP = 4
 STREETS = (3, 5)
 """Seeds."""

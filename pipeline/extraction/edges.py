@@ -35,21 +35,27 @@ class _Shot:
 def run_clip(clips: Path, out: Path, p: params.Edges, made_by: dict[str, Any], device: str, bar: str = "") -> None:
     """Writes `edges.zip` with `edge`, and for faces also `landmarks`."""
     backend: Draw | LandmarkDetector = backends.load(p, clips=clips, device=device)
-    frames, attributes = arrays.reading(clips / "frames.zip"), made_by
+    frames = arrays.reading(clips / "frames.zip")
     if isinstance(backend, LandmarkDetector):
-        shots = [backend.locate(Tracked(_Shot(frames["rgb"], shot), bar, len(shot))) for shot in scene_cuts.of_clip(frames)]
-        found, landmarks = np.concatenate(shots), np.concatenate([smoothed(fill_gaps(shot, p.carry), p.smooth) for shot in shots])
-        missing = np.flatnonzero(~present(landmarks)).tolist()
-        refuse_gaps(missing, clips.name, p)
-        interpolated = np.flatnonzero(present(landmarks) & ~present(found)).tolist()
-        attributes = {**made_by, "missing": missing, "carried": interpolated}
-        if not backend.sketches:
-            height, width = frames["rgb"].shape[1:3]
-            return arrays.write(out / "edges.zip", {**attributes, "width": width, "height": height}, landmarks=landmarks)
-    with arrays.writing(out / "edges.zip", attributes) as writer, behind(writer.append) as append:
-        for t, rgb in enumerate(track(ahead(frames["rgb"]), bar, len(frames["rgb"]))):
-            if isinstance(backend, LandmarkDetector):
-                append("edge", face_sketch.draw(rgb, landmarks[t]))
-                append("landmarks", landmarks[t])
-            else:
-                append("edge", backend(rgb))
+        return _write_faces(backend, frames, out / "edges.zip", name=clips.name, p=p, made_by=made_by, bar=bar)
+    with arrays.writing(out / "edges.zip", made_by) as writer, behind(writer.append) as append:
+        for rgb in track(ahead(frames["rgb"]), bar, len(frames["rgb"])):
+            append("edge", backend(rgb))
+
+
+def _write_faces(
+    backend: LandmarkDetector, frames: arrays.Clip, file: Path, *, name: str, p: params.Edges, made_by: dict, bar: str
+) -> None:
+    shots = [backend.locate(Tracked(_Shot(frames["rgb"], shot), bar, len(shot))) for shot in scene_cuts.of_clip(frames)]
+    landmarks = np.concatenate([smoothed(fill_gaps(shot, p.carry), p.smooth) for shot in shots])
+    missing = np.flatnonzero(~present(landmarks)).tolist()
+    refuse_gaps(missing, name, p)
+    interpolated = np.flatnonzero(present(landmarks) & ~present(np.concatenate(shots))).tolist()
+    attributes = {**made_by, "missing": missing, "carried": interpolated}
+    if not backend.sketches:
+        height, width = frames["rgb"].shape[1:3]
+        return arrays.write(file, {**attributes, "width": width, "height": height}, landmarks=landmarks)
+    with arrays.writing(file, attributes) as writer, behind(writer.append) as append:
+        for rgb, points in zip(track(ahead(frames["rgb"]), bar, len(landmarks)), landmarks, strict=True):
+            append("edge", face_sketch.draw(rgb, points))
+            append("landmarks", points)

@@ -2,7 +2,6 @@
 
 import hashlib
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -11,6 +10,7 @@ import numpy as np
 from pipeline import fingerprint
 from pipeline.io.images.pixels import Picture
 from pipeline.io.store import Store
+from pipeline.progress import notice
 
 Track = dict[str, np.ndarray]
 """Where something is in each frame of a shot, as small arrays by name."""
@@ -34,7 +34,7 @@ class Shot:
     """A hash of the frames. It is part of the key of all that is stored about the shot."""
     device: str = "cpu"
     """Where SAM 2 runs."""
-    checkpoint: Callable[[], None] = field(default=lambda: None, compare=False)
+    check_cancelled: Callable[[], None] = field(default=lambda: None, compare=False)
     """Long loops that read no frames call it in each step. It may wait, or raise an exception to cancel them."""
 
     @property
@@ -68,8 +68,11 @@ def load_arrays(store: Store | None, key: str) -> dict[str, np.ndarray] | None:
 
 def save_arrays(store: Store | None, key: str, arrays: dict[str, np.ndarray]) -> None:
     if store is not None:
-        with suppress(OSError), store.writing(key) as folder:  # a read-only or full store only costs time
-            np.savez_compressed(folder / "track.npz", allow_pickle=False, **arrays)
+        try:
+            with store.writing(key) as folder:
+                np.savez_compressed(folder / "track.npz", allow_pickle=False, **arrays)
+        except OSError as error:
+            notice(f"{store.root} cannot be written ({error.strerror}), so the next run has to follow the footage again")
 
 
 def pixel_hash(image: np.ndarray) -> str:

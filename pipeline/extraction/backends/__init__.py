@@ -81,7 +81,7 @@ def chosen(entry: params.Entry) -> list[params.Backend]:
 
 
 def module_of(section: params.Backend) -> str:
-    """Returns the name of the back-end's module; for a user's file, that of its contract. Raises InputError if there is no such back-end."""
+    """Returns the name of the back-end's module; for a user's file, that of its contract. Raises InputError if there is none."""
     modality = params.section_name(type(section))
     if section.own_file:
         return f"{__name__}.{modality}"

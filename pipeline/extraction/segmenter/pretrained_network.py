@@ -1,8 +1,10 @@
 """Segmentation models in the format of transformers, such as SegFormer and Mask2Former, in a folder that `save_pretrained` has written."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from typing import Any
 
 import numpy as np
 import torch
@@ -28,11 +30,9 @@ class PretrainedNetwork(nn.Module):
         import transformers  # takes seconds
 
         super().__init__()
-        transformers.logging.set_verbosity_error()
-        transformers.logging.disable_progress_bar()
         of_queries = architecture_of(folder) in OF_QUERIES
         auto = transformers.AutoModelForUniversalSegmentation if of_queries else transformers.AutoModelForSemanticSegmentation
-        with unreadable(f"{folder}: transformers cannot load this model"):
+        with _quiet(transformers.logging), unreadable(f"{folder}: transformers cannot load this model"):
             only_data = {"use_safetensors": True, "trust_remote_code": False, "use_kernels": False}  # no code from the hub
             self.network, found = auto.from_pretrained(folder, dtype=torch.float32, output_loading_info=True, **only_data)
             self.processor = transformers.AutoImageProcessor.from_pretrained(folder, trust_remote_code=False)
@@ -74,3 +74,15 @@ class PretrainedNetwork(nn.Module):
         classes = found.class_queries_logits.softmax(dim=-1)[..., self.channels]
         masks = F.interpolate(found.masks_queries_logits, rgb.shape[1:3], mode="bilinear").sigmoid()
         return torch.einsum("bqk,bqhw->bkhw", classes, masks)
+
+
+@contextmanager
+def _quiet(logging: Any) -> Iterator[None]:
+    """Hides the warnings and progress bars of transformers, but only in this block."""
+    with ExitStack() as restore:
+        restore.callback(logging.set_verbosity, logging.get_verbosity())
+        if logging.is_progress_bar_enabled():
+            restore.callback(logging.enable_progress_bar)
+        logging.set_verbosity_error()
+        logging.disable_progress_bar()
+        yield

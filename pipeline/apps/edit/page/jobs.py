@@ -52,7 +52,7 @@ class Job:
     def is_done(self) -> bool:
         return not self.is_running and not self.problem
 
-    def checkpoint(self) -> None:
+    def check_cancelled(self) -> None:
         """Waits for more urgent work. Raises Cancelled if the result is no longer wanted."""
         while not self.is_cancelled and self._jobs.must_wait(self):
             time.sleep(PAUSE)
@@ -61,9 +61,9 @@ class Job:
             raise Cancelled
 
     def checking(self, items: Iterable[T], total: int | None = None) -> Iterator[T]:
-        """Has a checkpoint before each item. With a total, also counts the progress."""
+        """Calls `check_cancelled` before each item. With a total, also counts the progress."""
         for done, item in enumerate(items, start=1):
-            self.checkpoint()
+            self.check_cancelled()
             yield item
             self.progress = done / total if total else self.progress
 

@@ -133,7 +133,7 @@ class ShotLayers:
 
     def _cancellable_shot(self, job: Job) -> Shot:
         """Each frame that is read from it lets the job pause or end."""
-        return replace(self.shot, read=lambda frames: job.checking(self.shot.read(frames)), checkpoint=job.checkpoint)
+        return replace(self.shot, read=lambda frames: job.checking(self.shot.read(frames)), check_cancelled=job.check_cancelled)
 
     def _thing(self, thing: Thing) -> FollowedSoFar:
         def follow(job: Job) -> MaskTrack:

@@ -145,7 +145,7 @@ def _whole_window(hole: Hole, t: int, rgb: Picture) -> Window:
 
 def _with_progress(items: Iterable[T], shot: Shot, title: str) -> Iterator[T]:
     for item in track(items, shot.title(title), len(shot.frames)):
-        shot.checkpoint()
+        shot.check_cancelled()
         yield item
 
 

@@ -2,7 +2,7 @@
 
 1. mask_files.py reads the masks. thing.py joins them with a name and with what is done, and follows them with vision/tracking/.
 2. in_keyframes.py takes out of the keyframes what belongs to things.
-3. effects.py has their layers. pixels.py colours and blurs one frame, and vision/removal/ fills a hole from other frames.
+3. effects.py has their layers. pixels.py colours and blurs one frame, and ../removal/ fills a hole from other frames.
 
 warnings.py names the frames that people should check. footage.py lets an exported model recognize the footage of its things.
 """
