@@ -256,14 +256,13 @@ stages:
         - data/${key}/train/manifest.csv
         - data/${key}/train_image_generator/manifest.csv
         - models
-        - pipeline/apps
         - pipeline/clips
         - pipeline/conditions
         - pipeline/extraction
         - pipeline/io
         - pipeline/params
-        - pipeline/synthesis
         - pipeline/trained
+        - pipeline/training
         - pipeline/vision
         - pipeline/weights
       params: [machine.device, synthesize, "datasets.${key}.synthesize"]

@@ -2,7 +2,6 @@
 
 DATASET is trained, and has `clips.full_size`. The last frames of a training show the place of the test, so the references come from its
 first half alone, unless `--all-references` is given.
-`rendered` stands for the included model, with references of other streets than the one that is scored.
 `--long SECONDS` instead makes a film of 2048x1024 from the maps of the data set, played again and again, and shows its memory.
 """
 
@@ -18,12 +17,12 @@ import cv2
 import numpy as np
 
 from benchmarks.measure import print_table
-from pipeline import launch, paths, sample_world
+from pipeline import launch, paths
 from pipeline.apps.place import large_frames
 from pipeline.apps.place import training as place_references
 from pipeline.apps.place.detail.film import film
 from pipeline.apps.place.detail.guides import SmallFrame, enlarged
-from pipeline.apps.place.detail.references import Example, References
+from pipeline.apps.place.detail.references import References
 from pipeline.conditions.maps import Maps
 from pipeline.evaluation import motion_distance
 from pipeline.evaluation.frame_metrics import gradient_energy, own_flicker
@@ -40,7 +39,6 @@ Case = tuple[References, dict[str, list[SmallFrame]], Video]
 
 LARGEST = 960
 PAPER_SIZE = 2048, 1024
-CITY, RENDERED_FRAMES = 2, 23
 
 
 def main() -> None:
@@ -58,7 +56,7 @@ def main() -> None:
 
 
 def rows(name: str, all_references: bool) -> Iterator[list[str]]:
-    references, inputs, real = rendered() if name == "rendered" else of_dataset(name, all_references)
+    references, inputs, real = of_dataset(name, all_references)
     for source, frames in inputs.items():
         start = time.process_time()
         made = list(film(references, frames))
@@ -85,21 +83,6 @@ def of_dataset(name: str, all_references: bool = False) -> Case:
         "a video": list(map(SmallFrame, model.generate(maps), maps["label"], maps["instance"], filmed)),
     }
     return references, inputs, [resized(rgb, size) for rgb in large_frames.read(clips / test)]
-
-
-def rendered() -> Case:
-    model = load("pretrained/street")
-    assert model.kind.palette
-
-    def street(seed: int, num_frames: int) -> tuple[list[SmallFrame], Video]:
-        small = list(sample_world.render(city=CITY, seed=seed, num_frames=num_frames, width=256, height=128))
-        made = model.generate({"label": one.label, "instance": one.instance} for one in small)
-        large = sample_world.render(city=CITY, seed=seed, num_frames=num_frames, width=1024, height=512)
-        return [SmallFrame(rgb, one.label, one.instance) for rgb, one in zip(made, small, strict=True)], [one.rgb for one in large]
-
-    examples = (Example(large[1], frames[1], np.stack(large)) for frames, large in (street(seed, 2) for seed in range(8000, 8024)))
-    frames, real = street(9001, RENDERED_FRAMES)
-    return References.of(examples, model.kind.palette.things), {"labels alone": frames}, real
 
 
 def scores(made: Video, real: Video) -> list[str]:
