@@ -201,7 +201,7 @@ stages:
     foreach: ${datasets}
     do:
       cmd: python -m flows.stage train --dataset ${key}
-      deps: &training
+      deps:
         - data/${key}/clips/manifest.csv
         - data/${key}/dataset/manifest.csv
         - data/${key}/edges/manifest.csv
@@ -232,7 +232,24 @@ stages:
     foreach: ${datasets}
     do:
       cmd: python -m flows.stage train_image_generator --dataset ${key}
-      deps: *training
+      deps:
+        - data/${key}/clips/manifest.csv
+        - data/${key}/dataset/manifest.csv
+        - data/${key}/edges/manifest.csv
+        - data/${key}/instances/manifest.csv
+        - data/${key}/optical_flow/manifest.csv
+        - data/${key}/pose/manifest.csv
+        - data/${key}/segmentation/manifest.csv
+        - models
+        - pipeline/clips
+        - pipeline/conditions
+        - pipeline/extraction
+        - pipeline/io
+        - pipeline/params
+        - pipeline/trained
+        - pipeline/training
+        - pipeline/vision
+        - pipeline/weights
       params:
         - machine.device
         - machine.threads
@@ -256,13 +273,14 @@ stages:
         - data/${key}/train/manifest.csv
         - data/${key}/train_image_generator/manifest.csv
         - models
+        - pipeline/apps
         - pipeline/clips
         - pipeline/conditions
         - pipeline/extraction
         - pipeline/io
         - pipeline/params
+        - pipeline/synthesis
         - pipeline/trained
-        - pipeline/training
         - pipeline/vision
         - pipeline/weights
       params: [machine.device, synthesize, "datasets.${key}.synthesize"]

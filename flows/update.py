@@ -8,6 +8,7 @@ from pipeline.engine import preflight, store_admin
 from pipeline.engine.plan import plan
 from pipeline.engine.stages import STAGES, is_unused
 from pipeline.errors import InputError
+from pipeline.extraction import backends
 from pipeline.io.store import Store
 from pipeline.params.file import Params, load
 from pipeline.project import create, edit_params
@@ -23,6 +24,9 @@ def run() -> int:
         all_params = load(paths.PARAMS)
         versions = {name: (all_params.version(name, stage.version), stage.version) for name, stage in STAGES.items()}
         raised = {name: f"version {new} (was {old})" for name, (old, new) in versions.items() if new > old}
+        for name, new in backends.raised_versions().items():
+            if new > all_params.version(name, new, unlisted=1):
+                print(f"the back-end {name} has version {new} now, which gives other results")
         edit_params.edit(_with_installed_versions)
         create.write_stages()
         if paths.TABLES_DVC_YAML.exists():

@@ -1,7 +1,7 @@
 """What the applications in pipeline/apps/ do in place of the pipeline's own way. The pipeline reaches them only through this table.
 
-A row with the name of a stage replaces the function of that stage. It gets the arguments that it names, and with `**others` all that the
-pipeline's function would get. The other rows:
+A row with the name of a stage replaces the function of that stage. Its parameters say what it needs: see engine/stages.py.
+With `**others`, it also gets all arguments of the pipeline's function, to pass them on. The other rows:
 
 new           `vid2vid new`
 demo          adds the data set of a demo, if `new` is not enough
@@ -64,7 +64,7 @@ TABLE: dict[str | None, dict[str, str]] = {
 """`module:function`, inside pipeline/apps/APPLICATION/. Without a module, the function is in `__init__.py`."""
 
 OF_TASK = {"edit": "edit", "portrait": "portrait", "person": "person", "street": "place"}
-"""By the value of `vid2vid new --task`."""
+"""By the value of `vid2vid new --task`. A new street is only a place if it gets `clips.full_size`."""
 
 
 @dataclass(frozen=True)

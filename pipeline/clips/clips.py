@@ -23,7 +23,7 @@ MOST_ENLARGED = 1.25
 """If frames are enlarged by more than this factor, a message says so: it takes time and memory, and adds no detail."""
 
 Tap = Callable[[int, Iterator[SourceFrame], Path], Iterator[SourceFrame]]
-"""Sees the frames of a clip before they are scaled, and passes them on. Also takes the number and the folder of the clip."""
+"""Lets an application store frames before they are scaled. Takes the number, the frames and the folder of a clip."""
 
 
 def run_item(item: Item, root: Path, out: Path, p: params.Clips, made_by: dict[str, Any]) -> None:

@@ -8,6 +8,8 @@ from pipeline import params
 from pipeline.params.section import Count, Pixels, Section
 
 B = TypeVar("B", bound=params.Backend)
+CHANGED = "changed"
+"""Stands for a user's back-end that is no longer the one which made the maps of the training."""
 
 
 class FaceCrop(Section):
@@ -46,7 +48,7 @@ class Preprocessing(Section):
     @property
     def unavailable(self) -> list[str]:
         """The stages whose back-end has been taken out."""
-        return [stage for stage, values in self.stages.items() if values["backend"] is None]
+        return [stage for stage, values in self.stages.items() if values["backend"] in (None, CHANGED)]
 
     @model_validator(mode="after")
     def _stages_have_back_ends(self) -> "Preprocessing":

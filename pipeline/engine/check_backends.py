@@ -26,6 +26,7 @@ from pipeline.engine.stages import STAGES, is_unused
 from pipeline.engine.worker import call
 from pipeline.errors import InputError, one_line
 from pipeline.extraction.backends import uses_segmentation_model
+from pipeline.extraction.backends._own_files import located
 from pipeline.io import arrays, manifest
 from pipeline.io.store import Store
 from pipeline.params.file import Params
@@ -192,7 +193,12 @@ def _second_run(job: Job, out: Path) -> Cost:
     """The first run loads the network. `out` is only made if both succeed."""
     for name in ("first", "second"):
         (folder := out.with_name(name)).mkdir(parents=True)
-        cost = _first_run(job, folder)
+        try:
+            cost = _first_run(job, folder)
+        except Exception as error:
+            if (file := job.arguments["p"].own_file) and not isinstance(error, InputError):
+                raise InputError(located(error, file)) from None
+            raise
     folder.rename(out)
     return cost
 

@@ -5,8 +5,9 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
-from pipeline import params, paths
+from pipeline import params, paths, weights
 from pipeline.clips import raw_files
+from pipeline.engine.preflight import weights_in
 from pipeline.engine.stages import STAGES, Stage
 from pipeline.errors import InputError
 from pipeline.extraction import backends
@@ -84,14 +85,15 @@ def incomplete(dataset: str, stages: Iterable[str] = STAGES) -> list[Path]:
 
 
 def own_backends(dataset: str) -> dict[str, bool]:
-    """Returns the stages whose back-end is a file of the project, and whether other code has made their output."""
+    """Returns the stages whose back-end is a file of the project, and whether other code or other weights have made their output."""
     found = {}
     for section in (one for one in backends.chosen(load(paths.PARAMS).entry(dataset)) if one.own_file):
         name = params.section_name(type(section))
         files = (folder / f"{name}.zip" for folder in _results(STAGES[name], dataset).values())
         stored = next(filter(Path.is_file, files), None)
-        made_by = arrays.reading(stored).attributes.get("own_file") if stored else None
-        found[name] = made_by not in (None, backends.own_hash(section))
+        made_by = arrays.reading(stored).attributes if stored else {}
+        hashes = {setting: weights.sha256_of(value) for setting, value in weights_in(name, section.counted())}
+        found[name] = "own_file" in made_by and (made_by["own_file"], made_by["weights"]) != (backends.own_hash(section), hashes)
     return found
 
 

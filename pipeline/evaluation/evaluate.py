@@ -34,7 +34,7 @@ def run(
     device: str,
     scored_as: Callable[[RealClip], RealClip] = lambda clip: clip,
 ) -> None:
-    """The paths are the folders of the stages. `scored_as` can compare other frames of a clip than those in frames.zip."""
+    """The paths are the folders of the stages. Only applications pass `scored_as`, to score other frames than the generator's."""
     test = [scored_as(clip) for clip in real_clips(clips, optical_flow, dataset, synthesize)]
     colours = mean_colours(_training_frames(clips, segmentation, dataset)) if segmentation else None
 

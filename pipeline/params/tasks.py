@@ -9,7 +9,7 @@ Task = Literal["maps", "cut_out", "portrait", "edit"]
 portrait: real frames of a face are moved by landmarks. edit: the change in some edited frames is carried to all others.
 """
 Application = Literal["edit", "portrait", "person", "place"]
-"""What is built on the pipeline. A person has the task cut_out, and a place the task maps with `clips.full_size`."""
+"""What is built on the pipeline. The paper's data sets use none of them."""
 Ability = Literal["tables", "play", "onnx", "stored_maps", "whole_frame", "backends", "export_maps"]
 """stored_maps: `vid2vid synthesize` takes maps or a clip in place of a video, and can begin with given frames."""
 

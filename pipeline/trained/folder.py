@@ -20,8 +20,9 @@ import numpy as np
 from pipeline import applications, params, paths, weights
 from pipeline.conditions.condition import TrainingStatistics
 from pipeline.conditions.maps import MapKind, Maps
-from pipeline.conditions.preprocessing import FaceCrop, Preprocessing
+from pipeline.conditions.preprocessing import CHANGED, FaceCrop, Preprocessing
 from pipeline.errors import InputError, did_you_mean, unreadable
+from pipeline.extraction import backends
 from pipeline.extraction.segmenter import lines
 from pipeline.extraction.segmenter.metadata import palette_in
 from pipeline.io import manifest, outputs
@@ -178,14 +179,11 @@ def _as_stored(dataset: str, entry: params.Entry) -> params.Entry:
     stored = {"clips": entry.clips.model_copy(update={side: rows[0][side] for side in ("width", "height") if side in rows[0]})}
     for stage, file in Maps.of_clip(dataset, rows[0]["clip"]).files().items():
         if section := file.attributes.get("parameters", {}).get("p"):
-            used = stored[stage] = getattr(entry, stage).model_copy(update=section)
-            if isinstance(used, params.Backend) and used.own_file not in (
-                None,
-                getattr(entry, stage).own_file,
-            ):  # only params.yaml names code
-                raise InputError(
-                    f"{dataset} was trained with {stage}.backend {used.backend}: set that again, or run `vid2vid run {dataset}`"
-                )
+            now = getattr(entry, stage)
+            if str(section.get("backend")).endswith(".py"):  # only params.yaml may name code
+                is_same = now.own_file and now.own_file.is_file() and backends.own_hash(now) == file.attributes.get("own_file")
+                section = section | {"backend": now.backend if is_same else CHANGED}
+            stored[stage] = now.model_copy(update=section)
     return entry.model_copy(update=stored)
 
 

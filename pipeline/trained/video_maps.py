@@ -9,7 +9,7 @@ from pathlib import Path
 from pipeline.clips import scene_cuts, trimming
 from pipeline.clips.fit import scaled
 from pipeline.conditions.maps import MapKind, Maps
-from pipeline.conditions.preprocessing import Preprocessing
+from pipeline.conditions.preprocessing import CHANGED, Preprocessing
 from pipeline.errors import InputError
 from pipeline.extraction import backends
 from pipeline.io import arrays
@@ -79,6 +79,8 @@ def find_maps(clip: Path, preprocessing: Preprocessing, labeller: Path, device: 
 
 def require_finders(preprocessing: Preprocessing, labeller: Path, name: str) -> None:
     """Raises InputError if something is missing that `find_maps` needs. `name` is that of the model."""
+    if stage := next((stage for stage, values in preprocessing.stages.items() if values["backend"] == CHANGED), None):
+        raise InputError(f"your back-end for {stage} has changed since {name} was trained: undo the change, or train the model again")
     if stages := " and ".join(preprocessing.unavailable):
         raise InputError(
             f"{name} needs a back-end of its own project for {stages}, but a model's folder never runs code: "

@@ -65,7 +65,7 @@ def compute(job: Job) -> Outcome:
 @pytest.mark.slow
 def test_a_clip_that_crashes_its_worker_does_not_affect_others(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(worker, "compute", compute)
-    jobs = [Job(STAGES["clips"], name, "", Store(Path()), {}, {}, "cpu", 1) for name in ("crashes", "works")]
+    jobs = [Job(STAGES["clips"], name, "", Store(Path()), STAGES["clips"], {}, {}, "cpu", 1) for name in ("crashes", "works")]
     assert {outcome.name: outcome.state for outcome in worker.compute_in_workers(jobs, 2)} == {"crashes": "failed", "works": "computed"}
 
 

@@ -55,6 +55,8 @@ def _cut_out(source: params.Source, footage: Sequence[Footage], mask: Path | Non
         if not part.shots and only_sways(part):
             if not seen:
                 raise InputError(f"{video}: no person was found: use footage that shows one, with their head and their hips")
+            if frame_range and len(present) == 1:
+                raise InputError(f"{video}: the person was only found near frame {frame_range[0]}: cut the video to the part with them")
             if frame_range:
                 notice(f"Only frames {frame_range[0]} to {frame_range[1]} are used, which show the person: see source.frame_range.")
             if usual < 1:

@@ -20,6 +20,7 @@ VERSION             raise it when its results change; the default is 1
 
 import importlib
 import inspect
+import json
 from pathlib import Path
 from typing import Any
 
@@ -32,7 +33,8 @@ from pipeline.params.file import format_error
 
 FOLDER = Path(__file__).parent
 
-PASSED_BY_STAGE = ("clips", "segmentation_model", "palette", "min_pixels", "device")
+PASSED_BY_STAGE = {"segmentation": ("segmentation_model",), "instances": ("palette", "min_pixels")}
+"""Besides `clips` and `device`."""
 
 BUILT_FROM_SOURCE = ("detectron2", "detectron2-densepose", "pyopenpose")
 """Libraries that have no packages."""
@@ -42,7 +44,8 @@ def load(section: params.Backend, **passed: Any) -> Any:
     """Calls `build` of the chosen back-end with its options, and with those `passed` arguments that it accepts."""
     build = _build_of(section)
     accepted = inspect.signature(build).parameters
-    built = build(**section.options, **{name: value for name, value in passed.items() if name in accepted})
+    options = check_options(section) if section.own_file else section.options
+    built = build(**options, **{name: value for name, value in passed.items() if name in accepted})
     if not section.own_file:
         return built
     # It is imported by name, so that the contracts of other kinds do not count as code of a stage.
@@ -98,8 +101,9 @@ def missing_libraries(section: params.Backend) -> list[str]:
     return [f"{name}: {'see docs/reference/backends.md' if name in BUILT_FROM_SOURCE else f'pip install {name}'}" for name in missing]
 
 
-def check_options(section: params.Backend) -> None:
-    """Raises InputError if the options do not fit the signature of `build`. The libraries of the back-end must be installed."""
+def check_options(section: params.Backend) -> dict[str, Any]:
+    """Returns the options with the types that `build` names, or raises InputError. The libraries of the back-end must be installed."""
+    passed = "clips", "device", *PASSED_BY_STAGE.get(params.section_name(type(section)), ())
     try:
         parameters = inspect.signature(_build_of(section), eval_str=True).parameters.values()
     except NameError as error:
@@ -107,13 +111,15 @@ def check_options(section: params.Backend) -> None:
     fields: dict[str, Any] = {
         one.name: (Any if one.annotation is one.empty else one.annotation, ... if one.default is one.empty else one.default)
         for one in parameters
-        if one.name not in PASSED_BY_STAGE and one.kind not in (one.VAR_POSITIONAL, one.VAR_KEYWORD)
+        if one.name not in passed and one.kind not in (one.VAR_POSITIONAL, one.VAR_KEYWORD)
     }
     takes_any = any(one.kind is one.VAR_KEYWORD for one in parameters)
     config = ConfigDict(extra="allow" if takes_any else "forbid", strict=True, allow_inf_nan=False, arbitrary_types_allowed=True)
     options = create_model("Options", __config__=config, **fields)
     try:
-        options.model_validate(section.options)
+        # From JSON, text can become a Path, and a list a tuple.
+        checked = options.model_validate_json(json.dumps(section.options, default=str)) if section.own_file else options(**section.options)
     except ValidationError as error:
         where = f"{params.section_name(type(section))}.options"
         raise InputError("; ".join(format_error(where, problem, list(fields)) for problem in error.errors())) from None
+    return {name: value for name, value in checked if name in section.options}

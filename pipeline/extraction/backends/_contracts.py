@@ -16,6 +16,7 @@ from pipeline.extraction.backends.pose import Person, Poses
 from pipeline.extraction.backends.segmentation import Labels
 from pipeline.io.keypoints import POINTS
 from pipeline.io.palettes import VOID, Palette
+from pipeline.progress import notice
 
 
 @dataclass(frozen=True)
@@ -26,10 +27,16 @@ class Contract:
     file: Path
 
     def edges(self, built: Any) -> Any:
+        def draw(rgb: np.ndarray) -> np.ndarray:
+            edges = self._array(built(rgb), "edges", "uint8", (*rgb.shape[:2], 1))
+            if edges.max() == 1:
+                notice(f"{self.file} returned edges of only 0 and 1, which the model can hardly see: a line should have 255")
+            return edges
+
         if isinstance(built, LandmarkDetector):
             return replace(built, locate=lambda rgb: self._array(built.locate(rgb), "landmarks", "float32", (sum(1 for _ in rgb), 68, 2)))
         self._instance(built, "the result of `build`", Callable)
-        return lambda rgb: self._array(built(rgb), "edges", "uint8", (*rgb.shape[:2], 1))
+        return draw
 
     def optical_flow(self, built: Any) -> Any:
         def motions(strides: list[int]) -> Iterator[dict[int, Motion]]:
@@ -37,7 +44,9 @@ class Contract:
                 self._instance(found, "the result for a frame", dict)
                 for k in strides:
                     self._instance(found.get(k), f"stride {k}", Motion)
-                    self._array(found[k].confidence, "confidence", "uint8", np.shape(found[k].optical_flow)[:-1])
+                    size = np.shape(found[k].confidence)[:2]
+                    self._array(found[k].confidence, "confidence", "uint8", size)
+                    self._array(found[k].optical_flow, "flow", "float32", (*size, 2))
                 yield found
 
         if isinstance(built, KnownMotion):

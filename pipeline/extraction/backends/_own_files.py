@@ -26,6 +26,12 @@ def takes(file: Path, argument: str) -> bool:
     return any(isinstance(node, ast.arg) and node.arg == argument for node in ast.walk(_parsed(file, _read(file))))
 
 
+def located(error: Exception, file: Path) -> str:
+    """Describes an error, with the last line of the file that led to it."""
+    lines = [frame.lineno for frame in traceback.extract_tb(error.__traceback__) if frame.filename == str(file.absolute())]
+    return (f"{file}, line {lines[-1]}: " if lines else "") + f"{type(error).__name__}: {one_line(error)}"
+
+
 def _read(file: Path) -> bytes:
     try:
         return file.read_bytes()
@@ -52,8 +58,7 @@ def _run(file: Path, absolute: Path, source: bytes) -> ModuleType:
     try:
         exec(code, vars(module))
     except Exception as error:
-        line = [frame.lineno for frame in traceback.extract_tb(error.__traceback__) if frame.filename == str(absolute)][-1]
-        raise InputError(f"{file}, line {line}: {type(error).__name__}: {one_line(error)}") from None
+        raise InputError(located(error, file)) from None
     if not callable(getattr(module, "build", None)):
         raise InputError(f"{file} has no function `build`: {GUIDE} shows one")
     return module

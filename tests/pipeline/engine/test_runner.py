@@ -17,7 +17,7 @@ def finished(store: Store, item: str, reasons: list[str], made: int = 0) -> Job:
         manifest.write_table(paths.clips_table(out), rows, clips.COLUMNS)
         left_out = [{"clip": f"{item}_{made + n}", "reason": f"frames 0 to 9: {reason}"} for n, reason in enumerate(reasons)]
         manifest.write_table(paths.clips_left_out(out), left_out, ["clip", "reason"])
-    return Job(STAGES["clips"], item, item, store, {}, {}, "cpu", 1)
+    return Job(STAGES["clips"], item, item, store, STAGES["clips"], {}, {}, "cpu", 1)
 
 
 def test_error_counts_the_reasons_if_no_clip_can_be_used(project):

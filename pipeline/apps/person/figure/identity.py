@@ -26,6 +26,8 @@ from pipeline.vision.masks import Mask
 
 SURVEYED = 30
 """The number of frames in a first look at a video."""
+NEAR_ENDS = 30, 60, 120, 180, 240, 360, 480
+"""It also takes the frames at these distances from both ends of a long one, where people walk in and out."""
 JUMP, SPEED = 0.15, 0.05
 """Relative to the person's height: how far the torso may be from its last place, and how much further with each frame."""
 ALIKE = 0.25
@@ -88,6 +90,8 @@ def sightings(footage: Footage, frames: Sequence[int], title: str) -> Iterator[t
 def survey(footage: Footage, marked: Marked | None) -> Track:
     """Finds the person in a few frames from all over the video, including the first and the last."""
     frames = set(np.linspace(0, footage.num_frames - 1, SURVEYED).astype(int).tolist())
+    near_ends = [t for t in NEAR_ENDS if t < footage.num_frames / SURVEYED]
+    frames.update(near_ends, (footage.num_frames - t for t in near_ends))
     if marked:
         frames.add(marked.frame)
     return one_person({t: people for t, _, people in sightings(footage, sorted(frames), "looking for the person")}, marked)
@@ -116,9 +120,15 @@ def one_person(found: Mapping[int, Sequence[Sighting]], marked: Marked | None) -
 
 
 def _tracks(found: Mapping[int, Sequence[Sighting]]) -> list[Track]:
-    """A track ends at its first gap, because somebody else may be there after it."""
+    """A track ends at a gap, and where the clothes change at once. Somebody else may be there after that."""
     linked = (one for frames in runs(found) for one in tracking.track({t: found[t] for t in frames}))
-    return [{t: one[t] for t in frames} for one in linked for frames in runs(one)]
+    tracks = list[Track]()
+    for one in linked:
+        for t, now in one.items():
+            if t - 1 not in one or _differences([{t: one[t - 1]}, {t: now}])[0, 1] > ALIKE:
+                tracks.append({})
+            tracks[-1][t] = now
+    return tracks
 
 
 def _differences(tracks: Sequence[Track]) -> Float[np.ndarray, "n n"]:

@@ -42,6 +42,7 @@ def test_a_thing_takes_its_shadow_along_and_other_shadows_stay(gap, monkeypatch)
 def test_only_frames_near_the_thing_are_searched(tmp_path, monkeypatch):
     monkeypatch.setattr(cast_shadows, "SIDE", 160)
     monkeypatch.setattr(cast_shadows, "STEPS", (2, 4, 6))
+    monkeypatch.setattr(cast_shadows, "ALONG", (-6, 6))
     empty = [(GROUND, np.zeros(GROUND.shape[:2], bool))] * 100
     frames = [*empty, *((rgb, mask > 0) for rgb, _, mask in (scene(t, 0) for t in range(LENGTH))), *empty]
     shadows = cast_shadows.CastShadows(range(len(frames)), tmp_path)

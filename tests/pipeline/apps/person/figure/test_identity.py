@@ -36,3 +36,8 @@ def test_a_mask_chooses_the_smaller_person():
     assert set(places(found).values()) == {100} and set(places(found, Marked(1, mask)).values()) == {500}
     with pytest.raises(InputError, match="no person was found inside source.mask"):
         places(found, Marked(1, np.roll(mask, -200)))
+
+
+def test_somebody_who_steps_before_the_person_is_left_out():
+    found = {t: [seen(100, other_clothes=t in (3, 4))] for t in range(8)}
+    assert list(places(found)) == [0, 1, 2, 5, 6, 7]

@@ -82,4 +82,5 @@ def test_still_background_leaves_every_outline_but_clothes_of_its_colour_stay():
     wall[cloth] = 250
     view = background.View(np.where(person[..., None], rgb, wall), pose(x=150.0), wall, np.ones_like(person))
     taken = outline.taken_in(person | cloth, view, rgb[person])
-    assert taken[cloth & (distance_to(person) > 2)].all() and not taken[person].any()
+    beside = cloth & (distance_to(person) > 2 * outline.THINNEST * HEIGHT)  # thinner slivers stay
+    assert taken[beside].all() and not taken[person].any()
