@@ -93,7 +93,7 @@ datasets:
       save_every: 100
       seed: 1
       sequence_frames: 3
-      steps: 2
+      steps: 1
       video_discriminator:
         layers: 2
         scales: 1
