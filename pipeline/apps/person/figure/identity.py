@@ -32,6 +32,8 @@ JUMP, SPEED = 0.15, 0.05
 """Relative to the person's height: how far the torso may be from its last place, and how much further with each frame."""
 ALIKE = 0.25
 """The largest mean difference between the logarithms of the colours of the same clothes."""
+AROUND, OUTLIER, SMALLEST_OUTLIER = 30, 2.2, 0.18
+"""A frame is left out if it differs from those AROUND it by OUTLIER times as much as usual, and by at least SMALLEST_OUTLIER."""
 SIZE_COST = 0.2
 """The logarithm of the ratio of two heights counts this much towards ALIKE. Bystanders are mostly further away."""
 PLACE_COST = 0.3
@@ -99,7 +101,8 @@ def survey(footage: Footage, marked: Marked | None) -> Track:
 
 def one_person(found: Mapping[int, Sequence[Sighting]], marked: Marked | None) -> Track:
     """Takes everybody in each frame. Frames that show only others are not in the result."""
-    tracks = _tracks(found)
+    is_alone = all(len(people) < 2 for people in found.values())  # then other colours only come from a turn, or from what they hold
+    tracks = _tracks(found, is_alone=is_alone)
     if not tracks:
         return {}
     differences = _differences(tracks)
@@ -116,16 +119,27 @@ def one_person(found: Mapping[int, Sequence[Sighting]], marked: Marked | None) -
         if not _jumps(person, tracks[nearest]):
             person = tracks[nearest] | person
             to_person = np.minimum(to_person, costs[nearest])
-    return dict(sorted(person.items()))
+    person = dict(sorted(person.items()))
+    return person if is_alone else _without_outliers(person)
 
 
-def _tracks(found: Mapping[int, Sequence[Sighting]]) -> list[Track]:
+def _without_outliers(person: Track) -> Track:
+    """Where two people overlap, the pose can slide onto the other one for a while. Its clothes then differ from those around that time."""
+    differences = {}
+    for t, one in person.items():
+        around = {other: person[other] for other in range(t - AROUND, t + AROUND + 1) if other in person}
+        differences[t] = _differences([around, {t: one}])[0, 1]
+    limit = max(SMALLEST_OUTLIER, OUTLIER * np.median([*differences.values()]))
+    return {t: one for t, one in person.items() if differences[t] <= limit}
+
+
+def _tracks(found: Mapping[int, Sequence[Sighting]], *, is_alone: bool) -> list[Track]:
     """A track ends at a gap, and where the clothes change at once. Somebody else may be there after that."""
     linked = (one for frames in runs(found) for one in tracking.track({t: found[t] for t in frames}))
     tracks = list[Track]()
     for one in linked:
         for t, now in one.items():
-            if t - 1 not in one or _differences([{t: one[t - 1]}, {t: now}])[0, 1] > ALIKE:
+            if t - 1 not in one or (not is_alone and _differences([{t: one[t - 1]}, {t: now}])[0, 1] > ALIKE):
                 tracks.append({})
             tracks[-1][t] = now
     return tracks

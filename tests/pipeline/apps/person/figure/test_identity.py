@@ -1,3 +1,5 @@
+from dataclasses import replace
+
 import numpy as np
 import pytest
 
@@ -40,4 +42,14 @@ def test_a_mask_chooses_the_smaller_person():
 
 def test_somebody_who_steps_before_the_person_is_left_out():
     found = {t: [seen(100, other_clothes=t in (3, 4))] for t in range(8)}
+    found[0].append(seen(500, other_clothes=True))
     assert list(places(found)) == [0, 1, 2, 5, 6, 7]
+
+
+def test_a_pose_that_slides_onto_somebody_else_is_left_out():
+    own, other = seen(100), seen(100, other_clothes=True)
+    shares = np.interp(range(60), [20, 30, 40], [0, 1, 0]).astype(np.float32)
+    found = {t: [replace(own, clothes=own.clothes + share * (other.clothes - own.clothes))] for t, share in enumerate(shares)}
+    assert len(places(found)) == 60, "nobody else was seen"
+    kept = places(found | {0: [own, seen(500, other_clothes=True)]})
+    assert {*range(20), *range(40, 60)} <= kept.keys() and kept.keys().isdisjoint(range(25, 36))
