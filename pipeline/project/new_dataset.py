@@ -43,7 +43,8 @@ def run(name: str, path: Path | None, like: str, weights_from: str | None = None
     entry = edit_params.copy_of(yaml_file.decoded(file)[0], ["datasets", "catalog"], like)
     if path:
         entry["source"]["path"] = str(paths.as_setting(path))
-        entry["source"].pop("mask", None)  # it shows the person of the other video
+        for setting in ("mask", "frame_range"):  # they are about the other video
+            entry["source"].pop(setting, None)
     if path and isinstance(source, params.Frames | params.Paired):
         for section, changes in copied_entry.changes(source.model_copy(update={"path": entry["source"]["path"]}), palette).items():
             entry[section] = entry.get(section) or {}

@@ -13,7 +13,7 @@ from pipeline.io import video
 from pipeline.params import yaml_file
 from pipeline.params.file import load
 from pipeline.project import new_dataset
-from tests.conftest import REPOSITORY
+from tests.conftest import REPOSITORY, change_params
 from tests.pipeline.project.streets import frame
 
 
@@ -112,3 +112,10 @@ def test_a_video_may_be_a_link_into_a_cache(raw, task):
     Path("shot.mp4").symlink_to(raw / "3f9a")
     main(["new", "shot.mp4", "--task", task, "--name", "x", "--quick"])
     assert "shot.mp4" in raw_files.read(paths.files_table("x"))
+
+
+def test_other_footage_does_not_get_the_frame_range_of_the_copied_entry(raw):
+    new_dataset.run("first", raw, like="edges")
+    change_params(paths.PARAMS, {"datasets": {"first": {"source": {"frame_range": [5, 50]}}}})
+    new_dataset.run("second", raw, like="first")
+    assert load(paths.PARAMS).entry("second").source.frame_range is None
