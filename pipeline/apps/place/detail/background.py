@@ -11,7 +11,7 @@ import cv2
 import numpy as np
 from jaxtyping import Float32
 
-from pipeline.apps.place.detail.fallback import is_unknown, wrong_class
+from pipeline.apps.place.detail.fallback import has_learned, is_unknown, wrong_class
 from pipeline.apps.place.detail.guides import OBJECTS, SHAPES, Guide, Layout, blurred, enlarged, ramp, squared_difference
 from pipeline.apps.place.detail.patches import PatchSearch
 from pipeline.apps.place.detail.pieces import PieceSearch
@@ -72,6 +72,7 @@ class Compositor:
     def __init__(self, references: References) -> None:
         self.references = references
         self._pieces, self._patches = PieceSearch(references), PatchSearch(references)
+        self._may_fall_back = has_learned(references)
 
     def keyframe(self, layout: Layout, last: Keyframe | None = None, flow: Flow | None = None) -> Keyframe:
         """`flow` leads from this frame to the `last` keyframe."""
@@ -95,7 +96,7 @@ class Compositor:
         picture += COLOUR_SHARE * self._missing(picture, layout, visible, COLOUR_SIGMA)
         wrong = resized(blurred(wrong_class(shown, wanted, visible).astype(np.float32), 0.8), self.references.size)
         picture = mixed(picture, enlarged(layout.rgb, self.references.size), wrong)
-        unknown = is_unknown(shown, wanted, visible, was_unknown=bool(last and last.is_unknown))
+        unknown = self._may_fall_back and is_unknown(shown, wanted, visible, was_unknown=bool(last and last.is_unknown))
         return Keyframe(as_levels(picture), layout, shown, warp_blur, unknown)
 
     def patched(self, picture: Colours, layout: Layout, opacity: Weight) -> Colours:

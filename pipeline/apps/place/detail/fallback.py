@@ -6,6 +6,7 @@ A pixel shows one or the other. A mix of both has each wheel and window twice.
 import numpy as np
 
 from pipeline.apps.place.detail.guides import CLASS_LEVELS, CLASSES, SHAPES, Guide, blurred, squared_difference
+from pipeline.apps.place.detail.references import References
 from pipeline.vision.masks import Area, Colours, Weight
 
 KNOWN, UNKNOWN = 0.22, 0.25
@@ -14,6 +15,11 @@ STRUCTURE = 1.5, 6.0
 """In pixels: the two blurs between which houses and trees show. Leaves never fit, and labels do not say the colour of a whole area."""
 VISIBLE = 2.0
 """A wrong class must differ by this many times the variance of the frame. Classes that were found in the footage can look alike."""
+
+
+def has_learned(references: References) -> bool:
+    """Whether the generator explains half of the variance of its own training frames. Otherwise, any real pixels look better."""
+    return bool(references.generator_error < references.colours.var(axis=(0, 1, 2), dtype=np.float64).sum() / 2)
 
 
 def is_unknown(shown: Guide, wanted: Guide, visible: Weight, *, was_unknown: bool) -> bool:
