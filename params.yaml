@@ -4,8 +4,10 @@
 machine:
   device: cpu            # cpu | cuda
   threads: 2
-  devices: 1             # GPUs (or processes, on a CPU) that train together
+  devices: 1             # GPUs; on a CPU, processes that train together
   workers: 2
+  workers_per_gpu: 2
+  stall_seconds: 1800    # a worker without progress for this long is ended
   task_runner: local     # local | dask
 
 clips:

@@ -5,14 +5,10 @@ training snippet. They are the snippet of `val`, and all 30 are scored.
 """
 
 import argparse
-import re
 import shutil
-import socket
 import subprocess
 import sys
-import time
-from collections.abc import Iterator
-from contextlib import chdir, contextmanager
+from contextlib import chdir
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
@@ -23,8 +19,8 @@ from jaxtyping import UInt8
 from PIL import Image
 from ruamel.yaml import YAML
 
+from benchmarks.deployments import prefect_server, run_deployment
 from benchmarks.measure import print_table
-from flows import environment
 from pipeline import params, paths
 from pipeline.clips.sources.cityscapes import ANNOTATED, SNIPPET, TRAIN, VAL
 from pipeline.extraction import segmentation_model
@@ -63,7 +59,8 @@ def main() -> None:
         make_small(asked.raft, asked.steps)
         with prefect_server() as api_url:
             starts = [(start, flow) for start in ("first", "second") for flow in ("preprocess", "train", "evaluate")]
-            print_table(["deployment", "start", "time", "result"], ([flow, start, *run(flow, api_url)] for start, flow in starts))
+            rows = ([flow, start, *run_deployment(f"{flow}/{NAME}", api_url)] for start, flow in starts)
+            print_table(["deployment", "start", "time", "result"], rows)
         print_scores(camvid)
         print(f"The report is {asked.project / paths.stage(NAME, 'report') / 'index.html'}")
 
@@ -107,39 +104,6 @@ def make_small(raft: str, steps: int) -> None:
         phase["steps"] //= FEWER_STEPS
         phase["double_every"] //= FEWER_STEPS
     yaml.dump(settings, paths.PARAMS)
-
-
-@contextmanager
-def prefect_server() -> Iterator[str]:
-    """Runs `vid2vid server` on a free port, and yields the address of its API."""
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        port = probe.getsockname()[1]
-    log = Path("server.log")
-    with log.open("w") as file, subprocess.Popen([sys.executable, "-m", "pipeline", "server", "--port", str(port)], stdout=file) as server:
-        try:
-            while "Ready" not in log.read_text():
-                if server.poll() is not None:
-                    sys.exit("error: the Prefect server did not start")
-                time.sleep(1)
-            yield f"http://127.0.0.1:{port}/api"
-        finally:
-            server.terminate()
-
-
-def run(flow: str, api_url: str) -> list[str]:
-    """Starts a deployment and waits for it. Returns its time, and how many stages ran."""
-    start = time.monotonic()
-    command = [sys.executable, "-m", "prefect", "deployment", "run", f"{flow}/{NAME}", "--watch"]
-    variables = environment.variables(**{environment.API_URL: api_url}, COLUMNS="200")
-    printed = []
-    with subprocess.Popen(command, env=variables, stdout=subprocess.PIPE, text=True) as process:
-        for line in process.stdout or ():
-            print(line, end="", file=sys.stderr)
-            printed.append(line)
-    if process.returncode:
-        sys.exit(f"error: {flow}/{NAME} failed")
-    return [f"{time.monotonic() - start:.0f} s", "".join(re.findall(r"\d+ stages? ran, .* up to date", "".join(printed))[-1:])]
 
 
 def print_scores(camvid: Path) -> None:

@@ -15,6 +15,11 @@ services:
     shm_size: 8gb  # GPUs that train together exchange data through shared memory
   gpu:
     extends: vid2vid
+    build:
+      context: ..
+      dockerfile: docker/cpu.Dockerfile
+      args: {GPU: "1"}
+    image: vid2vid-gpu
     profiles: [gpu]
     gpus: all
 volumes:

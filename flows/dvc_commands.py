@@ -1,12 +1,14 @@
 """Calls DVC: for the graph of stages, for their status, and to run one stage."""
 
 import fcntl
+import json
 import re
 import subprocess
 import sys
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from tempfile import NamedTemporaryFile
 from typing import Literal
 
 from flows import environment
@@ -29,30 +31,11 @@ MAX_ERROR_LINES = 20
 class Repro:
     """How `dvc repro` ended for one stage."""
 
-    stage: str
-    """STAGE@DATASET"""
     result: Literal["ran", "unchanged", "busy", "failed"]
     """`busy`: another DVC command uses the same files."""
-    lines: list[str]
-    """What DVC and the stage printed."""
-
-    def summary(self) -> str:
-        """The line in which the stage counts its clips, without its name. Empty if there is none."""
-        name = f"{self.stage}: "
-        return next((line.removeprefix(name) for line in self.lines if line.startswith(name) and " computed, " in line), "")
-
-    def error(self) -> str:
-        """The stage's error messages. If there are none, or if the stage was killed, DVC's last line."""
-        last = self.lines[-1] if self.lines else "DVC printed nothing"
-        # The stage's errors follow its command, which DVC prints after "> ", or the stage's summary if there is one.
-        starts = [number for number, line in enumerate(self.lines) if line.startswith("> ") or " computed, " in line]
-        printed = self.lines[starts[-1] + 1 : -1] if starts else []
-        killed = "exited with -" in last  # the number of a signal follows
-        if not printed or killed:
-            return last
-        if any(line.startswith("Traceback") for line in printed):
-            return printed[-1]
-        return "\n".join(printed[-MAX_ERROR_LINES:])
+    counts: str = ""
+    """How many clips were computed, reused and failed."""
+    errors: str = ""
 
 
 def allow_drives_without_locks() -> None:
@@ -102,27 +85,30 @@ def upstream_stages(target: str) -> dict[str, set[str]]:
     return upstream
 
 
-def repro(stage: str, *, parent_flow_run: str, log: Callable[[str], None], options: Sequence[str] = ()) -> Repro:
+def repro(stage: str, *, variables: dict[str, str], log: Callable[[str], None], options: Sequence[str] = ()) -> Repro:
     """Runs one stage if it is out of date. The stages that it depends on must be up to date.
 
-    The stage's own flow run is shown below `parent_flow_run`. `log` gets each line that DVC and the stage print.
+    `variables` are added to the environment. `log` gets each line that DVC and the stage print.
     """
     lines: list[str] = []
-    with subprocess.Popen(
-        [*DVC, *REPRO, *options, "--single-item", stage],
-        env=environment.variables(**{environment.PARENT_FLOW_RUN: parent_flow_run}),
-        stdin=subprocess.DEVNULL,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        text=True,
-        errors="replace",
-    ) as process:
-        assert process.stdout is not None
-        for line in filter(str.strip, process.stdout):
-            lines.append(line.rstrip())
-            log(lines[-1])
+    with NamedTemporaryFile("r") as result:
+        with subprocess.Popen(
+            [*DVC, *REPRO, *options, "--single-item", stage],
+            env=environment.variables(**variables, **{environment.RESULT_FILE: result.name}),
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+            errors="replace",
+        ) as process:
+            assert process.stdout is not None
+            for line in filter(str.strip, process.stdout):
+                lines.append(line.rstrip())
+                log(lines[-1])
+        told = json.loads(result.read() or '{"counts": "", "errors": ""}')
     if process.returncode:
         locked = any(message in line for message in LOCKED for line in lines)
-        return Repro(stage, "busy" if locked else "failed", lines)
+        errors = told["errors"].splitlines()[-MAX_ERROR_LINES:] or lines[-2:]  # the stage has crashed, or DVC has not started it
+        return Repro("busy" if locked else "failed", told["counts"], "\n".join(errors))
     has_run = any(line.startswith("Running stage") for line in lines)
-    return Repro(stage, "ran" if has_run else "unchanged", lines)
+    return Repro("ran" if has_run else "unchanged", told["counts"])

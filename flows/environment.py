@@ -1,11 +1,16 @@
-"""Environment variables of DVC, Prefect and the stages, and whether a Prefect server answers."""
+"""Environment variables of DVC, Prefect and the stages, and where a Prefect server is."""
 
 import os
 import sys
+import tomllib
 import urllib.request
 from pathlib import Path
+from typing import Any
+
+from dotenv import dotenv_values
 
 from pipeline import paths
+from pipeline.errors import unreadable
 
 API_URL = "PREFECT_API_URL"
 """Address of the Prefect server. Empty: no server."""
@@ -18,6 +23,12 @@ REPORTS_URL = "V2V_REPORTS_URL"
 
 PARENT_FLOW_RUN = "V2V_PARENT_FLOW_RUN"
 """Id of the flow run that started DVC, if one did."""
+
+RESULT_FILE = "V2V_RESULT_FILE"
+"""Where a stage writes its counts and errors as JSON, for that flow run."""
+
+TAG = "vid2vid"
+"""All flow runs have it. A server may also have those of other programs."""
 
 QUIET = {
     "PREFECT_SERVER_ANALYTICS_ENABLED": "false",
@@ -35,6 +46,11 @@ QUIET = {
 """Settings of Prefect and DVC, without telemetry, prompts and temporary servers."""
 
 
+def keep_quiet() -> None:
+    """Applies QUIET to this process. Prefect reads its settings when it is imported."""
+    os.environ.update({**QUIET, **os.environ})
+
+
 def variables(**more: str) -> dict[str, str]:
     """Variables for a subprocess: the current ones, with this Python first on PATH, without those of the current flow run."""
     inherited = {name: value for name, value in os.environ.items() if not name.startswith("PREFECT__")}  # these describe the flow run
@@ -42,6 +58,32 @@ def variables(**more: str) -> dict[str, str]:
     # Otherwise `python -m` would find a folder `models` or `pipeline` of the user's project instead of the installed packages.
     safe_path = {} if Path.cwd() == paths.CHECKOUT else {"PYTHONSAFEPATH": "1"}
     return {**QUIET, **inherited, "PATH": path, **safe_path, **more}
+
+
+def api_urls() -> list[str]:
+    """Returns the addresses in Prefect's settings, in its order: environment, .env, prefect.toml, pyproject.toml, active profile.
+
+    Prefect uses the first. It is not asked itself, because importing it would add seconds to every stage.
+    """
+    variables = {**dotenv_values(".env"), **os.environ}
+    home = Path(os.environ.get("PREFECT_HOME", "~/.prefect")).expanduser()
+    profiles = _toml(Path(variables.get("PREFECT_PROFILES_PATH") or home / "profiles.toml"))
+    profile = profiles.get("profiles", {}).get(os.environ.get("PREFECT_PROFILE") or profiles.get("active"), {})
+    files = [_toml(Path("prefect.toml")), _toml(Path("pyproject.toml")).get("tool", {}).get("prefect", {})]
+    found = [variables.get(API_URL), *(file.get("api", {}).get("url") for file in files), profile.get(API_URL)]
+    return [str(url) for url in (*found, DEFAULT_API_URL) if url is not None]
+
+
+def _toml(path: Path) -> dict[str, Any]:
+    with unreadable(f"{path}: is no valid TOML file"):
+        return tomllib.loads(path.read_text(encoding="utf-8-sig")) if path.is_file() else {}
+
+
+def url_for_display() -> str:
+    """Returns the address of the server that is to show this run, or an empty string. The default one is used only if it is running."""
+    url = api_urls()[0]
+    is_expected = url != DEFAULT_API_URL or API_URL in os.environ
+    return url if is_expected or server_answers(url) else ""
 
 
 def server_answers(api_url: str) -> bool:

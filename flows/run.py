@@ -6,7 +6,7 @@ from pathlib import Path
 
 from flows import dvc_commands, environment
 from pipeline import fingerprint, paths, progress
-from pipeline.engine import store_admin
+from pipeline.engine import preflight, store_admin
 from pipeline.engine.stages import STAGES, require_stage
 from pipeline.io import outputs
 from pipeline.older_releases.projects import warn_of_older_blur
@@ -40,7 +40,7 @@ def run(dataset: str, stage: str = "report", path: Path | None = None) -> int:
     command = [*dvc_commands.QUIET_DVC, *dvc_commands.REPRO, *options, f"{file}{stage}@{dataset}"]  # the stages still print
     sys.stdout.flush()  # before they do
     dvc_commands.allow_drives_without_locks()
-    status = run_to_end(command)
+    status = run_to_end(command, **{preflight.TARGETS: f"{stage}@{dataset}"}, **_without_unusable_server())
     page = paths.stage(dataset, stage) / "index.html"
     if status == 0 and page.is_file():
         if stage == "report" and load(paths.PARAMS).entry(dataset).segmentation.backend:
@@ -55,9 +55,21 @@ def run(dataset: str, stage: str = "report", path: Path | None = None) -> int:
     return status
 
 
-def run_to_end(command: list[str]) -> int:
+def _without_unusable_server() -> dict[str, str]:
+    """Returns variables that keep the stages from a Prefect server that cannot be used. Otherwise, each of them would say so."""
+    if url := environment.url_for_display():
+        environment.keep_quiet()
+        from flows import connection  # imports Prefect
+
+        if problem := connection.check(url):
+            progress.notice(f"{problem}: the run goes on without it")
+            return {environment.API_URL: ""}
+    return {}
+
+
+def run_to_end(command: list[str], **variables: str) -> int:
     """Returns the exit status. After Ctrl-C or SIGTERM, waits until the stage has saved its work and DVC has released its locks."""
-    with outputs.cleaning_up(), subprocess.Popen(command, env=environment.variables()) as dvc:
+    with outputs.cleaning_up(), subprocess.Popen(command, env=environment.variables(**variables)) as dvc:
         try:
             return dvc.wait()
         except (KeyboardInterrupt, SystemExit) as stopped:

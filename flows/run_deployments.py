@@ -6,38 +6,43 @@ Data sets that are added later get theirs within seconds.
 
 import asyncio
 import signal
+import socket
 import sys
+from dataclasses import dataclass
 from datetime import timedelta
+from pathlib import Path
 from typing import Any, cast
 
 import httpx
 from prefect import Flow
 from prefect.client.orchestration import get_client
+from prefect.client.schemas.filters import DeploymentFilter, DeploymentFilterName, FlowFilter, FlowFilterName
 from prefect.client.schemas.objects import StateType
 from prefect.deployments.runner import DeploymentApplyError, RunnerDeployment
 from prefect.events.actions import ChangeFlowRunState
 from prefect.events.schemas.automations import AutomationCore, EventTrigger, Posture
 from prefect.runner import Runner
-from prefect.settings import PREFECT_API_URL
 from prefect.utilities.annotations import freeze
 
 from flows import environment
 from flows.deployments import evaluate, preprocess, train
+from flows.stage_flow import HEARTBEAT
 from pipeline import paths
 from pipeline.errors import InputError, one_line
 from pipeline.params.file import load
 
+FLOWS: tuple[Flow[..., Any], ...] = (preprocess, train, evaluate)
 POLL_SECONDS = 3.0
 """How often to ask the server for new runs, and to read params.yaml."""
 
-HEARTBEAT = "prefect.flow-run.heartbeat"
 CRASH_DETECTION = AutomationCore(
-    name="Mark killed runs as crashed",
+    name="Mark killed runs of vid2vid as crashed",
     description="A killed process cannot report its end: after 90 seconds without a heartbeat, its run has crashed.",
     trigger=EventTrigger(
         after={HEARTBEAT},
         expect={HEARTBEAT, *(f"prefect.flow-run.{state}" for state in ("Completed", "Failed", "Cancelled", "Crashed"))},
         match={"prefect.resource.id": "prefect.flow-run.*"},
+        match_related={"prefect.resource.id": f"prefect.tag.{environment.TAG}"},  # other flows may send fewer heartbeats
         for_each={"prefect.resource.id"},
         posture=Posture.Proactive,
         threshold=1,
@@ -47,8 +52,17 @@ CRASH_DETECTION = AutomationCore(
 )
 
 
-async def serve() -> None:
-    """Creates the deployments and runs them until Ctrl-C or SIGTERM."""
+@dataclass(frozen=True)
+class Names:
+    """How the deployments of this project are told from others."""
+
+    prefix: str = ""
+    is_shared: bool = False
+    """Whether the server may have deployments of other projects."""
+
+
+async def serve(names: Names, command: str) -> None:
+    """Creates the deployments and runs them until Ctrl-C or SIGTERM. `command` is how the user calls Prefect for this server."""
     async with get_client() as client:
         if not await client.read_automations_by_name(CRASH_DETECTION.name):
             await client.create_automation(CRASH_DETECTION)
@@ -56,11 +70,9 @@ async def serve() -> None:
     # SIGTERM has the effect of Ctrl-C, so that the flow runs are cancelled: see below.
     runner.handle_sigterm = lambda *_: signal.raise_signal(signal.SIGINT)  # type: ignore[method-assign]
     deployed: list[str] = []  # names of data sets
-    await deploy_new(runner, deployed)
-    url = PREFECT_API_URL.value()
-    variable = "" if url == environment.DEFAULT_API_URL else f"PREFECT_API_URL={url} "
-    print(f"Ready. In another terminal: {variable}prefect deployment run preprocess/{deployed[0]} --watch", flush=True)
-    watching = asyncio.create_task(watch_params(runner, deployed))
+    await deploy_new(runner, deployed, names)
+    print(f"Ready. In another terminal: {command} deployment run preprocess/{names.prefix}{deployed[0]} --watch", flush=True)
+    watching = asyncio.create_task(watch_params(runner, deployed, names))
     running = asyncio.create_task(runner.start())
     try:
         await asyncio.shield(running)
@@ -70,24 +82,40 @@ async def serve() -> None:
         raise
 
 
-async def deploy_new(runner: Runner, deployed: list[str]) -> None:
+async def deploy_new(runner: Runner, deployed: list[str], names: Names) -> None:
     """Creates deployments for the data sets that are not in `deployed` yet, and adds them there."""
     all_params = load(paths.PARAMS)
-    for dataset in dict.fromkeys([*all_params.datasets(), *all_params.catalog()]):
-        if dataset not in deployed:
-            for flow in (preprocess, train, evaluate):
-                await runner.aadd_deployment(await asyncio.to_thread(_deployment, flow, dataset))
-            deployed.append(dataset)
+    new = [dataset for dataset in dict.fromkeys([*all_params.datasets(), *all_params.catalog()]) if dataset not in deployed]
+    if new and names.is_shared:
+        await _require_own([names.prefix + dataset for dataset in new])
+    for dataset in new:
+        for flow in FLOWS:
+            await runner.aadd_deployment(await asyncio.to_thread(_deployment, flow, dataset, names.prefix + dataset))
+        deployed.append(dataset)
 
 
-async def watch_params(runner: Runner, deployed: list[str]) -> None:
+async def _require_own(names: list[str]) -> None:
+    """Raises InputError if another project has a deployment with one of these names. Either project would get its runs."""
+    flows = FlowFilter(name=FlowFilterName(any_=[flow.name for flow in FLOWS]))
+    async with get_client() as client:
+        found = await client.read_deployments(flow_filter=flows, deployment_filter=DeploymentFilter(name=DeploymentFilterName(any_=names)))
+    for deployment in found:
+        if _owner() not in (deployment.description or ""):
+            raise InputError(f"another project has deployments named {deployment.name} on this server: add an option such as --prefix my-")
+
+
+def _owner() -> str:
+    return f"Runs in `{Path.cwd()}` on `{socket.gethostname()}`."
+
+
+async def watch_params(runner: Runner, deployed: list[str], names: Names) -> None:
     """Creates deployments for data sets that are added to params.yaml. Prints a problem only once while it lasts."""
     last_problem = ""
     while True:
         await asyncio.sleep(POLL_SECONDS)
         problem = ""
         try:
-            await deploy_new(runner, deployed)
+            await deploy_new(runner, deployed, names)
         except (InputError, httpx.HTTPError, DeploymentApplyError) as error:
             problem = one_line(error)
         if problem and problem != last_problem:
@@ -95,8 +123,9 @@ async def watch_params(runner: Runner, deployed: list[str]) -> None:
         last_problem = problem
 
 
-def _deployment(flow: Flow[..., Any], dataset: str) -> RunnerDeployment:
+def _deployment(flow: Flow[..., Any], dataset: str, name: str) -> RunnerDeployment:
     """`freeze` fixes the parameter `dataset`: the form in the UI shows it, and the server refuses any other value."""
-    tags, parameters = [f"dataset:{dataset}"], {"dataset": freeze(dataset)}
-    created = flow.to_deployment(dataset, parameters=parameters, tags=tags, description=flow.description, concurrency_limit=1)
+    tags, parameters = [environment.TAG, f"dataset:{dataset}"], {"dataset": freeze(dataset)}
+    description = f"{flow.description}\n\n{_owner()}"
+    created = flow.to_deployment(name, parameters=parameters, tags=tags, description=description, concurrency_limit=1)
     return cast(RunnerDeployment, created)

@@ -1,18 +1,19 @@
 """`vid2vid server`: runs a Prefect server, the project's deployments, and a web server for the reports, until Ctrl-C.
 
-Prefect's data and log are in PREFECT_HOME, by default `.prefect/` in the project.
+Prefect's data and log are in PREFECT_HOME, by default `.prefect/` in the project. With `--existing`, no Prefect server is started.
 """
 
 import asyncio
 import html
 import os
+import re
 import signal
 import socket
 import subprocess
 import sys
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager, nullcontext, suppress
 from pathlib import Path
 from threading import Thread
 
@@ -26,27 +27,38 @@ from starlette.staticfiles import StaticFiles
 from flows import environment
 from pipeline import paths
 from pipeline.errors import InputError
+from pipeline.params.file import load
 
 HOST = "127.0.0.1"
 MAX_START_SECONDS = 300.0
 """How long to wait until the Prefect server answers."""
 
 
-def serve(port: int, host: str) -> None:
-    """Runs Prefect on `port` and the web server for the reports on the next port."""
-    _require_free(port)
+def serve(port: int, host: str, existing: bool = False, prefix: str = "") -> None:
+    """Runs Prefect on `port`, unless an `existing` server is used, and the web server for the reports on the next port."""
+    if not re.fullmatch(r"[\w.-]*", prefix):
+        raise InputError(f"--prefix {prefix}: use only letters, digits, dots, dashes and underscores")
+    load(paths.PARAMS)  # before the server takes a minute to start
+    if not existing:
+        _require_free(port)
     _require_free(port + 1)
     for number in (signal.SIGINT, signal.SIGTERM):  # shell scripts start background commands with SIGINT ignored
         signal.signal(number, signal.default_int_handler)
-    print(f"Starting Prefect, which takes a minute or two. Its UI: http://{HOST}:{port}", flush=True)
-    home = Path(os.environ.get("PREFECT_HOME", ".prefect")).resolve()
-    urls = {environment.API_URL: f"http://{HOST}:{port}/api", environment.REPORTS_URL: f"http://{HOST}:{port + 1}/"}
-    os.environ.update(environment.variables(PREFECT_HOME=str(home), **urls))
-    with suppress(KeyboardInterrupt), _prefect_server(port, host, home):
-        Thread(target=uvicorn.run, args=[_reports()], kwargs={"host": host, "port": port + 1, "log_level": "error"}, daemon=True).start()
-        from flows import run_deployments  # imports Prefect, which reads the environment
+    configured = environment.api_urls()
+    # Each project names the default address in its prefect.toml, which would hide that of a profile.
+    other = next((url for url in configured if url and url != environment.DEFAULT_API_URL), environment.DEFAULT_API_URL)
+    url = (os.environ.get(environment.API_URL) or other) if existing else f"http://{HOST}:{port}/api"
+    is_in_files = url == (environment.DEFAULT_API_URL if environment.API_URL in os.environ else configured[0])
+    reports = os.environ.get(environment.REPORTS_URL) or f"http://{HOST}:{port + 1}/"
+    os.environ.update(environment.variables(**{environment.API_URL: url, environment.REPORTS_URL: reports}))
+    with suppress(KeyboardInterrupt), nullcontext() if existing else _prefect_server(port, host):
+        from flows import connection, run_deployments  # they import Prefect, which reads the environment
 
-        asyncio.run(run_deployments.serve())
+        if problem := connection.check(url):
+            raise InputError(problem)
+        Thread(target=uvicorn.run, args=[_reports()], kwargs={"host": host, "port": port + 1, "log_level": "error"}, daemon=True).start()
+        command = "prefect" if is_in_files else f"{environment.API_URL}={url} prefect"
+        asyncio.run(run_deployments.serve(run_deployments.Names(prefix, is_shared=existing), command))
 
 
 def _require_free(port: int) -> None:
@@ -59,8 +71,11 @@ def _require_free(port: int) -> None:
 
 
 @contextmanager
-def _prefect_server(port: int, host: str, home: Path) -> Iterator[None]:
+def _prefect_server(port: int, host: str) -> Iterator[None]:
     """Starts the server, waits until it answers, and ends it after the `with` block."""
+    print(f"Starting Prefect, which takes a minute or two. Its UI: http://{HOST}:{port}", flush=True)
+    home = Path(os.environ.get("PREFECT_HOME", ".prefect")).resolve()
+    os.environ["PREFECT_HOME"] = str(home)
     home.mkdir(parents=True, exist_ok=True)
     command = [sys.executable, "-m", "prefect", "server", "start", "--host", host, "--port", str(port)]
     with (home / "server.log").open("a") as log:

@@ -1,12 +1,15 @@
 """`python -m flows.stage NAME --dataset D`, which is the same as `vid2vid stage`: the command of every DVC stage.
 
-If a Prefect server answers, the stage is a flow run and its clips are tasks. Otherwise it runs without Prefect.
+If a Prefect server answers, it shows the stage as a flow run and its clips as tasks. The work is the same without one.
 """
 
+import json
 import os
 import sys
 from collections.abc import Callable
+from contextlib import suppress
 from itertools import pairwise
+from pathlib import Path
 
 import psutil  # type: ignore[import-untyped]
 
@@ -18,9 +21,6 @@ from pipeline.params.file import load
 
 MODULE = "flows.stage"
 """The module that torchrun runs. Tests run another one."""
-
-SAVE_SECONDS = 60
-"""After SIGTERM, the processes have this long to finish a step and save a checkpoint."""
 
 
 def run_command(stage: str, dataset: str) -> int:
@@ -38,15 +38,19 @@ def run_command(stage: str, dataset: str) -> int:
             if "DVC_STAGE" not in os.environ:  # DVC runs all stages, so this would be a line for each unused one
                 print(f"{stage}@{dataset}: not used, see {paths.PARAMS}")
             return 0
-        devices = load(paths.PARAMS).machine.devices
-        if STAGES[stage].distributed and devices > 1 and process.world_size == 1:
-            launch.terminate_when(abandoned)
-            return run_on_devices(devices, stage, dataset)
-        # Prefect and the runner are imported only when they are needed, because that takes seconds.
-        if _use_prefect(f"{stage}@{dataset}"):
-            from flows import stage_flow
+        if STAGES[stage].distributed and process.world_size == 1:
+            from pipeline.engine import preflight
 
-            summary = stage_flow.run(stage, dataset, abandoned)
+            if (processes := preflight.training_processes(stage, dataset, load(paths.PARAMS))) > 1:
+                launch.terminate_when(abandoned)
+                return run_on_devices(processes, stage, dataset)
+        # Prefect and the runner are imported only when they are needed, because that takes seconds.
+        if url := environment.url_for_display():
+            environment.keep_quiet()
+            with launch.fast_imports():
+                from flows import stage_flow
+
+            summary = stage_flow.run(stage, dataset, url, abandoned)
         else:
             with launch.fast_imports():
                 from pipeline.engine import runner
@@ -55,6 +59,7 @@ def run_command(stage: str, dataset: str) -> int:
             summary = runner.run(stage, dataset)
     except InputError as error:
         print(error, file=sys.stderr)
+        _tell_flow(errors=str(error))
         return 1
     except KeyboardInterrupt:
         print(f"{stage}@{dataset}: interrupted; finished work is kept", file=sys.stderr)
@@ -63,8 +68,11 @@ def run_command(stage: str, dataset: str) -> int:
     page = paths.stage(dataset, stage) / "index.html"
     if page.is_file():
         print(f"open {page}", flush=True)
-    for outcome in summary.failed:
-        print(outcome, file=sys.stderr)
+    for outcome in summary.bad_footage:
+        print(f"left out: {outcome.problem}", file=sys.stderr)
+    if summary.failed:
+        print(summary.errors(), file=sys.stderr)
+    _tell_flow(summary.counts(), summary.errors())
     return 1 if summary.failed else 0
 
 
@@ -78,17 +86,10 @@ def watch_dvc() -> Callable[[], bool]:
     return lambda: any(child.ppid() != parent.pid for child, parent in pairwise(family))
 
 
-def _use_prefect(run: str) -> bool:
-    """Returns whether a Prefect server answers, and prepares the environment for it. `run` is used in a message."""
-    url = os.environ.get(environment.API_URL, environment.DEFAULT_API_URL)
-    started_by_server = environment.PARENT_FLOW_RUN in os.environ  # a busy server may answer too late
-    if url and (started_by_server or environment.server_answers(url)):
-        os.environ.setdefault("PREFECT_LOGGING_HANDLERS_CONSOLE_LEVEL", "CRITICAL")  # the log is in the UI
-        os.environ.update({name: value for name, value in environment.QUIET.items() if name not in os.environ})
-        return True
-    if os.environ.get(environment.API_URL):
-        print(f"no Prefect server answers at {url}: {run} runs without it", file=sys.stderr)
-    return False
+def _tell_flow(counts: str = "", errors: str = "") -> None:
+    if file := os.environ.get(environment.RESULT_FILE):
+        with suppress(OSError):  # the disk may be full
+            Path(file).write_text(json.dumps({"counts": counts, "errors": errors}))
 
 
 def run_on_devices(devices: int, stage: str, dataset: str) -> int:
@@ -98,10 +99,9 @@ def run_on_devices(devices: int, stage: str, dataset: str) -> int:
     from torch.distributed.run import main as torchrun
 
     os.environ.setdefault("OMP_NUM_THREADS", str(load(paths.PARAMS).machine.threads))
+    options = ["--standalone", f"--nproc-per-node={devices}", f"--shutdown-timeout={launch.SAVE_SECONDS}"]
     try:
-        torchrun(
-            ["--standalone", f"--nproc-per-node={devices}", f"--shutdown-timeout={SAVE_SECONDS}", "-m", MODULE, stage, "--dataset", dataset]
-        )
+        torchrun([*options, "-m", MODULE, stage, "--dataset", dataset])
     except (ChildFailedError, SignalException):  # the processes have printed the reason
         return 1
     return 0

@@ -1,187 +1,217 @@
-"""A stage as a Prefect flow run. Each clip is a task, unless its result is already in the store of earlier results.
+"""Shows a stage as a flow run in the Prefect UI. Each clip is a task run, unless its result is already in the store.
 
-A task is tried again once after an unexpected error, but not after an InputError.
+The stage never waits for the server. It queues its updates, and a thread sends them. If the server stops, they wait until it is back.
 """
 
+import logging
 import os
-import signal
-from collections.abc import Callable, Iterator
-from contextlib import nullcontext, suppress
+import time
+from collections import deque
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from datetime import UTC, datetime
+from functools import partial
 from math import ceil
-from threading import Event
-from typing import Any, cast
+from threading import Event, Thread
+from typing import Any
 from uuid import UUID, uuid4
 
-import httpx
-from prefect import Flow, State, Task, flow, get_run_logger, task
-from prefect.cache_policies import NO_CACHE
-from prefect.client.orchestration import SyncPrefectClient, get_client
-from prefect.client.schemas.objects import FlowRun, TaskRun
-from prefect.exceptions import ObjectNotFound
-from prefect.flow_engine import run_flow
-from prefect.futures import as_completed
-from prefect.runtime import flow_run
-from prefect.states import Cancelled, Completed, Failed, Pending
-from prefect.task_runners import TaskRunner, ThreadPoolTaskRunner
+from prefect import Flow, State, Task, events
+from prefect.client.orchestration import SyncPrefectClient
+from prefect.client.schemas.actions import LogCreate
+from prefect.events.related import tags_as_related_resources
+from prefect.states import Cancelled, Completed, Crashed, Failed, Pending, Retrying, Running
 
-from flows import environment
-from flows.artifacts import PAGES, show_page, show_table, showing_previews
-from pipeline import launch, params, paths, progress
+from flows import connection, environment
+from flows.artifacts import PAGES, Artifacts
+from pipeline import launch, progress
 from pipeline.engine import runner, worker
 from pipeline.engine.plan import Job
-from pipeline.engine.runner import MapJobs, Summary
+from pipeline.engine.runner import Summary
 from pipeline.engine.worker import Outcome
-from pipeline.errors import InputError
+from pipeline.errors import InputError, one_line
 from pipeline.io.manifest import WHOLE
-from pipeline.params.file import load
 
-interrupted = Event()
-"""Set by Ctrl-C, so that the tasks begin no more clips."""
-
-MAX_TASKS = 200
-"""With more clips, each task gets several, because the server loses some if thousands of tasks start at once."""
-
-
-def run(stage: str, dataset: str, abandoned: Callable[[], bool]) -> Summary:
-    """Like `pipeline.engine.runner.run`, as a flow run, which the UI shows below the one that started DVC.
-
-    SIGTERM ends this process if the run is cancelled or if `abandoned()` is true.
-    """
-    client, stage_flow, parameters = get_client(sync_client=True), _flow(stage), {"stage": stage, "dataset": dataset}
-    parent = UUID(os.environ[environment.PARENT_FLOW_RUN]) if environment.PARENT_FLOW_RUN in os.environ else None
-    created = _create(client, stage_flow, parent, parameters)
-
-    def ended() -> bool:
-        nobody_waits = abandoned()  # first, because the state of a cancelled flow run changes before its process ends
-        return _is_cancelled(client, created, parent) or nobody_waits
-
-    launch.terminate_when(ended)
-    state = run_flow(stage_flow, flow_run=created, parameters=parameters, return_type="state")
-    return cast("Summary", _result(cast("State[Any]", state)))
+MAX_TASKS = 100
+"""With more clips, each task run stands for several. The server needs about a tenth of a second for each."""
+POLL_SECONDS = 2.0
+"""How often to look for a new preview, and whether somebody has cancelled the run."""
+HEARTBEAT = "prefect.flow-run.heartbeat"
+HEARTBEAT_SECONDS = 30.0
+LAST_UPDATES_SECONDS = 60.0
+"""Longest time that a finished stage waits for a slow server."""
 
 
-def _create(client: SyncPrefectClient, stage_flow: Flow[Any, Any], parent: UUID | None, parameters: dict[str, str]) -> FlowRun:
-    name, task_run = "{stage}@{dataset}".format(**parameters), None
-    if parent:  # as in any subflow, the parent has a task run that stands for the child
-        child = Task(fn=stage_flow.fn, name=name)
-        task_run = client.create_task_run(child, flow_run_id=parent, dynamic_key=uuid4().hex, name=name, state=Pending()).id
-    tags = [f"{key}:{value}" for key, value in parameters.items()]
-    return client.create_flow_run(stage_flow, name=name, state=Pending(), parent_task_run_id=task_run, parameters=parameters, tags=tags)
+def run(stage: str, dataset: str, url: str, abandoned: Callable[[], bool]) -> Summary:
+    """Like `pipeline.engine.runner.run`. SIGTERM ends this process if the run is cancelled or if `abandoned()` is true."""
+    display = Display(stage, dataset, url)
 
-
-def _is_cancelled(client: SyncPrefectClient, run: FlowRun, parent: UUID | None) -> bool:
-    """Returns whether somebody has cancelled the run or its parent, and then changes the state of the run."""
-    if not environment.server_answers(str(client.api_url)):  # it may be away for a while, and the client would wait for it
-        return False
-    with suppress(httpx.HTTPError, ObjectNotFound):  # somebody may have deleted the run
-        states = [client.read_flow_run(one).state for one in (run.id, parent) if one]
-        if any(state and (state.is_cancelling() or state.is_cancelled()) for state in states):
-            client.set_flow_run_state(run.id, Cancelled(), force=True)
-            print(f"{run.name}: cancelled; finished work is kept", file=progress.STDERR)
+    def has_ended() -> bool:
+        if abandoned():
+            display.cancelled.wait(2 * POLL_SECONDS)  # if the parent was cancelled, the UI should say so of this run, too
             return True
-    return False
+        return display.cancelled.is_set()
 
-
-def _flow(name: str) -> Flow[Any, Any]:
-    """The flow for the stage `name`."""
-    machine = load(paths.PARAMS).machine
-
-    @flow(name=f"{name} stage", task_runner=_task_runner(machine), persist_result=False)
-    def run_stage(stage: str, dataset: str) -> State[Any]:
-        signal.signal(signal.SIGTERM, signal.SIG_DFL)  # Prefect's handler would wait for running clips
-        try:
-            summary = runner.run(stage, dataset, _map_jobs_as_tasks(machine))
-        except InputError as error:
-            return Failed(message=str(error), data=error)  # raised, it would be logged with a traceback
-        show_table(stage, dataset, rows=_rows(summary), description=str(summary))
-        if summary.failed:
-            return Failed(message=_messages(summary.failed), data=summary)
-        if stage in PAGES:
-            show_page(stage, dataset)
-        return Completed(message=str(summary), data=summary)
-
-    return run_stage
-
-
-def _task_runner(machine: params.Machine) -> TaskRunner[Any]:
-    """Tasks run in threads, or with Dask: on the cluster at DASK_SCHEDULER_ADDRESS, or on one that Dask starts on this machine."""
-    if machine.task_runner == "local":
-        return ThreadPoolTaskRunner(max_workers=machine.workers)
+    launch.terminate_when(has_ended)
     try:
-        from prefect_dask import DaskTaskRunner
-    except ImportError:
-        raise InputError("machine.task_runner is dask: install prefect-dask, or set it to local") from None
-    address = os.environ.get("DASK_SCHEDULER_ADDRESS")
-    return DaskTaskRunner(address) if address else DaskTaskRunner(cluster_kwargs={"n_workers": machine.workers, "threads_per_worker": 1})
+        summary = runner.run(stage, dataset, display)
+    except BaseException as error:
+        display.close(Failed(message=str(error)) if isinstance(error, InputError) else Crashed(message=one_line(error)))
+        raise
+    display.close(Failed(message=summary.errors()) if summary.failed else Completed(message=str(summary)), summary)
+    return summary
 
 
-def _map_jobs_as_tasks(machine: params.Machine) -> MapJobs:
-    """Returns the function by which `runner.run` computes its jobs. A job is the computation of one clip, or of a whole data set."""
+@dataclass
+class Batch:
+    """The jobs of a task run."""
 
-    def map_jobs(jobs: list[Job]) -> Iterator[Outcome]:
-        if len(jobs) == 1 and machine.task_runner == "local":
-            with _previews(jobs[0]):
-                yield from _result(compute_clips(_name(jobs), jobs, worker.compute, return_state=True))
-            return
-        compute = worker.compute_in_worker if machine.task_runner == "local" else worker.compute
+    names: list[str]
+    task_run: UUID | None = None
+    begun: set[str] = field(default_factory=set)
+    outcomes: dict[str, Outcome] = field(default_factory=dict)
+
+
+class Display(runner.Observer):
+    """Public methods queue updates. All others run in the thread, which repeats an update that has failed."""
+
+    _client: SyncPrefectClient
+    _id: UUID
+    _artifacts: Artifacts
+
+    def __init__(self, stage: str, dataset: str, url: str) -> None:
+        self._stage, self._dataset, self._url = stage, dataset, url
+        self._name = f"{stage}@{dataset}"
+        parent = os.environ.get(environment.PARENT_FLOW_RUN)
+        self._parent = UUID(parent) if parent else None
+        self._batch_of: dict[str, Batch] = {}
+        self._training: Job | None = None
+        self._next_poll = self._next_heartbeat = 0.0
+        self._updates: deque[Callable[[], None]] = deque([self._create, partial(self._set_state, Running())])
+        self._closed = Event()
+        self.cancelled = Event()
+        self._thread = Thread(target=self._send_until_closed, daemon=True)
+        self._thread.start()
+
+    def planned(self, jobs: list[Job]) -> None:
         size = ceil(len(jobs) / MAX_TASKS)
-        batches = [jobs[start : start + size] for start in range(0, len(jobs), size)]
-        try:
-            for future in as_completed([compute_clips.submit(_name(batch), batch, compute) for batch in batches]):
-                future.wait()
-                yield from _result(future.state)
-        except BaseException:
-            interrupted.set()
-            raise
+        for start in range(0, len(jobs), size):
+            batch = Batch([job.name for job in jobs[start : start + size]])
+            self._batch_of |= dict.fromkeys(batch.names, batch)
+        if len(jobs) == 1 and jobs[0].stage.takes("work"):
+            self._training = jobs[0]
 
-    return map_jobs
+    def started(self, name: str) -> None:
+        self._updates.append(partial(self._show_start, name))
 
+    def ended(self, outcome: Outcome) -> None:
+        self._updates.append(partial(self._show_end, outcome))
 
-def _previews(job: Job) -> Any:
-    """A context in which the UI shows previews, if the job is a training."""
-    if not job.stage.takes("work"):  # only trainings take it
-        return nullcontext()
-    return showing_previews(str(flow_run.name), job.store.work(job.key), job.store.path(job.key))
+    def close(self, state: State[Any], summary: Summary | None = None) -> None:
+        if summary:
+            self._updates.append(partial(self._show_summary, summary))
+        self._updates.append(partial(self._set_state, state))
+        self._closed.set()
+        self._thread.join(LAST_UPDATES_SECONDS)
 
+    def _send_until_closed(self) -> None:
+        with connection.client(self._url) as self._client:
+            while True:
+                try:
+                    return self._send()
+                except Exception as error:
+                    progress.notice(f"{connection.problem(self._url, error)}: {self._name} runs without it")
+                    if self._closed.is_set() or not connection.may_pass(error):
+                        return
+                    self._closed.wait(POLL_SECONDS)
 
-def _can_retry(_task: Task[Any, Any], _run: TaskRun, state: State[Any]) -> bool:
-    """Only unexpected errors have a traceback. Under torchrun there is no retry, because the other processes have ended."""
-    outcomes = state.data if isinstance(state.data, list) else []
-    return any(outcome.trace for outcome in outcomes) and launch.this_process().world_size == 1
+    def _send(self) -> None:
+        while not self.cancelled.is_set() and (not self._closed.is_set() or self._updates):
+            if self._updates:
+                self._updates[0]()
+                self._updates.popleft()
+            else:
+                self._closed.wait(0.1)
+            if time.monotonic() > self._next_poll and not self._closed.is_set():
+                self._poll()
+                self._next_poll = time.monotonic() + POLL_SECONDS
 
+    def _create(self) -> None:
+        flow = Flow(lambda stage, dataset: None, name=f"{self._stage} stage")  # the server stores only its name
+        task_run = None
+        if self._parent:  # as in any subflow, the parent has a task run that stands for the child
+            child = Task(runner.run, name=self._name)
+            task_run = self._client.create_task_run(child, self._parent, uuid4().hex, name=self._name, state=Pending()).id
+        parameters = {"stage": self._stage, "dataset": self._dataset}
+        tags = [environment.TAG, *(f"{key}:{value}" for key, value in parameters.items())]
+        self._id = self._client.create_flow_run(flow, self._name, parameters, tags=tags, parent_task_run_id=task_run).id
+        self._artifacts = Artifacts(self._client, self._id)
 
-@task(task_run_name="{clips}", retries=1, retry_condition_fn=_can_retry, cache_policy=NO_CACHE, persist_result=False)
-def compute_clips(clips: str, jobs: list[Job], compute: Callable[[Job], Outcome]) -> State[list[Outcome]]:
-    """Fails if any clip fails. The results of the others are in the store."""
-    outcomes = [compute(job) for job in jobs if not interrupted.is_set()]
-    failed = [outcome for outcome in outcomes if outcome.state == "failed"]
-    for outcome in failed:
-        get_run_logger().error("%s\n%s", outcome, outcome.trace)
-    if failed:
-        return Failed(message=_messages(failed), data=outcomes)
-    return Completed(message=f"{len(outcomes)} computed", data=outcomes)
+    def _set_state(self, state: State[Any]) -> None:
+        self._client.set_flow_run_state(self._id, state, force=True)
 
+    def _poll(self) -> None:
+        states = [state for one in (self._id, self._parent) if one and (state := self._client.read_flow_run(one).state)]
+        if any(state.is_cancelling() or state.is_cancelled() for state in states):
+            self._set_state(Cancelled())
+            print(f"{self._name}: cancelled; finished work is kept", file=progress.STDERR)
+            self.cancelled.set()
+            return
+        if states[0].is_crashed():  # the server has missed heartbeats
+            self._set_state(Running())
+        if time.monotonic() > self._next_heartbeat:
+            resource = events.Resource({"prefect.resource.id": f"prefect.flow-run.{self._id}", "prefect.resource.name": self._name})
+            event = events.Event(event=HEARTBEAT, resource=resource, related=tags_as_related_resources([environment.TAG]))
+            self._client.request("POST", "/events", json=[event.model_dump(mode="json")])
+            self._next_heartbeat = time.monotonic() + HEARTBEAT_SECONDS
+        if self._training:
+            self._artifacts.show_preview(self._name, self._training.store.root / "work" / self._training.key)
 
-def _result(state: State[Any]) -> Any:
-    """Returns the result of a task or flow run, or raises its error."""
-    result = state.result(raise_on_failure=False)
-    if isinstance(result, BaseException):
-        raise result
-    return result
+    def _task_run(self, batch: Batch) -> UUID:
+        """Creates the task run at the first call. It is named after its clip, or after the first and the last of several."""
+        if batch.task_run is None:
+            name = " .. ".join(dict.fromkeys([batch.names[0], batch.names[-1]])).replace(WHOLE, self._stage)
+            task = Task(worker.compute, name="compute_clips")
+            batch.task_run = self._client.create_task_run(task, self._id, name, name=name, state=Running()).id
+        return batch.task_run
 
+    def _show_start(self, name: str) -> None:
+        batch = self._batch_of[name]
+        task_run = self._task_run(batch)
+        if name in batch.begun and name not in batch.outcomes:  # Dask may report a start after the end
+            self._client.set_task_run_state(task_run, Retrying(), force=True)
+        batch.begun.add(name)
 
-def _name(jobs: list[Job]) -> str:
-    """Name of a task: the clip, the first and the last of several clips, or the stage if it works on the whole data set."""
-    first, last = (job.stage.name if job.name == WHOLE else job.name for job in (jobs[0], jobs[-1]))
-    return first if len(jobs) == 1 else f"{first} .. {last}"
+    def _show_end(self, outcome: Outcome) -> None:
+        batch = self._batch_of[outcome.name]
+        task_run = self._task_run(batch)
+        batch.outcomes[outcome.name] = outcome
+        if outcome.state == "failed":
+            self._log(logging.ERROR, f"{outcome}\n{outcome.trace}", task_run)
+        if len(batch.outcomes) == len(batch.names):
+            errors = "\n".join(str(one) for one in batch.outcomes.values() if one.state == "failed")
+            state: State[Any] = Failed(message=errors) if errors else Completed(message=f"{len(batch.names)} computed")
+            self._client.set_task_run_state(task_run, state, force=True)
 
+    def _log(self, level: int, message: str, task_run: UUID | None = None) -> None:
+        now: Any = datetime.now(UTC)
+        log = LogCreate(name="vid2vid", level=level, message=message, timestamp=now, flow_run_id=self._id, task_run_id=task_run)
+        self._client.create_logs([log])
 
-def _messages(failed: list[Outcome]) -> str:
-    return "\n".join(map(str, failed))
+    def _show_summary(self, summary: Summary) -> None:
+        self._log(logging.INFO, str(summary))
+        self._artifacts.show_table(self._stage, self._dataset, rows=_rows(summary), description=str(summary))
+        if self._training:
+            self._artifacts.show_preview(self._name, self._training.store.path(self._training.key))
+        if self._stage in PAGES and not summary.failed:
+            self._artifacts.show_page(self._stage, self._dataset)
 
 
 def _rows(summary: Summary) -> list[dict[str, object]]:
-    """The table in the UI: first the number of clips with each result, then the clips that failed."""
-    counts = {"computed": summary.computed, "reused": summary.reused, "failed": len(summary.failed), "left out": summary.left_out}
+    """The table in the UI: first the number of clips with each result, then those that failed or were left out."""
+    left_out = summary.left_out + len(summary.bad_footage)
+    counts = {"computed": summary.computed, "reused": summary.reused, "failed": len(summary.failed), "left out": left_out}
     rows: list[dict[str, object]] = [{"result": result, "clips": count, "why": ""} for result, count in counts.items()]
-    return rows + [{"result": "failed", "clips": outcome.name, "why": outcome.problem} for outcome in summary.failed]
+    for result, outcomes in {"failed": summary.failed, "left out": summary.bad_footage}.items():
+        rows += [{"result": result, "clips": outcome.name, "why": outcome.problem} for outcome in outcomes]
+    return rows

@@ -94,6 +94,8 @@ def _add_pipeline(commands: Any) -> None:
     server = _add(commands, "server", "flows.server:serve", "run a Prefect server, its UI and the deployments of this project")
     server.add_argument("--port", type=int, default=4200, help="port of Prefect, default: 4200; the reports use the next port")
     server.add_argument("--host", default="127.0.0.1", help="default: 127.0.0.1; use 0.0.0.0 to allow access from other machines")
+    server.add_argument("--existing", action="store_true", help="serve the deployments on the server that Prefect's settings name")
+    server.add_argument("--prefix", default="", help="put this before the names of the deployments, if several projects share a server")
     _add(commands, "update", "flows.update:run", "bring this project to the installed release; results are kept")
     stage = _add(commands, "stage", "flows.stage:run_command", "run one stage of one data set; the stages in dvc.yaml call it")
     stage.add_argument("stage")

@@ -9,7 +9,7 @@ from pipeline.engine import preflight, store_admin
 from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError
 from pipeline.params.file import load, load_or_released
-from pipeline.project import new_dataset, new_from_footage
+from pipeline.project import machine, new_dataset, new_from_footage
 from pipeline.project.create import create_if_missing
 from pipeline.project.footage_source import Choices
 
@@ -69,7 +69,7 @@ def new(
     create_if_missing()
     if like:
         new_dataset.run(name, path, like, weights_from, palette)
-        new_from_footage.use_gpu()
+        machine.use_gpus()
         print(f"{paths.PARAMS} has {name} now.")
     elif path and task:
         choices = Choices(frames, labels, palette) if frames or labels or palette else None

@@ -19,8 +19,12 @@ class InputError(ValueError):
     """
 
 
+class BadFootage(InputError):
+    """A video or sequence is damaged, empty or too short. A data set may leave it out: see `clips.max_left_out`."""
+
+
 @contextmanager
-def unreadable(problem: str) -> Iterator[None]:
+def unreadable(problem: str, if_damaged: type[InputError] = InputError) -> Iterator[None]:
     """Converts any exception in the block to an InputError that begins with `problem`.
 
     Errors of the machine, such as a full disk or too little memory, are not converted.
@@ -32,7 +36,13 @@ def unreadable(problem: str) -> Iterator[None]:
     except Exception as error:
         if is_machine_fault(error):
             raise
-        raise InputError(f"{problem} ({one_line(error)})") from None
+        kind = InputError if is_system_error(error) else if_damaged
+        raise kind(f"{problem} ({one_line(error)})") from None
+
+
+def is_system_error(error: BaseException) -> bool:
+    """Returns whether the operating system has failed to give a file or memory. That says nothing about the file's content."""
+    return is_out_of_memory(error) or (isinstance(error, OSError) and error.errno is not None)
 
 
 def shown(value: object) -> str:
@@ -59,7 +69,7 @@ def did_you_mean(name: object, known: Iterable[str]) -> str:
 
 STORAGE = {
     *(errno.ENOSPC, errno.EDQUOT, errno.EFBIG, errno.EACCES, errno.EPERM, errno.EROFS),
-    *(errno.ENOTDIR, errno.EMFILE, errno.ENFILE, errno.ENAMETOOLONG, errno.EIO),
+    *(errno.ENOTDIR, errno.EMFILE, errno.ENFILE, errno.ENAMETOOLONG, errno.EIO, errno.ESTALE),
 }
 """Errors of the disk, such as a full one, which the user can fix. Other OSErrors are probably our own bugs."""
 

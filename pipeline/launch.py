@@ -18,6 +18,9 @@ from typing import Any
 
 from pipeline.errors import InputError
 
+SAVE_SECONDS = 60
+"""After SIGTERM, a training has this long to finish a step and save a checkpoint."""
+
 
 @dataclass(frozen=True)
 class Process:

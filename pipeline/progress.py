@@ -4,8 +4,10 @@ import os
 import sys
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
+from ctypes import c_uint64
 from dataclasses import dataclass
 from functools import cache
+from threading import RLock
 from typing import Any, Generic, TypeVar
 
 from tqdm import tqdm
@@ -34,6 +36,20 @@ class _Stderr:
 
 
 STDERR = _Stderr()
+
+heartbeats = c_uint64()
+"""A worker process replaces this counter by one that its parent watches."""
+
+
+def heartbeat() -> None:
+    """Tells the engine that this process makes progress. Bars call it, and so does all code that reads or stores frames."""
+    heartbeats.value += 1
+
+
+def with_heartbeats(items: Iterable[T]) -> Iterator[T]:
+    for item in items:
+        heartbeat()
+        yield item
 
 
 @cache
@@ -76,6 +92,10 @@ class Bar(tqdm):  # type: ignore[misc]  # tqdm has no types
             return printer
         return lambda line: print(line, file=file, flush=True)
 
+    def update(self, n: float = 1) -> None:
+        heartbeat()
+        super().update(n)
+
     def advance(self, note: str = "") -> None:
         """Counts one more finished item and shows the note."""
         self.set_postfix_str(note, refresh=False)
@@ -87,6 +107,9 @@ class Bar(tqdm):  # type: ignore[misc]  # tqdm has no types
             self.write(line, file=STDERR)
         else:
             print(line, file=STDERR, flush=True)
+
+
+tqdm.set_lock(RLock())  # its own lock is a semaphore, and Python warns about each one that a terminated worker leaves
 
 
 def track(items: Iterable[T], name: str, total: int | None, step: int = 1) -> Iterator[T]:

@@ -26,6 +26,9 @@ SHARED = Path(os.environ.get("SHARED_DIR", REPOSITORY.parent / "shared"))
 PARAMS_TEXT = (REPOSITORY / "params.yaml").read_text().replace("  threads: 2\n", "  threads: 1\n")
 """With one thread, because parallel tests share the cores. Two threads that wait for each other can take 20 times as long."""
 
+IN_PROCESS = {"workers": 1, "threads": 1, "stall_seconds": None}
+"""With this section `machine`, stages compute in the process of the test."""
+
 
 class WithoutAliases(SafeRepresenter):
     def ignore_aliases(self, data: Any) -> bool:

@@ -235,7 +235,7 @@ def write_params(cases: dict[str, Case] = CASES) -> None:
     """Writes params.yaml with a data set for each case. Jobs run in this process."""
     values = yaml_file.read(paths.release("params.yaml"))
     smoke, values["datasets"] = values["datasets"]["smoke"], {}
-    values["machine"] |= {"device": "cuda", "threads": 1, "workers": 1}
+    values["machine"] |= {"device": "cuda", "threads": 1, "workers": 1, "stall_seconds": None}
     for name, case in cases.items():
         values["datasets"][name] = {section: {**old, **case.settings.get(section, {})} for section, old in smoke.items()}
         if "kind" in case.settings.get("source", {}):

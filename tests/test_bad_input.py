@@ -15,11 +15,11 @@ from flows import environment, stage
 from pipeline import paths
 from pipeline.engine import store_admin
 from pipeline.project import new_dataset
-from tests.conftest import PARAMS_TEXT, REPOSITORY, change_params
+from tests.conftest import IN_PROCESS, PARAMS_TEXT, REPOSITORY, change_params
 
 FOUR_FRAMES = {
     "source": {"test_frames": 4},
-    "clips": {"width": 32, "height": 24, "frames": 4},
+    "clips": {"width": 32, "height": 24, "frames": 4, "max_left_out": 0.0},
     "train": {"window_frames": 3, "sequence_frames": 3, "generator": {"past_frames": 1}, "video_discriminator": {"strides": [1]}},
 }
 """Settings for clips of four frames."""
@@ -29,7 +29,7 @@ FOUR_FRAMES = {
 def settings(project: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(environment.API_URL, "")
     paths.PARAMS.write_text(PARAMS_TEXT)
-    change_params(paths.PARAMS, {"machine": {"workers": 1}})
+    change_params(paths.PARAMS, {"machine": IN_PROCESS})
 
 
 @pytest.fixture

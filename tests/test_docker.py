@@ -11,6 +11,7 @@ from zipfile import ZipFile
 
 import pytest
 from packaging.utils import canonicalize_name
+from ruamel.yaml import YAML
 
 from pipeline.fingerprint import file_sha256
 from tests.conftest import REPOSITORY
@@ -58,3 +59,10 @@ def test_a_wheel_of_detectron2_comes_with_the_packages_that_it_imports(tmp_path,
     printed = subprocess.check_output(command, shell=True, cwd=tmp_path, env={"PATH": path}, text=True)
     installed = set(re.findall(r"(?m)^\w+", printed))
     assert installed >= {"fvcore", "iopath", "yacs", "pycocotools", "termcolor"} if needs_more else not installed
+
+
+@pytest.mark.parametrize(("service", "keeps_triton"), [("vid2vid", False), ("gpu", True)])
+def test_only_the_image_for_gpus_keeps_triton(service, keeps_triton):
+    arguments = YAML(typ="safe").load(REPOSITORY / "docker/compose.yaml")["services"][service]["build"]["args"]
+    printed = subprocess.check_output(f'pip() {{ echo "$@"; }}; {command_with("triton")}', shell=True, env=arguments, text=True)
+    assert ("uninstall" not in printed) == keeps_triton

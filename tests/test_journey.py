@@ -7,11 +7,14 @@ import shutil
 import signal
 import subprocess
 import time
+from contextlib import chdir
 from pathlib import Path
+from unittest import mock
 
 import pytest
 import torch
 
+from benchmarks.deployments import prefect_server, run_deployment
 from tests.clone import Clone
 from tests.conftest import change_params
 
@@ -20,10 +23,12 @@ pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
 
 @pytest.fixture(scope="module")
 def finished(tmp_path_factory: pytest.TempPathFactory) -> Clone:
-    """A clone in which all stages have run. Its path has a space."""
+    """A clone in which all stages have run: first those of `preprocess/smoke`, on a real Prefect server. Its path has a space."""
     clone = Clone(tmp_path_factory.mktemp("journey") / "a project")
-    clone.run("python", "-m", "pipeline", "scan", "smoke")
-    clone.run("dvc", "repro", "report@smoke")
+    with chdir(clone.root), mock.patch.dict(os.environ, {**clone.variables, "PYTHONPATH": str(clone.root)}, clear=True):
+        with prefect_server() as api_url:
+            run_deployment("preprocess/smoke", api_url)
+        assert "Stage 'dataset@smoke' didn't change" in clone.run("dvc", "repro", "report@smoke")
     return clone
 
 

@@ -9,7 +9,7 @@ import pytest
 
 from flows import environment
 from pipeline.io.store import SIZES
-from tests.conftest import change_params
+from tests.conftest import IN_PROCESS, change_params
 from tests.pipeline.project.streets import frame, label, write
 
 pytestmark = pytest.mark.slow
@@ -40,7 +40,7 @@ def first(tmp_path_factory):
             write(f"raw/{split}_B/a/{{}}.png", frame, range(10))
             write(f"raw/{split}_A/a/{{}}.png", label, range(10))
     sh(folder, f"vid2vid new {folder}/raw --like paired --name m")
-    change_params(folder / "params.yaml", {"machine": {"threads": 1, "workers": 1}, "datasets": {"m": TINY}})
+    change_params(folder / "params.yaml", {"machine": IN_PROCESS, "datasets": {"m": TINY}})
     sh(folder, "dvc add -q raw", "vid2vid run m", "dvc remote add -d lab ../remote", "dvc push -q")
     sh(folder, "git add .", "git -c user.name=a -c user.email=a@localhost commit -qm m")
     return folder

@@ -10,7 +10,7 @@ import pytest
 from flows import environment
 from pipeline import applications, paths
 from pipeline.io import arrays
-from tests.conftest import REPOSITORY, change_params
+from tests.conftest import IN_PROCESS, REPOSITORY, change_params
 
 
 def test_each_row_of_the_table_names_a_function():
@@ -29,7 +29,7 @@ def test_a_new_project_gets_its_report_and_notices_an_edit_of_its_back_end(proje
         subprocess.run([sys.executable, "-m", "pipeline", *arguments], env=environment.variables(PYTHONPATH=str(code)), check=True)
 
     vid2vid("new", "--like", "smoke", "--name", "smoke")
-    change_params(paths.PARAMS, {"machine": {"workers": 1, "threads": 1}, "datasets": {"smoke": {"edges": {"backend": "mine.py"}}}})
+    change_params(paths.PARAMS, {"machine": IN_PROCESS, "datasets": {"smoke": {"edges": {"backend": "mine.py"}}}})
     for level, stage in ((1, "report"), (2, "edges")):
         Path("mine.py").write_text(f"def build():\n    return lambda rgb: rgb[..., :1] * 0 + {level}\n")
         vid2vid("run", "smoke", "--stage", stage)

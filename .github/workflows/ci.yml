@@ -5,11 +5,7 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-latest
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
-      - run: make test
-      - run: make smoke
-      - uses: actions/upload-artifact@v4
-        with:
-          name: report
-          path: reports/smoke
+      - run: .ci/run

@@ -10,7 +10,7 @@ from pipeline.clips import clip_files
 from pipeline.clips.fit import fit
 from pipeline.clips.sources import Footage, Item, SourceFrame, open_item
 from pipeline.clips.splits import TestFrames
-from pipeline.errors import InputError
+from pipeline.errors import BadFootage, InputError
 from pipeline.io import arrays, manifest
 from pipeline.progress import notice
 from pipeline.vision.boxes import Box
@@ -91,7 +91,7 @@ def plan_cuts(footage: Footage, test_frames: TestFrames, p: params.Clips, name: 
     first_test = 0 if test_frames == "all" else footage.num_frames - test_frames
     if first_test < 0:
         most = max(0, footage.num_frames - p.frames)  # leaves room for a training clip
-        raise InputError(f"{name}: has {footage.num_frames} frames, but source.test_frames is {test_frames}: set it to {most} or less")
+        raise BadFootage(f"{name}: has {footage.num_frames} frames, but source.test_frames is {test_frames}: set it to {most} or less")
     shots = {"train": _shots(footage, range(first_test)), "test": _shots(footage, range(first_test, footage.num_frames))}
     step = p.stride or p.frames
     train = [range(t, t + p.frames) for shot in shots["train"] for t in range(shot.start, shot.stop - p.frames + 1, step)]
@@ -100,7 +100,8 @@ def plan_cuts(footage: Footage, test_frames: TestFrames, p: params.Clips, name: 
         if shots[split] and not clips:
             longest = max(map(len, shots[split]))
             problem = f"the longest shot for the split {split} has {longest} frames, but clips.frames is {p.frames}"
-            raise InputError(f"{name}: {problem}: set it to {longest} or less")
+            advice = f": set it to {longest} or less" if longest > 1 else ""
+            raise BadFootage(f"{name}: {problem}{advice}")
     return [*(("train", frames) for frames in train), *(("test", frames) for frames in test)]
 
 

@@ -11,7 +11,7 @@ from jaxtyping import Bool, Float, Integer, UInt8
 from pipeline import params
 from pipeline.clips.fit import fit
 from pipeline.clips.sources import Bars, Footage, Item
-from pipeline.errors import InputError
+from pipeline.errors import BadFootage, InputError
 from pipeline.frame_lists import format_frames
 from pipeline.progress import notice, track
 from pipeline.vision.boxes import Box
@@ -198,7 +198,7 @@ def trimmed(footage: Footage, item: Item) -> Footage:
     box = trim.picture if "cut_bars" in item.parameters else trim.whole
     kept = trim.kept | ("skip_fades" not in item.parameters)
     if not kept.any():
-        raise InputError(f"{item.name}: all frames are empty: remove it from the footage")
+        raise BadFootage(f"{item.name}: all frames are empty: remove it from the footage")
     if box != trim.whole:
         sizes = f"{box.width}x{box.height} of {trim.whole.width}x{trim.whole.height}"
         notice(f"{item.name}: black bars are cut off, which leaves {sizes} pixels; source.cut_bars: false keeps them")

@@ -212,6 +212,9 @@ def _training_step(job: Job, out: Path) -> Cost:
 
 def _cost(seconds: float, device: str) -> Cost:
     """Adds the most memory that this process has used."""
-    memory = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * (1 if sys.platform == "darwin" else 1024)
+    if sys.platform == "darwin":
+        memory = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
+    else:  # on Linux, a new process inherits ru_maxrss
+        memory = 1024 * int(Path("/proc/self/status").read_text().partition("VmHWM:")[2].split()[0])
     on_gpu = sys.modules["torch"].cuda.max_memory_allocated() if device == "cuda" and "torch" in sys.modules else 0
     return Cost(seconds, memory, on_gpu)

@@ -8,7 +8,7 @@ from pipeline.clips.clips import centre_crop, plan_cuts
 from pipeline.clips.sources import VIDEOS, Footage, Item, items_of, open_item
 from pipeline.engine import check_backends, preflight, store_admin
 from pipeline.engine.stages import STAGES
-from pipeline.errors import InputError, named
+from pipeline.errors import BadFootage, InputError, named
 from pipeline.io import video
 from pipeline.io.images import read_size
 from pipeline.params.file import load
@@ -31,17 +31,21 @@ def run(dataset: str, backends: bool = False) -> int:
     empty = {file for file in used if sizes[file] == 0}
     problems = [f"{file}: is empty" for file in sorted(empty)]
     usable, num_frames = list[Item](), 0
+    only_bad_footage = True
     for item in (item for item in items if empty.isdisjoint(item.files)):
         try:
             num_frames += _frames_in_clips(item, root, entry)
             usable.append(item)
         except InputError as error:
             problems.append(named(item.name, str(error)))
+            only_bad_footage &= isinstance(error, BadFootage)
     for problem in problems[:SHOWN]:
         print(problem)
     if len(problems) > SHOWN:
         print(f"and {len(problems) - SHOWN} more")
-    print(f"{len(items)} {'sequence' if len(items) == 1 else 'sequences'}, from {len(used)} of {len(sizes)} files")
+    print(f"{len(items)} {'sequence' if len(items) == 1 else 'sequences'}" + f", from {len(used)} of {len(sizes)} files" * bool(sizes))
+    if problems and only_bad_footage and entry.clips.may_leave_out(len(items) - len(usable), len(items)):
+        print("A run goes on without the sequences with these problems: see clips.max_left_out")
     preflight.check_items(items, dataset, all_params)
     if warning := preflight.missing_split(items, dataset):
         print(warning)

@@ -29,6 +29,8 @@ from pipeline.params.file import Params
 from pipeline.params.section import MOST_THREADS
 from pipeline.params.tasks import Application
 
+GPU_LIBRARIES = {"torch", "pyopenpose"}
+
 
 @dataclass(frozen=True)
 class Job:
@@ -52,15 +54,19 @@ class Job:
     def is_stored(self) -> bool:
         return self.store.has(self.key, self.stage.files)
 
+    @property
+    def uses_gpu(self) -> bool:
+        return self.arguments.get("device") == "cuda" and not GPU_LIBRARIES.isdisjoint(self.libraries)
+
 
 MakeJob = Callable[[str, dict[str, Any], dict[str, Any]], Job]
 """Makes a job from its name, its inputs (as keys or hashes, which become part of its own key), and arguments for the stage's function."""
 
 
 def plan(stage: Stage, dataset: str, all_params: Params, store: Store) -> list[Job]:
-    """Returns the jobs of a stage. Raises InputError if this stage, or a later one, cannot run."""
+    """Returns the jobs of a stage. Raises InputError if this stage, or a later one of this run, cannot run."""
     all_params.require(dataset)
-    preflight.check(stage, dataset, all_params)
+    preflight.check(stage, dataset, all_params, preflight.targets_of_run(dataset))
     if stage.per == "item":
         return _plan_items(stage, dataset, all_params, store)
     make_job = job_maker(stage, dataset, all_params, store)
@@ -118,7 +124,7 @@ def _plan_clip(clip: str, folders: dict[str, Path | None], keys: dict[str, dict[
     """Passes the clip's own folder for stages that work clip by clip, and the whole folder for others."""
     inputs, arguments = dict[str, Any](), dict[str, Any]()
     for name, folder in folders.items():
-        per_clip = STAGES[name].per in ("item", "clip")
+        per_clip = STAGES[name].clip_by_clip
         arguments[name] = folder / clip if folder and per_clip else folder
         if name in keys:
             if per_clip and clip not in keys[name]:

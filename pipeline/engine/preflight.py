@@ -4,8 +4,12 @@ Checks that need only the settings are in pipeline/params/entry.py.
 """
 
 import fnmatch
+import os
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
+from contextlib import suppress
+from importlib.util import find_spec
+from math import ceil
 from typing import Any
 
 from pipeline import applications, launch, params, paths, weights
@@ -23,25 +27,67 @@ from pipeline.weights import hub
 GPU_PIXELS = 1_000_000
 """Larger frames take far too long to train on a CPU."""
 
+TARGETS = "V2V_TARGETS"
+"""An environment variable: the last stages of this run as STAGE@DATASET, separated by spaces. DVC does not tell them to a stage."""
 
-def check(stage: Stage, dataset: str, all_params: Params) -> None:
-    """Raises InputError if `stage` or a later one cannot run."""
-    entry, where = all_params.entry(dataset), f"{paths.PARAMS}: datasets.{dataset}"
-    _check_segmentation_model(dataset, all_params, where)
-    _check_machine(all_params.machine, entry, where)
+TRAININGS = {"train", "train_image_generator", "methods"}
 
+
+def targets_of_run(dataset: str) -> list[str] | None:
+    """Returns None if they are unknown, as with `dvc repro`."""
+    if TARGETS not in os.environ:
+        return None
+    return [target.removesuffix(f"@{dataset}") for target in os.environ[TARGETS].split() if target.endswith(f"@{dataset}")]
+
+
+def check(stage: Stage, dataset: str, all_params: Params, targets: Collection[str] | None = STAGES) -> None:
+    """Raises InputError if `stage` cannot run, or a later one on the way to `targets`.
+
+    If the targets are unknown, the first stage only prints what later ones need.
+    """
     if stage.name in ("methods", "tables"):
-        require_ability(entry.task, "tables", dataset)
-    ahead = STAGES.keys() - upstream(stage)  # the others have run already
-    used = {cls for name in ahead for cls in STAGES[name].sections().values()}
-    lines = [line for name, cls in params.SECTIONS.items() if cls in used for line in missing(dataset, entry, name)]
-    if lines:
-        raise InputError("\n  ".join([f"{dataset} still needs:", *dict.fromkeys(lines)]))
-    if not stage.reads():  # at the start of a run, so that a missing connection does not stop a later stage
-        if entry.optical_flow.backend and entry.clips.width * entry.clips.height > GPU_PIXELS and all_params.machine.device == "cpu":
-            notice(f"the frames of {dataset} need a GPU, but machine.device in {paths.PARAMS} is cpu: set it to cuda")
-        for name in names_of_weights(dataset, all_params):
+        require_ability(all_params.entry(dataset).task, "tables", dataset)
+    ahead = reached([stage.name, *(targets or ())], lambda name: STAGES[name].reads()) - upstream(stage)  # the others have run already
+    if ahead & {"segmentation_model", "segmentation"}:
+        _check_segmentation_model(dataset, all_params, f"{paths.PARAMS}: datasets.{dataset}")
+    if lines := _needs(ahead, dataset, all_params):
+        raise InputError("\n  ".join([f"{dataset} still needs:", *lines]))
+    if not stage.reads() or stage.name in TRAININGS:  # so that a missing connection does not stop a run after hours
+        for name in names_of_weights(dataset, all_params, ahead):
             weights.path_of(name)  # downloads it, if it is in a Python package
+    if not stage.reads():
+        _say_what_lies_ahead(dataset, all_params, None if targets is None else ahead)
+
+
+def _say_what_lies_ahead(dataset: str, all_params: Params, stages: set[str] | None) -> None:
+    entry, machine = all_params.entry(dataset), all_params.machine
+    if stages is None:
+        with suppress(InputError):  # the stage with the wrong setting reports it
+            if lines := _needs(set(STAGES), dataset, all_params):
+                notice("\n  ".join([f"later stages of {dataset} will need:", *lines]))
+    if entry.optical_flow.backend and entry.clips.width * entry.clips.height > GPU_PIXELS and machine.device == "cpu":
+        notice(f"the frames of {dataset} need a GPU, but machine.device in {paths.PARAMS} is cpu: set it to cuda")
+    if stages is None or "train" in stages:
+        training_processes("train", dataset, all_params)
+
+
+def _needs(stages: set[str], dataset: str, all_params: Params) -> list[str]:
+    """Returns what these stages lack."""
+    entry, machine = all_params.entry(dataset), all_params.machine
+    lines = [line for name in _sections_of(stages) for line in missing(dataset, entry, name)]
+    if stages & TRAININGS and entry.train.precision == "float16" and machine.device == "cpu":
+        lines.append(f"datasets.{dataset}.train.precision: float16 needs a GPU, but machine.device is cpu: use bfloat16")
+    for stage in sorted(stages & TRAININGS):
+        if problem := _why_not_together(launch.this_process().world_size, stage, entry):
+            lines.append(f"datasets.{dataset}.{problem}")
+    if machine.task_runner == "dask" and not find_spec("distributed"):
+        lines.append("Dask, because machine.task_runner is dask: pip install 'vid2vid-pipeline[dask]'")
+    return list(dict.fromkeys(lines))
+
+
+def _sections_of(stages: Collection[str]) -> list[str]:
+    used = {cls for name in stages for cls in STAGES[name].sections().values()}
+    return [name for name, cls in params.SECTIONS.items() if cls in used]
 
 
 def upstream(stage: Stage) -> set[str]:
@@ -49,31 +95,33 @@ def upstream(stage: Stage) -> set[str]:
     return reached(stage.reads(), lambda name: STAGES[name].reads())
 
 
-def names_of_weights(dataset: str, all_params: Params) -> list[str]:
-    """Returns the weights of a data set that `vid2vid weights fetch` can download."""
+def names_of_weights(dataset: str, all_params: Params, stages: Collection[str] = STAGES) -> list[str]:
+    """Returns the weights of these stages that `vid2vid weights fetch` can download."""
     entry = all_params.entry(dataset)
-    found = [name for section in params.SECTIONS for _, name in weights_in(section, getattr(entry, section).model_dump())]
-    return [
-        name for name in dict.fromkeys([*found, *_unnamed_weights(dataset, all_params)]) if name in weights.table() or hub.is_pinned(name)
-    ]
+    found = [name for section in _sections_of(stages) for _, name in weights_in(section, getattr(entry, section).model_dump())]
+    found += _unnamed_weights(dataset, all_params, set(stages))
+    return [name for name in dict.fromkeys(found) if name in weights.table() or hub.is_pinned(name)]
 
 
-def _unnamed_weights(dataset: str, all_params: Params) -> Iterator[str]:
+def _unnamed_weights(dataset: str, all_params: Params, stages: set[str]) -> Iterator[str]:
     """Yields the weights that a data set uses without a setting that names them."""
     entry = all_params.entry(dataset)
     labelled_by = all_params.entry(entry.segmentation.weights_from)
-    if entry.has_maps:
-        yield "resnet50.a1_in1k"  # for the scores
-    if entry.train.weights.perceptual and entry.train.vgg_weights is None:
+    if entry.has_maps and stages & {"evaluate", "tables"}:
+        yield "resnet50.a1_in1k"
+    if entry.train.weights.perceptual and entry.train.vgg_weights is None and stages & TRAININGS:
         yield "mobilenet_v2-imagenet"
     model = labelled_by.segmentation_model
-    architecture = model.architecture if backends.uses_segmentation_model(entry.segmentation) and not model.pretrained_weights else None
+    uses_model = "segmentation_model" in stages and backends.uses_segmentation_model(entry.segmentation)
+    architecture = model.architecture if uses_model and not model.pretrained_weights else None
     if architecture == "efficientnet_lite0":
         yield "efficientnet_lite0-imagenet"
     if architecture == "dinov2":
         yield from ("dinov2-small", *([] if params.has_labels(labelled_by.source) else ["detr-resnet-50", "sam2.1-hiera-tiny"]))
-    patterns = [*applications.needs(entry.application, entry.source).weights]
-    for module in (module_name(entry.source.kind), *map(backends.module_of, backends.chosen(entry))):
+    patterns = [*applications.needs(entry.application, entry.source).weights] if "clips" in stages else []
+    source = [module_name(entry.source.kind)] if "clips" in stages else []
+    chosen = [section for section in backends.chosen(entry) if params.section_name(type(section)) in stages]
+    for module in (*source, *map(backends.module_of, chosen)):
         patterns += constant(module, "WEIGHTS", ())
     for pattern in patterns:
         yield from fnmatch.filter(weights.table(), pattern)
@@ -95,20 +143,24 @@ def _check_segmentation_model(dataset: str, all_params: Params, where: str) -> N
         )
 
 
-def _check_machine(machine: params.Machine, entry: params.Entry, where: str) -> None:
-    processes = max(launch.this_process().world_size, machine.devices)
-    sizes = {"train": [phase.batch_size for phase in entry.train.phases()]}
-    if entry.train_image_generator.enabled:
-        sizes["train_image_generator"] = [entry.train_image_generator.batch_size]
-    for name, batch_sizes in sizes.items():
-        if any(size % processes for size in batch_sizes):
-            raise InputError(
-                f"{where}.{name}.batch_size must be a multiple of {processes}, the number of processes, also in earlier_phases"
-            )
+def training_processes(stage: str, dataset: str, all_params: Params) -> int:
+    """Returns how many of `machine.devices` can train together. Prints why if these are not all."""
+    entry, devices = all_params.entry(dataset), all_params.machine.devices
+    processes = next(number for number in range(devices, 0, -1) if not _why_not_together(number, stage, entry))
+    if processes < devices:
+        notice(f"{stage}@{dataset} uses only {processes} of {devices} devices: {_why_not_together(devices, stage, entry)}")
+    return processes
+
+
+def _why_not_together(processes: int, stage: str, entry: params.Entry) -> str:
+    """Returns the setting that keeps this many processes from training together, or an empty string."""
+    if stage == "train" and any(phase.batch_size % processes for phase in entry.train.phases()):
+        return f"train.batch_size must be a multiple of {processes}, the number of processes, also in earlier_phases"
+    if stage == "train_image_generator" and entry.train_image_generator.enabled and entry.train_image_generator.batch_size % processes:
+        return f"{stage}.batch_size must be a multiple of {processes}, the number of processes"
     if entry.train.generator.norm == "batch" and processes > 1:
-        raise InputError(f"{where}.train.generator.norm must be instance when {processes} processes train together")
-    if entry.train.precision == "float16" and machine.device == "cpu":
-        raise InputError(f"{where}.train.precision: float16 needs a GPU, but machine.device is cpu: use bfloat16")
+        return f"train.generator.norm must be instance when {processes} processes train together"
+    return ""
 
 
 def missing(dataset: str, entry: params.Entry, name: str) -> Iterator[str]:
@@ -167,3 +219,11 @@ def missing_split(items: list[Item], dataset: str) -> str | None:
             problem = f"{dataset} has no sequence for {split}, so the stage dataset will fail"
             return f"warning: {problem}: change the split in datasets.{dataset}.source, or add sequences"
     return None
+
+
+def advice_to_leave_out(bad: int, total: int, dataset: str, all_params: Params) -> str:
+    """Returns how to go on without `bad` of `total` sequences. Empty if the settings allow that already, or if none would remain."""
+    if not 0 < bad < total or all_params.entry(dataset).clips.may_leave_out(bad, total):
+        return ""
+    setting = f"datasets.{dataset}.clips.max_left_out to {ceil(100 * bad / total) / 100}"
+    return f"{bad} of {total} sequences cannot be used: mend or remove them, or set {setting} in {paths.PARAMS} to leave them out"

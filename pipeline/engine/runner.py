@@ -4,24 +4,24 @@ import os
 import shutil
 import time
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager
+from collections.abc import Generator, Iterator, Sequence
+from contextlib import closing, contextmanager
 from dataclasses import dataclass
-from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-from pipeline import launch, paths, progress
+from pipeline import launch, params, paths, progress
 from pipeline.clips import clip_table
+from pipeline.engine import pool, preflight
 from pipeline.engine.plan import Job, plan
 from pipeline.engine.stages import STAGES, Stage, skip_if_unused
 from pipeline.engine.store_admin import require_complete
-from pipeline.engine.worker import Outcome, call, compute, compute_in_workers
+from pipeline.engine.worker import Outcome, call
 from pipeline.errors import InputError, storage_problem
 from pipeline.fingerprint import key_of
 from pipeline.io import manifest
-from pipeline.io.store import ALL_RESULTS, Store
+from pipeline.io.store import ALL_RESULTS, InUse, Store
 from pipeline.params.file import load
 
 
@@ -38,19 +38,37 @@ class Summary:
     seconds: float
     left_out: int = 0
     """The number of clips that could not be used."""
+    bad_footage: tuple[Outcome, ...] = ()
+    """The videos or sequences that were left out."""
+    advice: str = ""
+
+    def counts(self) -> str:
+        counts = f"{self.computed} computed, {self.reused} reused, {len(self.failed)} failed in {self.seconds:.1f} s"
+        numbers = {"sequence": len(self.bad_footage), "clip": self.left_out}
+        left_out = " and ".join(f"{number} {what}{'s' * (number > 1)}" for what, number in numbers.items() if number)
+        return f"{counts}; {left_out} left out, see {paths.left_out(paths.stage(self.dataset, self.stage))}" if left_out else counts
+
+    def errors(self) -> str:
+        return "\n".join([*map(str, self.failed), self.advice]).strip()
 
     def __str__(self) -> str:
-        counts = f"{self.computed} computed, {self.reused} reused, {len(self.failed)} failed"
-        table = paths.left_out(paths.stage(self.dataset, self.stage))
-        left_out = f"; {self.left_out} clips left out, see {table}" if self.left_out else ""
-        return f"{self.stage}@{self.dataset}: {counts} in {self.seconds:.1f} s{left_out}"
+        return f"{self.stage}@{self.dataset}: {self.counts()}"
 
 
-MapJobs = Callable[[list[Job]], Iterable[Outcome]]
-"""Computes jobs, for example in worker processes of this machine or on a Dask cluster."""
+class Observer:
+    """Is told what a stage does, and ignores it. flows/ has one that shows it in the Prefect UI."""
+
+    def planned(self, jobs: list[Job]) -> None:
+        """These jobs will be computed."""
+
+    def started(self, name: str) -> None:
+        """An attempt at a job begins. It may be called from any thread."""
+
+    def ended(self, outcome: Outcome) -> None:
+        """The last attempt at a job has ended."""
 
 
-def run(stage_name: str, dataset: str, map_jobs: MapJobs | None = None) -> Summary:
+def run(stage_name: str, dataset: str, observer: Observer | None = None) -> Summary:
     """Computes a stage and creates its output folder. If a job fails, the folder is not made, but the other results stay in the store.
 
     Raises InputError before any work starts if the stage cannot run.
@@ -60,7 +78,6 @@ def run(stage_name: str, dataset: str, map_jobs: MapJobs | None = None) -> Summa
     stage, folder, store = STAGES[stage_name], paths.stage(dataset, stage_name), Store(paths.store())
     with _alone(f"{stage_name}@{dataset}", folder, store):
         start, all_params = time.monotonic(), load(paths.PARAMS)
-        machine = all_params.machine
         jobs = plan(stage, dataset, all_params, store)
         missing = [job for job in jobs if not job.is_stored()]
         planned = store.root / "planned" / f"{stage_name}@{dataset}"
@@ -68,28 +85,48 @@ def run(stage_name: str, dataset: str, map_jobs: MapJobs | None = None) -> Summa
             require_complete(stage.reads(), dataset)
             # If the stage fails, `store prune` must keep what is finished.
             manifest.write(planned, [{"clip": job.name, "key": job.key} for job in jobs])
-        if machine.device == "cuda" and machine.task_runner == "local" and any("torch" in job.libraries for job in missing):
-            launch.require_gpus(launch.this_process().local_world_size)
-        if map_jobs is None:
-            # Checking a split is mostly faster than starting a process.
-            workers = 1 if stage.per == "split" else min(machine.workers, len(missing))
-            map_jobs = partial(compute_in_workers, workers=workers) if workers > 1 else partial(map, compute)
         computed, failed = 0, list[Outcome]()
-        with progress.Bar(f"{stage_name}@{dataset}", len(missing)) as bar:
-            for outcome in map_jobs(missing) if missing else []:
+        observer = observer or Observer()
+        outcomes = _compute(missing, all_params.machine, observer)
+        with progress.Bar(f"{stage_name}@{dataset}", len(missing)) as bar, closing(outcomes):
+            for outcome in outcomes:
+                observer.ended(outcome)
                 computed += outcome.state == "computed"
                 if outcome.state == "failed":
                     failed.append(outcome)
                 bar.advance(f"{len(jobs) - len(missing)} reused, {len(failed)} failed")
+        reused = len(jobs) - computed - len(failed)
+        failed.sort(key=lambda outcome: outcome.name)
+        bad = tuple(outcome for outcome in failed if outcome.is_bad_footage)
+        advice = preflight.advice_to_leave_out(len(bad), len(jobs), dataset, all_params)
+        if bad and len(bad) == len(failed) and all_params.entry(dataset).clips.may_leave_out(len(bad), len(jobs)):
+            failed = []
         if not failed or stage.per not in ("dataset", "method"):  # an earlier model stays until there is a new one: `persist` in dvc.yaml
             shutil.rmtree(folder, ignore_errors=True)
         _write_tracebacks(stage_name, dataset, failed)
-        left_out = 0 if failed else publish(stage, jobs, store, folder)
-        if not failed:
-            shutil.rmtree(planned, ignore_errors=True)
-        if stage.per == "item" and not failed:
+        if failed:
+            return Summary(stage_name, dataset, computed, reused, failed, time.monotonic() - start, advice=advice)
+        left_out = publish(stage, jobs, store, folder, bad)
+        shutil.rmtree(planned, ignore_errors=True)
+        if stage.per == "item":
             clip_table.write(dataset)
-        return Summary(stage_name, dataset, computed, len(jobs) - computed - len(failed), failed, time.monotonic() - start, left_out)
+        return Summary(stage_name, dataset, computed, reused, [], time.monotonic() - start, left_out, bad)
+
+
+def _compute(jobs: list[Job], machine: params.Machine, observer: Observer) -> Generator[Outcome, None, None]:
+    if not jobs:
+        return pool.compute_all([], machine, observer.started)
+    observer.planned(jobs)
+    process = launch.this_process()
+    if machine.task_runner == "dask" and process.world_size == 1:
+        from pipeline.engine import cluster  # Dask is optional
+
+        return cluster.compute_all(jobs, machine, observer.started)
+    if machine.device == "cuda" and "torch" in jobs[0].libraries:
+        launch.require_gpus(max(process.local_world_size, min(machine.devices, pool.num_workers(jobs, machine))))
+    if jobs[0].uses_gpu and machine.workers < min(machine.devices, len(jobs)):
+        progress.notice(f"only {machine.workers} of {machine.devices} GPUs have a worker: raise machine.workers")
+    return pool.compute_all(jobs, machine, observer.started)
 
 
 @contextmanager
@@ -98,7 +135,7 @@ def _alone(name: str, folder: Path, store: Store) -> Iterator[None]:
     try:
         with store.locked(ALL_RESULTS, shared=True), store.locked(str(folder.resolve())):
             yield
-    except TimeoutError as error:
+    except InUse as error:
         raise InputError(f"{error}: wait for that run to end, or cancel it") from None
     except OSError as error:
         if problem := storage_problem(error):
@@ -115,9 +152,16 @@ def take_part(stage_name: str, dataset: str) -> None:
                 call(job, Path(out))
 
 
-def publish(stage: Stage, jobs: list[Job], store: Store, folder: Path) -> int:
+def publish(stage: Stage, jobs: list[Job], store: Store, folder: Path, bad: Sequence[Outcome] = ()) -> int:
     """Links all results to the output folder and writes its manifest. Returns the number of clips that could not be used."""
-    left_out = _left_out(stage, jobs, store)
+    problems = {outcome.name: outcome.problem for outcome in bad}
+    sequences = [
+        {"item_key": job.key, "clip": job.name, "split": "", "num_frames": 0, "reason": problems[job.name]}
+        for job in jobs
+        if job.name in problems
+    ]
+    jobs = [job for job in jobs if job.name not in problems]
+    left_out = [*sequences, *_left_out(stage, jobs, store)]
     if left_out:
         folder.mkdir(parents=True)
         manifest.write_table(paths.left_out(folder), left_out, list(left_out[0]))
@@ -132,7 +176,7 @@ def publish(stage: Stage, jobs: list[Job], store: Store, folder: Path) -> int:
         for table in (paths.clips_table(folder), paths.clips_left_out(folder)):
             table.unlink(missing_ok=True)
     manifest.write(folder, rows)  # last, since a folder without it is incomplete
-    return len(left_out)
+    return len(left_out) - len(sequences)
 
 
 def _clip_rows(jobs: list[Job], store: Store) -> list[dict[str, Any]]:

@@ -77,6 +77,10 @@ class Stage:
         return self.per in ("clip", "method")
 
     @property
+    def clip_by_clip(self) -> bool:
+        return self.per in ("item", "clip")
+
+    @property
     def module(self) -> str:
         return self.function.split(":")[0]
 

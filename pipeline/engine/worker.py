@@ -1,21 +1,16 @@
-"""Computes jobs, in this process or in worker processes of this machine."""
+"""Computes a job in this process."""
 
-import os
 import traceback
-from collections.abc import Iterator
-from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor, as_completed
-from concurrent.futures.process import BrokenProcessPool
 from contextlib import nullcontext
 from dataclasses import dataclass
-from multiprocessing import get_context
 from pathlib import Path
-from threading import local
 
 from pipeline import launch, paths
 from pipeline.engine.plan import Job
-from pipeline.errors import InputError, named, storage_problem
+from pipeline.errors import BadFootage, InputError, named, storage_problem
 from pipeline.extraction.backends import own_hash
 from pipeline.io.manifest import WHOLE
+from pipeline.io.store import InUse
 
 
 @dataclass(frozen=True)
@@ -28,6 +23,7 @@ class Outcome:
     """The error message."""
     trace: str = ""
     """The traceback. Empty for errors in the input."""
+    is_bad_footage: bool = False
 
     def __str__(self) -> str:
         """The problem, after the name of the clip. There is no such name if the stage works on the whole data set."""
@@ -44,7 +40,10 @@ def compute(job: Job) -> Outcome:
                 return Outcome(job.name, "reused")
             with job.store.writing(job.key, job.stage.files) as out:
                 call(job, out)
-    except TimeoutError:
+    except BadFootage as error:
+        reason = str(error).replace(f"{job.arguments.get('root')}/", "")  # left_out.csv must be the same in every copy of the project
+        return Outcome(job.name, "failed", reason, is_bad_footage=job.stage.per == "item")
+    except InUse:
         return Outcome(job.name, "failed", f"{job.stage.name} is being computed by another run: wait for it to end")
     except Exception as error:
         if problem := str(error) if isinstance(error, InputError) else storage_problem(error, job.store.root):
@@ -68,32 +67,3 @@ def call(job: Job, out: Path) -> None:
     planned = job.arguments.get("made_by", {}).get("own_file")
     if planned and planned != own_hash(job.arguments["p"]):  # the result would get the key of the older code
         raise InputError(f"{job.arguments['p'].backend} was edited during the run: run again")
-
-
-def compute_in_workers(jobs: list[Job], workers: int) -> Iterator[Outcome]:
-    threads = ThreadPoolExecutor(min(workers, len(jobs)))
-    try:
-        for future in as_completed([threads.submit(compute_in_worker, job) for job in jobs]):
-            yield future.result()
-    finally:
-        threads.shutdown(cancel_futures=True)
-
-
-_thread = local()
-"""`_thread.worker` is the worker process of the current thread."""
-
-
-def compute_in_worker(job: Job) -> Outcome:
-    """Each thread has its own worker process. If this is killed, only the thread's current job fails."""
-    if not hasattr(_thread, "worker"):
-        _thread.worker = ProcessPoolExecutor(1, get_context("spawn"), initializer=_end_with, initargs=(os.getpid(),))
-    try:
-        outcome: Outcome = _thread.worker.submit(compute, job).result()
-        return outcome
-    except BrokenProcessPool:
-        del _thread.worker
-        return Outcome(job.name, "failed", "its worker process was killed (out of memory?)", "no traceback: the process was killed")
-
-
-def _end_with(parent: int) -> None:
-    launch.terminate_when(lambda: os.getppid() != parent)

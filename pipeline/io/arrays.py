@@ -19,6 +19,7 @@ import numpy as np
 from numcodecs.blosc import Blosc
 
 from pipeline.errors import InputError, unreadable
+from pipeline.progress import heartbeat
 
 CONFIDENT = 128
 """Stored optical flow with a lower confidence (0..255) is not used."""
@@ -42,6 +43,7 @@ class Writer:
         codec = Blosc(cname="zstd", clevel=self._level, shuffle=shuffle, typesize=dtype.itemsize)
         self._write(_chunk(name, t, frame.ndim), codec.encode(np.ascontiguousarray(frame)))
         self._arrays[name] = t + 1, shape, dtype
+        heartbeat()
 
     def write_metadata(self, attributes: dict[str, Any]) -> None:
         files = {f"{name}/zarr.json": _array_metadata(*array, self._level) for name, array in self._arrays.items()}
@@ -179,4 +181,5 @@ class ArrayView:
                 if size != taken[place].nbytes:
                     raise ValueError(f"{size} bytes instead of {taken[place].nbytes}")
                 numcodecs.blosc.decompress(chunk, taken[place])
+        heartbeat()
         return taken

@@ -116,7 +116,7 @@ class Store:
         path = self.root / "locks" / ("use" if name == ALL_RESULTS else key_of({"lock": name})[:16])
         try:
             path.parent.mkdir(parents=True, exist_ok=True)
-            file = path.open("a")
+            file = path.open("a+")  # NFS gives shared locks only to readers, and others only to writers
         except OSError as error:
             raise InputError(f"{path} cannot be written ({error.strerror}): set V2V_STORE to a folder that this user may write") from None
         with file:  # closing the file releases the lock

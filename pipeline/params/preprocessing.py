@@ -37,6 +37,14 @@ class Clips(Section):
     size of the clips."""
     reference_every: Count = 4
     """With `full_size`, every nth training frame is stored at that size, and always the last of a sequence. The model takes up to 48."""
+    max_left_out: Fraction = 0.0
+    """Largest share of the videos or sequences that may be left out because they are damaged, empty or too short. It is rounded up to
+    whole sequences. `left_out.csv` lists them. 0 = any of them stops the stage."""
+
+    uncounted = frozenset({"max_left_out"})
+
+    def may_leave_out(self, bad: int, total: int) -> bool:
+        return bad < total and (bad - 1) / total < self.max_left_out
 
     @model_validator(mode="after")
     def _clips_do_not_overlap(self) -> "Clips":

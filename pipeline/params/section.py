@@ -50,8 +50,14 @@ class Machine(Section):
     """CPU threads of stages that process the whole data set at once, such as training, and for following things.
     Other stages use one thread per worker."""
     devices: Count
-    """Number of GPUs to train on. Each batch is split between them. For several machines see docs/guide/gpu-and-servers.md."""
+    """Number of GPUs. Each worker gets one of them. A training splits its batches between them: it uses fewer GPUs if a batch size is
+    no multiple of this number. For several machines see docs/guide/gpu-and-servers.md."""
     workers: Count
     """Number of processes that work on clips at the same time."""
     task_runner: Literal["local", "dask"]
-    """Where clips are processed when a Prefect server is running: on this machine or on a Dask cluster."""
+    """Where stages compute: on this machine, or on the Dask cluster at DASK_SCHEDULER_ADDRESS."""
+    workers_per_gpu: Count | None = None
+    """Most workers on one GPU, in stages that run a network there. Each loads its own copy. null = no limit besides `workers`."""
+    stall_seconds: Count | None = 1800
+    """A worker that neither reads nor stores a frame for this long is ended, and its clip is tried once more.
+    null = no limit. A single worker is then the stage's own process, in which a debugger works."""

@@ -13,13 +13,13 @@ from io import StringIO
 from pathlib import Path
 from typing import Any
 
-import psutil  # type: ignore[import-untyped]
 from ruamel.yaml import YAML
 
 from pipeline import paths
 from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError
 from pipeline.extraction.backends import raised_versions
+from pipeline.project import machine
 
 IGNORED_BY_GIT = ("/.prefect/", "/.store/", "/dvc_plots/", "/reports/*.backends/", "/runs/")
 IGNORED_BY_DVC = ("/.prefect", "/.store", "/runs")
@@ -87,11 +87,12 @@ def new_params() -> str:
     released = paths.release("params.yaml").read_text(encoding="utf-8")
     before_datasets = re.split(r"^(?:#.*\n)*unchanged:", released, flags=re.MULTILINE)[0]  # also without the comment above this key
     defaults = before_datasets[before_datasets.index("\nmachine:") + 1 :]
-    threads = min(max(psutil.cpu_count(logical=False) or 2, 2), 8)  # more wait for each other
+    for name, number in {"threads": machine.threads(), "workers": machine.workers()}.items():
+        defaults = re.sub(rf"(?m)^  {name}: \d+", f"  {name}: {number}", defaults, count=1)
     versions = "".join(f"  {name}: {version}\n" for name, version in installed_versions().items())
     return (
         PARAMS_BEGINNING
-        + defaults.replace("  threads: 2\n", f"  threads: {threads}\n")
+        + defaults
         + f"# Versions of the stages, by which DVC knows what is out of date. `vid2vid update` raises them.\nversions:\n{versions}"
     )
 

@@ -13,7 +13,7 @@ from pipeline import params
 from pipeline.clips import raw_files, trimming
 from pipeline.clips.sources import Item, items_of, open_item
 from pipeline.clips.sources.videos import rate_to_use, video_files
-from pipeline.errors import InputError
+from pipeline.errors import BadFootage, InputError
 from pipeline.frame_lists import format_frames
 from pipeline.io.images.files import by_folder
 from pipeline.io.video.files import say_left_out
@@ -29,6 +29,10 @@ Task = Literal["face", "person", "street", "edges"]
 FEW_COLOURS, FLAT = 32, 0.85
 """See `_is_flat`."""
 
+FINDING = "finding bars and fades"
+FEW_SEQUENCES = 3
+"""With more, one progress bar counts the sequences, in place of one for the frames of each."""
+
 
 @dataclass(frozen=True)
 class Choices:
@@ -41,18 +45,29 @@ class Choices:
 
 def find(
     name: str, path: Path, files: list[str], task: Task, all_params: Params, choices: Choices | None = None
-) -> params.Videos | params.Frames:
-    """Returns where the frames are, and their labels, if there are any. Other settings are as in the catalog."""
+) -> tuple[params.Videos | params.Frames, dict[str, str]]:
+    """Returns where the frames are, and their labels, if there are any. Other settings are as in the catalog.
+
+    Also returns what is wrong with each damaged sequence. Raises InputError if all are damaged.
+    """
     source = _files_of(name, path, files, task, all_params, choices or Choices())
-    trims = [_trim_of(item, raw_files.root(path)) for item in items_of(source.model_copy(update={"scene_threshold": None}), files)]
+    items = items_of(source.model_copy(update={"scene_threshold": None}), files)
+    trims, damaged = [], {}
+    for item in track(items, FINDING if len(items) > FEW_SEQUENCES else "", len(items)):
+        try:
+            trims.append(_trim_of(item, raw_files.root(path), FINDING if len(items) <= FEW_SEQUENCES else ""))
+        except BadFootage as error:
+            damaged[item.name] = str(error)
+    if damaged and not trims:
+        raise InputError("\n".join(damaged.values()))
     has_fades = any(trim.kept.any() for trim in trims) and not all(trim.kept.all() for trim in trims)
-    return source.model_copy(update={"cut_bars": any(trim.picture != trim.whole for trim in trims), "skip_fades": has_fades})
+    return source.model_copy(update={"cut_bars": any(trim.picture != trim.whole for trim in trims), "skip_fades": has_fades}), damaged
 
 
-def _trim_of(item: Item, root: Path) -> trimming.Trim:
+def _trim_of(item: Item, root: Path, bar: str) -> trimming.Trim:
     """Also prints notices about bars that stay, and about pictures that look like labels."""
     footage = open_item(item, root)
-    trim = trimming.find(track(footage.pictures(), "finding bars and fades", footage.num_frames))
+    trim = trimming.find(track(footage.pictures(), bar, footage.num_frames))
     if trim.other_bars:
         frames = format_frames(trim.other_bars, most=10)
         notice(f"{item.name}: black bars stay in frames {frames}, because others have none: save these shots as a file of their own")

@@ -17,6 +17,9 @@ from pipeline.params.sources import raw_path
 from pipeline.project import copied_entry, edit_params
 from pipeline.weights import hub
 
+MAX_LEFT_OUT = 0.05
+"""`clips.max_left_out` of a new data set, above the share that is known to be bad. More suggests a wrong setting."""
+
 
 def run(name: str, path: Path | None, like: str, weights_from: str | None = None, palette: str = "") -> None:
     """Copies the entry `like`. `weights_from`: what labels the new one, a data set or a finished model; by default its own model.
@@ -45,6 +48,9 @@ def run(name: str, path: Path | None, like: str, weights_from: str | None = None
         entry["source"]["path"] = str(paths.as_setting(path))
         for setting in ("mask", "frame_range"):  # they are about the other video
             entry["source"].pop(setting, None)
+    if path and path.expanduser().is_dir() and all_params.entry(like).has_maps:
+        entry["clips"] = entry.get("clips") or {}
+        entry["clips"].setdefault("max_left_out", MAX_LEFT_OUT)
     if path and isinstance(source, params.Frames | params.Paired):
         for section, changes in copied_entry.changes(source.model_copy(update={"path": entry["source"]["path"]}), palette).items():
             entry[section] = entry.get(section) or {}

@@ -1,30 +1,26 @@
 """`vid2vid new PATH --task TASK`: looks at the footage, and adds a data set with settings that suit it."""
 
 from collections.abc import Callable, Mapping
-from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
-from itertools import chain
-from math import ceil, sqrt
+from math import sqrt
 from pathlib import Path
 from typing import Any, cast
 
-from pipeline import applications, launch, params, paths
-from pipeline.clips import raw_files, scene_cuts
+from pipeline import applications, params, paths
+from pipeline.clips import raw_files
 from pipeline.clips.clips import plan_cuts
-from pipeline.clips.sources import Footage, items_of, open_item
+from pipeline.clips.sources import Footage, Item, items_of, open_item
 from pipeline.engine.stages import has_own_model
-from pipeline.errors import InputError
+from pipeline.errors import BadFootage, InputError
 from pipeline.io import palettes
 from pipeline.io.file_order import gaps
 from pipeline.params.file import Params, load
 from pipeline.progress import notice
-from pipeline.project import edit_params, footage_source, new_dataset
+from pipeline.project import footage_source, machine, new_dataset
+from pipeline.project.clip_length import fitting_clips
 from pipeline.project.footage_source import Choices, Task
 from pipeline.project.recipes import GOOD, ON_GPU, QUICK, Recipe, expected_time
-
-CLIP_FRAMES = (range(40, 19, -1), range(19, 9, -1))
-"""Possible lengths of training clips. The shorter ones are for footage without room for a longer one."""
 
 MOST_CUTS = 5
 """In footage with more cuts, no labels are looked for: each scene would get its own."""
@@ -45,8 +41,10 @@ class Draft:
     recipe: Recipe
     sections: dict[str, dict[str, Any]]
     """Settings that differ from the defaults."""
+    left_out: dict[str, str]
+    """What is wrong with each sequence that is not in `footage`."""
     results: str = ""
-    """What the summary says about them."""
+    """What the summary says about the results."""
 
 
 def of_task(task: str) -> Callable[..., None]:
@@ -61,17 +59,17 @@ def run(name: str, path: Path, task: Task, **options: Any) -> None:
 
 def draft_of(name: str, path: Path, task: Task, *, quick: bool, weights_from: str | None = None, choices: Choices | None = None) -> Draft:
     """`weights_from`: a data set or a finished model that labels a street."""
-    all_params, path, gpu = load(paths.PARAMS), paths.as_setting(path), not quick and _has_gpu()
+    all_params, path, gpu = load(paths.PARAMS), paths.as_setting(path), not quick and machine.count_gpus() > 0
     new_dataset.require_new(name, all_params)
     if not path.exists():
         raise InputError(f"{path}: no such folder or file")
     recipe = QUICK if quick else ON_GPU if gpu else GOOD
     files = raw_files.names(path)
-    source = footage_source.find(name, path, files, task, all_params, choices)
+    source, left_out = footage_source.find(name, path, files, task, all_params, choices)
     pretrained = _check_labeller(weights_from, task, source, all_params) if weights_from and weights_from != name else None
 
-    items = items_of(source, files)
-    footage = {item.name: open_item(item, raw_files.root(path)) for item in items}
+    items = [item for item in items_of(source, files) if item.name not in left_out]
+    footage = _opened(items, raw_files.root(path), left_out)
     if isinstance(source, params.Frames) and not any(one.shots for one in footage.values()):
         source = source.model_copy(update={"scene_threshold": None})  # later runs need not look for cuts again
     after_gaps = sum(len(gaps([*item.files])) for item in items)  # the scene goes on there
@@ -83,11 +81,35 @@ def draft_of(name: str, path: Path, task: Task, *, quick: bool, weights_from: st
     height, width = next(next(iter(footage.values())).frames).rgb.shape[:2]
     sizes = frame_size(1.0 if task == "face" else width / height, min(recipe.pixels, width * height))
     chosen = footage_source.with_face(source, all_params) if task == "face" else source
-    return Draft(name, chosen, footage, (width, height), recipe, {"clips": {"width": sizes[0], "height": sizes[1]}, **maps})
+    return Draft(name, chosen, footage, (width, height), recipe, {"clips": {"width": sizes[0], "height": sizes[1]}, **maps}, left_out)
+
+
+def _opened(items: list[Item], root: Path, left_out: dict[str, str]) -> dict[str, Footage]:
+    """Adds sequences that cannot be opened to `left_out`."""
+    footage = {}
+    for item in items:
+        try:
+            footage[item.name] = open_item(item, root)
+        except BadFootage as error:
+            left_out[item.name] = str(error)
+    if not footage:
+        raise InputError("\n".join(left_out.values()))
+    return footage
 
 
 def add(draft: Draft) -> None:
     clips, test_frames = fitting_clips(draft.footage, draft.recipe, load(paths.PARAMS).shared(params.Clips))
+    left_out = dict(draft.left_out)
+    for name, one in draft.footage.items():
+        try:
+            plan_cuts(one, test_frames, clips, name)
+        except BadFootage:
+            room = f"a training clip of {clips.frames} frames and {test_frames} test frames"
+            left_out[name] = f"{name}: has {one.num_frames} frames, and no room for {room}{' between its cuts' * bool(one.shots)}"
+    used = {name: one for name, one in draft.footage.items() if name not in left_out}
+    if Path(draft.source.path).is_dir():
+        share = len(left_out) / (len(left_out) + len(used))
+        clips = clips.model_copy(update={"max_left_out": min(1.0, round(share + new_dataset.MAX_LEFT_OUT, 2))})
     settings = {
         **draft.sections,
         "source": {"kind": draft.source.kind, **draft.source.model_dump(exclude_defaults=True), "test_frames": test_frames},
@@ -96,12 +118,12 @@ def add(draft: Draft) -> None:
     }
     new_dataset.add(draft.name, settings)
     if draft.recipe is ON_GPU:
-        use_gpu()
-    _print_choices(draft.name, draft.footage, test_frames, draft.results)
-
-
-def training_frames(footage: Mapping[str, Footage], test_frames: int, clips: params.Clips) -> int:
-    return sum(len(part) for name, one in footage.items() for split, part in plan_cuts(one, test_frames, clips, name) if split == "train")
+        machine.use_gpus()
+    _print_choices(draft.name, used, test_frames, draft.results)
+    if left_out:
+        print(f"  {'left out':10}{len(left_out)} of {len(left_out) + len(used)} sequences, as clips.max_left_out allows:")
+        for name in sorted(left_out):
+            print(f"  {'':10}{left_out[name]}")
 
 
 def _print_choices(name: str, footage: Mapping[str, Footage], test_frames: int, results: str) -> None:
@@ -147,49 +169,6 @@ def frame_size(aspect_ratio: float, pixels: int) -> tuple[int, int]:
     """Returns width and height with about this many pixels. Both are multiples of 8, because the generator halves frames three times."""
     height = sqrt(pixels / aspect_ratio)
     return 8 * max(4, round(height * aspect_ratio / 8)), 8 * max(4, round(height / 8))
-
-
-def fitting_clips(footage: Mapping[str, Footage], recipe: Recipe, shared: params.Clips) -> tuple[params.Clips, int]:
-    """Returns the length of clips and the number of test frames that leave most frames for training.
-
-    Every sequence must have room for both, between its cuts.
-    """
-    shortest = min(footage, key=lambda name: footage[name].num_frames)
-    num_frames = footage[shortest].num_frames
-    a_fifth, fewest = num_frames // 5, CLIP_FRAMES[-1][-1]
-    # Of short footage, a fifth is for testing, even if test clips are then shorter than training clips.
-    is_short = a_fifth < CLIP_FRAMES[0][-1]
-    for lengths in [chain(*CLIP_FRAMES)] if is_short else CLIP_FRAMES:
-        options: list[tuple[int, params.Clips, int]] = []  # the first is the number of training frames
-        for frames in lengths:
-            clips = shared.model_copy(update={"frames": frames, "stride": None})
-            test_frames = max(fewest if is_short else frames, min(a_fifth, recipe.test_frames // len(footage)))
-            missing = max(0, *(_last_shot(one, frames) - test_frames for one in footage.values()))
-            test_frames += missing if is_short else ceil(missing / frames) * frames
-            if test_frames <= num_frames // 2:
-                with suppress(InputError):  # no shot for training is long enough
-                    options.append((training_frames(footage, test_frames, clips), clips, test_frames))
-        if options:
-            used, clips, test_frames = max(options, key=lambda option: option[0])
-            stride = ceil(clips.frames * used / recipe.train_frames) if used > recipe.train_frames else None
-            return clips.model_copy(update={"stride": stride}), test_frames
-    if num_frames == 1:
-        raise InputError(f"{shortest} is a single picture: vid2vid learns from a video, or from its frames")
-    if len(footage) > 1:
-        for name, one in footage.items():
-            fitting_clips({name: one}, recipe, shared)  # raises the error of the sequence that has no room
-    raise InputError(
-        f"{shortest}: has {num_frames} frames, and no room for a training clip and a test clip of {fewest} frames, each without a cut"
-    )
-
-
-def _last_shot(footage: Footage, frames: int) -> int:
-    """Returns how many frames at the end of the footage contain this many frames without a cut. Without any cuts, returns 0."""
-    if not footage.shots:
-        return 0
-    shots = scene_cuts.between(footage.shots, footage.num_frames)
-    stop = max((shot.stop for shot in shots if len(shot) >= frames), default=0)
-    return footage.num_frames - stop + frames
 
 
 def _maps(
@@ -255,21 +234,3 @@ def _labeller(all_params: Params) -> str | None:
         if has_own_model(name, all_params) and params.has_labels(source) and not isinstance(source, params.SampleStreet):
             return name
     return None
-
-
-def use_gpu() -> None:
-    """Lets all data sets train on the GPU, if there is one that torch can use."""
-    if _has_gpu():
-        edit_params.edit(lambda text: edit_params.put(text, "machine", "device", "cuda"))
-
-
-def _has_gpu() -> bool:
-    import torch  # takes seconds
-
-    try:
-        launch.require_gpus(1)
-    except InputError as problem:
-        if torch.cuda.is_available():
-            notice(f"The GPU is not chosen, because {problem}")
-        return False
-    return True

@@ -7,12 +7,10 @@ from prefect import flow
 from prefect.client.orchestration import get_client
 from prefect.client.schemas.filters import ArtifactFilter
 from prefect.client.schemas.objects import Artifact
-from prefect.runtime import flow_run
 
 from flows import artifacts, environment
 from pipeline import paths
 from tests.flows.conftest import Server
-from tests.flows.processes import wait_for
 
 pytestmark = pytest.mark.server
 
@@ -28,21 +26,20 @@ def save_preview(folder: Path, step: int) -> None:
     Image.new("RGB", (8, 8), (step, 0, 0)).save(path)
 
 
-def test_one_artifact_always_shows_the_newest_preview(server: Server, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(artifacts, "PREVIEW_SECONDS", 0.2)
-    monkeypatch.setattr(artifacts, "LAST_PREVIEW_SECONDS", 30.0)
-    shown: list[Artifact] = []
+def new_run() -> tuple[Any, artifacts.Artifacts]:
+    client = get_client(sync_client=True)
+    run = client.create_flow_run(flow(lambda: None, name="train")).id
+    return run, artifacts.Artifacts(client, run)
 
-    @flow
-    def train() -> None:
-        with artifacts.showing_previews("train@a", tmp_path / "missing", tmp_path / "work"):
-            save_preview(tmp_path / "work", 2)
-            wait_for(lambda: artifacts_of(flow_run.id) != [], 30)
-            shown.extend(artifacts_of(flow_run.id))
-            save_preview(tmp_path / "work", 10)
-        shown.extend(artifacts_of(flow_run.id))
 
-    train()
+def test_one_artifact_always_shows_the_newest_preview(server: Server, tmp_path: Path) -> None:
+    run, of_run = new_run()
+    of_run.show_preview("train@a", tmp_path / "missing")
+    shown = artifacts_of(run)
+    for step in (2, 10):
+        save_preview(tmp_path, step)
+        of_run.show_preview("train@a", tmp_path)
+        shown += artifacts_of(run)
     first, last = shown
     assert (first.id, first.key, first.description) == (last.id, "preview-train-a", "Newest preview, step 2")
     assert last.description == "Newest preview, step 10"
@@ -57,5 +54,7 @@ def test_a_page_is_a_link_to_the_reports_server_or_to_the_file(
     server: Server, monkeypatch: pytest.MonkeyPatch, reports_url: str, link: str
 ) -> None:
     monkeypatch.setenv(environment.REPORTS_URL, reports_url)
-    (artifact,) = artifacts_of(flow(artifacts.show_page)("report", "a_street", return_state=True).state_details.flow_run_id)
+    run, of_run = new_run()
+    of_run.show_page("report", "a_street")
+    (artifact,) = artifacts_of(run)
     assert artifact.key == "report-a-street" and str(artifact.data).endswith(link)

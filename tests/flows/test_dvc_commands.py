@@ -26,7 +26,7 @@ def test_dvc_works_on_a_drive_without_locks(project: Project, monkeypatch: pytes
     assert project.run("flows.quiet_dvc", *dvc_commands.REPRO, f"clips@{DATASET}").returncode == 0
 
 
-def test_the_graph_and_the_messages_of_stages_are_read_from_what_dvc_prints(project: Project, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_flow_learns_the_graph_and_how_each_stage_ended(project: Project, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(project.root)
     monkeypatch.setenv("PYTHONPATH", str(REPOSITORY))
     monkeypatch.setenv(environment.API_URL, "")
@@ -34,7 +34,7 @@ def test_the_graph_and_the_messages_of_stages_are_read_from_what_dvc_prints(proj
     clips, segmentation = f"clips@{DATASET}", f"segmentation@{DATASET}"
     assert dvc_commands.upstream_stages(segmentation) == {clips: set(), segmentation: {clips}}
 
-    results = [dvc_commands.repro(stage, parent_flow_run="", log=lambda line: None) for stage in (clips, clips, segmentation)]
+    results = [dvc_commands.repro(stage, variables={}, log=lambda line: None) for stage in (clips, clips, segmentation)]
     assert [done.result for done in results] == ["ran", "unchanged", "failed"]
-    assert results[0].summary().startswith("2 computed, 0 reused, 0 failed in ")
-    assert results[2].error() == "two: the labels are upside down"
+    assert results[0].counts.startswith("2 computed, 0 reused, 0 failed in ")
+    assert results[2].errors == "two: the labels are upside down"

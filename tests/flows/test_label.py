@@ -24,6 +24,7 @@ def footage(tmp_path, monkeypatch):
     return tmp_path
 
 
+@pytest.mark.slow
 def test_other_labels_are_refused(footage):
     new_from_footage.run("own", footage / "drive.mp4", "street", quick=True)
     new_from_footage.run("lines", footage / "drive.mp4", "edges", quick=True)

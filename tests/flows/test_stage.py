@@ -4,17 +4,12 @@ import os
 import shlex
 import subprocess
 import sys
-from pathlib import Path
 
 import psutil
 import pytest
 
 from flows import environment
-from pipeline.engine import worker
-from pipeline.engine.plan import Job
-from pipeline.engine.stages import STAGES
 from pipeline.engine.worker import Outcome
-from pipeline.io.store import Store
 from tests.flows.processes import assert_ended
 from tests.flows.tiny_project import DATASET, REPOSITORY, Project
 
@@ -53,20 +48,6 @@ def test_a_stage_ends_with_dvc(after: str) -> None:
     process = psutil.Process(int(dvc.stdout.readline()))
     dvc.kill()
     assert_ended([process])
-
-
-def compute(job: Job) -> Outcome:
-    """Replaces pipeline.engine.worker.compute in worker processes."""
-    if job.name == "crashes":
-        os._exit(1)
-    return Outcome(job.name, "computed")
-
-
-@pytest.mark.slow
-def test_a_clip_that_crashes_its_worker_does_not_affect_others(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(worker, "compute", compute)
-    jobs = [Job(STAGES["clips"], name, "", Store(Path()), STAGES["clips"], {}, {}, "cpu", 1) for name in ("crashes", "works")]
-    assert {outcome.name: outcome.state for outcome in worker.compute_in_workers(jobs, 2)} == {"crashes": "failed", "works": "computed"}
 
 
 def test_failure_messages_name_the_clip_and_the_folder_of_the_traceback() -> None:

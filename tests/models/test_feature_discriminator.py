@@ -43,6 +43,7 @@ def network():
     return mobilenet_v2(imagenet.mobilenet_v2())
 
 
+@pytest.mark.slow
 def test_real_videos_score_above_changed_ones(network):
     random = torch.Generator().manual_seed(0)
     torch.manual_seed(0)
@@ -75,6 +76,7 @@ def test_real_videos_score_above_changed_ones(network):
     assert all(means["real"] > means[name] + 1 for name in means if name != "real"), means
 
 
+@pytest.mark.slow
 def test_single_frames_are_told_apart_after_a_few_steps(network):
     random = torch.Generator().manual_seed(0)
     torch.manual_seed(0)

@@ -24,7 +24,7 @@ from pipeline.io.recording import USUAL_RATE, FrameFolder, Recording, files_of, 
 from pipeline.io.video.writing import losses
 from pipeline.params.file import load
 from pipeline.progress import notice, notice_all, track
-from pipeline.project import new_dataset, new_from_footage
+from pipeline.project import machine, new_dataset
 
 POSITIONS = (0.1, 0.5, 0.9)
 """Where the keyframes of a shot are, as shares of its length."""
@@ -73,7 +73,7 @@ def run(
     about_things = new_things.copy(things, paths.things(name), recording) if things else ""
     new_dataset.add(name, _settings(name, source, recipe, fitting_size(recording.size, recipe.side)))
     if not quick:
-        new_from_footage.use_gpu()
+        machine.use_gpus()
     rate = f"; its rate is source.frames_per_second, now {USUAL_RATE}" if isinstance(recording, FrameFolder) else ""
     print(f"{paths.PARAMS} has {name} now:")
     print(f"  footage   {len(recording)} frames of {recording.width}x{recording.height}{rate}")

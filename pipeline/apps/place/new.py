@@ -8,7 +8,8 @@ from pipeline import params, paths
 from pipeline.io.images.pixels import fitting_size
 from pipeline.params.file import load
 from pipeline.params.preprocessing import LARGEST_RESULT, MOST_REFERENCES, has_similar_shape
-from pipeline.project.new_from_footage import add, draft_of, fitting_clips, training_frames
+from pipeline.project.clip_length import fitting_clips, training_frames
+from pipeline.project.new_from_footage import add, draft_of
 
 LEAST_SHRINKING = 1.25
 """Footage that is at least this many times as wide and high as the clips gives results of its own size."""

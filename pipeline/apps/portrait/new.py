@@ -10,7 +10,7 @@ from pipeline.clips.sources import items_of, open_item
 from pipeline.errors import InputError
 from pipeline.params.file import load
 from pipeline.project import footage_source, new_dataset, recipes
-from pipeline.project.new_from_footage import fitting_clips
+from pipeline.project.clip_length import fitting_clips
 
 LARGEST = 1024
 PORTRAIT_TRAINING: dict[str, Any] = {
@@ -30,7 +30,7 @@ def run(name: str, path: Path, *, quick: bool) -> None:
     if not path.exists():
         raise InputError(f"{path}: no such folder or file")
     files = raw_files.names(path)
-    source = footage_source.with_face(footage_source.find(name, path, files, "face", all_params), all_params)
+    source = footage_source.with_face(footage_source.find(name, path, files, "face", all_params)[0], all_params)
     source = source.model_copy(update={"one_crop": True, "restore_bars": source.cut_bars})
     if len(items := items_of(source, files)) > 1:
         raise InputError(f"{path} has {len(items)} videos, but a portrait is made of one: name that file, or use --task face")

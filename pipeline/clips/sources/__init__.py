@@ -21,7 +21,7 @@ import numpy as np
 from jaxtyping import Bool, Float32, UInt8, UInt16
 
 from pipeline import applications, params, paths
-from pipeline.errors import InputError
+from pipeline.errors import BadFootage, InputError
 from pipeline.io import folders
 from pipeline.io.palettes import Palette
 from pipeline.io.video.files import VIDEOS as VIDEOS
@@ -139,7 +139,8 @@ def _without_links(items: list[Item], root: Path) -> list[Item]:
 def open_item(item: Item, root: Path) -> Footage:
     """Opens a sequence. `root` is the source's path."""
     if item.problem:
-        raise InputError(item.problem)
+        is_incomplete = item.kind == "cityscapes"  # in other sources, a wrong setting may be the cause
+        raise (BadFootage if is_incomplete else InputError)(item.problem)
     return module_of(item.kind).open_item(item, root)
 
 

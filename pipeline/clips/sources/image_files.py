@@ -10,7 +10,7 @@ from jaxtyping import UInt8
 
 from pipeline import paths
 from pipeline.clips.sources import Footage, Item, SourceFrame
-from pipeline.errors import InputError
+from pipeline.errors import BadFootage, InputError
 from pipeline.io import folders
 from pipeline.io.annotations import keypoint_files, label_files
 from pipeline.io.file_order import recordings
@@ -113,7 +113,7 @@ def sequence(root: Path, files: Sequence[str], pages: Sequence[int] = ()) -> Ite
     for file, rgb in zip(files, read_frames([root / file for file in files], pages), strict=True):
         first = rgb if first is None else first
         if rgb.shape != first.shape:
-            raise InputError(f"{file}: is {_size(rgb)}, but the first frame is {_size(first)}")
+            raise BadFootage(f"{file}: is {_size(rgb)}, but the first frame is {_size(first)}")
         yield rgb
 
 

@@ -9,7 +9,7 @@ from pathlib import Path, PurePosixPath
 from pipeline import params, paths
 from pipeline.clips import scene_cuts, splits, trimming
 from pipeline.clips.sources import Footage, Item, SourceFrame, item_name
-from pipeline.errors import InputError
+from pipeline.errors import BadFootage, InputError
 from pipeline.io import folders, video
 from pipeline.io.video.files import videos_among
 
@@ -61,8 +61,12 @@ def open_item(item: Item, root: Path) -> Footage:
 
 def rate_to_use(paths: list[Path]) -> float | None:
     """Returns a value of `frames_per_second` for these videos: None if all have a constant rate of at most FASTEST."""
-    found = [video.properties(path) for path in paths]
-    fastest, some_vary = max(Fraction(one.frames_per_second) for one in found), any(one.rate_varies for one in found)
+    found = {}
+    for path in paths:
+        with suppress(BadFootage):
+            found[path] = video.properties(path)
+    fastest = max((Fraction(one.frames_per_second) for one in found.values()), default=Fraction())
+    some_vary = any(one.rate_varies for one in found.values())
     if fastest <= FASTEST and not some_vary:
         return None
     rates = [30.0, 25.0, 20.0, 15.0, 10.0]
@@ -72,7 +76,7 @@ def rate_to_use(paths: list[Path]) -> float | None:
         rates.insert(0, float(fastest / ceil(fastest / FASTEST)))
     for rate in rates:
         with suppress(InputError):
-            for path in paths:
+            for path in found:
                 video.properties(path, rate)
             return rate
     return None

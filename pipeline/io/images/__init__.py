@@ -13,10 +13,11 @@ import numpy as np
 from jaxtyping import UInt8
 from PIL import ExifTags, Image, ImageFile, ImageOps, UnidentifiedImageError
 
-from pipeline.errors import InputError, unreadable
+from pipeline.errors import BadFootage, InputError, unreadable
 from pipeline.io.images.colour_profiles import MatrixProfile, is_other_than_srgb, to_srgb
 from pipeline.io.images.deep import has_float_colours, read_16_bits
 from pipeline.io.images.stored import StoredImage
+from pipeline.progress import heartbeat
 
 MOST_PIXELS = 2**28
 """Largest image: 16384x16384. Phones take pictures of up to 200 million pixels."""
@@ -177,7 +178,8 @@ def read_conversion(path: Path) -> dict[str, Any]:
 @contextmanager
 def _open(path: Path) -> Iterator[ImageFile.ImageFile]:
     """Reads the header. Converts all errors in the block to InputError."""
-    with unreadable(f"{path}: is not a readable image"), _identified(path) as image:
+    heartbeat()
+    with unreadable(f"{path}: is not a readable image", BadFootage), _identified(path) as image:
         if image.width * image.height > MOST_PIXELS:
             raise InputError(f"{path}: has {image.width}x{image.height} pixels, more than {MOST_PIXELS:,}: scale it down")
         yield image

@@ -3,6 +3,7 @@
 Damaged or truncated videos raise InputError.
 """
 
+import errno
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from copy import copy
@@ -18,7 +19,8 @@ from av.stream import Disposition
 from av.video.frame import PictureType
 from jaxtyping import UInt8
 
-from pipeline.errors import InputError
+from pipeline.errors import BadFootage, InputError
+from pipeline.fingerprint import file_sha256
 from pipeline.io import folders
 from pipeline.io.images.stored import StoredImage
 from pipeline.io.video import timing
@@ -27,7 +29,7 @@ from pipeline.io.video.encoding import write_mp4 as write_mp4
 from pipeline.io.video.files import videos_among
 from pipeline.io.video.interlaced import deinterlaced
 from pipeline.io.video.planes import Format, as_image
-from pipeline.progress import notice
+from pipeline.progress import notice, with_heartbeats
 
 ALPHA_DECODERS = {"vp8": "libvpx", "vp9": "libvpx-vp9"}
 """Codec -> decoder that reads its alpha channel. FFmpeg's own one leaves it out."""
@@ -239,13 +241,13 @@ def _checked(path: Path, first: Any, others: Iterator[Any], num_frames: int, sta
     number = 0
     for number, frame in enumerate(chain([first], others), start=1):
         if frame.is_corrupt or number > num_frames:
-            raise InputError(f"{path}: frame {start + number - 1} is damaged")
+            raise BadFootage(f"{path}: frame {start + number - 1} is damaged")
         if (frame.width, frame.height) != (first.width, first.height):
             sizes = f"{frame.width}x{frame.height}, the first frame is {first.width}x{first.height}"
-            raise InputError(f"{path}: the frame size changes: frame {start + number - 1} is {sizes}; convert the video to one size")
+            raise BadFootage(f"{path}: the frame size changes: frame {start + number - 1} is {sizes}; convert the video to one size")
         yield frame
     if number < num_frames:
-        raise InputError(f"{path}: only {number} of its {num_frames} frames can be decoded")
+        raise BadFootage(f"{path}: only {number} of its {num_frames} frames can be decoded")
 
 
 def _any_visible(path: Path) -> bool:
@@ -259,7 +261,9 @@ def read_conversion(path: Path) -> dict[str, Any]:
 
     Returns nothing for other videos, and if the file is missing or damaged.
     """
-    with suppress(InputError), _open(path) as (container, stream):
+    if not path.is_file():
+        return {}
+    with suppress(BadFootage), _open(path) as (container, stream):
         first = _first(path, _decode(container, stream))
         display = Display.of(first, stream)
         is_transparent = display.has_alpha and _is_partly_transparent(container, stream)
@@ -291,14 +295,14 @@ def _read_times(path: Path) -> timing.Times:
 def _first(path: Path, decoded: Iterator[Any]) -> Any:
     first = next(decoded, None)
     if first is None:
-        raise InputError(f"{path}: has no frames")
+        raise BadFootage(f"{path}: has no frames")
     return first
 
 
 def _decode(container: Any, stream: Any) -> Iterator[Any]:
     """Yields the frames. In a video that was cut without re-encoding, the first ones may refer to missing frames: they are left out."""
     decoder, has_keyframe, start = _decoder(stream), False, None
-    for packet in container.demux(stream):
+    for packet in with_heartbeats(container.demux(stream)):
         if packet.is_keyframe and not has_keyframe:
             has_keyframe, start = True, packet.pts
         is_early = not has_keyframe or (start is not None and packet.size and (packet.pts is None or packet.pts < start))
@@ -326,22 +330,34 @@ def _open(path: Path) -> Iterator[tuple[Any, Any]]:
     if not path.is_file():
         raise InputError(f"{path}: file not found")
     if path.stat().st_size == 0:
-        raise InputError(f"{path}: is empty")
+        raise BadFootage(f"{path}: is empty")
     strict = {"err_detect": "explode"}  # report damaged frames instead of repairing them silently
     try:
         with av.open(str(path.absolute()), options=strict, metadata_errors="replace") as container:
             stream: Any = container.streams.best("video")
             if stream is None or stream.codec_context is None:
-                raise InputError(f"{path}: has no video that can be decoded")
+                raise BadFootage(f"{path}: has no video that can be decoded")
             if stream.disposition & Disposition.attached_pic:
-                raise InputError(f"{path}: has no video, only a cover picture")
+                raise BadFootage(f"{path}: has no video, only a cover picture")
             videos = [one for one in container.streams.video if not one.disposition & Disposition.attached_pic]
             if len(videos) > 1:
                 notice(f"{path}: has {len(videos)} videos; only the one with {stream.width}x{stream.height} pixels is read")
             if stream.codec_context.colorspace not in SUPPORTED:
-                raise InputError(f"{path}: stores colours in a rare way that cannot be read; convert it to BT.709 first")
+                raise BadFootage(f"{path}: stores colours in a rare way that cannot be read; convert it to BT.709 first")
             stream.codec_context.thread_count = 1
             stream.codec_context.options = strict
             yield container, stream
     except (av.FFmpegError, UnicodeDecodeError) as error:
-        raise InputError(f"{path}: is damaged or not a video ({getattr(error, 'strerror', None) or error})") from None
+        if isinstance(error, MemoryError | BlockingIOError):
+            raise InputError(f"{path}: the machine lacks memory or threads to decode it: lower machine.workers") from None
+        if isinstance(error, OSError) and error.errno not in (errno.EIO, errno.EPERM):  # FFmpeg also has these two for damaged files
+            raise _cannot_read(path, error) from None
+        try:
+            file_sha256(path)  # reads every byte
+        except OSError as of_drive:
+            raise _cannot_read(path, of_drive) from None
+        raise BadFootage(f"{path}: is damaged or not a video ({getattr(error, 'strerror', None) or error})") from None
+
+
+def _cannot_read(path: Path, error: OSError) -> InputError:
+    return InputError(f"{path}: cannot be read ({error.strerror}): check its drive and its permissions")

@@ -12,7 +12,8 @@ import av
 import numpy as np
 from av.video.frame import PictureType
 
-from pipeline.errors import InputError
+from pipeline.errors import BadFootage, InputError
+from pipeline.progress import with_heartbeats
 
 MAX_JITTER = 0.5
 """The frame rate counts as constant if no interval differs from the median by more than this fraction.
@@ -91,15 +92,15 @@ def read(path: Path, container: Any, stream: Any, decode: Callable[[Any, Any], I
     packets = [
         # In VP8, a bit of the first byte says whether the frame is shown.
         _Packet(p.pts, p.duration or 0, p.is_keyframe, not p.is_corrupt, not (p.is_discard or (is_vp8 and not bytes(p)[0] & 16)))
-        for p in container.demux(stream)
+        for p in with_heartbeats(container.demux(stream))
         if p.size
     ]
     whole, promised = sum(packet.is_whole for packet in packets), max(_promised(path, container, stream), len(packets))
     if whole < promised:
-        raise InputError(f"{path}: is truncated: only {whole} of {promised} frames are there")
+        raise BadFootage(f"{path}: is truncated: only {whole} of {promised} frames are there")
     end = max((packet.time + packet.duration for packet in packets if packet.time is not None), default=0) * unit
     if _duration(stream) > end + 2 / rate:
-        raise InputError(f"{path}: is truncated: the last {_duration(stream) - end:.2f} s are missing")
+        raise BadFootage(f"{path}: is truncated: the last {_duration(stream) - end:.2f} s are missing")
 
     times = [packet.time for packet in packets if packet.is_shown]
     keyframe = next((packet.time for packet in packets if packet.is_keyframe), None)
@@ -203,7 +204,7 @@ def _select(path: Path, seconds: list[float], rates: list[Fraction], frames_per_
         raise InputError(f"{path}: source.frames_per_second is {frames_per_second:g}, but the video has only {1 / median:.4g}")
     count = int((seconds[-1] - seconds[0] + TIME_TOLERANCE) * frames_per_second) + 1
     if count > MAX_REPEATS * len(seconds):
-        raise InputError(f"{path}: has only {len(seconds)} frames in {seconds[-1] - seconds[0]:.0f} s: cut out the longest pause")
+        raise BadFootage(f"{path}: has only {len(seconds)} frames in {seconds[-1] - seconds[0]:.0f} s: cut out the longest pause")
     new_times = seconds[0] + np.arange(count) / frames_per_second
     halfway = (np.array(seconds[1:]) + seconds[:-1]) / 2
     nearest = np.searchsorted(halfway, new_times - TIME_TOLERANCE)  # the frame nearest to each new time

@@ -83,6 +83,7 @@ def make(project, monkeypatch):
 @pytest.mark.parametrize(
     ("kind", "names"), [(street, {"label", "instance", "edge"}), (face, {"landmarks"}), (person, {"iuv", "keypoints"})]
 )
+@pytest.mark.slow
 def test_folders_are_read_back_to_the_same_arrays(make, kind, names):
     make(kind)
     shutil.rmtree("raw")

@@ -12,7 +12,7 @@ from pipeline.engine.stages import STAGES
 from pipeline.io import manifest
 from pipeline.io.store import Store
 from pipeline.params.file import load
-from pipeline.project import new_from_footage
+from pipeline.project import machine
 from tests.pipeline.params.settings import PATH, changed
 
 
@@ -89,7 +89,7 @@ def test_a_project_keeps_results_of_an_older_version_until_it_is_updated(tmp_pat
 def test_finished_results_keep_their_device(project, monkeypatch):
     """`vid2vid new` lets all data sets use a GPU, if there is one."""
     shutil.copy(PATH, paths.PARAMS)
-    monkeypatch.setattr(new_from_footage, "_has_gpu", lambda: True)
+    monkeypatch.setattr(machine, "count_gpus", lambda: 1)
     store = Store(project)
 
     def planned(seed: int) -> str:
@@ -97,7 +97,7 @@ def test_finished_results_keep_their_device(project, monkeypatch):
 
     finished, unfinished = planned(1), planned(2)
     finish(store, finished)
-    new_from_footage.use_gpu()
+    machine.use_gpus()
     assert load(paths.PARAMS).machine.device == "cuda"
     assert planned(1) == finished
     assert planned(2) != unfinished

@@ -31,7 +31,6 @@ def test_built_in_data_sets_can_run(dataset):
         ({"datasets.smoke.optical_flow.backend": "opencv"}, "optical_flow.backend is 'opencv'"),
         ({"optical_flow.options": {"preset": "slow"}}, "optical_flow.options.preset is 'slow'"),
         ({"datasets.smoke.segmentation.weights_from": "sample-street"}, "sample-street, which has no segmentation model of its own"),
-        ({"machine.devices": 2}, "smoke.train.batch_size must be a multiple of 2"),
         ({"train.precision": "float16"}, "float16 needs a GPU"),
         (
             {"datasets.smoke.segmentation_model.backbone_weights": "none.pth"},
@@ -95,3 +94,26 @@ def test_a_missing_connection_stops_a_run_at_its_start(tmp_path, monkeypatch):
     monkeypatch.setattr(constants, "HF_HUB_CACHE", str(tmp_path / "hub"))
     assert refusal("smoke", {}).startswith("resnet50.a1_in1k: https://huggingface.co/timm/")
     preflight.check(STAGES["optical_flow"], "smoke", changed({}))
+
+
+def test_a_run_needs_only_what_its_target_needs(monkeypatch, capsys):
+    changes = {"train.vgg_weights": "torchvision-vgg19-imagenet1k_v1", "train.precision": "float16", "machine.devices": 8}
+    monkeypatch.setenv(preflight.TARGETS, "dataset@smoke quality_page@smoke report@other")
+    preflight.check(STAGES["clips"], "smoke", changed(changes), preflight.targets_of_run("smoke"))
+    assert capsys.readouterr().err == ""
+    with pytest.raises(InputError, match=r"vgg19.*\n.*float16"):
+        preflight.check(STAGES["clips"], "smoke", changed(changes), ["report"])
+    preflight.check(STAGES["clips"], "smoke", changed(changes), None)  # as in `dvc repro`
+    assert "later stages of smoke will need:\n  torchvision-vgg19" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(("devices", "batch", "processes"), [(8, 1, 1), (8, 16, 8), (8, 12, 6), (3, 2, 2)])
+def test_a_training_uses_as_many_devices_as_share_its_batch(devices, batch, processes):
+    changes = {"machine.devices": devices, "datasets.smoke.train.batch_size": batch, "datasets.smoke.train.earlier_phases": []}
+    assert preflight.training_processes("train", "smoke", changed(changes)) == processes
+
+
+def test_processes_of_torchrun_must_share_the_batch(monkeypatch):
+    for name, value in {"RANK": "0", "WORLD_SIZE": "2", "LOCAL_WORLD_SIZE": "1"}.items():
+        monkeypatch.setenv(name, value)
+    assert "smoke.train.batch_size must be a multiple of 2" in refusal("smoke", {}, "train")

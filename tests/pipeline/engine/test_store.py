@@ -1,19 +1,18 @@
 import errno
+import fcntl
 import signal
 import subprocess
 import sys
 import time
-from functools import partial
 
 import pytest
 
 from pipeline import paths
 from pipeline.engine import runner, store_admin
-from pipeline.engine.worker import compute
 from pipeline.errors import InputError
 from pipeline.io import manifest
 from pipeline.io.store import ALL_RESULTS, SIZES, Store
-from tests.conftest import PARAMS_TEXT
+from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
 from tests.pipeline.engine.test_check_data import footage  # noqa: F401
 
 
@@ -124,9 +123,10 @@ def test_prune(project, capsys):
 def test_prune_keeps_what_a_failed_stage_has_finished(footage):  # noqa: F811
     (footage / "frames/seq03/5.png").write_text("damaged")
     store_admin.scan("mine")
-    first = runner.run("clips", "mine", partial(map, compute))
+    change_params(paths.PARAMS, {"machine": IN_PROCESS, "datasets": {"mine": {"clips": {"max_left_out": 0.0}}}})
+    first = runner.run("clips", "mine")
     store_admin.prune()
-    second = runner.run("clips", "mine", partial(map, compute))
+    second = runner.run("clips", "mine")
     assert (first.computed, len(first.failed), second.computed, second.reused) == (11, 1, 0, 11)
     store_admin.prune(unfinished=True)
     assert not list(Store(paths.store()).keys())
@@ -181,3 +181,11 @@ def test_links_in_an_older_store_become_files(project):
     store_admin.scan("smoke")
     cached.unlink()
     assert (entry / "x.txt").read_text() == "result"
+
+
+@pytest.mark.parametrize("shared", [True, False])
+def test_locks_follow_the_rules_of_nfs(tmp_path, monkeypatch, shared):
+    """NFS turns flock into a POSIX lock, which checks the mode of the file: see flock(2)."""
+    monkeypatch.setattr(fcntl, "flock", fcntl.lockf)
+    with Store(tmp_path).locked("a", shared=shared):
+        assert len(list(tmp_path.glob("locks/*"))) == 1

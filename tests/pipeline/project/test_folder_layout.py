@@ -14,7 +14,6 @@ from pipeline.clips.sources import items_of
 from pipeline.io import palettes
 from pipeline.params.file import load
 from pipeline.progress import notice
-from pipeline.project import new_from_footage
 from tests.conftest import REPOSITORY, change_params
 from tests.pipeline.project.streets import assert_labels_fit, frame, kinds, label, objects, read, write
 
@@ -24,7 +23,7 @@ ALL = range(20)
 @pytest.fixture(autouse=True)
 def empty_project(project, monkeypatch):
     shutil.copy(REPOSITORY / "params.yaml", paths.PARAMS)
-    monkeypatch.setattr(new_from_footage, "_has_gpu", lambda: False)
+    monkeypatch.setattr("pipeline.project.machine.count_gpus", lambda: 0)
     monkeypatch.setattr("pipeline.engine.preflight.check", lambda *_: None)  # it would download weights
     notice.cache_clear()
 
@@ -143,6 +142,7 @@ def test_ids_that_make_a_street_in_two_palettes_need_a_choice():
 
 @pytest.mark.parametrize("palette", ["cityscapes_train", "cityscapes"])
 @pytest.mark.parametrize("nothing", [0, 255])
+@pytest.mark.slow
 def test_paired_folders_have_either_ids_and_either_background(palette, nothing):
     write("raw/train_B/a/{}.png", frame)
     write("raw/train_A/a/{}.png", partial(label, palette=palette))

@@ -15,7 +15,8 @@ from pipeline.io import video
 from pipeline.params import yaml_file
 from pipeline.params.file import load
 from pipeline.project import new_from_footage
-from pipeline.project.new_from_footage import fitting_clips, frame_size
+from pipeline.project.clip_length import fitting_clips
+from pipeline.project.new_from_footage import frame_size
 from pipeline.project.recipes import GOOD, ON_GPU, QUICK
 from tests.conftest import REPOSITORY
 
@@ -115,7 +116,7 @@ def test_short_footage_is_mostly_for_training(num_frames, shots, clip, test_fram
 
 def test_long_footage_without_a_usable_shot_is_refused_quickly(monkeypatch):
     planned = []
-    monkeypatch.setattr(new_from_footage, "plan_cuts", lambda *arguments: planned.append(arguments) or plan_cuts(*arguments))
+    monkeypatch.setattr("pipeline.project.clip_length.plan_cuts", lambda *arguments: planned.append(arguments) or plan_cuts(*arguments))
     an_hour = Footage(iter(()), 90_000, "25/1", shots=tuple(range(9, 90_000, 9)))
     with pytest.raises(InputError, match="has 90000 frames, and no room for a training clip"):
         fitting_clips({"film": an_hour}, GOOD, CLIPS)
@@ -225,7 +226,7 @@ def test_masks_do_not_show_the_palette(raw):
         ("nowhere", "edges", "nowhere: no such folder or file"),
         ("text", "edges", "there are no videos"),
         ("short.mp4", "edges", "short: has 12 frames, and no room for a training clip and a test clip of 10 frames"),
-        ("cuts", "edges", "many_cuts: has 64 frames, and no room"),
+        ("cuts/many_cuts.mp4", "edges", "many_cuts: has 64 frames, and no room"),
         ("text", "face", r"there are no videos .*others\)$"),
         ("text", "street", "there are no videos .*, and no images in this folder, in images/ or in frames/"),
         ("my street", "street", "too few classes to choose a palette.*name one with --palette"),

@@ -62,6 +62,7 @@ def test_the_test_loss_is_always_measured_on_the_same_windows():
     assert set(windows[5:]) == set(range(101, 109))
 
 
+@pytest.mark.slow
 def test_trainings_log_whether_their_parts_work(folder):
     losses = pd.read_csv(paths.losses(folder.train("balance", **LEARNING)))
     measured = losses.loc[losses["step"].isin([20, 40]), ["image_auc", "video_auc", "image_share", "video_share", "mask_decided"]]

@@ -26,6 +26,7 @@ def test_the_late_step_ends_the_last_whole_sequence(folder):
 
 
 @pytest.mark.parametrize("network", [VideoGenerator, Covst])
+@pytest.mark.slow
 def test_late_steps_of_all_phases_can_be_taken_with_blank_frames(folder, network, monkeypatch):
     taken, step = list[int](), Trainer.step
     monkeypatch.setattr(

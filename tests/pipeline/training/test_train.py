@@ -59,6 +59,7 @@ def test_an_interrupted_training_gives_exactly_the_same_result(folder, monkeypat
     assert files(folder.train(killed, **settings)) == files(whole)
 
 
+@pytest.mark.slow
 def test_a_state_in_the_memory_layout_of_older_releases_gives_the_same_result(folder, monkeypatch):
     with monkeypatch.context() as patched, pytest.raises(SystemExit):
         call_in_step(3, sys.exit, patched)

@@ -13,9 +13,11 @@ from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.engine import store_admin
 from pipeline.io import arrays, manifest, video
-from tests.conftest import change_params
+from tests.conftest import IN_PROCESS, change_params
 from tests.gpu_cases import in_order, run
 from tests.pipeline.apps.edit.scene import painted, passing, save, wall
+
+pytestmark = pytest.mark.slow
 
 FIRST, SECOND = passing(wall(0, 20), 20), passing(wall(1, 6) // np.uint8([4, 4, 1]), 6)
 """Two shots."""
@@ -25,9 +27,7 @@ TRUE = passing(painted(wall(0, 20)), 20)
 def new(*arguments: str, steps: int = 2, carry: str = "look") -> None:
     main(["new", *arguments, "--task", "edit", "--name", "shot", "--quick"])
     train = {"steps": steps, "generator": {"width": 8}, "augmentation": {"crop": [32, 32]}}
-    change_params(
-        paths.PARAMS, {"machine": {"workers": 1, "threads": 1}, "datasets": {"shot": {"train": train, "source": {"carry": carry}}}}
-    )
+    change_params(paths.PARAMS, {"machine": IN_PROCESS, "datasets": {"shot": {"train": train, "source": {"carry": carry}}}})
 
 
 def result() -> np.ndarray:
@@ -103,7 +103,6 @@ def test_paint_on_a_grade_trains_nothing_and_is_corrected_in_a_draft(project, ca
     np.testing.assert_allclose(result()[0, 70, 42], (20, 20, 240), atol=8)
 
 
-@pytest.mark.slow
 def test_new_paint_does_not_train_the_look_again(project):
     look = cv2.applyColorMap(FIRST[1], cv2.COLORMAP_JET)[:, ::-1].copy()
     new(str(save(Path("plate"), FIRST[:6])), "--edited", str(save(Path("keys"), {1: look})), carry="auto")

@@ -18,12 +18,14 @@ from pipeline.__main__ import main
 from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.vision.tracking import mask_track
-from tests.conftest import change_params
+from tests.conftest import IN_PROCESS, change_params
 from tests.gpu_cases import run
 from tests.pipeline.apps.edit.scene import passing, save, wall
 from tests.pipeline.apps.edit.test_edits import result
 from tests.pipeline.apps.edit.things.square import EMPTY, FILMED, LENGTH, MASKS
 from tests.pipeline.io.video import test_hdr
+
+pytestmark = pytest.mark.slow
 
 OTHER_SHOT = passing(wall(1, 4) // np.uint8([4, 4, 1]), 4)
 
@@ -32,7 +34,7 @@ def new(option: str, frames: list[np.ndarray] = FILMED, marked=range(LENGTH)) ->
     video.write_mp4(Path("shot.mp4"), frames, "25/1", 4)
     save(Path("square"), {t: cv2.merge([MASKS[t]] * 3) for t in marked})
     main(["new", "shot.mp4", "--task", "edit", "--name", "shot", "--quick", option, "square"])
-    change_params(paths.PARAMS, {"machine": {"workers": 1, "threads": 1}})
+    change_params(paths.PARAMS, {"machine": IN_PROCESS})
     return list(video.Video("shot.mp4"))
 
 
@@ -88,7 +90,6 @@ def test_a_blur_names_what_it_does_not_hide_and_refuses_other_footage(project, c
         run("shot", "clips")
 
 
-@pytest.mark.slow
 def test_one_mask_is_followed_once_whatever_is_done_with_it(project, monkeypatch):
     new("--remove", marked=[4])
     assert min(map(cv2.PSNR, result(), EMPTY)) > 32
@@ -160,7 +161,7 @@ def test_over_exposed_text_is_gone_from_what_is_hidden(project, option, pixels):
     mask = MASKS[7] if option == "--cut-out" else MASKS[0]
     save(Path("thing"), dict.fromkeys(range(2), cv2.merge([mask] * 3)))
     main(["new", "shot.mkv", "--task", "edit", "--name", "shot", "--quick", option, "thing"])
-    change_params(paths.PARAMS, {"machine": {"workers": 1, "threads": 1}})
+    change_params(paths.PARAMS, {"machine": IN_PROCESS})
     result()
     main(["synthesize", "--model", "shot", "--video", "shot.mkv", "--out", "again.mov", "--lossless", "again"])
     vid2vid.write_video("python.mp4", (frame.copy() for frame in vid2vid.load("shot").translate("shot.mkv")), like="shot.mkv")
@@ -204,6 +205,6 @@ def test_the_terminal_and_the_report_say_that_hdr_becomes_sdr(project, capsys):
     visualize.save(Path("square_0.png"), MASKS[0])
     main(["new", "shot.mkv", "--task", "edit", "--name", "shot", "--quick", "--blur", "square_0.png"])
     assert "but results are SDR" in capsys.readouterr().err
-    change_params(paths.PARAMS, {"machine": {"workers": 1, "threads": 1}})
+    change_params(paths.PARAMS, {"machine": IN_PROCESS})
     result()
     assert "but results are SDR" in (paths.stage("shot", "report") / "index.html").read_text()

@@ -20,7 +20,7 @@ from pipeline.io import arrays, manifest, video
 from pipeline.params.file import load
 from pipeline.web import local_page
 from pipeline.web.play import play
-from tests.conftest import change_params
+from tests.conftest import IN_PROCESS, change_params
 from tests.gpu_cases import in_order, run
 
 pytestmark = pytest.mark.slow
@@ -47,7 +47,7 @@ def test_a_person_is_cut_out_and_put_back(project, monkeypatch, real_pixels):
     changes = {"clips": {"width": 72, "height": 96}, "train": {"earlier_phases": [], "steps": 1}, "evaluate": {"pairs": 1}}
     assert load(paths.PARAMS).entry("ben").source.real_pixels
     changes["source"] = {"real_pixels": real_pixels}
-    change_params(paths.PARAMS, {"machine": {"workers": 1, "threads": 1}, "datasets": {"ben": changes}})
+    change_params(paths.PARAMS, {"machine": IN_PROCESS, "datasets": {"ben": changes}})
     run("ben", *in_order(["report"]))
 
     clips = paths.stage("ben", "clips")
@@ -94,7 +94,7 @@ def test_somebody_without_feet_who_comes_late_and_leaves_early(project, monkeypa
     first, last = load(paths.PARAMS).entry("ben").source.frame_range
     assert 30 <= first < 45 and 115 < last < 130
     changes = {"clips": {"frames": 10, "stride": 500}, "source": {"test_frames": 2}}
-    change_params(paths.PARAMS, {"machine": {"workers": 1, "threads": 1}, "datasets": {"ben": changes}})
+    change_params(paths.PARAMS, {"machine": IN_PROCESS, "datasets": {"ben": changes}})
 
     calls, find = count(1), People.find
     monkeypatch.setattr(People, "find", lambda self, rgb: [] if next(calls) == 10 else find(self, rgb))  # misses frame 8 of the clip

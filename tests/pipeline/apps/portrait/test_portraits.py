@@ -21,7 +21,7 @@ from pipeline.errors import InputError
 from pipeline.io import arrays, manifest, video
 from pipeline.trained.face_crops import cropped_to_face
 from pipeline.web import local_page
-from tests.conftest import change_params
+from tests.conftest import IN_PROCESS, change_params
 from tests.gpu_cases import in_order, run
 
 CROP = FaceCrop(every=2, enlarge=2.0, follow=None)
@@ -70,7 +70,7 @@ def trained(tmp_path_factory) -> Path:
         video.write_mp4(Path("driver.mp4"), [*[0 * filmed[0]] * 3, *faces(range(330, 340))], "50/1", 14)
         main(["new", "anna.mp4", "--task", "portrait", "--name", "anna", "--quick"])
         changes = {"train": {"steps": 2}, "evaluate": {"pairs": 1}}
-        change_params(paths.PARAMS, {"machine": {"workers": 1, "threads": 1}, "datasets": {"anna": changes}})
+        change_params(paths.PARAMS, {"machine": IN_PROCESS, "datasets": {"anna": changes}})
         run("anna", *in_order(["report"]))
         main(["export", "anna", "model"])
     return project

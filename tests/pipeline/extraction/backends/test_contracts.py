@@ -120,6 +120,7 @@ def test_instances(backend, clip, weights):
 
 
 @pytest.mark.parametrize("backend", of("optical_flow"))
+@pytest.mark.slow
 def test_optical_flow(backend, clip, raft_weights):
     raft = {"model": "raft_small", "weights": str(raft_weights)}
     options = {"opencv_dis": {"preset": "fast"}, "ptlflow": raft, "torchvision_raft": raft}.get(backend, {})

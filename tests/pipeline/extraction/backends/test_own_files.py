@@ -18,7 +18,7 @@ from pipeline.io import arrays
 from pipeline.params import yaml_file
 from pipeline.params.file import load
 from pipeline.web.play.model import TrainedModel
-from tests.conftest import PARAMS_TEXT, change_params
+from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
 from tests.gpu_cases import in_order, run
 from tests.test_docs import examples, save_model_of_edges_and_video
 
@@ -49,7 +49,7 @@ WRONG = {
 def use(project):
     paths.PARAMS.write_text(PARAMS_TEXT)
     smoke = {"source": {"train_clips": 1}, "segmentation_model": {"architecture": None}, "segmentation": {"backend": "given"}}
-    change_params(paths.PARAMS, {"machine": {"workers": 1}, "datasets": {"smoke": smoke}})
+    change_params(paths.PARAMS, {"machine": IN_PROCESS, "datasets": {"smoke": smoke}})
 
     def write(kind, built):
         Path(f"{kind}.py").write_text(IMPORTS.format(kind=kind) + f"def build(n: int, device, unused=0):\n    return {built}\n")
@@ -63,6 +63,7 @@ def stored(kind):
 
 
 @pytest.mark.parametrize("kind", BUILT)
+@pytest.mark.slow
 def test_its_maps_are_stored_and_a_wrong_type_names_the_contract(use, kind):
     use(kind, BUILT[kind][1])
     run("smoke", *in_order([kind]))

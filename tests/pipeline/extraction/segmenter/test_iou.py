@@ -5,6 +5,7 @@ import torch
 from pipeline.extraction.segmenter.iou import confusion, iou, mean_iou
 
 
+@pytest.mark.slow
 def test_mean_iou_equals_torchmetrics():
     from torchmetrics import JaccardIndex  # takes seconds
 

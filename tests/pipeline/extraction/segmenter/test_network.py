@@ -47,6 +47,7 @@ def test_files_that_are_not_checkpoints_are_refused(tmp_path):
 
 
 @pytest.mark.parametrize(("architecture", "classifier"), [(MOBILE, "mobilenet_v3_large"), (RESNET, "resnet50")])
+@pytest.mark.slow
 def test_a_training_can_start_from_a_classifier(tmp_path, architecture, classifier):
     """Files from old versions of torch have no num_batches_tracked."""
     source = getattr(torchvision.models, classifier)(weights=None).state_dict()
@@ -66,6 +67,7 @@ def test_a_training_can_start_from_a_deeplabv3_with_other_classes(tmp_path):
     assert all(torch.equal(weight, coco[name]) for name, weight in found.items() if not name.startswith("classifier.4."))
 
 
+@pytest.mark.slow
 def test_weights_of_another_architecture_are_refused(tmp_path):
     torch.save(torchvision.models.resnet101(weights=None).state_dict(), tmp_path / "a.pth")
     for architecture in (MOBILE, RESNET):

@@ -28,6 +28,7 @@ def frames(count: int, size: tuple[int, int] = (128, 64)) -> np.ndarray:
 
 
 @pytest.mark.parametrize("save", [save_segformer, save_mask2former])
+@pytest.mark.slow
 def test_labels_are_those_of_transformers(tmp_path, save):
     """Also resizes the masks of a Mask2Former to 384x384 pixels."""
     from transformers import AutoImageProcessor, AutoModelForSemanticSegmentation, AutoModelForUniversalSegmentation

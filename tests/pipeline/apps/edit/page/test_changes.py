@@ -25,11 +25,13 @@ from pipeline.io import manifest
 from pipeline.io.images.pixels import as_png
 from pipeline.params.file import load
 from pipeline.web import guard
-from tests.conftest import change_params
+from tests.conftest import IN_PROCESS, change_params
 from tests.pipeline.apps.edit.scene import RED, painted, save
 from tests.pipeline.apps.edit.test_edits import result
 from tests.pipeline.apps.edit.things.square import EMPTY, MASKS
 from tests.pipeline.io.video import test_hdr
+
+pytestmark = pytest.mark.slow
 
 STAMP = paths.things("shot") / "stamp"
 STROKE = {"t": 2, "points": [[20, 20], [60, 20]], "width": 8, "colour": "#00ff00"}
@@ -165,7 +167,7 @@ def test_the_stages_use_the_cuts_and_the_background_of_the_page(client, monkeypa
     shown = np.asarray(Image.open(io.BytesIO(client.get("/frames/1.jpg").content)))
     monkeypatch.delattr(background, "_patches")
     monkeypatch.delattr(edit_shots.Survey, "of")
-    change_params(paths.PARAMS, {"machine": {"workers": 1}})
+    change_params(paths.PARAMS, {"machine": IN_PROCESS})
     made = result()
     assert cv2.PSNR(made[1], shown) > 30 and not np.array_equal(made[1], EMPTY[1])
 
@@ -229,7 +231,6 @@ def test_a_renamed_thing_keeps_its_masks_and_its_place_in_the_list(client):
         assert [*load(paths.PARAMS).entry("shot").source.things] == ["stamp", "thing-1"] and contents(STAMP.parent) == before
 
 
-@pytest.mark.slow
 def test_a_logo_is_moved_without_a_loss_and_keeps_its_range(client):
     def region() -> str:
         return state_when(client, lambda found: found["revision"] >= revision)["layers"][1]["name"]

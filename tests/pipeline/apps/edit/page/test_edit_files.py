@@ -23,7 +23,7 @@ from pipeline.io.images.pixels import as_png
 from pipeline.params import yaml_file
 from pipeline.project.edit_params import put_nested
 from pipeline.vision.shots import Shot
-from tests.conftest import change_params
+from tests.conftest import IN_PROCESS, change_params
 from tests.pipeline.apps.edit.scene import painted, save
 from tests.pipeline.apps.edit.test_edits import result
 from tests.pipeline.apps.edit.things.square import EMPTY
@@ -76,7 +76,7 @@ def test_strokes_over_a_keyframe_reach_the_result_and_the_model_in_their_frames(
     strokes = drawing.in_colour(drawing.line([(90.0, 40.0), (130.0, 40.0)], 8.0, (160, 96)), "#00ff00")
     (paths.keys(name) / "frame_0002.strokes.png").write_bytes(as_png(strokes))
     limit = {"key": 2, "at": [90, 40], "frames": [1, 4], "strokes": True}
-    change_params(paths.PARAMS, {"machine": {"workers": 1}, "datasets": {name: {"source": {"places": [limit]}}}})
+    change_params(paths.PARAMS, {"machine": IN_PROCESS, "datasets": {name: {"source": {"places": [limit]}}}})
     made = result()
     np.testing.assert_allclose([made[4, 40, 88], made[4, 33, 88], made[0, 40, 96]], [(0, 255, 0), (230, 20, 20), (230, 20, 20)], atol=12)
     main(["export", name, "model"])

@@ -1,0 +1,47 @@
+"""A client for a Prefect server that gives up quickly, and one-line messages for its errors."""
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+import httpx
+from prefect.client.orchestration import SyncPrefectClient, get_client
+from prefect.settings import temporary_settings
+
+from pipeline.errors import one_line
+
+IMPATIENT = {"client.max_retries": 1, "api.request_timeout": 10.0, "client.server_version_check_enabled": False}
+"""With Prefect's defaults, a request to a server that has stopped takes minutes."""
+
+
+@contextmanager
+def client(url: str) -> Iterator[SyncPrefectClient]:
+    """The password, the key and the certificates are those of Prefect's settings."""
+    with temporary_settings({"api.url": url, **IMPATIENT}), get_client(sync_client=True) as connected:
+        yield connected
+
+
+def check(url: str) -> str:
+    """Returns why the server cannot be used, or an empty string."""
+    try:
+        with client(url) as connected:
+            connected.read_flows(limit=1)
+    except Exception as error:
+        return problem(url, error)
+    return ""
+
+
+def problem(url: str, error: BaseException) -> str:
+    """Returns the message for the error of a request."""
+    if isinstance(error, httpx.TransportError):
+        return f"no Prefect server answers at {url}" + (f" ({one_line(error)})" if "SSL" in str(error) else "")
+    if not isinstance(error, httpx.HTTPStatusError):
+        return f"the Prefect server at {url} cannot be used ({one_line(error)})"
+    if error.response.status_code in (httpx.codes.UNAUTHORIZED, httpx.codes.FORBIDDEN):
+        return f"the Prefect server at {url} refuses the password (set PREFECT_API_AUTH_STRING to USER:PASSWORD, or PREFECT_API_KEY)"
+    hint = "" if "/api" in url else " (its address must end in /api)"
+    return f"the Prefect server at {url} answers with the status {error.response.status_code}{hint}"
+
+
+def may_pass(error: BaseException) -> bool:
+    """Returns whether the same request may succeed later."""
+    return isinstance(error, httpx.TransportError) or (isinstance(error, httpx.HTTPStatusError) and error.response.is_server_error)

@@ -1,0 +1,144 @@
+"""Computes jobs on a Dask cluster whose machines share the folders of the project.
+
+Each thread of a Dask worker watches a process of its own, as in pool.py. So retries, time limits and GPUs work as on one machine.
+"""
+
+import logging
+import multiprocessing
+import os
+import socket
+from collections.abc import Generator, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from functools import partial
+from itertools import count
+from pathlib import Path
+from tempfile import NamedTemporaryFile
+from threading import Timer, local
+from typing import Any
+
+import dask
+import distributed
+
+from pipeline import fingerprint, params, paths
+from pipeline.engine import pool
+from pipeline.engine.plan import Job
+from pipeline.engine.worker import Outcome
+from pipeline.errors import InputError, one_line
+from pipeline.progress import notice
+
+IDLE_SECONDS = 10.0
+"""A process that gets no job for this long ends, which frees its GPU."""
+
+
+@dataclass(frozen=True)
+class Run:
+    """What the workers must know of the stage that sends them jobs."""
+
+    machine: params.Machine
+    project: Path
+    marker: Path
+    """A file in the store that exists while the stage runs. A worker that sees it has the same store, and not a copy."""
+    variables: dict[str, str]
+    code: str
+    """A hash of the pipeline's code."""
+
+
+def compute_all(jobs: list[Job], machine: params.Machine, on_start: pool.OnStart) -> Generator[Outcome, None, None]:
+    """Yields the outcomes in the order in which the jobs end. If a worker is killed, Dask gives its jobs to others."""
+    folder = jobs[0].store.root / "tmp"
+    folder.mkdir(exist_ok=True)
+    variables = {name: value for name, value in os.environ.items() if name.startswith("V2V_") or name == "DVC_ROOT"}
+    with NamedTemporaryFile(dir=folder) as marker, _client(pool.num_workers(jobs, machine)) as client:
+        run = Run(machine, Path.cwd(), Path(marker.name), variables, _code())
+        client.subscribe_topic(run.marker.name, lambda event: on_start(event[1]))
+        job_of = {client.submit(partial(_compute, job, run), key=f"{job.stage.name}-{job.key}-{run.marker.name}"): job for job in jobs}
+        for future in distributed.as_completed(job_of):
+            try:
+                yield future.result()
+            except distributed.KilledWorker:
+                yield Outcome(job_of[future].name, "failed", "every Dask worker that had it was killed (out of memory?)")
+            except InputError:
+                raise
+            except Exception as error:
+                raise InputError(f"the Dask cluster has failed ({one_line(error)}): finished work is kept, so run again") from None
+
+
+@contextmanager
+def _client(num_workers: int) -> Iterator[Any]:
+    """Connects to the scheduler in Dask's settings. If they name none, starts one on this machine."""
+    address = dask.config.get("scheduler-address", None)
+    logging.getLogger("distributed").setLevel(logging.CRITICAL)  # it logs errors that it also raises
+    own = {"n_workers": 1, "threads_per_worker": num_workers, "host": "127.0.0.1", "dashboard_address": "127.0.0.1:0"}
+    try:
+        client = distributed.Client(address) if address else distributed.Client(**own)
+    except (OSError, ValueError):
+        raise InputError(f"no Dask scheduler answers at {address}: start it, or correct DASK_SCHEDULER_ADDRESS") from None
+    with client:
+        if not client.nthreads():
+            notice(f"waiting for a worker to join the Dask scheduler at {address}")
+        yield client
+
+
+class _Slot(local):
+    """The process of one thread of a Dask worker."""
+
+    _indices = count()
+
+    def __init__(self) -> None:
+        self.index: int | None = None
+        self.run: Run | None = None
+        self.key = ""
+        self.closing: Timer | None = None
+        self.worker: pool.Worker
+
+    def compute(self, job: Job, run: Run) -> Outcome:
+        dask_worker = distributed.get_worker()
+        self.key = dask_worker.get_current_task()
+        if self.closing:
+            self.closing.cancel()
+            self.closing.join()
+        if self.index is None:
+            self.index = next(self._indices)
+        if run != self.run:
+            if self.run:
+                self.worker.close()
+            _require_project(job, run)
+            self.worker = pool.Worker(self.index, run.machine, run.project, self._is_cancelled, run.variables)
+            self.run = run
+        try:
+            return pool.with_retry(self.worker.compute, job, partial(dask_worker.log_event, run.marker.name))
+        finally:
+            self.closing = Timer(IDLE_SECONDS, self.worker.close)
+            self.closing.start()
+
+    def _is_cancelled(self) -> bool:
+        """Dask cancels the tasks of a stage that has ended, but does not interrupt them."""
+        task = distributed.get_worker().state.tasks.get(self.key)
+        return task is None or task.state == "cancelled"
+
+
+_slot = _Slot()
+
+
+def _compute(job: Job, run: Run) -> Outcome:
+    multiprocessing.current_process().daemon = False  # Dask's workers are daemons, which may not start processes
+    return _slot.compute(job, run)
+
+
+def _require_project(job: Job, run: Run) -> None:
+    """Raises InputError unless this machine has the same folders and the same code as the one that runs the stage."""
+    worker = f"the Dask worker on {socket.gethostname()}"
+    signs = {run.project: run.project / paths.PARAMS, job.store.root: run.marker}
+    if root := job.arguments.get("root"):
+        signs[root] = root
+    for folder, sign in signs.items():
+        if not sign.exists():
+            raise InputError(f"{worker} does not see {folder}: put it on a shared file system, at the same path on all machines")
+    if _code() != run.code:
+        raise InputError(f"{worker} has other code of vid2vid than this machine: install the same version, and start the worker again")
+
+
+def _code() -> str:
+    released = fingerprint.file_sha256(fingerprint.RELEASED)
+    return fingerprint.key_of({"released": released, "edited": fingerprint.edited(fingerprint.all_modules())})

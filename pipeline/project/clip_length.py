@@ -1,0 +1,85 @@
+"""Chooses the length of the training clips and the number of test frames for new footage."""
+
+from collections.abc import Mapping
+from contextlib import suppress
+from itertools import chain
+from math import ceil
+from statistics import median_high
+
+from pipeline import params
+from pipeline.clips import scene_cuts
+from pipeline.clips.clips import plan_cuts
+from pipeline.clips.sources import Footage
+from pipeline.errors import BadFootage, InputError
+from pipeline.project.recipes import Recipe
+
+CLIP_FRAMES = (range(40, 19, -1), range(19, 9, -1))
+"""Possible lengths of training clips. The shorter ones are for footage without room for a longer one."""
+
+FEWEST = CLIP_FRAMES[-1][-1]
+SHORT = 5 * CLIP_FRAMES[0][-1]
+"""Of footage with fewer frames, a fifth is for testing, even if test clips are then shorter than training clips."""
+
+
+def fitting_clips(footage: Mapping[str, Footage], recipe: Recipe, shared: params.Clips) -> tuple[params.Clips, int]:
+    """Returns the length of clips and the number of test frames that leave most frames for training.
+
+    Every sequence of a usual length has room for both, between its cuts. Much shorter ones may have none, and are then left out.
+    """
+    alone = {name: fit for name, one in footage.items() if (fit := _best({name: one}, [name], recipe, shared))}
+    if alone:
+        median = median_high(footage[name].num_frames for name in alone)
+        usual = [name for name in alone if footage[name].num_frames >= (SHORT if median >= SHORT else 0.75 * median)]
+        roomy = [name for name in usual if alone[name][0].frames in CLIP_FRAMES[0]]
+        if median >= SHORT and len(roomy) > len(usual) / 2:  # the others have many cuts
+            usual = roomy
+        longest = max(usual, key=lambda name: footage[name].num_frames)
+        return _best(footage, usual, recipe, shared) or alone[longest]
+    raise InputError("\n".join(_why_no_room(name, one.num_frames) for name, one in footage.items()))
+
+
+def _why_no_room(name: str, num_frames: int) -> str:
+    if num_frames == 1:
+        return f"{name} is a single picture: vid2vid learns from a video, or from its frames"
+    return f"{name}: has {num_frames} frames, and no room for a training clip and a test clip of {FEWEST} frames, each without a cut"
+
+
+def _best(footage: Mapping[str, Footage], usual: list[str], recipe: Recipe, shared: params.Clips) -> tuple[params.Clips, int] | None:
+    """Returns None if no choice suits all of the `usual` sequences."""
+    num_frames = min(footage[name].num_frames for name in usual)
+    is_short = num_frames < SHORT
+    for lengths in [chain(*CLIP_FRAMES)] if is_short else CLIP_FRAMES:
+        options: list[tuple[int, params.Clips, int]] = []  # the first is the number of training frames
+        for frames in lengths:
+            clips = shared.model_copy(update={"frames": frames, "stride": None})
+            test_frames = max(FEWEST if is_short else frames, min(num_frames // 5, recipe.test_frames // len(usual)))
+            missing = max(0, *(_last_shot(footage[name], frames) - test_frames for name in usual))
+            test_frames += missing if is_short else ceil(missing / frames) * frames
+            if test_frames <= num_frames // 2:
+                counts = [training_frames({name: footage[name]}, test_frames, clips) for name in usual]
+                if all(counts):
+                    options.append((sum(counts), clips, test_frames))
+        if options:
+            _, clips, test_frames = max(options, key=lambda option: option[0])
+            used = training_frames(footage, test_frames, clips)
+            stride = ceil(clips.frames * used / recipe.train_frames) if used > recipe.train_frames else None
+            return clips.model_copy(update={"stride": stride}), test_frames
+    return None
+
+
+def training_frames(footage: Mapping[str, Footage], test_frames: int, clips: params.Clips) -> int:
+    """Sequences without room for their clips have none."""
+    total = 0
+    for name, one in footage.items():
+        with suppress(BadFootage):
+            total += sum(len(part) for split, part in plan_cuts(one, test_frames, clips, name) if split == "train")
+    return total
+
+
+def _last_shot(footage: Footage, frames: int) -> int:
+    """Returns how many frames at the end of the footage contain this many frames without a cut. Without any cuts, returns 0."""
+    if not footage.shots:
+        return 0
+    shots = scene_cuts.between(footage.shots, footage.num_frames)
+    stop = max((shot.stop for shot in shots if len(shot) >= frames), default=0)
+    return footage.num_frames - stop + frames

@@ -1,0 +1,79 @@
+"""Chooses the section `machine` of params.yaml from what this process may use. Slurm and Docker allow only a part of a machine."""
+
+import os
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+
+import psutil  # type: ignore[import-untyped]
+
+from pipeline import launch, paths
+from pipeline.errors import InputError
+from pipeline.params.file import parse
+from pipeline.progress import notice
+from pipeline.project import edit_params
+
+MOST_THREADS = 8
+"""More threads of torch mostly wait for each other."""
+BYTES_PER_WORKER = 3_500_000_000
+"""Memory that is set aside for a worker and its network. A laptop with 8 GB gets two workers."""
+
+CGROUPS = Path("/sys/fs/cgroup")
+OWN_CGROUPS = Path("/proc/self/cgroup")
+
+
+def threads() -> int:
+    return min(_cores(), MOST_THREADS)
+
+
+def workers() -> int:
+    limits = [int(text) for text in _cgroup_limits("memory.max", "memory.limit_in_bytes") if text.isdigit()]
+    memory = min([psutil.virtual_memory().total, *limits])
+    return max(1, min(_cores(), memory // BYTES_PER_WORKER))
+
+
+def _cores() -> int:
+    limits = [max(psutil.cpu_count(logical=False) or 2, 2)]  # a virtual machine may show its two cores as one
+    if hasattr(os, "sched_getaffinity"):  # macOS has none
+        limits.append(len(os.sched_getaffinity(0)))
+    for quota, period in map(str.split, _cgroup_limits("cpu.max")):
+        if quota.isdigit():
+            limits.append(int(quota) // int(period))
+    return max(1, min(limits))
+
+
+def _cgroup_limits(*names: str) -> Iterator[str]:
+    """Yields the content of these files, in the control groups of this process and in their parents."""
+    for line in OWN_CGROUPS.read_text().splitlines() if OWN_CGROUPS.exists() else []:
+        _, controller, path = line.split(":", 2)
+        group = Path(path.lstrip("/"))
+        for file in (CGROUPS / controller / folder / name for folder in (group, *group.parents) for name in names):
+            with suppress(OSError):
+                yield file.read_text().strip()
+
+
+def use_gpus() -> None:
+    """Lets a project that computes on the CPU use all GPUs, with at least one worker for each."""
+
+    def change(text: str) -> str:
+        old = parse(text, paths.PARAMS).machine
+        if old.device == "cpu":
+            for name, value in {"device": "cuda", "devices": gpus, "workers": max(old.workers, gpus)}.items():
+                text = edit_params.put(text, "machine", name, value)
+        return text
+
+    if gpus := count_gpus():
+        edit_params.edit(change)
+
+
+def count_gpus() -> int:
+    """Returns 0 if torch cannot compute on them."""
+    import torch  # takes seconds
+
+    try:
+        launch.require_gpus(1)
+    except InputError as problem:
+        if torch.cuda.is_available():
+            notice(f"The GPU is not chosen, because {problem}")
+        return 0
+    return torch.cuda.device_count()

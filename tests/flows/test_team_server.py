@@ -1,0 +1,81 @@
+"""A Prefect server that somebody else has started, with a password."""
+
+import shutil
+import signal
+from pathlib import Path
+
+import httpx
+import pytest
+from prefect.settings import Settings
+
+from flows import environment
+from tests.clone import free_port
+from tests.flows.deployment_run import wait_for_slow_clip, write_slow_clip
+from tests.flows.processes import wait_for
+from tests.flows.tiny_project import DATASET, Project
+
+FILES = {
+    ".env": "export PREFECT_API_URL='http://127.0.0.1:1/api'",
+    "prefect.toml": 'api.url = "http://127.0.0.1:2/api"',
+    "pyproject.toml": '[tool.prefect.api]\nurl = "http://127.0.0.1:3/api"',
+    "profiles.toml": 'active = "lab"\n[profiles.lab]\nPREFECT_API_URL = "http://127.0.0.1:4/api"',
+}
+
+
+def test_the_address_is_the_one_that_prefect_reads(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("PREFECT_HOME", str(tmp_path))
+    monkeypatch.delenv(environment.API_URL, raising=False)
+    for name, text in reversed(FILES.items()):
+        Path(name).write_text(text)
+        assert environment.api_urls()[0] == Settings().api.url and Settings().api.url in text
+
+
+@pytest.fixture
+def start(tmp_path):
+    """Starts a command in the background. Returns its process, and a function that reads what it has printed."""
+    processes = []
+
+    def run(project, *command):
+        printed = tmp_path / f"{len(processes)}.txt"
+        with printed.open("w") as output:
+            processes.append(project.start(*command, output=output))
+        return processes[-1], printed.read_text
+
+    yield run
+    for process in reversed(processes):
+        process.terminate()
+        process.wait()
+
+
+@pytest.mark.server
+def test_deployments_are_served_there_and_its_end_costs_only_the_display(project, start, tmp_path):
+    port = free_port()
+    url = f"http://127.0.0.1:{port}/api"
+    project.variables |= {"PREFECT_HOME": str(tmp_path / "home"), environment.API_URL: url}
+    team = Project(tmp_path, {**project.variables, "PREFECT_SERVER_API_AUTH_STRING": "me:dummy"})
+    server, printed = start(team, "prefect", "server", "start", "--host", "127.0.0.1", "--port", str(port))
+    wait_for(lambda: environment.server_answers(url), 300, printed)
+    serve = ["flows.server", "--existing", "--prefix", "my-", "--port", str(free_port())]
+    refused = project.run(*serve)
+    assert refused.returncode == 1 and refused.stderr.count("\n") == 1 and "PREFECT_API_AUTH_STRING" in refused.stderr
+
+    (project.root / "prefect.toml").write_text('api.auth_string = "me:dummy"')
+    serving, printed = start(project, *serve)
+    wait_for(lambda: f"preprocess/my-{DATASET}" in printed(), 300, printed)
+    watched = project.run("prefect", "deployment", "run", f"preprocess/my-{DATASET}", "--watch")
+    assert watched.returncode == 0 and project.manifest("dataset").is_file(), watched.stdout
+    serving.send_signal(signal.SIGINT)
+    assert serving.wait() == 0 and environment.server_answers(url)
+    other = Project(Path(shutil.copytree(project.root, tmp_path / "other")), project.variables)
+    assert "another project has deployments named my-" in other.run(*serve).stderr
+
+    write_slow_clip(project)
+    stage, printed = start(project, "dvc", "repro", f"clips@{DATASET}")
+    wait_for_slow_clip(project)
+    running = {"flow_runs": {"state": {"type": {"any_": ["RUNNING"]}}}}
+    wait_for(lambda: httpx.post(f"{url}/flow_runs/count", json=running, auth=("me", "dummy")).json() == 1, 60)
+    server.kill()
+    (project.root / "go").touch()
+    assert stage.wait(60) == 0 and "2 computed" in printed()
+    assert printed().count("runs without it") == 1 and "Traceback" not in printed()

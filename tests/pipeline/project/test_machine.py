@@ -1,0 +1,35 @@
+import os
+from types import SimpleNamespace
+
+import psutil
+import pytest
+
+from pipeline import paths
+from pipeline.params.file import load
+from pipeline.project import create, machine
+
+
+@pytest.mark.parametrize(
+    ("allowed", "limits", "gpus", "expected"),
+    [
+        (1, {}, 0, (1, 1, 1)),
+        (128, {}, 0, (8, 64, 1)),
+        (128, {"job/cpu.max": "400000 100000", "job/step/cpu.max": "max 100000", "job/memory.max": "max"}, 0, (4, 4, 1)),
+        (16, {"job/memory.max": "8000000000"}, 0, (8, 2, 1)),
+        (16, {"memory/job/memory.limit_in_bytes": "8000000000"}, 4, (8, 4, 4)),
+    ],
+)
+def test_a_new_project_fits_its_part_of_a_large_machine(project, monkeypatch, allowed, limits, gpus, expected):
+    for name, text in {"own": "4:memory:/job\n0::/job/step", **limits}.items():
+        (project / name).parent.mkdir(parents=True, exist_ok=True)
+        (project / name).write_text(f"{text}\n")
+    monkeypatch.setattr(machine, "CGROUPS", project)
+    monkeypatch.setattr(machine, "OWN_CGROUPS", project / "own")
+    monkeypatch.setattr(machine, "count_gpus", lambda: gpus)
+    monkeypatch.setattr(os, "sched_getaffinity", lambda _: range(allowed), raising=False)
+    monkeypatch.setattr(psutil, "cpu_count", lambda logical: 64)
+    monkeypatch.setattr(psutil, "virtual_memory", lambda: SimpleNamespace(total=512 * 10**9))
+    paths.PARAMS.write_text(create.new_params())
+    machine.use_gpus()
+    chosen = load(paths.PARAMS).machine
+    assert (chosen.threads, chosen.workers, chosen.devices) == expected
