@@ -16,7 +16,8 @@ import pandas as pd
 from benchmarks.measure import print_table
 from pipeline import params
 from pipeline.evaluation.metric_names import REAL
-from pipeline.evaluation.scoring import RealClip, score
+from pipeline.evaluation.real_clips import RealClip
+from pipeline.evaluation.scoring import score
 from pipeline.extraction import optical_flow
 from pipeline.io import arrays, images, video
 

@@ -16,7 +16,8 @@ from pipeline.apps.person.scores import WholeClip
 from pipeline.clips import raw_files
 from pipeline.clips.fit import scaled
 from pipeline.evaluation.metric_names import REAL
-from pipeline.evaluation.scoring import RealClip, real_clips, score
+from pipeline.evaluation.real_clips import RealClip, real_clips
+from pipeline.evaluation.scoring import score
 from pipeline.io import arrays, video
 from pipeline.io.images.pixels import resized
 from pipeline.params.file import load

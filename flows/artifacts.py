@@ -9,7 +9,7 @@ from pathlib import Path
 from uuid import UUID
 
 from prefect.client.orchestration import SyncPrefectClient
-from prefect.client.schemas.actions import ArtifactCreate, ArtifactUpdate
+from prefect.client.schemas.actions import ArtifactCreate
 
 from flows import environment
 from pipeline import paths
@@ -54,7 +54,8 @@ class Artifacts:
             data = f"![preview](data:image/png;base64,{base64.b64encode(newest.read_bytes()).decode()})"
             description = f"Newest preview, step {int(newest.stem)}"
             if self._preview:
-                self._client.update_artifact(self._preview, ArtifactUpdate(data=data, description=description))
+                update = {"data": data, "description": description}
+                self._client.request("PATCH", "/artifacts/{id}", path_params={"id": self._preview}, json=update)
             else:
                 self._preview = self._create("markdown", ("preview", name), data, description)
             self._preview_name = newest.name
@@ -62,4 +63,5 @@ class Artifacts:
     def _create(self, kind: str, name: tuple[str, ...], data: str, description: str | None = None) -> UUID:
         key = re.sub("[^a-z0-9]+", "-", "-".join(name).lower())  # Prefect allows only these characters
         artifact = ArtifactCreate(type=kind, key=key, data=data, description=description, flow_run_id=self._flow_run)
-        return self._client.create_artifact(artifact).id
+        # The client's own methods for artifacts start a thread, for which the process would wait at its end if the server has stopped.
+        return UUID(self._client.request("POST", "/artifacts/", json=artifact.model_dump(mode="json", exclude_unset=True)).json()["id"])

@@ -26,6 +26,7 @@ from flows import connection, environment
 from flows.artifacts import PAGES, Artifacts
 from pipeline import launch, progress
 from pipeline.engine import runner, worker
+from pipeline.engine.dispatch import Observer
 from pipeline.engine.plan import Job
 from pipeline.engine.runner import Summary
 from pipeline.engine.worker import Outcome
@@ -67,12 +68,13 @@ class Batch:
     """The jobs of a task run."""
 
     names: list[str]
+    key: str = field(default_factory=lambda: uuid4().hex)
     task_run: UUID | None = None
     begun: set[str] = field(default_factory=set)
     outcomes: dict[str, Outcome] = field(default_factory=dict)
 
 
-class Display(runner.Observer):
+class Display(Observer):
     """Public methods queue updates. All others run in the thread, which repeats an update that has failed."""
 
     _client: SyncPrefectClient
@@ -102,10 +104,10 @@ class Display(runner.Observer):
             self._training = jobs[0]
 
     def started(self, name: str) -> None:
-        self._updates.append(partial(self._show_start, name))
+        self._updates.append(partial(self._show_start, self._batch_of[name], name))
 
     def ended(self, outcome: Outcome) -> None:
-        self._updates.append(partial(self._show_end, outcome))
+        self._updates.append(partial(self._show_end, self._batch_of[outcome.name], outcome))
 
     def close(self, state: State[Any], summary: Summary | None = None) -> None:
         if summary:
@@ -172,18 +174,16 @@ class Display(runner.Observer):
         if batch.task_run is None:
             name = " .. ".join(dict.fromkeys([batch.names[0], batch.names[-1]])).replace(WHOLE, self._stage)
             task = Task(worker.compute, name="compute_clips")
-            batch.task_run = self._client.create_task_run(task, self._id, name, name=name, state=Running()).id
+            batch.task_run = self._client.create_task_run(task, self._id, batch.key, name=name, state=Running()).id
         return batch.task_run
 
-    def _show_start(self, name: str) -> None:
-        batch = self._batch_of[name]
+    def _show_start(self, batch: Batch, name: str) -> None:
         task_run = self._task_run(batch)
         if name in batch.begun and name not in batch.outcomes:  # Dask may report a start after the end
             self._client.set_task_run_state(task_run, Retrying(), force=True)
         batch.begun.add(name)
 
-    def _show_end(self, outcome: Outcome) -> None:
-        batch = self._batch_of[outcome.name]
+    def _show_end(self, batch: Batch, outcome: Outcome) -> None:
         task_run = self._task_run(batch)
         batch.outcomes[outcome.name] = outcome
         if outcome.state == "failed":

@@ -1,6 +1,7 @@
 """Progress bars on a terminal, or a line every ten seconds elsewhere, such as in log files. Also prints notices."""
 
 import os
+import re
 import sys
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
@@ -61,6 +62,11 @@ def notice(line: str) -> None:
 def notice_all(lines: Iterable[str]) -> None:
     for line in lines:
         notice(line)
+
+
+def as_bytes(number: float) -> str:
+    """For example 1.20 TB."""
+    return re.sub(r"(?=[a-zA-Z])", " ", tqdm.format_sizeof(number, "B"), count=1)
 
 
 class Bar(tqdm):  # type: ignore[misc]  # tqdm has no types

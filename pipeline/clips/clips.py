@@ -91,7 +91,8 @@ def plan_cuts(footage: Footage, test_frames: TestFrames, p: params.Clips, name: 
     first_test = 0 if test_frames == "all" else footage.num_frames - test_frames
     if first_test < 0:
         most = max(0, footage.num_frames - p.frames)  # leaves room for a training clip
-        raise BadFootage(f"{name}: has {footage.num_frames} frames, but source.test_frames is {test_frames}: set it to {most} or less")
+        advice = f": set it to {most} or less" if most else ""
+        raise BadFootage(f"{name}: has {footage.num_frames} frames, but source.test_frames is {test_frames}{advice}")
     shots = {"train": _shots(footage, range(first_test)), "test": _shots(footage, range(first_test, footage.num_frames))}
     step = p.stride or p.frames
     train = [range(t, t + p.frames) for shot in shots["train"] for t in range(shot.start, shot.stop - p.frames + 1, step)]

@@ -76,7 +76,7 @@ def _check_shapes(clip: str, shape: tuple[int, ...], files: dict[str, arrays.Cli
     """Raises InputError if a map has another size or length than the frames. `shape`: number, height and width of the frames."""
     for stage, file in files.items():
         for name in file.names():
-            axes = 1 if name in POINTS else 3
+            axes = 1 if name in POINTS or name.startswith("coarse_flow_") else 3
             found = file[name].shape[:axes]
             if found != shape[: len(found)]:
                 raise InputError(f"{clip}: {name} of {stage} has shape {found}, but the frames have {shape}")

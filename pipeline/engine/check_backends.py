@@ -6,6 +6,7 @@ Each runs in a process of its own, so that its memory can be measured, and a cra
 import resource
 import sys
 import time
+from collections import Counter
 from collections.abc import Callable
 from concurrent.futures import ProcessPoolExecutor
 from concurrent.futures.process import BrokenProcessPool
@@ -20,7 +21,7 @@ from pipeline import applications, launch, params, paths
 from pipeline.clips import clip_files, raw_files
 from pipeline.clips.clips import fit_to_clip
 from pipeline.clips.sources import Footage, Item, open_item
-from pipeline.engine import preflight
+from pipeline.engine import disk_space, preflight
 from pipeline.engine.plan import Job, job_maker
 from pipeline.engine.stages import STAGES, is_unused
 from pipeline.engine.worker import call
@@ -31,12 +32,15 @@ from pipeline.io import arrays, manifest
 from pipeline.io.store import Store
 from pipeline.params.file import Params
 from pipeline.params.tasks import require_ability
-from pipeline.progress import notice
+from pipeline.progress import as_bytes, notice
 from pipeline.report import backends_page
 from pipeline.report.backends_page import Cost, Trial
 
 FRAMES = 4
 """One batch of the default size."""
+
+COARSE_BYTES = 0.13
+"""The size of a coarse stride, relative to a whole one. It has a 16th of the pixels, but they compress less."""
 
 CLIP = "clip"
 IN_ORDER = ("segmentation_model", "segmentation", "optical_flow", "instances", "pose", "edges")
@@ -44,13 +48,13 @@ STAND_IN_FLOW = params.OpticalFlow(backend="opencv_dis", options={"preset": "fas
 """If the chosen optical flow fails, instances are tracked with this one."""
 
 
-def run(dataset: str, all_params: Params, items: list[Item], num_frames: int) -> int:
-    """Writes the page, and returns the exit status: 1 if a back-end has failed. `num_frames`: of all clips of the data set."""
+def run(dataset: str, all_params: Params, items: list[Item], frames_of: Counter[str]) -> int:
+    """Writes the page, and returns the exit status: 1 if a back-end has failed. `frames_of`: how many frames each split has."""
     require_ability(all_params.entry(dataset).task, "backends", dataset)
     if all_params.machine.device == "cuda":
         launch.require_gpus(1)
     item = max(items, key=lambda item: bool(item.truth.get("label")))
-    trials = []
+    trials, num_frames = [], frames_of.total()
     with arrays.temporary_folder() as folder:
         sample = _Sample(dataset, all_params, folder)
         sample.write_clip(item)
@@ -59,9 +63,25 @@ def run(dataset: str, all_params: Params, items: list[Item], num_frames: int) ->
             trials.append(sample.trial(stage, num_frames))
             print(trials[-1], flush=True)
         about = {"name": dataset, "sequence": item.name, "num_frames": num_frames, "device": all_params.machine.device}
+        about["disk"] = _disk_space(sample.of_clip("clips"), trials, frames_of)
+        print(about["disk"])
         backends_page.write(paths.backends_page(dataset), sample.of_clip("clips"), trials, about)
     print(f"Open this page in a browser: {(paths.backends_page(dataset) / 'index.html').absolute().as_uri()}")
     return int(any(trial.problem for trial in trials))
+
+
+def _disk_space(clip: Path, trials: list[Trial], frames_of: Counter[str]) -> str:
+    """Generated frames are taken to be as large as real ones."""
+    per_frame = disk_space.size_of(clip) / FRAMES
+    sizes = {
+        "clips": per_frame * frames_of.total(),
+        "maps": sum(trial.disk for trial in trials),
+        "synthesize": per_frame * frames_of["test"],
+    }
+    parts = ", ".join(f"{name} {as_bytes(size)}" for name, size in sizes.items())
+    total, free = sum(sizes.values()), disk_space.free_bytes(paths.store())
+    verdict = " That is too little." * (total > free)
+    return f"Disk space without networks: about {as_bytes(total)} ({parts}). The store's drive has {as_bytes(free)} free.{verdict}"
 
 
 @dataclass(frozen=True)
@@ -114,7 +134,8 @@ class _Sample:
 
     def _try_backend(self, trial: Trial, num_frames: int) -> Trial:
         inputs, out = dict[str, Any](clips=self.of_clip("clips")), self.of_clip(trial.stage)
-        per_frame, note = 1 / FRAMES, ""
+        per_frame = files_per_frame = 1 / FRAMES
+        note = ""
         if trial.stage == "segmentation":
             inputs["segmentation_model"], note = self._segmentation_model()
         if trial.stage == "instances":
@@ -122,10 +143,14 @@ class _Sample:
         job = self._job(trial.stage, **inputs)
         if trial.stage == "optical_flow":  # other strides need more frames, and take as long
             job = _with_section(job, self.entry.optical_flow.model_copy(update={"strides": [1]}))
-            per_frame = len({*self.entry.optical_flow.strides}) / (FRAMES - 1)
+            strides = set(self.entry.optical_flow.strides)
+            coarse = len(strides.intersection(self.entry.optical_flow.coarse_strides))
+            per_frame = (len(strides) - coarse / 2) / (FRAMES - 1)
+            files_per_frame = (len(strides) - coarse + coarse * COARSE_BYTES) / (FRAMES - 1)
         cost = _in_own_process(partial(_second_run, job, out))
         cost = replace(cost, seconds=cost.seconds * per_frame)
-        return replace(trial, cost=cost, unit="a frame", total_seconds=cost.seconds * num_frames, folder=out, note=note)
+        disk = disk_space.size_of(out) * files_per_frame * num_frames
+        return replace(trial, cost=cost, unit="a frame", total_seconds=cost.seconds * num_frames, folder=out, note=note, disk=disk)
 
     def _segmentation_model(self) -> tuple[Path, str]:
         """Returns the folder of the trained model, or else of the one that was tried. Also returns a note for the page."""

@@ -1,5 +1,6 @@
 """The command `vid2vid check DATASET`: looks for files and settings that the first stages would refuse."""
 
+from collections import Counter
 from pathlib import Path
 
 from pipeline import params, paths
@@ -30,7 +31,7 @@ def run(dataset: str, backends: bool = False) -> int:
     used = {file for item in items for files in (item.files, *(found.values() for found in item.truth.values())) for file in files}
     empty = {file for file in used if sizes[file] == 0}
     problems = [f"{file}: is empty" for file in sorted(empty)]
-    usable, num_frames = list[Item](), 0
+    usable, num_frames = list[Item](), Counter[str]()
     only_bad_footage = True
     for item in (item for item in items if empty.isdisjoint(item.files)):
         try:
@@ -55,14 +56,14 @@ def run(dataset: str, backends: bool = False) -> int:
     return 1 if problems else 0
 
 
-def _frames_in_clips(item: Item, root: Path, entry: params.Entry) -> int:
-    """Returns how many frames of a sequence are in clips. Raises InputError if the stage `clips` would refuse it. Opens only one file."""
+def _frames_in_clips(item: Item, root: Path, entry: params.Entry) -> Counter[str]:
+    """Returns how many frames of a sequence are in each split. Raises InputError if `clips` would refuse it. Opens only one file."""
     if item.problem:
         raise InputError(item.problem)
     if not entry.has_maps:  # its clips have no fixed length
-        return 0
+        return Counter()
     if not item.files:  # it is rendered
-        return open_item(item, root).num_frames
+        return Counter({"test" if item.parameters["test_frames"] else "train": open_item(item, root).num_frames})
     first, num_frames = root / item.files[0], len(item.files)
     if first.suffix.lower() in VIDEOS:
         properties = video.properties(first, item.parameters["frames_per_second"])
@@ -72,4 +73,5 @@ def _frames_in_clips(item: Item, root: Path, entry: params.Entry) -> int:
     centre_crop(width, height, entry.clips.crop, item.name)
     footage = Footage(iter(()), num_frames, "", shots=tuple(item.parameters.get("shots", ())))
     footage = trimming.within(footage, item.parameters.get("frame_range"))
-    return sum(len(frames) for _, frames in plan_cuts(footage, item.parameters["test_frames"], entry.clips, item.name))
+    planned = plan_cuts(footage, item.parameters["test_frames"], entry.clips, item.name)
+    return Counter(split for split, frames in planned for _ in frames)

@@ -50,6 +50,8 @@ class Job:
     """Versions of the libraries that the stage computes with."""
     device: str
     threads: int
+    key_parts: dict[str, Any] | None = None
+    """What the key is a hash of. Only a job that takes `for_clips` has it."""
 
     def is_stored(self) -> bool:
         return self.store.has(self.key, self.stage.files)
@@ -200,7 +202,8 @@ def job_maker(stage: Stage, dataset: str, all_params: Params, store: Store) -> M
             "dataset_name": dataset,
         }
         arguments = {name: value for name, value in offered.items() if name in passed}
-        return Job(stage, name, key, store, called, arguments, libraries, machine.device, threads)
+        key_parts = candidates[1] if "for_clips" in passed else None
+        return Job(stage, name, key, store, called, arguments, libraries, machine.device, threads, key_parts)
 
     return make_job
 

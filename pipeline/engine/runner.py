@@ -1,19 +1,20 @@
 """Runs a stage for a data set: computes the jobs whose results are not in the store, and links all results to the output folder."""
 
-import os
 import shutil
 import time
 from collections import Counter
-from collections.abc import Generator, Iterator, Sequence
-from contextlib import closing, contextmanager
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-from pipeline import launch, params, paths, progress
+from pipeline import paths
 from pipeline.clips import clip_table
-from pipeline.engine import pool, preflight
+from pipeline.engine import dispatch, preflight
+from pipeline.engine.dispatch import Observer
+from pipeline.engine.parts import with_parts
 from pipeline.engine.plan import Job, plan
 from pipeline.engine.stages import STAGES, Stage, skip_if_unused
 from pipeline.engine.store_admin import require_complete
@@ -55,19 +56,6 @@ class Summary:
         return f"{self.stage}@{self.dataset}: {self.counts()}"
 
 
-class Observer:
-    """Is told what a stage does, and ignores it. flows/ has one that shows it in the Prefect UI."""
-
-    def planned(self, jobs: list[Job]) -> None:
-        """These jobs will be computed."""
-
-    def started(self, name: str) -> None:
-        """An attempt at a job begins. It may be called from any thread."""
-
-    def ended(self, outcome: Outcome) -> None:
-        """The last attempt at a job has ended."""
-
-
 def run(stage_name: str, dataset: str, observer: Observer | None = None) -> Summary:
     """Computes a stage and creates its output folder. If a job fails, the folder is not made, but the other results stay in the store.
 
@@ -85,25 +73,19 @@ def run(stage_name: str, dataset: str, observer: Observer | None = None) -> Summ
             require_complete(stage.reads(), dataset)
             # If the stage fails, `store prune` must keep what is finished.
             manifest.write(planned, [{"clip": job.name, "key": job.key} for job in jobs])
-        computed, failed = 0, list[Outcome]()
         observer = observer or Observer()
-        outcomes = _compute(missing, all_params.machine, observer)
-        with progress.Bar(f"{stage_name}@{dataset}", len(missing)) as bar, closing(outcomes):
-            for outcome in outcomes:
-                observer.ended(outcome)
-                computed += outcome.state == "computed"
-                if outcome.state == "failed":
-                    failed.append(outcome)
-                bar.advance(f"{len(jobs) - len(missing)} reused, {len(failed)} failed")
+        missing = [with_parts(job, dataset, all_params.machine, observer) if job.key_parts else job for job in missing]
+        outcomes = dispatch.compute(f"{stage_name}@{dataset}", missing, all_params.machine, observer, len(jobs) - len(missing), folder)
+        computed = sum(outcome.state == "computed" for outcome in outcomes)
+        failed = [outcome for outcome in outcomes if outcome.state == "failed"]
         reused = len(jobs) - computed - len(failed)
-        failed.sort(key=lambda outcome: outcome.name)
         bad = tuple(outcome for outcome in failed if outcome.is_bad_footage)
         advice = preflight.advice_to_leave_out(len(bad), len(jobs), dataset, all_params)
         if bad and len(bad) == len(failed) and all_params.entry(dataset).clips.may_leave_out(len(bad), len(jobs)):
             failed = []
         if not failed or stage.per not in ("dataset", "method"):  # an earlier model stays until there is a new one: `persist` in dvc.yaml
             shutil.rmtree(folder, ignore_errors=True)
-        _write_tracebacks(stage_name, dataset, failed)
+        dispatch.write_tracebacks(stage_name, dataset, failed)
         if failed:
             return Summary(stage_name, dataset, computed, reused, failed, time.monotonic() - start, advice=advice)
         left_out = publish(stage, jobs, store, folder, bad)
@@ -111,22 +93,6 @@ def run(stage_name: str, dataset: str, observer: Observer | None = None) -> Summ
         if stage.per == "item":
             clip_table.write(dataset)
         return Summary(stage_name, dataset, computed, reused, [], time.monotonic() - start, left_out, bad)
-
-
-def _compute(jobs: list[Job], machine: params.Machine, observer: Observer) -> Generator[Outcome, None, None]:
-    if not jobs:
-        return pool.compute_all([], machine, observer.started)
-    observer.planned(jobs)
-    process = launch.this_process()
-    if machine.task_runner == "dask" and process.world_size == 1:
-        from pipeline.engine import cluster  # Dask is optional
-
-        return cluster.compute_all(jobs, machine, observer.started)
-    if machine.device == "cuda" and "torch" in jobs[0].libraries:
-        launch.require_gpus(max(process.local_world_size, min(machine.devices, pool.num_workers(jobs, machine))))
-    if jobs[0].uses_gpu and machine.workers < min(machine.devices, len(jobs)):
-        progress.notice(f"only {machine.workers} of {machine.devices} GPUs have a worker: raise machine.workers")
-    return pool.compute_all(jobs, machine, observer.started)
 
 
 @contextmanager
@@ -193,11 +159,3 @@ def _left_out(stage: Stage, jobs: list[Job], store: Store) -> list[dict[str, Any
     tables = ((job, paths.clips_left_out(store.path(job.key))) for job in jobs)
     rows = [(job, row) for job, table in tables if table.is_file() for row in manifest.table(table)]
     return [{"item_key": job.key, **row} if stage.per == "item" else row for job, row in rows]
-
-
-def _write_tracebacks(stage: str, dataset: str, failed: list[Outcome]) -> None:
-    folder = paths.RUNS / f"{time.strftime('%Y%m%d-%H%M%S')}-{stage}-{dataset}-{os.getpid()}"
-    for outcome in failed:
-        if outcome.trace:
-            folder.mkdir(parents=True, exist_ok=True)
-            (folder / f"{outcome.name.replace('*', 'all')}.traceback.txt").write_text(outcome.trace)

@@ -14,6 +14,7 @@ The parameters of a function say what the stage needs:
     work                          a folder for checkpoints; it is kept if the run is interrupted
     watch                         a folder for progress, such as the curves of a training
     made_by                       everything that the result depends on, to be saved with it
+    for_clips                     computes a part of the result for each clip, on all workers, and stores it: see parts.py
     device                        cpu or cuda
     stage, dataset_name           the names of the stage and the data set
     bar                           the title of a progress bar; only commands pass it

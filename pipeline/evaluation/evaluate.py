@@ -5,20 +5,24 @@ for the real video.
 """
 
 import json
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable
+from functools import partial
 from pathlib import Path
 
+import cv2
 import numpy as np
-from jaxtyping import UInt8
+from jaxtyping import Int64, UInt8
 
 from pipeline import params
 from pipeline.evaluation.clip_scores import labels_of, score_all
 from pipeline.evaluation.metric_names import REAL
-from pipeline.evaluation.scoring import ReadFrame, RealClip, real_clips
+from pipeline.evaluation.real_clips import ReadFrame, RealClip, real_clips
+from pipeline.evaluation.scoring import ForClips, one_by_one
 from pipeline.io import arrays
 from pipeline.io.images.pixels import resized
 from pipeline.io.split_table import read_index
 
+Colours = UInt8[np.ndarray, "256 3"]
 FrameAndLabel = tuple[UInt8[np.ndarray, "h w 3"], UInt8[np.ndarray, "h w"]]
 
 
@@ -32,42 +36,56 @@ def run(
     out: Path,
     p: params.Evaluate,
     device: str,
+    for_clips: ForClips = one_by_one,
     scored_as: Callable[[RealClip], RealClip] = lambda clip: clip,
 ) -> None:
     """The paths are the folders of the stages. Only applications pass `scored_as`, to score other frames than the generator's."""
     test = [scored_as(clip) for clip in real_clips(clips, optical_flow, dataset, synthesize)]
-    colours = mean_colours(_training_frames(clips, segmentation, dataset)) if segmentation else None
-
-    def videos(clip: RealClip) -> dict[str, ReadFrame]:
-        """Returns the video of each method."""
-        first = clip.rgb(0)
-        size = first.shape[1], first.shape[0]
-        found: dict[str, ReadFrame] = {
-            "vid2vid": clip.synthesized(synthesize),
-            "copy_first_frame": lambda t: first,
-            REAL: clip.rgb,
-        }
-        if segmentation and colours is not None:
-            label = labels_of(segmentation, clip.name)
-            found["mean_colour_per_label"] = lambda t: resized(colours[label[clip.times[t]]], size)
-        return found | clip.baselines(synthesize)
-
-    scores = score_all(videos, test, segmentation, segmentation_model, p, device)
+    colours = _training_colours(clips, segmentation, dataset, for_clips) if segmentation else None
+    scores = score_all(partial(_videos, synthesize, segmentation, colours), test, segmentation, segmentation_model, p, device, for_clips)
     (out / "metrics.json").write_text(json.dumps(scores, indent=1) + "\n")
 
 
-def mean_colours(frames: Iterable[FrameAndLabel]) -> UInt8[np.ndarray, "256 3"]:
+def _videos(synthesize: Path, segmentation: Path | None, colours: Colours | None, clip: RealClip) -> dict[str, ReadFrame]:
+    """Returns the video of each method."""
+    first = clip.rgb(0)
+    size = first.shape[1], first.shape[0]
+    found: dict[str, ReadFrame] = {"vid2vid": clip.synthesized(synthesize), "copy_first_frame": lambda t: first, REAL: clip.rgb}
+    if segmentation and colours is not None:
+        label = labels_of(segmentation, clip.name)
+        found["mean_colour_per_label"] = lambda t: resized(cv2.applyColorMap(label[clip.times[t]], colours[:, None]), size)
+    return found | clip.baselines(synthesize)
+
+
+def mean_colours(frames: Iterable[FrameAndLabel]) -> Colours:
     """Returns the mean colour of each label id. Ids that never occur get the mean of all pixels."""
-    sums, counts = np.zeros((256, 3)), np.zeros(256)
+    return _means(_sums(frames))
+
+
+def _training_colours(clips: Path, segmentation: Path, dataset: Path, for_clips: ForClips) -> Colours:
+    index = read_index(dataset, "train")
+    frames = {row["clip"]: range(row["start"], row["start"] + row["num_frames"]) for row in index.to_dict("records")}
+    calls = {name: partial(_sums_of_clip, clips / name, segmentation, used) for name, used in frames.items()}
+    pixels = int((index["num_frames"] * index["width"] * index["height"]).sum())
+    return _means(np.sum(for_clips("mean colours", calls, pixels), axis=0))
+
+
+def _sums_of_clip(clip: Path, segmentation: Path, frames: range) -> list[list[int]]:
+    rgb, label = arrays.reading(clip / "frames.zip")["rgb"], labels_of(segmentation, clip.name)
+    return _sums((rgb[t], label[t]) for t in frames).tolist()
+
+
+def _sums(frames: Iterable[FrameAndLabel]) -> Int64[np.ndarray, "256 4"]:
+    """Returns the sums of red, green and blue for each label id, and its number of pixels."""
+    sums = np.zeros((256, 4), np.int64)
     for rgb, label in frames:
         ids = label.ravel()
-        counts += np.bincount(ids, minlength=256)
-        sums += np.stack([np.bincount(ids, weights=rgb[..., channel].ravel(), minlength=256) for channel in range(3)], axis=1)
-    means = np.where(counts[:, None] > 0, sums / np.maximum(counts, 1)[:, None], sums.sum(axis=0) / counts.sum())
-    return np.round(means).astype(np.uint8)
+        starts = np.append(0, np.flatnonzero(ids[1:] != ids[:-1]) + 1)  # of runs of one id, which are far fewer than pixels
+        of_runs = [np.add.reduceat(channel.ravel(), starts, dtype=np.int64) for channel in cv2.split(rgb)]
+        np.add.at(sums, ids[starts], np.column_stack([*of_runs, np.diff(starts, append=ids.size)]))
+    return sums
 
 
-def _training_frames(clips: Path, segmentation: Path, dataset: Path) -> Iterator[FrameAndLabel]:
-    for row in read_index(dataset, "train").to_dict("records"):
-        rgb, label = arrays.reading(clips / row["clip"] / "frames.zip")["rgb"], labels_of(segmentation, row["clip"])
-        yield from ((rgb[t], label[t]) for t in range(row["start"], row["start"] + row["num_frames"]))
+def _means(sums: Int64[np.ndarray, "256 4"]) -> Colours:
+    sums = np.where(sums[:, 3:] > 0, sums, sums.sum(axis=0))
+    return np.round(sums[:, :3] / sums[:, 3:]).astype(np.uint8)

@@ -1,18 +1,23 @@
 """Scores of single frames and of pairs of frames. Colours are scaled to [0, 1] before they are compared."""
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 
 import cv2
 import numpy as np
 from jaxtyping import Float16, UInt8
 
+from pipeline.io import stored_flow
 from pipeline.io.arrays import CONFIDENT
-from pipeline.io.images.pixels import fitting_size, resized
+from pipeline.io.images.pixels import Picture, fitting_size, resized
 from pipeline.vision import warping
+
+LUMA = np.array([[299, 587, 114]], np.float32)
+"""Rec. 601, in thousandths. With whole numbers, float32 is exact."""
 
 
 def squared_error(real: UInt8[np.ndarray, "h w 3"], fake: UInt8[np.ndarray, "h w 3"]) -> float:
-    return float(np.square(real / 255 - fake / 255).mean())
+    return cv2.norm(real, fake, cv2.NORM_L2SQR) / real.size / 255**2
 
 
 def psnr(mean_squared_error: float) -> float | None:
@@ -22,9 +27,12 @@ def psnr(mean_squared_error: float) -> float | None:
 
 def gradient_energy(rgb: UInt8[np.ndarray, "h w 3"]) -> float:
     """Returns the mean squared gradient of luma (Rec. 601). It is lower in blurred pictures."""
-    luma = rgb @ np.array([0.299, 0.587, 0.114]) / 255
-    dx, dy = np.diff(luma, axis=1)[:-1], np.diff(luma, axis=0)[:, :-1]
-    return float(np.mean(dx**2 + dy**2))
+    total = 0.0
+    height, width = rgb.shape[:2]
+    for rows in warping.bands(height - 1, width):
+        luma = cv2.transform(rgb[rows.start : rows.stop + 1].astype(np.float32), LUMA)
+        total += sum(cv2.norm(luma[:-1, :-1], neighbour, cv2.NORM_L2SQR) for neighbour in (luma[:-1, 1:], luma[1:, :-1]))
+    return total / ((height - 1) * (width - 1)) / 255_000**2
 
 
 def warping_error(
@@ -38,23 +46,46 @@ def warping_error(
 
     `optical_flow` is from `frame` to `earlier`. Returns None if no pixel has confident optical flow.
     """
+    return next(iter(warping_errors([(frame, earlier)], optical_flow, confidence)), None)
+
+
+def warping_errors(
+    pairs: Sequence[tuple[Picture, Picture]], optical_flow: Float16[np.ndarray, "h w 2"], confidence: UInt8[np.ndarray, "h w"]
+) -> list[float]:
+    """Like `warping_error` for several pairs of a frame and an earlier one. Empty if no pixel has confident optical flow."""
+    confident = (confidence >= CONFIDENT).view(np.uint8)
+    num_values = 3 * cv2.countNonZero(confident)
+    if not num_values:
+        return []
+    warp = _warp_by(stored_flow.as_float32(optical_flow))
+    sums = (cv2.norm(frame.astype(np.float32), warp(earlier.astype(np.float32)), cv2.NORM_L2SQR, confident) for frame, earlier in pairs)
+    return [total / num_values / 255**2 for total in sums]
+
+
+def _warp_by(flow: warping.Flow) -> Callable[[np.ndarray], np.ndarray]:
+    """OpenCV is faster than torch, but rounds positions to 1/32 pixel. That is exact for flow as it is stored."""
+    steps = flow * cv2.INTER_TAB_SIZE
+    if np.array_equal(steps, np.rint(steps)):
+        return partial(warping.sampled, points=flow + warping.pixel_grid(*flow.shape[:2]))
     import torch  # slow, and the scores of an edit do without it
 
     from models.warp import warp
 
-    confident = torch.from_numpy(confidence >= CONFIDENT)
-    if not confident.any():
-        return None
-    image, earlier_image = (torch.tensor(rgb).movedim(-1, 0)[None].float() / 255 for rgb in (frame, earlier))  # 1 3 h w
-    warped = warp(earlier_image, torch.from_numpy(optical_flow.astype(np.float32)).movedim(-1, 0)[None])
-    squared = (image - warped)[0].double().square().mean(dim=0)  # h w
-    return float(squared[confident].mean())
+    def as_batch(image: np.ndarray) -> torch.Tensor:
+        return torch.from_numpy(image).movedim(-1, 0)[None]
+
+    return lambda image: cv2.merge(list(warp(as_batch(image), as_batch(flow))[0].numpy()))
+
+
+def shrunk(frame: Picture) -> Picture:
+    return resized(frame, fitting_size(frame.shape[1::-1], warping.SIDE))
 
 
 def own_flicker(frame: UInt8[np.ndarray, "h w 3"], earlier: UInt8[np.ndarray, "h w 3"]) -> float:
     """Like `warping_error`, but along the optical flow between these very frames, and in all pixels. Large frames are shrunk."""
-    size = fitting_size(frame.shape[1::-1], warping.SIDE)
-    frame, earlier = resized(frame, size), resized(earlier, size)
+    frame, earlier = shrunk(frame), shrunk(earlier)
+    if frame is earlier:  # a still picture
+        return 0.0
     flow = warping.optical_flow(warping.small_grey(frame), warping.small_grey(earlier))
     moved = warping.warped(earlier.astype(np.float32), flow, cv2.INTER_CUBIC)
     return float(np.square((frame - moved) / 255).mean())

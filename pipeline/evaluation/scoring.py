@@ -1,65 +1,39 @@
 """Compare videos with the real ones, frame by frame. Used by the stages evaluate and tables, and by `vid2vid score`."""
 
-from collections import defaultdict
+from collections import defaultdict, deque
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
-from typing import Any, ClassVar
+from typing import Any
 
 import numpy as np
-from jaxtyping import Float64, UInt8
+from jaxtyping import Float64
 
 from pipeline import params, progress
 from pipeline.errors import InputError
 from pipeline.evaluation import motion_distance, perceptual_distance
-from pipeline.evaluation.frame_metrics import gradient_energy, own_flicker, psnr, rounded, squared_error, warping_error
+from pipeline.evaluation.frame_metrics import (
+    gradient_energy,
+    own_flicker,
+    psnr,
+    rounded,
+    shrunk,
+    squared_error,
+    warping_errors,
+)
 from pipeline.evaluation.metric_names import METRICS, REAL
 from pipeline.evaluation.perceptual_distance import FeatureCloud, FrameFeatures
+from pipeline.evaluation.real_clips import ReadFrame, RealClip, Videos
 from pipeline.evaluation.video_fid import VideoNetwork, frechet_distance
-from pipeline.io import arrays
-from pipeline.io.images.pixels import resized
-from pipeline.io.split_table import read_index
+from pipeline.io import arrays, stored_flow
+from pipeline.io.images.pixels import Picture, resized
 
-ReadFrame = Callable[[int], np.ndarray]
-"""A video: returns the frame with this number (uint8 h w 3). 0 is the first scored frame."""
+ForClips = Callable[[str, Mapping[str, Callable[[], Any]], int], list[Any]]
+"""Takes a title, a function for each clip, and the number of pixels that they read. Returns the results, which must suit JSON.
 
-
-@dataclass(frozen=True)
-class RealClip:
-    """A real test clip, to compare videos with."""
-
-    name: str
-    times: range
-    """Numbers of the scored frames in the clip's files: all frames that the data set uses, except those given to vid2vid."""
-    given: int
-    """Number of real frames that vid2vid started from."""
-    folder: Path
-    """Has frames.zip."""
-    optical_flow: Path | None
-    """The folder with optical_flow.zip."""
-    with_frechet_distance: ClassVar[bool] = False
-
-    @property
-    def frames(self) -> arrays.Clip:
-        """Opens the file only when it is needed, because the number of open files is limited."""
-        return arrays.reading(self.folder / "frames.zip")
-
-    def rgb(self, t: int) -> UInt8[np.ndarray, "h w 3"]:
-        """Returns a real frame. 0 is the first scored frame."""
-        return self.frames["rgb"][self.times[t]]
-
-    def synthesized(self, stage: Path) -> ReadFrame:
-        """Opens the video that a synthesis stage made of this clip."""
-        rgb = arrays.reading(stage / self.name / "frames.zip")["rgb"]
-        return lambda t: rgb[self.given + t]
-
-    def baselines(self, stage: Path) -> dict[str, ReadFrame]:
-        """Returns further videos to compare with, by the name of their method."""
-        return {}
-
-
-Videos = Callable[[RealClip], Mapping[str, ReadFrame]]
-"""Returns the videos of a clip, by method. One of them is the real video."""
+The engine has one that uses all workers, and stores each result: see pipeline/engine/parts.py.
+"""
 
 Features = dict[str, Float64[np.ndarray, "n d"]]
 """The network's features of each window of frames, by method. For the video FID."""
@@ -70,37 +44,28 @@ FRAMES_FOR_FID = 2000
 """With fewer single frames, the video FID mostly says which ones were chosen."""
 
 
-def real_clips(clips: Path, optical_flow: Path | None, dataset: Path, synthesize: Path) -> list[RealClip]:
-    """Returns the test clips that have scored frames, in the order of the data set."""
-    found = []
-    for row in read_index(dataset, "test").to_dict("records"):
-        name, start = row["clip"], row["start"]
-        given = arrays.reading(synthesize / name / "frames.zip").attributes["given_frames"]
-        if given < row["num_frames"]:
-            times = range(start + given, start + row["num_frames"])
-            found.append(RealClip(name, times, given, clips / name, optical_flow and optical_flow / name))
-    if not found:
-        raise InputError(
-            "there is nothing to score: all frames of the test clips were given to vid2vid; "
-            "use longer test clips or another synthesize.first_frame"
-        )
-    return found
+def one_by_one(title: str, calls: Mapping[str, Callable[[], Any]], pixels: int) -> list[Any]:
+    return [call() for call in progress.track(calls.values(), title, len(calls))]
 
 
-def score(videos: Videos, clips: list[RealClip], p: params.Evaluate, device: str, *, with_fid: bool = False) -> dict[str, Any]:
+def pixels_of(clips: list[RealClip]) -> int:
+    return clips[0].rgb(0).size // 3 * sum(len(clip.times) for clip in clips)
+
+
+def score(
+    videos: Videos, clips: list[RealClip], p: params.Evaluate, device: str, *, with_fid: bool = False, for_clips: ForClips = one_by_one
+) -> dict[str, Any]:
     """Returns the content of metrics.json: the mean scores of each method, and the scores of each clip. Undefined scores are None.
 
     The video FID is computed if `with_fid` is true or the settings name a network for it.
     """
-    windows = _window_features(videos, clips, p.video_network, device) if with_fid or p.video_network else None
-    network, rows = FrameFeatures(device), list[dict[str, Any]]()
-    for clip in progress.track(clips, "scores", len(clips)):
-        by_method = videos(clip)
-        distances = _distances(by_method, clip, network, p.pairs)
-        bar = f"videos of {clip.name}" if clip.rgb(0).size * len(clip.times) > SLOW_CLIP else ""
-        for method, video in progress.track(by_method.items(), bar, len(by_method)):
-            values = {**distances[method], **_frame_scores(video, clip, p.stride)}
-            rows.append({"clip": clip.name, "method": method, "frames": len(clip.times), **rounded(values)})
+    with_fid = with_fid or bool(p.video_network)
+    if with_fid:
+        _require_windows(clips, p.video_network)
+    calls = {clip.name: partial(_score_clip, videos, clip, p, device, with_fid) for clip in clips}
+    results = for_clips("scores", calls, pixels_of(clips))
+    rows = [row for result in results for row in result["rows"]]
+    windows = {method: np.array([one for result in results for one in result["windows"][method]]) for method in results[0]["windows"]}
     methods = dict.fromkeys(row["method"] for row in rows)  # without duplicates, in order
     scores = {method: _means([row for row in rows if row["method"] == method]) for method in methods}
     test: dict[str, Any] = {
@@ -115,25 +80,47 @@ def score(videos: Videos, clips: list[RealClip], p: params.Evaluate, device: str
     return {**scores, "test": test, "clips": rows}
 
 
-def _window_features(videos: Videos, clips: list[RealClip], p: params.VideoNetwork | None, device: str) -> Features:
-    """Returns the features of all windows in all clips. Without a video network, a window is a single frame."""
+def _score_clip(videos: Videos, clip: RealClip, p: params.Evaluate, device: str, with_fid: bool) -> dict[str, Any]:
+    """Returns a row of scores for each method, and the features of its windows for the video FID."""
+    by_method = videos(clip)
+    distances = _distances(by_method, clip, FrameFeatures(device), p.pairs)
+    of_frames = _frame_scores(by_method, clip, p.stride)
+    rows = [
+        {"clip": clip.name, "method": method, "frames": len(clip.times), **rounded(distances[method] | of_frames[method])}
+        for method in by_method
+    ]
+    return {"rows": rows, "windows": _window_features(by_method, clip, p.video_network, device) if with_fid else {}}
+
+
+def _windows(clip: RealClip, p: params.VideoNetwork | None) -> list[range]:
+    """Without a video network, a window is a single frame."""
     length, stride = (p.window_frames, p.window_stride) if p else (1, 1)
-    starts = {clip.name: range(0, len(clip.times) - length + 1, stride) for clip in clips}  # the first frame of each window
-    count = sum(map(len, starts.values()))
+    return [range(start, start + length) for start in range(0, len(clip.times) - length + 1, stride)]
+
+
+def _require_windows(clips: list[RealClip], p: params.VideoNetwork | None) -> None:
+    count = sum(len(_windows(clip, p)) for clip in clips)
     if p and count < 2:
         raise InputError(
-            f"evaluate.video_network needs at least 2 windows of {length} frames, but the test clips have {count}: "
+            f"evaluate.video_network needs at least 2 windows of {p.window_frames} frames, but the test clips have {count}: "
             "use longer test clips, or lower window_frames or window_stride"
         )
     if not p and count < FRAMES_FOR_FID:
         raise InputError(f"--fid needs at least {FRAMES_FOR_FID} frames, but the videos have {count}: the other scores need only a few")
+
+
+def _window_features(videos: Mapping[str, ReadFrame], clip: RealClip, p: params.VideoNetwork | None, device: str) -> dict[str, list[Any]]:
     network = VideoNetwork(p, device) if p else FrameFeatures(device)
-    features = defaultdict[str, list[Any]](list)
-    for clip in progress.track(clips, "video FID", len(clips)):
-        for method, video in videos(clip).items():
-            windows = (np.stack([video(start + t) for t in range(length)]) for start in starts[clip.name])
-            features[method].extend(map(network.of_window, windows))
-    return {method: np.stack(found) for method, found in features.items()}
+    windows = _windows(clip, p)
+    features: dict[str, list[Any]] = {method: [] for method in videos}
+    for window in progress.track(windows, _bar("video FID", clip), len(windows)):
+        for method, video in videos.items():
+            features[method].append(network.of_window(np.stack([video(t) for t in window])).tolist())
+    return features
+
+
+def _bar(title: str, clip: RealClip) -> str:
+    return f"{title} of {clip.name}" if clip.rgb(0).size * len(clip.times) > SLOW_CLIP else ""
 
 
 def _video_fid(windows: Features, method: str) -> float | None:
@@ -157,7 +144,7 @@ def _distances(videos: Mapping[str, ReadFrame], clip: RealClip, network: FrameFe
         real = np.stack([clip.rgb(t), clip.rgb(t + spacing)])
         real_features, real_movement = network(real), motion_distance.movement(real)
         for method, video in videos.items():
-            fake = np.stack([video(t), video(t + spacing)])
+            fake = real if method == REAL else np.stack([video(t), video(t + spacing)])
             features, movement = (real_features, real_movement) if method == REAL else (network(fake), motion_distance.movement(fake))
             differences[method] += perceptual_distance.differences(features, real_features)
             movements[method] += motion_distance.differences(movement, real_movement)
@@ -173,30 +160,53 @@ def _distances(videos: Mapping[str, ReadFrame], clip: RealClip, network: FrameFe
     }
 
 
-def _frame_scores(video: ReadFrame, clip: RealClip, stride: int) -> dict[str, float | None]:
-    """Computes PSNR, sharpness and flicker of one video. `stride`: the warping error compares frames that are this far apart."""
-    errors, energies, warping_errors, own_errors = [], [], [], []
-    motion = clip.optical_flow and arrays.reading(clip.optical_flow / "optical_flow.zip")
-    for t, time in enumerate(clip.times):
-        fake, real = video(t), clip.rgb(t)
-        errors.append(squared_error(real, fake))
-        energies.append([gradient_energy(fake), gradient_energy(real)])
-        if t:
-            own_errors.append(own_flicker(fake, video(t - 1)))
-        if motion and t >= stride:
-            optical_flow, confidence = motion[f"optical_flow_{stride}"][time], motion[f"confidence_{stride}"][time]
-            if (size := fake.shape[1::-1]) != confidence.shape[::-1]:  # the flow may be stored at a smaller size
-                scale = np.divide(size, confidence.shape[::-1], dtype=np.float32)
-                optical_flow, confidence = resized(optical_flow * scale, size).astype(np.float16), resized(confidence, size)
-            warping_errors.append(warping_error(fake, video(t - stride), optical_flow=optical_flow, confidence=confidence))
-    energy, real_energy = np.mean(energies, axis=0)
-    known = [error for error in warping_errors if error is not None]
+@dataclass(frozen=True)
+class _Frame:
+    rgb: Picture
+    small: Picture
+    energy: float
+
+
+def _frame_scores(videos: Mapping[str, ReadFrame], clip: RealClip, stride: int) -> dict[str, dict[str, float | None]]:
+    """Computes PSNR, sharpness and flicker of all videos in one pass. The warping error compares frames that are `stride` apart."""
+    values = defaultdict[tuple[str, str], list[float]](list)  # by method and name
+    recent = {method: deque[_Frame](maxlen=stride + 1) for method in videos}
+    for t in progress.track(range(len(clip.times)), _bar("frames", clip), len(clip.times)):
+        for method, frames in recent.items():
+            rgb = videos[method](t)
+            is_still = t > 0 and rgb is frames[-1].rgb
+            frames.append(frames[-1] if is_still else _Frame(rgb, shrunk(rgb), gradient_energy(rgb)))
+        real = recent[REAL][-1].rgb
+        for method, frames in recent.items():
+            values[method, "squared_error"].append(squared_error(real, frames[-1].rgb))
+            values[method, "energy"].append(frames[-1].energy)
+            if t > 0:
+                values[method, "own_flicker"].append(own_flicker(frames[-1].small, frames[-2].small))
+        if clip.optical_flow and t >= stride:
+            pairs = [(frames[-1].rgb, frames[0].rgb) for frames in recent.values()]
+            errors = warping_errors(pairs, *_motion(clip.optical_flow, clip.times[t], stride, real.shape[1::-1]))
+            for method, error in zip(recent, errors, strict=False):
+                values[method, "warping_error"].append(error)
+    means = {key: float(np.mean(found)) for key, found in values.items()}
     return {
-        "warping_error": float(np.mean(known)) if known else None,
-        "own_flicker": float(np.mean(own_errors)) if own_errors else None,
-        "sharpness": energy / real_energy if real_energy else None,
-        "psnr": psnr(float(np.mean(errors))),
+        method: {
+            "warping_error": means.get((method, "warping_error")),
+            "own_flicker": means.get((method, "own_flicker")),
+            "sharpness": means[method, "energy"] / means[REAL, "energy"] if means[REAL, "energy"] else None,
+            "psnr": psnr(means[method, "squared_error"]),
+        }
+        for method in videos
     }
+
+
+def _motion(folder: Path, time: int, stride: int, size: tuple[int, ...]) -> tuple[np.ndarray, np.ndarray]:
+    """Returns optical flow and its confidence with this width and height. They may be stored at a smaller size."""
+    file = arrays.reading(folder / "optical_flow.zip")
+    optical_flow, confidence = file[f"optical_flow_{stride}"][time], file[f"confidence_{stride}"][time]
+    if size == confidence.shape[::-1]:
+        return optical_flow, confidence
+    scale = np.divide(size, confidence.shape[::-1], dtype=np.float32)
+    return stored_flow.as_float16(resized(optical_flow * scale, size)), resized(confidence, size)
 
 
 def _means(rows: list[dict[str, Any]]) -> dict[str, float | None]:

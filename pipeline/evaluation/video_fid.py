@@ -3,6 +3,8 @@
 The paper uses i3d and resnext101. Without their weights, the network is the ResNet-50 of the perceptual distance, which sees single frames.
 """
 
+from pathlib import Path
+
 import numpy as np
 import torch
 import torch.nn.functional as F
@@ -14,7 +16,7 @@ from models.i3d import i3d
 from models.resnext3d import resnext101
 from pipeline import params
 from pipeline.io.torch_files import load_weights
-from pipeline.weights import path_of
+from pipeline.weights import load_once, path_of
 
 RESNEXT_MEAN = (114.7748, 107.7354, 99.4750)
 """The colour that the training of resnext101 subtracted: the mean of ActivityNet."""
@@ -24,16 +26,21 @@ class VideoNetwork:
     """A network that was trained on Kinetics, without its last layer."""
 
     def __init__(self, p: params.VideoNetwork, device: str) -> None:
-        network = i3d() if p.name == "i3d" else resnext101()
-        load_weights(network, path_of(p.weights))
-        setattr(network, "logits" if p.name == "i3d" else "fc", nn.Identity())
-        self._network, self._device, self._name = network.to(device).eval(), device, p.name
+        self._network = load_once(_load, path_of(p.weights), p.name, device)
+        self._device, self._name = device, p.name
 
     @torch.inference_mode()
     def of_window(self, window: UInt8[np.ndarray, "t h w 3"]) -> Float64[np.ndarray, " d"]:
         video = preprocess(self._name, torch.from_numpy(window).movedim(-1, 1).contiguous())
         features: np.ndarray = self._network(video[None].to(self._device))[0].double().cpu().numpy()
         return features
+
+
+def _load(file: Path, name: str, device: str) -> nn.Module:
+    network = i3d() if name == "i3d" else resnext101()
+    load_weights(network, file)
+    setattr(network, "logits" if name == "i3d" else "fc", nn.Identity())
+    return network.to(device).eval()
 
 
 def preprocess(network: str, frames: UInt8[Tensor, "t 3 h w"]) -> Float[Tensor, "3 t side side"]:

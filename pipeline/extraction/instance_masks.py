@@ -99,10 +99,15 @@ def components(label: UInt8[np.ndarray, "h w"], classes: list[int], min_pixels: 
     instance = np.zeros(label.shape, np.uint16)
     things: dict[int, DetectedObject] = {}
     for class_ in classes:
-        count, parts, statistics, _ = cv2.connectedComponentsWithStats((label == class_).astype(np.uint8), connectivity=8)
+        mask = (label == class_).view(np.uint8)
+        left, top, width, height = cv2.boundingRect(mask)
+        if not width:
+            continue
+        box = np.s_[top - top % 2 : top + height, left - left % 2 : left + width]  # OpenCV numbers regions by blocks of 2x2 pixels
+        count, parts, statistics, _ = cv2.connectedComponentsWithStats(mask[box], connectivity=8)
         large = [n for n in range(1, count) if statistics[n, cv2.CC_STAT_AREA] >= min_pixels]
         numbers = np.zeros(count, np.uint16)
         numbers[large] = np.arange(len(large)) + len(things) + 1
-        instance += numbers[parts]  # classes do not overlap
+        instance[box] += numbers.take(parts)  # classes do not overlap
         things |= {int(numbers[n]): DetectedObject(class_, 1.0) for n in large}
     return Objects(instance, things)

@@ -17,7 +17,7 @@ from pipeline import params
 from pipeline.errors import InputError
 from pipeline.extraction import backends
 from pipeline.extraction.backends.instances import DetectedObject, Find, Objects
-from pipeline.io import arrays, palettes
+from pipeline.io import arrays, palettes, stored_flow
 from pipeline.prefetch import ahead, behind
 from pipeline.progress import track
 from pipeline.vision.warping import warped_ids
@@ -47,7 +47,7 @@ def run_clip(
     with arrays.writing(out / "instances.zip", attributes) as writer, behind(writer.append) as append:
         for rgb, label, flow_to_previous in track(ahead(zip(*batches, strict=True)), bar, len(frames["rgb"]), p.batch_size):
             for objects, motion in zip(find(rgb, label), flow_to_previous, strict=True):
-                append("instance", tracker.update(objects, motion.astype(np.float32)))
+                append("instance", tracker.update(objects, stored_flow.as_float32(motion)))
         attributes["objects"] = {id_: {"class": thing.label, "score": thing.score} for id_, thing in sorted(tracker.things.items())}
 
 
@@ -77,6 +77,8 @@ class Tracker:
     """Id -> object, with its highest score so far."""
     _previous: UInt16[np.ndarray, "h w"] | None = None
     """Ids of the previous frame."""
+    _visible: set[int] = field(default_factory=set)
+    """The ids that occur in it."""
     _previous_flow: Float[np.ndarray, "h w 2"] | None = None
     """Flow from the previous frame to the one before it."""
     _lost: dict[int, Lost] = field(default_factory=dict)
@@ -95,7 +97,8 @@ class Tracker:
             self._update_lost(set(ids.values()))
         table = np.zeros(int(objects.instance.max()) + 1, np.uint16)  # number -> id
         table[list(ids)] = list(ids.values())
-        self._previous, self._previous_flow = table[objects.instance], flow_to_previous
+        self._previous, self._previous_flow = table.take(objects.instance), flow_to_previous
+        self._visible = set(np.flatnonzero(np.bincount(self._previous[self._previous > 0])).tolist())
         return self._previous
 
     def _match(self, objects: Objects, flow_to_previous: np.ndarray) -> dict[int, int]:
@@ -114,15 +117,18 @@ class Tracker:
         """Returns (-overlap, id, number) of all pairs that can be the same object, so that the largest overlap is sorted first."""
         if self._previous is None:
             return []
-        warped, size = warped_ids(self._previous, flow_to_previous), np.bincount(objects.instance.ravel())
-        # Id -> y and x of the pixels where the object should be now.
-        expected = {id_: np.nonzero(warped == id_) for id_ in np.unique(warped).tolist() if id_}
-        expected |= {id_: lost.expected(*warped.shape) for id_, lost in self._lost.items()}
+        warped = warped_ids(self._previous, flow_to_previous)
+        size = np.bincount(objects.instance[objects.instance > 0])
+        is_object = warped > 0
+        ids, numbers = warped[is_object], objects.instance[is_object]
+        # Id -> the new numbers at the pixels where the object should be now.
+        expected = {id_: numbers[ids == id_] for id_ in self._visible}
+        expected |= {id_: objects.instance[lost.expected(*warped.shape)] for id_, lost in self._lost.items()}
         overlaps = []
-        for id_, pixels in expected.items():
-            shared = np.bincount(objects.instance[pixels])
+        for id_, found in expected.items():
+            shared = np.bincount(found)
             for number in (np.flatnonzero(shared[1:]) + 1).tolist():
-                overlap = float(shared[number] / (len(pixels[0]) + size[number] - shared[number]))
+                overlap = float(shared[number] / (len(found) + size[number] - shared[number]))
                 if overlap >= MIN_OVERLAP and self.things[id_].label == objects.things[number].label:
                     overlaps.append((-overlap, id_, number))
         return overlaps
@@ -131,8 +137,8 @@ class Tracker:
         """Remembers objects of the previous frame that are not visible now."""
         lost = {id_: replace(one, frames=one.frames + 1) for id_, one in self._lost.items() if id_ not in visible}
         if self._previous is not None and self._previous_flow is not None:
-            for id_ in set(np.unique(self._previous).tolist()) - visible - {0}:
-                y, x = np.nonzero(self._previous == id_)
+            for id_ in self._visible - visible:
+                y, x = np.divmod(np.flatnonzero(self._previous == id_), self._previous.shape[1])
                 speed = -np.median(self._previous_flow[y, x], axis=0)  # the flow leads back in time
                 lost[id_] = Lost(np.stack([x, y], axis=1), speed, 1)
         self._lost = {id_: one for id_, one in lost.items() if one.frames <= MEMORY_FRAMES}

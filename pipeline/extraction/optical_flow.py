@@ -4,22 +4,22 @@ A stride k stands for the motion from frame t to frame t - k. optical_flow_<k> h
 """
 
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from pathlib import Path
 from typing import Any
 
 import cv2
 import numpy as np
-from jaxtyping import Float32, UInt8
+from jaxtyping import Float16, Float32, UInt8
 
 from pipeline import params
 from pipeline.errors import InputError
 from pipeline.extraction import backends
 from pipeline.extraction.backends.optical_flow import KnownMotion, Measure, Motion
-from pipeline.io import arrays
+from pipeline.io import arrays, stored_flow
 from pipeline.prefetch import ahead, behind
 from pipeline.progress import track
-from pipeline.vision.warping import pixel_grid, warped
+from pipeline.vision.warping import bands, pixel_grid, sampled
 
 ROUNDING = 1 / 16
 """Flow is rounded to multiples of this many pixels, so that files are smaller."""
@@ -32,19 +32,34 @@ MIN_SIDE = 16
 
 
 def run_clip(clips: Path, out: Path, p: params.OpticalFlow, made_by: dict[str, Any], device: str, bar: str = "") -> None:
-    """Writes `optical_flow.zip` with `optical_flow_K` and `confidence_K` for each stride K."""
+    """Writes `optical_flow.zip` with the arrays of pipeline/io/stored_flow.py."""
     backend: Measure | KnownMotion = backends.load(p, clips=clips, device=device)
     strides = sorted(set(p.strides))
     rgb = arrays.reading(clips / "frames.zip")["rgb"]
     frames = track(ahead(rgb), bar, len(rgb))
-    motions = backend.motions(strides) if isinstance(backend, KnownMotion) else measured(at_scale(backend, p.scale), frames, strides)
+    if isinstance(backend, KnownMotion):
+        motions = backend.motions(strides)
+    else:
+        motions = measured(at_scale(backend, p.scale), frames, strides, p.coarse_strides)
     attributes = {**made_by, "strides": strides}
-    with arrays.writing(out / "optical_flow.zip", attributes) as writer, behind(writer.append) as append:
+    is_compact = p.binary_confidence or bool(p.coarse_strides)  # other files must keep their bytes
+    with arrays.writing(out / "optical_flow.zip", attributes, fast=is_compact) as writer, behind(writer.append) as append:
         for by_stride in motions:
             for k, motion in by_stride.items():
-                rounded = np.rint(motion.optical_flow.astype(np.float32) / ROUNDING) * ROUNDING
-                append(f"optical_flow_{k}", rounded.astype(np.float16))
-                append(f"confidence_{k}", motion.confidence)
+                flow = stored_flow.as_float32(motion.optical_flow)
+                if k in p.coarse_strides:
+                    append(f"{stored_flow.COARSE}{k}", _rounded(stored_flow.coarse(flow)))
+                else:
+                    append(f"optical_flow_{k}", _rounded(flow))
+                    append(f"confidence_{k}", _binary(motion.confidence) if p.binary_confidence else motion.confidence)
+
+
+def _rounded(flow: Float32[np.ndarray, "h w 2"]) -> Float16[np.ndarray, "h w 2"]:
+    return stored_flow.as_float16(np.rint(flow / ROUNDING) * ROUNDING)
+
+
+def _binary(confidence: UInt8[np.ndarray, "h w"]) -> UInt8[np.ndarray, "h w"]:
+    return (confidence >= arrays.CONFIDENT) * np.uint8(255)
 
 
 def at_scale(measure: Measure, scale: float) -> Measure:
@@ -63,20 +78,25 @@ def at_scale(measure: Measure, scale: float) -> Measure:
     return measure_scaled
 
 
-def measured(measure: Measure, frames: Iterator[UInt8[np.ndarray, "h w 3"]], strides: list[int]) -> Iterator[dict[int, Motion]]:
-    """Yields a dictionary for each frame: stride k -> motion. The motion and its confidence are 0 for the first k frames."""
+def measured(
+    measure: Measure, frames: Iterator[UInt8[np.ndarray, "h w 3"]], strides: list[int], forward_only: Collection[int] = ()
+) -> Iterator[dict[int, Motion]]:
+    """Yields a dictionary for each frame: stride k -> motion. The motion and its confidence are 0 for the first k frames.
+
+    The strides in `forward_only` take half the time, and their confidence is always 0.
+    """
     recent: deque[np.ndarray] = deque(maxlen=max(strides) + 1)
     for frame in frames:
         recent.append(frame)
         unknown = Motion(np.zeros((*frame.shape[:2], 2), np.float32), np.zeros(frame.shape[:2], np.uint8))
-        yield {k: _motion(measure, frame, recent[-1 - k]) if k < len(recent) else unknown for k in strides}
+        yield {k: _motion(measure, frame, recent[-1 - k], k in forward_only) if k < len(recent) else unknown for k in strides}
 
 
-def _motion(measure: Measure, frame: UInt8[np.ndarray, "h w 3"], earlier: UInt8[np.ndarray, "h w 3"]) -> Motion:
-    forward, backward = measure(np.stack([frame, earlier]), np.stack([earlier, frame]))
-    if not (np.isfinite(forward).all() and np.isfinite(backward).all()):
+def _motion(measure: Measure, frame: UInt8[np.ndarray, "h w 3"], earlier: UInt8[np.ndarray, "h w 3"], forward_only: bool) -> Motion:
+    flows = measure(frame[None], earlier[None]) if forward_only else measure(np.stack([frame, earlier]), np.stack([earlier, frame]))
+    if not np.isfinite(flows).all():
         raise InputError(f"optical_flow: the flow of frames of {frame.shape[1]}x{frame.shape[0]} pixels is NaN: try larger frames")
-    return Motion(forward, confidence(frame, earlier, forward, backward))
+    return Motion(flows[0], np.zeros(frame.shape[:2], np.uint8) if forward_only else confidence(frame, earlier, *flows))
 
 
 def confidence(
@@ -92,12 +112,16 @@ def confidence(
     d: distance in pixels between a point and the point where `forward` and then `backward` lead.
     """
     height, width = forward.shape[:2]
-    x, y = cv2.split(forward + pixel_grid(height, width))  # where each pixel was in the earlier frame
-    difference = (frame - warped(earlier.astype(np.float32), forward)) / np.float32(127.5)
-    error = np.einsum("hwc,hwc->hw", difference, difference)
-    round_trip = forward + warped(backward, forward)
-    distance = np.hypot(round_trip[..., 0], round_trip[..., 1])
-    trust = 1 / (1 + np.maximum(error / np.float32(ERROR), distance))
-    inside = (x >= 0) & (x <= width - 1) & (y >= 0) & (y <= height - 1)
-    levels: np.ndarray = np.minimum(256 * trust, 255) * inside
-    return levels.astype(np.uint8)
+    colours, backward = earlier.astype(np.float32), np.ascontiguousarray(backward)
+    levels = np.empty((height, width), np.uint8)
+    for rows in bands(height, width):
+        points = forward[rows] + pixel_grid(height, width)[rows]  # where each pixel was in the earlier frame
+        difference = (frame[rows] - sampled(colours, points)) / np.float32(127.5)
+        error = np.einsum("hwc,hwc->hw", difference, difference)
+        round_trip = forward[rows] + sampled(backward, points)
+        distance = np.hypot(round_trip[..., 0], round_trip[..., 1])
+        trust = 1 / (1 + np.maximum(error / np.float32(ERROR), distance))
+        x, y = cv2.split(points)
+        inside = (x >= 0) & (x <= width - 1) & (y >= 0) & (y <= height - 1)
+        levels[rows] = np.minimum(256 * trust, 255) * inside
+    return levels

@@ -23,6 +23,8 @@ from pipeline.progress import heartbeat
 
 CONFIDENT = 128
 """Stored optical flow with a lower confidence (0..255) is not used."""
+FAST, SMALL = 1, 5
+"""Levels of compression."""
 
 numcodecs.blosc.use_threads = False  # with threads, the order of the blocks may vary
 
@@ -39,8 +41,8 @@ class Writer:
         """Adds a frame to the array `name`. All frames of an array must have the same shape and dtype."""
         t, shape, dtype = self._arrays.get(name, (0, frame.shape, frame.dtype))
         assert (frame.shape, frame.dtype) == (shape, dtype), (name, frame.shape, frame.dtype)
-        shuffle = Blosc.SHUFFLE if dtype.itemsize > 1 else Blosc.NOSHUFFLE
-        codec = Blosc(cname="zstd", clevel=self._level, shuffle=shuffle, typesize=dtype.itemsize)
+        shuffle, typesize = _shuffle(dtype, self._level)
+        codec = Blosc(cname="zstd", clevel=self._level, shuffle=getattr(Blosc, shuffle.upper()), typesize=typesize)
         self._write(_chunk(name, t, frame.ndim), codec.encode(np.ascontiguousarray(frame)))
         self._arrays[name] = t + 1, shape, dtype
         heartbeat()
@@ -57,11 +59,18 @@ class Writer:
         self._zip.writestr(entry, content)
 
 
+def _shuffle(dtype: np.dtype, level: int) -> tuple[str, int]:
+    """Returns how Blosc reorders values before it compresses them, and the bytes of a value."""
+    if dtype == np.float16 and level == FAST:  # optical flow: with (dx, dy) as one value, it is as small as at the slow level
+        return "bitshuffle", 4
+    return "shuffle" if dtype.itemsize > 1 else "noshuffle", dtype.itemsize
+
+
 def _array_metadata(num_frames: int, shape: tuple[int, ...], dtype: np.dtype, level: int) -> dict[str, Any]:
     """Returns the content of an array's zarr.json, as the library zarr writes it. `shape` is that of a frame."""
     byte_order = {"configuration": {"endian": "little"}} if dtype.itemsize > 1 else {}
-    shuffle = "shuffle" if dtype.itemsize > 1 else "noshuffle"
-    blosc = {"typesize": dtype.itemsize, "cname": "zstd", "clevel": level, "shuffle": shuffle, "blocksize": 0}
+    shuffle, typesize = _shuffle(dtype, level)
+    blosc = {"typesize": typesize, "cname": "zstd", "clevel": level, "shuffle": shuffle, "blocksize": 0}
     return {
         "shape": [num_frames, *shape],
         "data_type": dtype.name,
@@ -85,7 +94,7 @@ def _chunk(name: str, t: int, frame_axes: int) -> str:
 def writing(path: Path, attributes: dict[str, Any], *, fast: bool = False) -> Iterator[Writer]:
     """Creates a file. `attributes` hold JSON values and are saved at the end of the block. `fast`: compress less, for large frames."""
     with ZipFile(path, "w", ZIP_STORED) as archive:
-        writer = Writer(archive, level=1 if fast else 5)
+        writer = Writer(archive, level=FAST if fast else SMALL)
         yield writer
         writer.write_metadata(attributes)
 

@@ -277,6 +277,8 @@ catalog:
       backend: ptlflow
       options: {model: flownet2, weights: ptlflow-flownet2-things}
       strides: [1, 3, 9]
+      coarse_strides: [3, 9]
+      binary_confidence: true
     edges: {backend: face_sketch}
     dataset: {min_frames: 14}   # train.window_frames + generator.past_frames
     train:
@@ -319,6 +321,8 @@ catalog:
       backend: ptlflow
       options: {model: flownet2, weights: ptlflow-flownet2-things}
       strides: [1, 3, 9, 27]
+      coarse_strides: [9, 27]
+      binary_confidence: true
     pose:
       backend: densepose_and_openpose
       options: {weights: densepose-rcnn_R_50_FPN_s1x, folder_weights: openpose/models}
@@ -426,6 +430,8 @@ catalog:
       backend: ptlflow
       options: {model: flownet2, weights: ptlflow-flownet2-things}
       strides: [1, 3, 9]
+      coarse_strides: [3, 9]
+      binary_confidence: true
     train:
       generator: {width: 128, downsamplings: 3, blocks: 9, fine_blocks: 3, scales: 3, architecture: paper, foreground: true}
       image_discriminator: {width: 64, scales: 4}
@@ -486,6 +492,8 @@ catalog:
       backend: ptlflow
       options: {model: flownet2, weights: ptlflow-flownet2-things}
       strides: [1, 3, 9]
+      coarse_strides: [3, 9]
+      binary_confidence: true
     train:
       generator: {width: 128, downsamplings: 3, blocks: 9, fine_blocks: 3, scales: 2, architecture: paper, foreground: true}
       image_discriminator: {width: 64, scales: 3}

@@ -120,6 +120,13 @@ def _problems_of_maps(e: Entry) -> Iterator[str]:
         yield "source.real_pixels is for a person who is cut out: set it to false, or source.cut_out to true"
     if isinstance(e.source, Videos) and e.source.mask and not e.source.real_pixels:
         yield "source.mask is only used with source.real_pixels: set that to true, or remove the mask"
+    if e.clips.large_test_frames and (e.pose.backend or str(e.edges.backend).startswith("face_")):
+        yield "clips.large_test_frames must be null for faces and poses, because the first frames of a clip may show nobody"
+    whole = {"every data set": [1], "evaluate.stride": [e.evaluate.stride], "train.augmentation.spacing": e.train.augmentation.spacing}
+    for setting, strides in whole.items():
+        if coarse := set(strides) & set(e.optical_flow.coarse_strides):
+            remedy = "remove it from optical_flow.coarse_strides, which computes the flow and all later stages again"
+            yield f"{setting} needs the whole optical flow of stride {min(coarse)}: {remedy}"
     if e.evaluate.stride not in e.optical_flow.strides:
         yield f"evaluate.stride is {e.evaluate.stride}: it must be one of optical_flow.strides {e.optical_flow.strides}"
 

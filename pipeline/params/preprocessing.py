@@ -37,6 +37,9 @@ class Clips(Section):
     size of the clips."""
     reference_every: Count = 4
     """With `full_size`, every nth training frame is stored at that size, and always the last of a sequence. The model takes up to 48."""
+    large_test_frames: Count | None = None
+    """With `full_size`, about this many test frames of each sequence are stored at that size: the first ones of each shot, and at least
+    10 of each. Only these are scored and shown in the report. The generated video has all frames. null = all."""
     max_left_out: Fraction = 0.0
     """Largest share of the videos or sequences that may be left out because they are damaged, empty or too short. It is rounded up to
     whole sequences. `left_out.csv` lists them. 0 = any of them stops the stage."""
@@ -148,6 +151,11 @@ class OpticalFlow(OptionalBackend):
     """For each k in this list, flow is computed from every frame to the one k frames earlier."""
     scale: Annotated[float, Field(ge=0.125, le=4)]
     """Frames are resized by this factor for the back-end. The stored flow has the original size."""
+    binary_confidence: bool = False
+    """Store only whether the flow of a pixel is reliable: 0 or 255. Trainings and scores are the same, and files are smaller."""
+    coarse_strides: list[Count] = Field(default=[])
+    """Those of `strides` that are stored at a quarter of the width and height, without confidence and so without a backward pass. That is
+    enough for the video discriminators. 1, `evaluate.stride` and those in `train.augmentation.spacing` cannot be coarse."""
 
 
 class Gaps(OptionalBackend):

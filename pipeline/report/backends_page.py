@@ -12,6 +12,7 @@ from pipeline.conditions.maps import Maps
 from pipeline.extraction import face_sketch
 from pipeline.io import arrays, outputs
 from pipeline.io.images.pixels import Picture
+from pipeline.progress import as_bytes
 from pipeline.report import page
 
 PICTURE_WIDTH = 640
@@ -41,18 +42,21 @@ class Trial:
     folder: Path | None = None
     """Where its maps are."""
     note: str = ""
+    disk: float = 0
+    """The estimate for the whole data set, in bytes."""
 
     def cells(self) -> list[str]:
-        """Returns time, total time, memory and GPU memory as text."""
+        """Returns time, total time, disk space, memory and GPU memory as text."""
         assert self.cost
         total = "" if self.total_seconds is None else _duration(self.total_seconds)
+        seconds = f"{self.cost.seconds:.2f} s" if self.cost.seconds >= 0.01 else f"{self.cost.seconds:.4f} s"
         on_gpu = f"{self.cost.gpu_memory / 1e9:.1f} GB" if self.cost.gpu_memory else ""
-        return [f"{self.cost.seconds:.2f} s {self.unit}", total, f"{self.cost.memory / 1e9:.1f} GB", on_gpu]
+        return [f"{seconds} {self.unit}", total, as_bytes(self.disk) if self.disk else "", f"{self.cost.memory / 1e9:.1f} GB", on_gpu]
 
     def __str__(self) -> str:
         if self.problem:
             return f"{self.stage} ({self.backend}) failed: {self.problem}"
-        words = ("", " in all", " of memory", " on the GPU")
+        words = ("", " in all", " on disk", " of memory", " on the GPU")
         return f"{self.stage} ({self.backend}): " + ", ".join(cell + word for cell, word in zip(self.cells(), words, strict=True) if cell)
 
 

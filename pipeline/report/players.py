@@ -25,6 +25,9 @@ class Video:
     def is_generated(self) -> bool:
         return self.key not in ("real", REAL, "maps")
 
+    num_frames: int | None = None
+    """Set if it has only the first frames of its clip."""
+
 
 def write_videos(media: Path, clip: str, videos: Sequence[Video], num_frames: int, frames_per_second: str, crf: int) -> dict[str, Any]:
     """Writes an mp4 and its first frame for each video. Returns the values for the macro, which shows the first video large.

@@ -101,6 +101,7 @@ def _write_videos(
         Video("real", name_of_real(real), lambda t: real["rgb"][first + t]),
     )
     videos = shown_as(stored, clips / name, synthesize / name, first)
+    num_frames = videos[0].num_frames or num_frames
     stills = [videos[0].frame(t) for t in np.linspace(0, num_frames - 1, STILLS).round().astype(int).tolist()]
     visualize.save(media / f"{name}.stills.png", visualize.side_by_side(stills))
     rate = Fraction(real.attributes["frames_per_second"])

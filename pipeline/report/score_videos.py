@@ -21,7 +21,8 @@ from pipeline.clips.sources import VIDEOS, short_name
 from pipeline.clips.sources.image_files import sequence
 from pipeline.errors import InputError
 from pipeline.evaluation.metric_names import FAKE, METHOD_LABELS, METRICS, REAL
-from pipeline.evaluation.scoring import RealClip, score
+from pipeline.evaluation.real_clips import RealClip
+from pipeline.evaluation.scoring import score
 from pipeline.extraction import optical_flow
 from pipeline.io import arrays, outputs, video
 from pipeline.io.images.files import IMAGES
@@ -57,7 +58,7 @@ def run(*, real: Path, fake: Path, out: Path | None, fid: bool = False) -> None:
     all_params = load_or_released()
     device = prepare_torch(all_params.machine, None)
     p, report = all_params.shared(params.Evaluate), all_params.shared(params.Report)
-    motion = all_params.shared(params.OpticalFlow).model_copy(update={"strides": [p.stride]})
+    motion = all_params.shared(params.OpticalFlow).model_copy(update={"strides": [p.stride], "coarse_strides": []})
     if out:
         outputs.require_new_folder("--out", out)
     pairs = open_pairs(real, fake)

@@ -15,7 +15,7 @@ from pipeline.conditions.tensors import maps_to_tensor, tensor_to_frames
 from pipeline.errors import InputError
 from pipeline.evaluation.frame_metrics import psnr, squared_error
 from pipeline.evaluation.perceptual_distance import FrameFeatures, differences, distance
-from pipeline.evaluation.scoring import RealClip
+from pipeline.evaluation.real_clips import RealClip
 from pipeline.extraction.segmenter.iou import confusion, mean_iou
 from pipeline.io.palettes import VOID
 from pipeline.trained.generate import append_empty_maps, append_predicted_maps, predict_frames

@@ -1,6 +1,7 @@
 """Score the videos of all methods -> reports/<dataset>.tables/ with index.html and tables.csv."""
 
 from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -10,7 +11,8 @@ from pipeline import params
 from pipeline.conditions.maps import Maps
 from pipeline.evaluation.clip_scores import score_all
 from pipeline.evaluation.metric_names import METRICS, REAL
-from pipeline.evaluation.scoring import RealClip, real_clips
+from pipeline.evaluation.real_clips import RealClip, real_clips
+from pipeline.evaluation.scoring import ForClips, one_by_one
 from pipeline.io import manifest
 from pipeline.report import page
 from pipeline.report.players import Video, name_of_real, write_videos
@@ -32,6 +34,7 @@ def run(
     dataset_name: str,
     made_by: dict[str, Any],
     device: str,
+    for_clips: ForClips = one_by_one,
 ) -> None:
     """Writes `tables.csv` with the scores of each method, `index.html`, and the videos that it shows."""
     names = manifest.keys(methods)  # METHOD-SEED
@@ -42,12 +45,9 @@ def run(
         "short": [clip for clip in test if len(clip.times) < settings.long_frames],
         "long": [clip for clip in test if len(clip.times) >= settings.long_frames],
     }
-
-    def videos(clip: RealClip) -> dict[str, Any]:
-        return {**{name: clip.synthesized(folder) for name, folder in trained.items()}, REAL: clip.rgb}
-
+    videos = partial(_videos, trained)
     labels = (maps.folders.get("segmentation"), segmentation_model)
-    found = {length: score_all(videos, group, *labels, p, device) for length, group in lengths.items() if group}
+    found = {length: score_all(videos, group, *labels, p, device, for_clips) for length, group in lengths.items() if group}
     table = pd.concat([as_table(scores, list(trained)).assign(sequences=length) for length, scores in found.items()])
     table.to_csv(out / "tables.csv", index=False)
     first_seed = {name: folder for name, folder in trained.items() if name.endswith(f"-{settings.seeds[0]}")}
@@ -72,6 +72,10 @@ def run(
         "seeds": settings.seeds,
     }
     page.write(out, "tables.html.j2", values)
+
+
+def _videos(folders: dict[str, Path], clip: RealClip) -> dict[str, Any]:
+    return {**{name: clip.synthesized(folder) for name, folder in folders.items()}, REAL: clip.rgb}
 
 
 def as_table(scores: dict[str, Any], names: Sequence[str]) -> pd.DataFrame:

@@ -26,7 +26,7 @@ from pipeline.conditions.tensors import maps_as_tensors
 from pipeline.conditions.transform import Transform
 from pipeline.errors import InputError
 from pipeline.extraction.pose_map import LEAST_FACE_SCORE, LEAST_SCORE, Dropped
-from pipeline.io import arrays
+from pipeline.io import arrays, stored_flow
 from pipeline.io.keypoints import EARS, EYES, FACE, HEAD_PARTS, NOSE
 from pipeline.training.added_objects import AddedObject, CutOut, cut_out, random_objects, with_objects
 from pipeline.training.augmentation import (
@@ -196,7 +196,7 @@ class Windows(Dataset[Window]):
         for stride in strides:
             if groups := frame_groups(step, stride):
                 frames = excerpt.frames(end + n for group in groups for n in group[1:])  # the flow leads back from these frames
-                flow = excerpt.transform.optical_flow(stored[f"optical_flow_{stride * excerpt.spacing}"].take(frames))
+                flow = excerpt.transform.optical_flow(stored_flow.read(stored, stride * excerpt.spacing, frames))
                 flow = with_objects(flow, "flow", excerpt.added)
                 window[f"group_flow/{stride}"] = torch.from_numpy(flow.reshape(len(groups), 2, *flow.shape[1:]))
         return window

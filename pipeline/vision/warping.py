@@ -20,6 +20,7 @@ Homography = Float[np.ndarray, "3 3"]
 
 SIDE = 480
 """Frames are shrunk until their longer side has this many pixels."""
+BAND_PIXELS = 32_768
 
 
 def small_grey(rgb: Picture) -> Grey:
@@ -58,6 +59,12 @@ def flow_is_right(warped_before: Grey, now: Grey) -> Weight:
 def pixel_grid(height: int, width: int) -> Flow:
     """Returns x and y of each pixel. Do not change the result: it is shared."""
     return grid(np.arange(width), np.arange(height))
+
+
+def bands(height: int, width: int) -> list[slice]:
+    """Cuts a picture into bands of rows that fit into the processor's cache. Several operations in a row are then much faster."""
+    rows = max(1, BAND_PIXELS // width)
+    return [slice(top, top + rows) for top in range(0, height, rows)]
 
 
 def grid(x: np.ndarray, y: np.ndarray) -> Points:

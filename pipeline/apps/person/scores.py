@@ -7,7 +7,7 @@ from typing import Any
 
 from pipeline.apps.person.figure.screen import Scene, real_frames
 from pipeline.evaluation import evaluate
-from pipeline.evaluation.scoring import ReadFrame, RealClip
+from pipeline.evaluation.real_clips import ReadFrame, RealClip
 from pipeline.io.images.pixels import Picture
 
 

@@ -1,6 +1,7 @@
 """large.zip: frames of a clip at the size of the footage, if the data set has `clips.full_size`.
 
-A test clip has all of its frames there. A training clip has those that can become references: see pipeline/apps/place/detail/.
+A test clip has its first frames there, up to `clips.large_test_frames`. A training clip has those that can become references:
+see pipeline/apps/place/detail/.
 """
 
 from collections.abc import Iterator
@@ -15,16 +16,19 @@ from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 
 FILE = "large.zip"
+FEWEST_TEST_FRAMES = 10
 
 
 def run_item(item: Item, root: Path, out: Path, p: params.Clips, made_by: dict[str, Any]) -> None:
     """The stage `clips`."""
     footage = open_item(item, root)
     planned = plan_cuts(footage, item.parameters["test_frames"], p, item.name)
+    num_tests = max(1, sum(split == "test" for split, _ in planned))
+    most = max(FEWEST_TEST_FRAMES, p.large_test_frames // num_tests) if p.large_test_frames else None
 
     def stored(number: int, frames: Iterator[SourceFrame], clip: Path) -> Iterator[SourceFrame]:
         split, times = planned[number]
-        chosen = range(len(times)) if split == "test" else _reference_frames(planned[number:], p.reference_every)
+        chosen = range(len(times))[:most] if split == "test" else _reference_frames(planned[number:], p.reference_every)
         with arrays.writing(clip / FILE, {"frames": list(chosen)}, fast=True) as writer:
             for t, frame in enumerate(frames):
                 if t in chosen:

@@ -85,11 +85,13 @@ class PlaceModel(MapModel):
         return self._with_detail(super()._generate_video(maps, seed, first_frames), maps.one_by_one(range(len(maps))), filmed)
 
     def _shown(self, clip: StoredClip, frames: range, made: Iterator[Picture], out: Path) -> Iterator[Picture]:
-        """Also stores the large frames without loss, for the scores."""
+        """Also stores the large frames without loss, as far as there are real ones to score them with."""
         filmed = arrays.reading(clip.folder / "frames.zip")["rgb"]
-        with arrays.writing(out / large_frames.FILE, {"frames": list(range(len(frames)))}, fast=True) as writer:
-            for rgb in self._with_detail(made, clip.maps.one_by_one(frames), (filmed[t] for t in frames)):
-                writer.append("rgb", rgb)
+        scored = range(len(frames))[: len(large_frames.numbers(clip.folder)) or None]
+        with arrays.writing(out / large_frames.FILE, {"frames": list(scored)}, fast=True) as writer:
+            for number, rgb in enumerate(self._with_detail(made, clip.maps.one_by_one(frames), (filmed[t] for t in frames))):
+                if number in scored:
+                    writer.append("rgb", rgb)
                 yield rgb
 
     def _with_detail(

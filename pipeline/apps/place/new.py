@@ -13,6 +13,8 @@ from pipeline.project.new_from_footage import add, draft_of
 
 LEAST_SHRINKING = 1.25
 """Footage that is at least this many times as wide and high as the clips gives results of its own size."""
+LARGE_TEST_FRAMES = 300
+"""Of each sequence. At 1080p, the real and the generated ones take 3 GB."""
 
 
 def run(name: str, path: Path, **options: Any) -> None:
@@ -23,6 +25,6 @@ def run(name: str, path: Path, **options: Any) -> None:
     if has_labels and min(large[0] / small[0], large[1] / small[1]) >= LEAST_SHRINKING and has_similar_shape(large, small):
         width, height = fitting_size(large, LARGEST_RESULT)
         every = ceil(training_frames(draft.footage, test_frames, clips) / MOST_REFERENCES)
-        draft.sections["clips"] |= {"full_size": [width, height], "reference_every": every}
+        draft.sections["clips"] |= {"full_size": [width, height], "reference_every": every, "large_test_frames": LARGE_TEST_FRAMES}
         draft.results = f"{width}x{height}, made of real pixels of the training frames, which the model holds"
     add(draft)

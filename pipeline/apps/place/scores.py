@@ -9,7 +9,7 @@ import cv2
 
 from pipeline.apps.place import large_frames
 from pipeline.evaluation import evaluate
-from pipeline.evaluation.scoring import ReadFrame, RealClip
+from pipeline.evaluation.real_clips import ReadFrame, RealClip
 from pipeline.io.images.pixels import Picture
 from pipeline.io.split_table import read_index
 
@@ -20,7 +20,8 @@ def run(clips: Path, dataset: Path, **others: Any) -> None:
 
     def large(clip: RealClip) -> RealClip:
         last = last_of_sequence.get(clip.frames.attributes["sequence"], stored[-1])
-        return LargeClip(clip.name, clip.times, clip.given, clip.folder, clip.optical_flow, clips / last["clip"])
+        times = clip.times[: len(large_frames.numbers(clip.folder)) - clip.times.start]
+        return LargeClip(clip.name, times, clip.given, clip.folder, clip.optical_flow, clips / last["clip"])
 
     evaluate.run(clips, dataset=dataset, **others, scored_as=large)
 

@@ -7,7 +7,7 @@ import pytest
 
 from pipeline.errors import InputError
 from pipeline.evaluation import clip_scores, evaluate
-from pipeline.evaluation.scoring import real_clips
+from pipeline.evaluation.real_clips import real_clips
 from pipeline.io import arrays
 from tests.conftest import REPOSITORY
 from tests.pipeline.dataset import mapped_clips

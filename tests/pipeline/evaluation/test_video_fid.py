@@ -8,7 +8,8 @@ from models.resnext3d import resnext101
 from pipeline import params
 from pipeline.errors import InputError
 from pipeline.evaluation import scoring
-from pipeline.evaluation.scoring import real_clips, score
+from pipeline.evaluation.real_clips import real_clips
+from pipeline.evaluation.scoring import score
 from pipeline.evaluation.video_fid import VideoNetwork, frechet_distance, preprocess
 from tests.pipeline.evaluation.synthesized_clips import EVALUATION, SynthesizedClips
 

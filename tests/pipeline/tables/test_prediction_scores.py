@@ -5,7 +5,7 @@ from PIL import Image
 from models.baselines.map_predictor import MapPredictor
 from models.baselines.prednet import PredNet
 from pipeline import paths
-from pipeline.evaluation.scoring import RealClip
+from pipeline.evaluation.real_clips import RealClip
 from pipeline.tables import prediction_scores
 from pipeline.trained.generator import save_generator
 from tests.pipeline.dataset.mapped_clips import MappedClips

@@ -1,0 +1,69 @@
+"""Sends jobs to this machine's workers or to Dask, and shows their progress."""
+
+import os
+import time
+from collections.abc import Generator
+from contextlib import closing
+from pathlib import Path
+
+from pipeline import launch, params, paths, progress
+from pipeline.engine import pool
+from pipeline.engine.disk_space import Forecast
+from pipeline.engine.plan import Job
+from pipeline.engine.worker import Outcome
+
+
+class Observer:
+    """Is told what a stage does, and ignores it. flows/ has one that shows it in the Prefect UI."""
+
+    def planned(self, jobs: list[Job]) -> None:
+        """These jobs will be computed."""
+
+    def started(self, name: str) -> None:
+        """An attempt at a job begins. It may be called from any thread."""
+
+    def ended(self, outcome: Outcome) -> None:
+        """The last attempt at a job has ended."""
+
+
+def compute(
+    title: str, jobs: list[Job], machine: params.Machine, observer: Observer, reused: int, out: Path | None = None
+) -> list[Outcome]:
+    """Returns the outcomes by name. `reused`: the number of further jobs, for the bar. `out`: where the results will be linked to."""
+    if not jobs:
+        return []
+    observer.planned(jobs)
+    forecast = Forecast(title, jobs, out) if out and jobs[0].stage.clip_by_clip else None
+    outcomes, num_failed = [], 0
+    with closing(_start(jobs, machine, observer)) as running, progress.Bar(title, len(jobs)) as bar:
+        for outcome in running:
+            observer.ended(outcome)
+            outcomes.append(outcome)
+            num_failed += outcome.state == "failed"
+            bar.advance(f"{reused} reused, {num_failed} failed")
+            if forecast:
+                forecast.add(outcome.name)
+    return sorted(outcomes, key=lambda outcome: outcome.name)
+
+
+def _start(jobs: list[Job], machine: params.Machine, observer: Observer) -> Generator[Outcome, None, None]:
+    if jobs[0].key_parts:  # it stays here, and sends its parts to the workers
+        return pool.compute_all(jobs, machine, observer.started)
+    process = launch.this_process()
+    if machine.task_runner == "dask" and process.world_size == 1:
+        from pipeline.engine import cluster  # Dask is optional
+
+        return cluster.compute_all(jobs, machine, observer.started)
+    if machine.device == "cuda" and "torch" in jobs[0].libraries:
+        launch.require_gpus(max(process.local_world_size, min(machine.devices, pool.num_workers(jobs, machine))))
+    if jobs[0].uses_gpu and machine.workers < min(machine.devices, len(jobs)):
+        progress.notice(f"only {machine.workers} of {machine.devices} GPUs have a worker: raise machine.workers")
+    return pool.compute_all(jobs, machine, observer.started)
+
+
+def write_tracebacks(stage: str, dataset: str, failed: list[Outcome]) -> None:
+    folder = paths.RUNS / f"{time.strftime('%Y%m%d-%H%M%S')}-{stage}-{dataset}-{os.getpid()}"
+    for outcome in failed:
+        if outcome.trace:
+            folder.mkdir(parents=True, exist_ok=True)
+            (folder / f"{outcome.name.replace('*', 'all')}.traceback.txt").write_text(outcome.trace)

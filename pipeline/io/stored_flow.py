@@ -1,0 +1,39 @@
+"""The arrays of optical_flow.zip. All flow is float16, in pixels of the frames.
+
+optical_flow_K, confidence_K    at the size of the frames
+coarse_flow_K                   in their place for `optical_flow.coarse_strides`, at a quarter of the width and height
+"""
+
+from collections.abc import Sequence
+from math import ceil
+
+import cv2
+import numpy as np
+from jaxtyping import Float, Float16, Float32
+
+from pipeline.io import arrays
+
+COARSE = "coarse_flow_"
+SHRINKING = 4
+
+
+def read(file: arrays.Clip, stride: int, frames: Sequence[int]) -> Float16[np.ndarray, "t h w 2"]:
+    """Returns flow at the size of the frames, however it is stored."""
+    if f"{COARSE}{stride}" not in file:
+        return file[f"optical_flow_{stride}"].take(frames)
+    height, width = file["optical_flow_1"].shape[1:3]
+    return np.stack([as_float16(cv2.resize(as_float32(flow), (width, height))) for flow in file[f"{COARSE}{stride}"].take(frames)])
+
+
+def coarse(flow: Float32[np.ndarray, "h w 2"]) -> Float32[np.ndarray, "_ _ 2"]:
+    height, width = flow.shape[:2]
+    return cv2.resize(flow, (ceil(width / SHRINKING), ceil(height / SHRINKING)), interpolation=cv2.INTER_AREA)
+
+
+def as_float16(flow: Float32[np.ndarray, "h w 2"]) -> Float16[np.ndarray, "h w 2"]:
+    """Gives the same values as NumPy, several times as fast."""
+    return cv2.convertFp16(flow).view(np.float16)
+
+
+def as_float32(flow: Float[np.ndarray, "h w 2"]) -> Float32[np.ndarray, "h w 2"]:
+    return cv2.convertFp16(flow.view(np.int16)) if flow.dtype == np.float16 else flow.astype(np.float32, copy=False)
