@@ -95,6 +95,7 @@ def make_small(raft: str, steps: int) -> None:
     )
     entry["instances"] = {"backend": "components"}
     entry["optical_flow"] = {"backend": "ptlflow", "options": {"model": "raft_small", "weights": raft}, "strides": [1, 3]}
+    entry["evaluate"] = {}
     train = entry["train"]
     train.update(vgg_weights=None, precision="float32", checkpointing=False, log_every=10, preview_every=50)
     train["video_discriminator"]["strides"] = [1, 3]

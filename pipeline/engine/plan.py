@@ -201,11 +201,18 @@ def job_maker(stage: Stage, dataset: str, all_params: Params, store: Store) -> M
             "stage": stage.name,
             "dataset_name": dataset,
         }
+        if "phases" in passed:
+            offered["phases"] = store.phases / _key_without_training(candidates[1])
         arguments = {name: value for name, value in offered.items() if name in passed}
         key_parts = candidates[1] if "for_clips" in passed else None
         return Job(stage, name, key, store, called, arguments, libraries, machine.device, threads, key_parts)
 
     return make_job
+
+
+def _key_without_training(parts: dict[str, Any]) -> str:
+    """Leaves out what the phase cache compares itself."""
+    return key_of({**parts, "parameters": {**parts["parameters"], "p": None}, "device": None, "threads": None})
 
 
 def _versions(stage: Stage, application: Application | None, chosen: dict[str, str], all_params: Params) -> list[dict[str, Any]]:

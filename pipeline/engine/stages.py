@@ -12,6 +12,7 @@ The parameters of a function say what the stage needs:
     method and seed               a method of pipeline/tables/methods.py and a random seed, if the stage trains each of them
     out                           the folder for the result
     work                          a folder for checkpoints; it is kept if the run is interrupted
+    phases                        a folder for states that trainings with other settings of `train` share; it stays afterwards
     watch                         a folder for progress, such as the curves of a training
     made_by                       everything that the result depends on, to be saved with it
     for_clips                     computes a part of the result for each clip, on all workers, and stores it: see parts.py

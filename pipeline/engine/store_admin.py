@@ -42,7 +42,7 @@ def show_size() -> None:
 def prune(unfinished: bool = False) -> None:
     """Removes results that are not in data/ or reports/, except those of stages that have not finished.
 
-    With `unfinished`, removes these, too, and the checkpoints of interrupted trainings.
+    Also removes the states of phases. With `unfinished`, removes all unused results, and the checkpoints of interrupted trainings.
     """
     store = Store(paths.store())
     try:
@@ -56,12 +56,16 @@ def prune(unfinished: bool = False) -> None:
             for key in removed:
                 store.remove(key)
             shutil.rmtree(store.root / "tmp", ignore_errors=True)  # what killed runs have left
+            phases = list(store.phases.glob("*/*"))
+            shutil.rmtree(store.phases, ignore_errors=True)
             interrupted = list((store.root / "work").glob("*"))
             if unfinished:
                 shutil.rmtree(store.root / "work", ignore_errors=True)
     except TimeoutError as error:
         raise InputError(f"{error}: nothing was removed; wait for it to end") from None
     print(f"{len(removed)} results removed, {len(stored) - len(removed)} kept")
+    if phases:
+        print(f"the states of {len(phases)} phases removed: a training with changed settings now begins anew")
     if interrupted:
         print(f"{len(interrupted)} unfinished trainings or videos {'removed' if unfinished else 'kept: --unfinished removes them, too'}")
 

@@ -3,6 +3,7 @@
 .store/<2 hex>/<key>/   read-only files of a result; the key is a hash of everything it depends on (see engine/plan.py)
 .store/<2 hex>/<key>/.sizes.json  the size of each of these files, which shows whether the result is still complete
 .store/work/<key>/      checkpoints of an unfinished result
+.store/phases/<key>/    the last state of each phase of a training (see training/phase_cache.py)
 .store/planned/<stage>@<dataset>/  manifest of a stage that has not finished
 .store/tmp/             results that are being written
 .store/locks/           lock files, which keep runs from disturbing each other
@@ -37,6 +38,10 @@ class InUse(InputError, TimeoutError):
 @dataclass(frozen=True)
 class Store:
     root: Path
+
+    @property
+    def phases(self) -> Path:
+        return self.root / "phases"
 
     def path(self, key: str) -> Path:
         return self.root / key[:2] / key

@@ -457,6 +457,9 @@ catalog:
       save_every: 500
       log_every: 100
       preview_every: 5000
+    evaluate:              # the video FID of the paper's table 1
+      video_network: {name: i3d, weights: i3d-kinetics400, window_frames: 10, window_stride: 10}
+    tables: {methods: [vid2vid, pix2pix_hd, covst]}
 
   # ApolloScape scene parsing. The paper does not give the frame size; here it is 1024x512.
   apolloscape:

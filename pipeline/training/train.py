@@ -1,6 +1,7 @@
 """Trains vid2vid, pix2pixHD, or a method that vid2vid is compared with. Writes the networks, losses.csv and previews.
 
 An interrupted training continues from its last saved state, and gives exactly the same result.
+So does one whose later phases have changed: see phase_cache.py.
 """
 
 import math
@@ -15,6 +16,8 @@ from functools import partial
 from pathlib import Path
 from types import FrameType
 
+import torch
+
 from models.video_generator import VideoGenerator
 from pipeline import params, paths
 from pipeline.conditions.maps import Maps
@@ -25,6 +28,7 @@ from pipeline.training import appearance, diagnostics, memory_probe, setup
 from pipeline.training.batch import StepInput, batches, carry, start_of_sequence
 from pipeline.training.devices import Devices
 from pipeline.training.monitor import Monitor, monitoring, preview
+from pipeline.training.phase_cache import PhaseCache
 from pipeline.training.schedule import Step
 from pipeline.training.trainer import Trainer
 from pipeline.training.training_state import Row, TrainingState
@@ -56,6 +60,7 @@ def run(
     device: str,
     stage: str,
     image: params.TrainImageGenerator | None = None,
+    phases: Path | None = None,
     network: type[Network] = VideoGenerator,
     reader: type[Windows] = Windows,
 ) -> Windows:
@@ -80,7 +85,12 @@ def run(
         raise InputError(f"the maps of the test clips are {test_windows.kind}, but those of the training clips are {kind}")
 
     # Train, or continue an interrupted training.
-    state = TrainingState(work, trainer.stateful(), devices)
+    machine = {"device": device, "threads": torch.get_num_threads()}
+    cache = PhaseCache(phases, p, machine) if phases and reader is Windows and devices.is_main else None
+    if cache:
+        cache.restore(work, stage)
+    devices.wait()
+    state = TrainingState(work, trainer.stateful(), devices, cache)
     state.resume()
     main_monitor = monitoring(watch, stage, windows.schedule, p, state.step) if devices.is_main else nullcontext()
     with _explain_out_of_memory(device), delayed_signals() as signals, main_monitor as monitor:
@@ -127,13 +137,13 @@ def _train(
                 picture = preview(batch, fake, windows.kind, warping=p.generator.warping)
                 monitor.preview(picture, paths.preview(state.work, step.number), step.number)
             has_all_scales = step.phase.scales == p.generator.scales
-            if p.validation.every and has_all_scales and (is_last or step.number % p.validation.every == 0):
+            if p.validation.every and has_all_scales and step.number % p.validation.every == 0:
                 _validate(held_out.validation, trainer, state, monitor, p.validation.measure)
             if p.checkpoints.keep and step.number % p.checkpoints.every == 0:
                 _keep_checkpoint(trainer, state, p.checkpoints.keep)
 
         # Log and save.
-        saves = is_last or is_stopping or step.number % p.save_every == 0
+        saves = step.number in windows.schedule.ends or is_stopping or step.number % p.save_every == 0
         # On a GPU, log each step one step later, because reading its terms waits for the GPU. Before saving, log all.
         delay = 0 if saves or devices.device.type == "cpu" else 1
         while len(unlogged) > delay:
@@ -144,6 +154,11 @@ def _train(
             signals.append(signal.SIGTERM)  # for the processes that have not received the signal
             break
         del batch, step_input, fake  # the next batch needs the memory
+
+    # The last validation is not in the saved state, because a longer training would not have it.
+    is_validated = any(row["step"] == state.step for row in state.validation)
+    if monitor and p.validation.every and state.step == windows.schedule.steps and not is_validated:
+        _validate(held_out.validation, trainer, state, monitor, p.validation.measure)
 
 
 def _test_terms(trainer: Trainer, step: Step, held_out: HeldOut, devices: Devices, p: params.Train) -> dict[str, float]:
@@ -170,13 +185,18 @@ def _validate(validation: Validation, trainer: Trainer, state: TrainingState, mo
     terms = validation.run()
     monitor.validation(state.step, terms)
     if terms[measure] < min((row[measure] for row in state.validation), default=math.inf):
-        trainer.save(paths.best(state.work))
+        _save_anew(trainer, paths.best(state.work))
     state.validation.append({"step": state.step, **terms})
+
+
+def _save_anew(trainer: Trainer, folder: Path) -> None:
+    shutil.rmtree(folder, ignore_errors=True)  # the phase cache has links to the old files
+    trainer.save(folder)
 
 
 def _keep_checkpoint(trainer: Trainer, state: TrainingState, count: int) -> None:
     """Saves a copy of the generator, and deletes all but the last `count` copies."""
-    trainer.save(paths.checkpoints(state.work) / f"{state.step:07d}")
+    _save_anew(trainer, paths.checkpoints(state.work) / f"{state.step:07d}")
     for old in sorted(paths.checkpoints(state.work).iterdir())[:-count]:
         shutil.rmtree(old)
 

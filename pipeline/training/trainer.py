@@ -22,6 +22,7 @@ from pipeline.training import diagnostics
 from pipeline.training.batch import StepInput, frames_of
 from pipeline.training.devices import Devices
 from pipeline.training.losses import Losses, Terms, discriminator_learning_rate, generate, loss_parts
+from pipeline.training.schedule import Step
 
 AUTOCAST = {"float32": None, "bfloat16": torch.bfloat16, "float16": torch.float16}
 """The data type for autocast, by `train.precision`. None = no autocast."""
@@ -104,7 +105,7 @@ class Trainer:
         if self.average:
             self.average.update_parameters(self.generator)
         measured = diagnostics.shares(norms) | (diagnostics.blending(cut) if diagnostics.is_due(step) and p.generator.warping else {})
-        return fake, self._reader(values, measured, step.number, devices)
+        return fake, self._reader(values, measured, step, devices)
 
     def _parameters(self, name: str) -> list[Tensor]:
         """What the optimizer with this name updates."""
@@ -134,7 +135,7 @@ class Trainer:
                 norms[source] = diagnostics.norm(frames)
         return norms
 
-    def _reader(self, terms: Terms, measured: Terms, step: int, devices: Devices) -> Callable[[], dict[str, float]]:
+    def _reader(self, terms: Terms, measured: Terms, step: Step, devices: Devices) -> Callable[[], dict[str, float]]:
         """`measured` may have NaN where there was nothing to measure."""
         names = [*terms, *measured]
         read = devices.read_later(torch.stack([value.float() for value in (*terms.values(), *measured.values())]))
@@ -178,7 +179,7 @@ def add(sums: Terms, terms: Terms) -> None:
         sums[name] = term.detach() + sums.get(name, 0)
 
 
-def _require_finite(terms: dict[str, float], step: int, scaler: GradScaler) -> None:
+def _require_finite(terms: dict[str, float], step: Step, scaler: GradScaler) -> None:
     """Raises an error if a value is NaN or infinite.
 
     Gradients in float16 are an exception: they may overflow, and GradScaler then skips the update and lowers its scale.
@@ -188,4 +189,6 @@ def _require_finite(terms: dict[str, float], step: int, scaler: GradScaler) -> N
     if scaler.is_enabled() and scaler.get_scale() > 1:
         wrong = [name for name in wrong if not name.endswith("_gradient")]
     if wrong:
-        raise InputError(f"the training diverged at step {step}: NaN or infinite {', '.join(wrong)}; try a lower train.learning_rate")
+        advice = f"try a learning_rate below {step.phase.learning_rate:g} for the phase that begins at step {step.number - step.done}"
+        kept = "The phases before it are kept, if they list their own learning_rate." if step.number > step.done + 1 else ""
+        raise InputError(f"the training diverged at step {step.number}: NaN or infinite {', '.join(wrong)}; {advice}. {kept}".strip())

@@ -13,6 +13,7 @@ from pipeline.errors import InputError
 from pipeline.io.torch_files import read_state, save_state
 from pipeline.training.batch import Carried
 from pipeline.training.devices import Devices
+from pipeline.training.phase_cache import PhaseCache
 
 Row = dict[str, int | float]
 """Loss terms and other values by name, for a row of losses.csv or validation.csv."""
@@ -25,6 +26,7 @@ class TrainingState:
     stateful: dict[str, Any]
     """Networks, optimizers and other objects with a state_dict."""
     devices: Devices
+    cache: PhaseCache | None = None
     step: int = 0
     carried: Carried | None = None
     """Passed from the last step to the next one."""
@@ -58,6 +60,8 @@ class TrainingState:
             saved = {name: getattr(self, name) for name in ("step", "recent", "losses", "validation")}
             parts = {name: part.state_dict() for name, part in self.stateful.items()}
             save_state(paths.training_state(self.work), {**saved, "parts": parts, "carried": carried})
+            if self.cache:
+                self.cache.keep(self.work, self.step)
 
     def log(self, step: int, terms: Row, every: int) -> None:
         """Adds the terms of a step. Every `every` steps, their means become a row of losses.csv."""
