@@ -13,6 +13,8 @@ from pipeline.project import machine, new_dataset, new_from_footage
 from pipeline.project.create import create_if_missing
 from pipeline.project.footage_source import Choices
 
+OF_THE_PAPER = ("cityscapes", "apolloscape", "faceforensics", "dance")
+
 
 def fetch(names: list[str], dataset: str | None, packaged: bool) -> None:
     if packaged:
@@ -68,8 +70,12 @@ def new(
         raise InputError("--quick only works with --task: the steps of --like are those of the copied entry")
     create_if_missing()
     if like:
-        new_dataset.run(name, path, like, weights_from, palette)
-        machine.use_gpus()
+        gpus = machine.count_gpus() if like in OF_THE_PAPER else 0
+        chosen = load(paths.PARAMS).machine
+        if gpus and chosen.device == "cuda" and chosen.devices > 1:
+            gpus = chosen.devices
+        new_dataset.run(name, path, like, weights_from, palette, gpus)
+        machine.use_gpus(also_after_one=gpus > 1)
         print(f"{paths.PARAMS} has {name} now.")
     elif path and task:
         choices = Choices(frames, labels, palette) if frames or labels or palette else None

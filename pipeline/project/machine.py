@@ -3,11 +3,13 @@
 import os
 from collections.abc import Iterator
 from contextlib import suppress
+from math import ceil
 from pathlib import Path
+from typing import Any
 
 import psutil  # type: ignore[import-untyped]
 
-from pipeline import launch, paths
+from pipeline import launch, params, paths
 from pipeline.errors import InputError
 from pipeline.params.file import parse
 from pipeline.progress import notice
@@ -52,18 +54,35 @@ def _cgroup_limits(*names: str) -> Iterator[str]:
                 yield file.read_text().strip()
 
 
-def use_gpus() -> None:
-    """Lets a project that computes on the CPU use all GPUs, with at least one worker for each."""
+def use_gpus(*, also_after_one: bool = False) -> None:
+    """Lets a project that computes on the CPU, or `also_after_one` GPU, use all GPUs, with at least one worker for each."""
 
     def change(text: str) -> str:
         old = parse(text, paths.PARAMS).machine
-        if old.device == "cpu":
+        if old.device == "cpu" or (also_after_one and old.devices == 1):
             for name, value in {"device": "cuda", "devices": gpus, "workers": max(old.workers, gpus)}.items():
                 text = edit_params.put(text, "machine", name, value)
         return text
 
     if gpus := count_gpus():
         edit_params.edit(change)
+
+
+def fit_training(train: dict[str, Any], phases: list[params.Phase], gpus: int) -> None:
+    """Changes the section `train` of a new data set, whose `phases` these are: larger batches, and fewer steps for as many windows."""
+    if not any(phase.batch_size % gpus for phase in phases):
+        return
+    fitted = [_for_gpus(phase, gpus) for phase in phases]
+    for phase, changes in zip((*train["earlier_phases"], train), fitted, strict=True):
+        phase.update(changes)
+    before, now = sum(phase.steps for phase in phases), sum(changes["steps"] for changes in fitted)
+    print(f"For {gpus} GPUs, batches have {fitted[-1]['batch_size']} windows, and the training has {now:,} steps in place of {before:,}.")
+
+
+def _for_gpus(phase: params.Phase, gpus: int) -> dict[str, int]:
+    batch_size = ceil(phase.batch_size / gpus) * gpus
+    counts = {"steps": phase.steps, "double_every": phase.double_every}
+    return {"batch_size": batch_size} | {name: ceil(steps * phase.batch_size / batch_size) for name, steps in counts.items() if steps}
 
 
 def count_gpus() -> int:

@@ -14,17 +14,17 @@ from pipeline.errors import InputError, shown
 from pipeline.params import yaml_file
 from pipeline.params.file import Params, check_name, load, parse
 from pipeline.params.sources import raw_path
-from pipeline.project import copied_entry, edit_params
+from pipeline.project import copied_entry, edit_params, machine
 from pipeline.weights import hub
 
 MAX_LEFT_OUT = 0.05
 """`clips.max_left_out` of a new data set, above the share that is known to be bad. More suggests a wrong setting."""
 
 
-def run(name: str, path: Path | None, like: str, weights_from: str | None = None, palette: str = "") -> None:
+def run(name: str, path: Path | None, like: str, weights_from: str | None = None, palette: str = "", gpus: int = 0) -> None:
     """Copies the entry `like`. `weights_from`: what labels the new one, a data set or a finished model; by default its own model.
 
-    `palette` replaces that of the entry. By default, the label images decide.
+    `palette` replaces that of the entry. By default, the label images decide. `gpus`: how many the training is to use.
     """
     all_params = load(paths.PARAMS)
     require_new(name, all_params)
@@ -61,6 +61,8 @@ def run(name: str, path: Path | None, like: str, weights_from: str | None = None
         weights_from = name
     if weights_from or entry["segmentation"]["weights_from"] == like:
         entry["segmentation"]["weights_from"] = weights_from or name
+    if gpus > 1 and in_catalog:
+        machine.fit_training(entry["train"], all_params.example(like).train.phases(), gpus)
     _insert(name, entry)
 
 

@@ -144,15 +144,21 @@ def show() -> None:
 
 
 def fetch(names: list[str]) -> None:
-    """Downloads files that are missing or have the wrong hash, and models on the hub."""
+    """Downloads files that are missing or have the wrong hash, and models on the hub. A file that fails does not stop the others."""
     for model in filter(hub.is_pinned, names):
         print(f"{model}: in {path_of(model)}")
+    problems = []
     for entry in [named(name) for name in names if not hub.is_pinned(name)]:
         if entry.is_downloaded():
             print(f"{entry.name}: already in {entry.file}")
             continue
-        _download(entry)
-        print(f"{entry.name}: saved as {entry.file}")
+        try:
+            _download(entry)
+            print(f"{entry.name}: saved as {entry.file}")
+        except InputError as error:
+            problems.append(str(error))
+    if problems:
+        raise InputError("\n".join(dict.fromkeys(problems)))
 
 
 def add(name: str, file: Path) -> None:

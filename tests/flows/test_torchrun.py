@@ -26,7 +26,7 @@ def torchrun(project: Project, stage: str) -> tuple[list[int], str]:
 
 def test_two_devices_of_one_machine_train_together(project: Project) -> None:
     run_stages_before_training(project)
-    change_params(project.root / "params.yaml", {"machine": {"devices": 2}})
+    change_params(project.root / "params.yaml", {"machine": {"devices": 2}, "train": {"batch_size": 2}})
     done = project.stage("train")
     assert done.returncode == 0 and f"train@{DATASET}: 1 computed" in done.stdout, done.stderr
     assert (project.manifest("train").parent / "text").read_text() == "3 by 2, written by 0"

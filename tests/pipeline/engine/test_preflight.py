@@ -62,7 +62,7 @@ def test_missing_weights_and_libraries_are_listed_for_all_stages_ahead(tmp_path,
     training = f"  torchvision-vgg19-imagenet1k_v1: {FETCH}"
     assert {f"  ptlflow-flownet2-things: {FETCH}", training} <= set(missing)
     assert any(line.startswith("  detectron2: ") for line in missing)
-    assert refusal("cityscapes", here, "train").splitlines()[1:] == [training]  # the stages before are done
+    assert refusal("cityscapes", here, "train").splitlines()[1:] == [training, f"  i3d-kinetics400: {FETCH}"]  # the stages before are done
 
 
 def test_missing_raw_files_are_listed():

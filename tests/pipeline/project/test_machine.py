@@ -4,7 +4,8 @@ from types import SimpleNamespace
 import psutil
 import pytest
 
-from pipeline import paths
+from pipeline import commands, paths
+from pipeline.engine import preflight
 from pipeline.params.file import load
 from pipeline.project import create, machine
 
@@ -33,3 +34,17 @@ def test_a_new_project_fits_its_part_of_a_large_machine(project, monkeypatch, al
     machine.use_gpus()
     chosen = load(paths.PARAMS).machine
     assert (chosen.threads, chosen.workers, chosen.devices) == expected
+
+
+@pytest.mark.parametrize(("like", "gpus", "batch_size"), [("cityscapes", 8, 8), ("dance", 3, 9), ("dance", 4, 8)])
+def test_the_entries_of_the_paper_see_as_many_windows_on_more_gpus(project, monkeypatch, like, gpus, batch_size):
+    monkeypatch.setattr(machine, "count_gpus", lambda: gpus)
+    paths.PARAMS.write_text(create.new_params())
+    (project / "raw").mkdir()
+    commands.new("mine", project / "raw", None, like, False, None)
+    all_params = load(paths.PARAMS)
+    assert preflight.training_processes("train", "mine", all_params) == gpus
+    for new, old in zip(all_params.entry("mine").train.phases(), all_params.example(like).train.phases(), strict=True):
+        assert (new.batch_size, new.learning_rate) == (batch_size, old.learning_rate)
+        assert 0 <= new.steps * batch_size - old.steps * old.batch_size < batch_size
+        assert new.steps / new.double_every == pytest.approx(old.steps / old.double_every, rel=0.01)

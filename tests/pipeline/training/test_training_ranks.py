@@ -100,3 +100,10 @@ def test_the_face_discriminator_is_trained_if_only_one_process_sees_a_face(tmp_p
     names = [name for name in one if name.startswith("face_")] + ["discriminator_gradient"]
     assert len(names) == 5 and (one[names] > 0).all(axis=None)
     pd.testing.assert_frame_equal(two[names], one[names], rtol=1e-4)
+
+
+def test_two_processes_go_on_from_the_last_unchanged_phase(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    folder, phases = Folder(tmp_path), tmp_path / "phases"
+    train_in_two(folder, "shorter", phases=phases, steps=2)
+    assert_equal(train_in_two(folder, "longer", phases=phases), train_in_two(folder, "fresh"), 0)
+    assert "continues after step 5 of 9" in capfd.readouterr().err

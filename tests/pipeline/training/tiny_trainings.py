@@ -65,7 +65,7 @@ class Folder:
     def windows(self, p: params.Train) -> Windows:
         return Windows(self.stages["clips"], self.stages["optical_flow"], self.stages["maps"], self.index, p, past_frames=2)
 
-    def train(self, name: str, stage: str = "train", **changes: Any) -> Path:
+    def train(self, name: str, stage: str = "train", phases: Path | None = None, **changes: Any) -> Path:
         """Returns the folder of the result. Another call with the same name resumes the training."""
         p, image = section(**changes), None
         if stage == "train_image_generator":
@@ -73,7 +73,9 @@ class Folder:
         out, work = self.root / name, self.work(name)
         for folder in (out, work):
             folder.mkdir(exist_ok=True)
-        train.run(**self.stages, out=out, work=work, watch=self.root / f"{name}.watch", p=p, device="cpu", stage=stage, image=image)
+        train.run(
+            **self.stages, out=out, work=work, watch=self.root / f"{name}.watch", p=p, device="cpu", stage=stage, image=image, phases=phases
+        )
         return out
 
     def work(self, name: str) -> Path:

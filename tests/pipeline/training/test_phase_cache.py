@@ -1,0 +1,70 @@
+"""Trainings that go on from the states of others must give the weights of one from the beginning."""
+
+import sys
+
+import pytest
+
+from pipeline import paths
+from pipeline.engine import store_admin
+from pipeline.io.store import Store
+from pipeline.progress import notice
+from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
+from tests.gpu_cases import in_order, run
+from tests.pipeline.training.test_train import call_in_step, files
+from tests.pipeline.training.tiny_trainings import PHASES, VALIDATION, Folder
+
+pytestmark = pytest.mark.slow
+
+FIRST = {**PHASES, "ema_decay": 0.5, "validation": VALIDATION, "checkpoints": {"every": 2, "keep": 2}}
+"""Its phases end with the steps 3, 5 and 9."""
+
+
+@pytest.fixture
+def train(tmp_path, capsys):
+    folder = Folder(tmp_path)
+
+    def networks(name, cached=True, **changes):
+        """Returns the files of the networks, and what the training has printed."""
+        notice.cache_clear()
+        out = folder.train(name, phases=tmp_path / "phases" if cached else None, **{**FIRST, **changes})
+        return files(paths.networks(out)), capsys.readouterr().err
+
+    return networks
+
+
+def test_a_changed_training_goes_on_from_the_last_unchanged_phase(train):
+    first, _ = train("first")
+    one_more = {"earlier_phases": [*PHASES["earlier_phases"], {"steps": 4}], "steps": 2}
+    for name, changes, said in (("longer", {"steps": 5}, "after step 5 of 10"), ("one more", one_more, "after step 9 of 11")):
+        networks, printed = train(name, **changes)
+        assert said in printed and networks == train(f"fresh {name}", cached=False, **changes)[0] != first
+    networks, printed = train("logging", log_every=1, preview_every=2)
+    assert "after step 9 of 9" in printed and networks == first
+    _, printed = train("inherited", learning_rate=0.0001)
+    assert "phase 1 is trained anew, because its learning_rate is 0.0001, and was " in printed and "value of the last phase" in printed
+
+
+@pytest.mark.parametrize(("cached", "again"), [(True, "other key"), (False, "killed")], ids=["other logging", "older release"])
+def test_an_interrupted_phase_loses_no_step(train, monkeypatch, cached, again):
+    with monkeypatch.context() as patched, pytest.raises(SystemExit):
+        call_in_step(7, sys.exit, patched)
+        train("killed", cached)
+    networks, printed = train(again, log_every=5)
+    assert "after step 6 of 9" in printed and networks == train("fresh", cached=False)[0]
+
+
+def test_the_stage_keeps_the_states_until_they_are_pruned(project, capsys):
+    paths.PARAMS.write_text(PARAMS_TEXT)
+    smoke = {
+        "segmentation_model": {"architecture": None},
+        "segmentation": {"backend": "given"},
+        "train": {"earlier_phases": [{"steps": 2}]},
+    }
+    change_params(paths.PARAMS, {"machine": IN_PROCESS, "datasets": {"smoke": smoke}})
+    for steps in (3, 1):
+        change_params(paths.PARAMS, {"datasets": {"smoke": {"train": {"steps": steps}}}})
+        run("smoke", *in_order(["train"]))
+    printed = capsys.readouterr().err
+    assert "after phase 1 of 2" in printed and "phase 2 is trained anew, because its steps is 1, and was 3" in printed
+    store_admin.prune()
+    assert "states of 3 phases removed" in capsys.readouterr().out and not Store(paths.store()).phases.exists()
