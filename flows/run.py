@@ -5,6 +5,7 @@ import sys
 from pathlib import Path
 
 from flows import dvc_commands, environment
+from flows.last_run import LastRun
 from pipeline import fingerprint, paths, progress
 from pipeline.engine import preflight, store_admin
 from pipeline.engine.stages import STAGES, require_stage
@@ -29,18 +30,7 @@ def run(dataset: str, stage: str = "report", path: Path | None = None) -> int:
     else:
         new_dataset.add_missing(dataset, path)
     labelled_by = load(paths.PARAMS).entry(dataset).segmentation.weights_from  # has the segmentation model
-    for name in {dataset, labelled_by}:
-        store_admin.scan(name)
-    options = [*_force_after_edits(), *dvc_commands.options_to_heal({dataset, labelled_by})]
-    file = ""
-    if stage in ("methods", "tables"):  # they compare methods, which a plain `dvc repro` should not do, so they have their own file
-        file = f"{paths.TABLES_DVC_YAML}:"
-        if not paths.TABLES_DVC_YAML.exists():
-            write_stages(paths.TABLES_DVC_YAML)
-    command = [*dvc_commands.QUIET_DVC, *dvc_commands.REPRO, *options, f"{file}{stage}@{dataset}"]  # the stages still print
-    sys.stdout.flush()  # before they do
-    dvc_commands.allow_drives_without_locks()
-    status = run_to_end(command, **{preflight.TARGETS: f"{stage}@{dataset}"}, **_without_unusable_server())
+    status = _repro(stage, dataset, {dataset, labelled_by})
     page = paths.stage(dataset, stage) / "index.html"
     if status == 0 and page.is_file():
         if stage == "report" and load(paths.PARAMS).entry(dataset).segmentation.backend:
@@ -52,6 +42,36 @@ def run(dataset: str, stage: str = "report", path: Path | None = None) -> int:
         if result := next(filter(Path.is_file, map(page.with_name, ("result.mov", "result.mp4"))), None):
             print(f"\nThe result is {result}", end="")
         print(f"\nOpen this page in a browser: {page.absolute().as_uri()}")
+    return status
+
+
+def _repro(stage: str, dataset: str, datasets: set[str]) -> int:
+    """`datasets`: all whose stages may run."""
+    target, file = f"{stage}@{dataset}", ""
+    if stage in ("methods", "tables"):  # they compare methods, which a plain `dvc repro` should not do, so they have their own file
+        file = f"{paths.TABLES_DVC_YAML}:"
+        if not paths.TABLES_DVC_YAML.exists():
+            write_stages(paths.TABLES_DVC_YAML)
+    for name in datasets:
+        store_admin.list_raw_files(name)
+    last_run = LastRun(target, datasets)
+    is_edited = bool(fingerprint.edited(fingerprint.all_modules()))
+    has_new_backend = any(any(store_admin.own_backends(name).values()) for name in datasets)
+    if not is_edited and not has_new_backend and last_run.is_current():
+        print(f"{target} is up to date")
+        return 0
+
+    for name in datasets:
+        store_admin.adopt_outputs(name)
+    options = dvc_commands.options_to_heal(datasets)
+    if is_edited and Path.cwd() != paths.CHECKOUT:  # there, dvc.yaml lists the code
+        options.append("--force")  # each stage then computes only what its code has changed
+    command = [*dvc_commands.QUIET_DVC, *dvc_commands.REPRO, *options, f"{file}{target}"]  # the stages still print
+    sys.stdout.flush()  # before they do
+    dvc_commands.allow_drives_without_locks()
+    status = run_to_end(command, **{preflight.TARGETS: target}, **_without_unusable_server())
+    if status == 0 and not is_edited:
+        last_run.remember()
     return status
 
 
@@ -78,14 +98,6 @@ def run_to_end(command: list[str], **variables: str) -> int:
             dvc.wait()
             print("To continue, run the same command again.", file=progress.STDERR)
             raise
-
-
-def _force_after_edits() -> list[str]:
-    """Returns `--force` if somebody has edited the installed code. Each stage then runs, and computes only what its code has changed.
-
-    In the checkout itself, dvc.yaml lists the code, so DVC sees edits.
-    """
-    return ["--force"] if Path.cwd() != paths.CHECKOUT and fingerprint.edited(fingerprint.all_modules()) else []
 
 
 if __name__ == "__main__":

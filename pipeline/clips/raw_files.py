@@ -6,6 +6,7 @@ edit, but no program can set the time of the last change (ctime).
 
 import csv
 import json
+import os
 from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
@@ -15,8 +16,12 @@ from pipeline import paths
 from pipeline.errors import InputError, unreadable
 from pipeline.fingerprint import file_sha256
 from pipeline.io import folders, manifest, outputs, tables
+from pipeline.progress import track
 
 root = folders.root
+
+MANY_FILES = 1000
+"""With more new files, a scan shows its progress."""
 
 OWN_LABELS = "/labels/"
 """Paths of raw files are relative, so they do not begin with a slash."""
@@ -37,27 +42,34 @@ def run(dataset: str, path: Path | None, others: Mapping[str, Path] | None = Non
     with suppress(FileNotFoundError, ValueError):  # if it is missing or damaged, all files are hashed again
         known = json.loads(cache.read_text())
     files: dict[str, list[Any]] = {}  # path -> [bytes, [modification time, time of the last change], sha256]
-    found = {name: root(path) / name for name in names(path)} if path else {}
+    found = _paths(path) if path else {}
     for setting, other in (others or {}).items():
         if not other.exists():
             raise InputError(f"datasets.{dataset}.source.{setting}: there is no folder or file {other}")
-        found |= {f"/{setting}/{name}": root(other) / name for name in names(other)}
-    for name, file in found.items():
+        found |= {f"/{setting}/{name}": file for name, file in _paths(other).items()}
+    for name, file in track(found.items(), "scanning" if len(found) - len(known) > MANY_FILES else "", len(found)):
         try:
             name.encode()
-            state = file.stat()
+            state = os.stat(file)  # noqa: PTH116
         except UnicodeEncodeError:
-            raise InputError(f"{str(file)!r}: the file name is not UTF-8 text: rename it") from None
+            raise InputError(f"{file!r}: the file name is not UTF-8 text: rename it") from None
         except OSError as error:
             folders.refuse(error)
         version = [state.st_size, [state.st_mtime_ns, state.st_ctime_ns]]
         old = known.get(name, [])
-        files[name] = old if old[:2] == version else [*version, file_sha256(file)]
+        files[name] = old if old[:2] == version else [*version, file_sha256(Path(file))]
     rows = [{"path": name, "bytes": size, "sha256": sha256} for name, (size, _, sha256) in files.items()]
     manifest.write_table(paths.files_table(dataset), [*rows, *_own_labels(dataset)], ["path", "bytes", "sha256"])
-    with outputs.replacing(cache) as new:
-        new.write_text(json.dumps(files))
+    if files != known:
+        with outputs.replacing(cache) as new:
+            new.write_text(json.dumps(files))
     return rows
+
+
+def _paths(path: Path) -> dict[str, str]:
+    """Returns the path of each file by its name. With 100,000 files, text is seconds faster than Path."""
+    folder = root(path)
+    return {name: f"{folder}/{name}" for name in names(path)}
 
 
 def names(path: Path) -> list[str]:

@@ -23,9 +23,14 @@ from pipeline.progress import track
 
 def scan(dataset: str) -> list[dict[str, Any]]:
     """Lists the raw files of a data set for DVC. Also adds results from `dvc pull` to the store."""
+    load(paths.PARAMS).require(dataset)
+    adopt_outputs(dataset)
+    return list_raw_files(dataset)
+
+
+def list_raw_files(dataset: str) -> list[dict[str, Any]]:
     all_params = load(paths.PARAMS)
     all_params.require(dataset)
-    _adopt_outputs(dataset)
     source = all_params.entry(dataset).source
     return raw_files.run(dataset, params.raw_path(source), params.other_paths(source))
 
@@ -113,7 +118,7 @@ def _results(stage: Stage, dataset: str) -> dict[str, Path]:
     return {row["key"]: folder if stage.per == "dataset" else folder / row["clip"] for row in rows}
 
 
-def _adopt_outputs(dataset: str) -> None:
+def adopt_outputs(dataset: str) -> None:
     """Adds complete results from `dvc pull` to the store, so that they are not computed again."""
     store = Store(paths.store())
     with store.locked(ALL_RESULTS, shared=True):

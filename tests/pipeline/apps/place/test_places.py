@@ -17,7 +17,8 @@ from pipeline.io import arrays, manifest, video
 from pipeline.params.file import load
 from pipeline.web.play.model import TrainedModel
 from pipeline.web.play.server import Player, application
-from tests.conftest import PARAMS_TEXT, change_params
+from tests import gpu_cases
+from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
 from tests.pipeline.web.play.test_page import opened
 from tests.test_new_datasets import TINY_TRAINING, run, save
 
@@ -61,6 +62,17 @@ def test_clips_store_the_test_frames_and_the_last_training_frame_as_they_were_fi
     assert np.array_equal(large_frames.read(clips / clip)[0], raw(FRAMES - TEST_FRAMES))
     assert np.array_equal(large_frames.read(clips / last["clip"])[-1], raw(last["first_frame"] + last["num_frames"] - 1))
     assert len(vid2vid.load("place").references.pictures) == 6  # every seventh of 40
+
+
+def test_only_the_first_test_frames_are_stored_large_but_the_film_is_whole(finished, tmp_path, monkeypatch):
+    monkeypatch.chdir(shutil.copytree(finished, tmp_path / "copy"))
+    monkeypatch.setattr(large_frames, "FEWEST_TEST_FRAMES", 1)
+    change_params(paths.PARAMS, {"machine": IN_PROCESS, "datasets": {"place": {"clips": {"large_test_frames": 4}}}})
+    gpu_cases.run("place", *gpu_cases.in_order(["report"]))
+    clip = manifest.clips(paths.stage("place", "clips"), "test")[0]["clip"]
+    assert [len(large_frames.read(paths.stage("place", stage) / clip)) for stage in ("clips", "synthesize")] == [4, 4]
+    assert json.loads((paths.stage("place", "evaluate") / "metrics.json").read_text())["test"]["frames"] == 4
+    assert video.properties(next((paths.stage("place", "synthesize") / clip).glob("*.mp4"))).num_frames == TEST_FRAMES
 
 
 def test_the_report_has_the_size_of_the_footage_but_the_tables_stay_small(clip):

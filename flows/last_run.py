@@ -1,0 +1,56 @@
+"""Remembers the state of all files after a run, so that the same run need not ask DVC again while none has changed.
+
+With thousands of clips, DVC takes many seconds to find that there is nothing to do.
+"""
+
+import json
+import os
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from pathlib import Path
+
+from pipeline import fingerprint, paths
+from pipeline.io import outputs
+from pipeline.params import yaml_file
+
+STAGE_FILES = [paths.DVC_YAML, paths.TABLES_DVC_YAML]
+LOCK_FILES = [file.with_suffix(".lock") for file in STAGE_FILES]
+
+
+class LastRun:
+    def __init__(self, target: str, datasets: set[str]) -> None:
+        """Looks at the settings now, because somebody may edit them during the run."""
+        self._file = paths.store() / "scans" / f"{target}.run"
+        self._datasets = datasets
+        files = [paths.PARAMS, *STAGE_FILES, *map(paths.files_table, sorted(datasets)), fingerprint.RELEASED]
+        self._settings = [fingerprint.file_sha256(file) for file in files if file.is_file()]
+
+    def is_current(self) -> bool:
+        with suppress(OSError, ValueError):
+            settings, watched, state = json.loads(self._file.read_text())
+            return bool(settings == self._settings and state == _state(watched))
+        return False
+
+    def remember(self) -> None:
+        """Watches all dependencies and outputs that DVC has recorded, except those of other data sets."""
+        watched = set(map(str, LOCK_FILES))
+        for lock in filter(Path.is_file, LOCK_FILES):
+            for name, stage in yaml_file.read(lock).get("stages", {}).items():
+                if name.partition("@")[2] in ("", *self._datasets):
+                    watched.update(one["path"] for one in (*stage.get("deps", []), *stage.get("outs", [])))
+        with suppress(OSError), outputs.replacing(self._file) as new:
+            new.write_text(json.dumps([self._settings, sorted(watched), _state(sorted(watched))]))
+
+
+def _state(watched: Iterable[str]) -> str:
+    return fingerprint.key_of({path: sorted(_versions(Path(path))) for path in watched if Path(path).exists()})
+
+
+def _versions(entry: Path | os.DirEntry[str]) -> Iterator[tuple[str, int, int, int]]:
+    """No program can set back the time of a file's last change. It also changes if the store or DVC's cache loses its hard link."""
+    if not entry.is_dir():
+        state = entry.stat()
+        yield os.fspath(entry), state.st_ino, state.st_size, state.st_ctime_ns
+    elif entry.name != "__pycache__":
+        for child in list(os.scandir(entry)):
+            yield from _versions(child)
