@@ -71,12 +71,12 @@ def measure_stages(checkout: Path, folder: Path, clip: Path) -> dict[str, Any]:
 
 
 def compare(*folders: Path) -> None:
-    instances = (arrays.reading(folder / "instances/clip/instances.zip")["instance"][:] for folder in folders)
+    old, new = (arrays.reading(folder / "instances/clip/instances.zip")["instance"][:] for folder in folders)
     other, this = (json.loads((folder / "metrics.json").read_text())["clips"] for folder in folders)
     pairs = [(a[name], b[name]) for a, b in zip(other, this, strict=True) for name in a if isinstance(a[name], float)]
     difference = max(abs(a - b) / (max(abs(a), abs(b)) or 1) for a, b in pairs)
     print(
-        f"Instances are {'equal' if np.array_equal(*instances) else 'NOT equal'}. Scores differ by at most {difference:.1e} of their value."
+        f"Instances are {'equal' if np.array_equal(old, new) else 'NOT equal'}. Scores differ by at most {difference:.1e} of their value."
     )
 
 

@@ -70,7 +70,9 @@ def _repro(stage: str, dataset: str, datasets: set[str]) -> int:
     sys.stdout.flush()  # before they do
     dvc_commands.allow_drives_without_locks()
     status = run_to_end(command, **{preflight.TARGETS: target}, **_without_unusable_server())
-    if status == 0 and not is_edited:
+    earlier = preflight.upstream(STAGES[stage]) - {"segmentation_model"}  # that may belong to another data set
+    has_outputs = all(paths.manifest(paths.stage(dataset, name)).is_file() for name in earlier)
+    if status == 0 and not is_edited and has_outputs and not store_admin.incomplete(dataset):  # somebody may have deleted some meanwhile
         last_run.remember()
     return status
 

@@ -75,7 +75,7 @@ def new(
         if gpus and chosen.device == "cuda" and chosen.devices > 1:
             gpus = chosen.devices
         new_dataset.run(name, path, like, weights_from, palette, gpus)
-        machine.use_gpus(also_after_one=gpus > 1)
+        machine.use_gpus(replace_single_gpu=gpus > 1)
         print(f"{paths.PARAMS} has {name} now.")
     elif path and task:
         choices = Choices(frames, labels, palette) if frames or labels or palette else None

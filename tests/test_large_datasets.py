@@ -1,11 +1,14 @@
 """What keeps a large data set affordable, tried on a tiny one."""
 
 import json
+import subprocess
+import sys
 
 import numpy as np
 import pytest
 import zarr
 
+from flows import environment
 from pipeline import paths
 from pipeline.engine import disk_space, parts, runner, store_admin
 from pipeline.errors import InputError
@@ -77,3 +80,14 @@ def test_one_more_test_clip_scores_one_clip_and_workers_give_the_same_scores(mon
     monkeypatch.setattr(parts, "FEW_PIXELS", 0)
     change_params(paths.PARAMS, {"machine": {"workers": 2}})
     assert evaluated()[0] == scores
+
+
+@pytest.mark.slow
+def test_methods_train_on_all_devices_and_the_tables_follow_them():
+    change(train={"earlier_phases": [], "steps": 1, "batch_size": 2}, tables={"methods": ["vid2vid", "pix2pix_hd"]}, evaluate={"pairs": 1})
+    run("smoke", *in_order(["tables"]))
+    change(train={"steps": 2})
+    change_params(paths.PARAMS, {"machine": {"devices": 2, "workers": 2}})
+    command = [sys.executable, "-m", "flows.stage", "methods", "--dataset", "smoke"]
+    assert "2 computed" in subprocess.check_output(command, env=environment.variables(PREFECT_API_URL=""), text=True)
+    assert runner.run("tables", "smoke").computed == 1

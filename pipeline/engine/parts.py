@@ -50,7 +50,8 @@ def _part(job: Job, title: str, clip: str, call: Callable[[], Any]) -> Job:
     }
     key = key_of({**job.key_parts, "threads": 1, "inputs": inputs, "part": title})
     stage = replace(job.stage, function="pipeline.engine.parts:write", per="clip", files=(FILE,))
-    return Job(stage, clip, key, job.store, stage, {"call": call, "device": job.device}, job.libraries, job.device, threads=1)
+    device = getattr(call, "keywords", {}).get("device", "cpu")
+    return Job(stage, clip, key, job.store, stage, {"call": call, "device": device}, job.libraries, device, threads=1)
 
 
 def write(call: Callable[[], Any], device: str, out: Path) -> None:

@@ -93,8 +93,8 @@ def plan(stage: Stage, dataset: str, all_params: Params, store: Store) -> list[J
         return [make_job("{method}-{seed}".format(**one), {**keys_of(names), **one}, {**folders, **one}) for one in chosen]
     train = [row for row in clips if row["split"] == "train"]
     used = {"all": clips, "train": train, "labelled": [row for row in train if row["labelled"]] or train}[stage.uses]
-    # A result has the name of its clip or split, or WHOLE.
-    names = {manifest.WHOLE, *(row["clip"] for row in used), *(row["split"] for row in used)}
+    # A result has the name of its clip, split or method, or WHOLE.
+    names = {manifest.WHOLE, *(row["clip"] for row in used), *(row["split"] for row in used), *keys.get("methods", ())}
     drawn = raw_files.read_own_labels(dataset) if stage.takes("own_labels") else {}
     inputs = {**keys_of(names), **({"own_labels": drawn} if drawn else {})}
     return [make_job(manifest.WHOLE, inputs, {**folders, "own_labels": paths.own_labels(dataset).resolve() if drawn else None})]

@@ -60,9 +60,11 @@ def num_workers(jobs: list[Job], machine: params.Machine) -> int:
     job = jobs[0]
     if job.stage.per == "split":  # checking a split is mostly faster than starting a process
         return 1
+    if launch.this_process().world_size > 1:  # the processes of torchrun take each job together
+        return 1
     limits = [len(jobs), machine.workers, max(2, machine.workers // job.threads)]  # jobs with several threads take several cores
     if job.uses_gpu and machine.workers_per_gpu:
-        limits.append(machine.workers_per_gpu * machine.devices)
+        limits.append(machine.devices * (machine.workers_per_gpu if job.stage.clip_by_clip else 1))  # a training fills its GPU
     return min(limits)
 
 

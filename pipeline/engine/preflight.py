@@ -154,7 +154,7 @@ def training_processes(stage: str, dataset: str, all_params: Params) -> int:
 
 def _why_not_together(processes: int, stage: str, entry: params.Entry) -> str:
     """Returns the setting that keeps this many processes from training together, or an empty string."""
-    if stage == "train" and any(phase.batch_size % processes for phase in entry.train.phases()):
+    if stage in ("train", "methods") and any(phase.batch_size % processes for phase in entry.train.phases()):
         return f"train.batch_size must be a multiple of {processes}, the number of processes, also in earlier_phases"
     if stage == "train_image_generator" and entry.train_image_generator.enabled and entry.train_image_generator.batch_size % processes:
         return f"{stage}.batch_size must be a multiple of {processes}, the number of processes"

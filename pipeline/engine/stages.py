@@ -147,7 +147,7 @@ STAGES = {
         ),
         Stage("evaluate", "pipeline.evaluation.evaluate:run", per="dataset", version=3),
         Stage("report", "pipeline.report.report:run", per="dataset", version=3, only_for=((3, "edit"),), files=PAGE),
-        Stage("methods", "pipeline.tables.methods:run", per="method"),
+        Stage("methods", "pipeline.tables.methods:run", per="method", distributed=True),
         Stage("tables", "pipeline.tables.tables:run", per="dataset", version=3, files=PAGE),
     )
 }

@@ -47,7 +47,7 @@ def show_size() -> None:
 def prune(unfinished: bool = False) -> None:
     """Removes results that are not in data/ or reports/, except those of stages that have not finished.
 
-    Also removes the states of phases. With `unfinished`, removes all unused results, and the checkpoints of interrupted trainings.
+    Also removes the states of phases, if all trainings have finished. With `unfinished`, nothing that is unused is kept.
     """
     store = Store(paths.store())
     try:
@@ -61,9 +61,10 @@ def prune(unfinished: bool = False) -> None:
             for key in removed:
                 store.remove(key)
             shutil.rmtree(store.root / "tmp", ignore_errors=True)  # what killed runs have left
-            phases = list(store.phases.glob("*/*"))
-            shutil.rmtree(store.phases, ignore_errors=True)
             interrupted = list((store.root / "work").glob("*"))
+            phases = list(store.phases.glob("*/*")) if unfinished or not interrupted else []  # a diverged training needs them
+            if phases:
+                shutil.rmtree(store.phases, ignore_errors=True)
             if unfinished:
                 shutil.rmtree(store.root / "work", ignore_errors=True)
     except TimeoutError as error:

@@ -31,7 +31,9 @@ def score_all(
     """Returns the result of `score`. Adds the mIoU if there is a segmentation model that has not made the labels itself."""
     scores = score(videos, clips, p, device, for_clips=for_clips)
     if segmentation and (segmentation_model / "network.safetensors").is_file() and not _are_found(segmentation, clips[0].name):
-        calls = {clip.name: partial(_confusions, videos, clip, segmentation, segmentation_model, 2 * p.pairs, device) for clip in clips}
+        calls = {
+            clip.name: partial(_confusions, videos, clip, segmentation, segmentation_model, 2 * p.pairs, device=device) for clip in clips
+        }
         counts = for_clips("mIoU", calls, pixels_of(clips))
         for method in counts[0]:
             scores[method] |= rounded({"miou": mean_iou(np.sum([of_clip[method] for of_clip in counts], axis=0))})

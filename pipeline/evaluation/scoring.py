@@ -31,6 +31,7 @@ from pipeline.io.images.pixels import Picture, resized
 
 ForClips = Callable[[str, Mapping[str, Callable[[], Any]], int], list[Any]]
 """Takes a title, a function for each clip, and the number of pixels that they read. Returns the results, which must suit JSON.
+A function that needs a GPU is a `partial` with the keyword `device`.
 
 The engine has one that uses all workers, and stores each result: see pipeline/engine/parts.py.
 """
@@ -62,7 +63,7 @@ def score(
     with_fid = with_fid or bool(p.video_network)
     if with_fid:
         _require_windows(clips, p.video_network)
-    calls = {clip.name: partial(_score_clip, videos, clip, p, device, with_fid) for clip in clips}
+    calls = {clip.name: partial(_score_clip, videos, clip, p, device=device, with_fid=with_fid) for clip in clips}
     results = for_clips("scores", calls, pixels_of(clips))
     rows = [row for result in results for row in result["rows"]]
     windows = {method: np.array([one for result in results for one in result["windows"][method]]) for method in results[0]["windows"]}

@@ -152,7 +152,8 @@ class OpticalFlow(OptionalBackend):
     scale: Annotated[float, Field(ge=0.125, le=4)]
     """Frames are resized by this factor for the back-end. The stored flow has the original size."""
     binary_confidence: bool = False
-    """Store only whether the flow of a pixel is reliable: 0 or 255. Trainings and scores are the same, and files are smaller."""
+    """Store only whether the flow of a pixel is reliable: 0 or 255. Files are smaller. Trainings are the same, and so are scores
+    without `clips.full_size`."""
     coarse_strides: list[Count] = Field(default=[])
     """Those of `strides` that are stored at a quarter of the width and height, without confidence and so without a backward pass. That is
     enough for the video discriminators. 1, `evaluate.stride` and those in `train.augmentation.spacing` cannot be coarse."""

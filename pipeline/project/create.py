@@ -21,7 +21,7 @@ from pipeline.errors import InputError
 from pipeline.extraction.backends import raised_versions
 from pipeline.project import machine
 
-IGNORED_BY_GIT = ("/.prefect/", "/.store/", "/dvc_plots/", "/reports/*.backends/", "/runs/")
+IGNORED_BY_GIT = ("/.prefect/", "/.store", "/dvc_plots/", "/reports/*.backends/", "/runs/")
 IGNORED_BY_DVC = ("/.prefect", "/.store", "/runs")
 DVC_CONFIG = '[core]\n    analytics = false\n    autostage = false\n    check_update = false\n[cache]\n    type = "hardlink,symlink,copy"\n'
 PREFECT_CONFIG = '# Where `vid2vid server` answers. PREFECT_API_URL names another server.\n[api]\nurl = "http://127.0.0.1:4200/api"\n'

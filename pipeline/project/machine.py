@@ -54,12 +54,15 @@ def _cgroup_limits(*names: str) -> Iterator[str]:
                 yield file.read_text().strip()
 
 
-def use_gpus(*, also_after_one: bool = False) -> None:
-    """Lets a project that computes on the CPU, or `also_after_one` GPU, use all GPUs, with at least one worker for each."""
+def use_gpus(*, replace_single_gpu: bool = False) -> None:
+    """Lets a project that computes on the CPU use all GPUs, with at least one worker for each.
+
+    `replace_single_gpu`: also a project that has used one GPU so far.
+    """
 
     def change(text: str) -> str:
         old = parse(text, paths.PARAMS).machine
-        if old.device == "cpu" or (also_after_one and old.devices == 1):
+        if old.device == "cpu" or (replace_single_gpu and old.devices == 1):
             for name, value in {"device": "cuda", "devices": gpus, "workers": max(old.workers, gpus)}.items():
                 text = edit_params.put(text, "machine", name, value)
         return text

@@ -10,7 +10,7 @@ from models.baselines.map_predictor import MapPredictor
 from models.baselines.mcnet import MCNet
 from models.baselines.prednet import PredNet
 from models.video_generator import VideoGenerator
-from pipeline import params
+from pipeline import launch, params
 from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError
 from pipeline.io.split_table import read_index
@@ -124,7 +124,7 @@ def run(
         stage=method,
         network=chosen.network,
     )
-    if chosen.predicts:
+    if chosen.predicts or launch.this_process().rank > 0:
         return
     # A video begins with real frames only if the model did not learn to begin by itself.
     videos = videos.model_copy(update={"first_frame": "itself" if p.start_from_nothing else "given"})

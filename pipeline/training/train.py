@@ -85,7 +85,7 @@ def run(
         raise InputError(f"the maps of the test clips are {test_windows.kind}, but those of the training clips are {kind}")
 
     # Train, or continue an interrupted training.
-    machine = {"device": device, "threads": torch.get_num_threads()}
+    machine = {"device": device, "threads": torch.get_num_threads() if device == "cpu" else None}
     cache = PhaseCache(phases, p, machine) if phases and reader is Windows and devices.is_main else None
     if cache:
         cache.restore(work, stage)
