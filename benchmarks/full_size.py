@@ -107,13 +107,11 @@ def tiny_snippets(project: Path) -> Path:
 
 
 def idle_seconds(checkout: Path, project: Path) -> float:
-    """The first run computes what is missing."""
-    seconds = []
-    for _ in range(3):
+    """Times the second run. The first one computes what is missing."""
+    for _ in range(2):
         start = time.monotonic()
         python(checkout, project, "-m", "pipeline", "run", "tiny", "--stage", "dataset")
-        seconds.append(time.monotonic() - start)
-    return min(seconds[1:])
+    return time.monotonic() - start
 
 
 if __name__ == "__main__":

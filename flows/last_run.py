@@ -38,6 +38,7 @@ class LastRun:
             for name, stage in yaml_file.read(lock).get("stages", {}).items():
                 if name.partition("@")[2] in ("", *self._datasets):
                     watched.update(one["path"] for one in (*stage.get("deps", []), *stage.get("outs", [])))
+        watched -= {str(paths.files_table(name)) for name in self._datasets}  # each scan writes them again
         with suppress(OSError), outputs.replacing(self._file) as new:
             new.write_text(json.dumps([self._settings, sorted(watched), _state(sorted(watched))]))
 
