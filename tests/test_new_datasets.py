@@ -12,11 +12,11 @@ from PIL import Image
 
 from pipeline import paths
 from pipeline.clips.sources.cityscapes import ANNOTATED, SNIPPET, TRAIN, VAL
-from pipeline.engine import runner, store_admin, worker
+from pipeline.engine import runner, store_admin
 from pipeline.engine.stages import STAGES
 from pipeline.io import arrays, manifest, palettes, video
 from pipeline.project import new_dataset
-from tests.conftest import PARAMS_TEXT, change_params
+from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
 
@@ -38,9 +38,10 @@ def settings(project: Path) -> None:
 
 def run(dataset: str, *stages: str) -> None:
     """Runs all stages if none are named."""
+    change_params(paths.PARAMS, {"machine": IN_PROCESS})
     store_admin.scan(dataset)
     for stage in stages or TopologicalSorter({name: stage.reads() for name, stage in STAGES.items()}).static_order():
-        assert runner.run(stage, dataset, lambda jobs: map(worker.compute, jobs)).failed == [], stage
+        assert runner.run(stage, dataset).failed == [], stage
 
 
 def landscape(num_frames: int, seed: int, width: int = 64, height: int = 32) -> Iterator[tuple[np.ndarray, np.ndarray]]:
@@ -117,6 +118,7 @@ def test_cityscapes_has_labels_for_one_frame_of_each_snippet():
     for part, city, first in ((TRAIN, "hamburg", 100), (TRAIN, "hamburg", 131), (VAL, "lindau", 0)):
         write_snippet(part, city, first)
     new_dataset.run("city", Path("raw").resolve(), like="cityscapes")
+    change_params(paths.PARAMS, {"datasets": {"city": {"evaluate": {"video_network": None}}}})
     model = {"architecture": "deeplabv3_mobilenet_v3_large", "backbone_weights": None, "crop": None, "steps": 4, "batch_size": 2}
     training = {**TINY_TRAINING, "weights": {"perceptual": 0.0, "reconstruction": 20.0}, "vgg_weights": None}
     training["generator"] = {**TINY_TRAINING["generator"], "scales": 1}

@@ -15,7 +15,6 @@ from pipeline.clips.sources import items_of, open_item
 from pipeline.conditions.edges import Edges
 from pipeline.conditions.maps import MapKind
 from pipeline.conditions.preprocessing import Preprocessing
-from pipeline.errors import InputError
 from pipeline.io import arrays, manifest, video
 from pipeline.params.file import load
 from pipeline.project import new_from_footage
@@ -139,12 +138,12 @@ def test_clips_have_neither_bars_nor_fades(edited, project):
         assert np.array_equal(stored, np.stack([*video.frames(project / "film.mp4")])[row["first_frame"] :][: len(stored), :, 16:112])
 
 
-def test_an_empty_video_among_others_is_refused(edited, project):
+def test_an_empty_video_among_others_is_left_out(edited, project, capsys):
     (project / "raw").mkdir()
     for name, frames in (("film", edited), ("slug", edited * 0)):
         video.write_mp4(project / "raw" / f"{name}.mp4", frames, "25/1", crf=10)
-    with pytest.raises(InputError, match="slug: all frames are empty: remove it"):
-        new_from_footage.run("mine", project / "raw", "edges", quick=True)
+    new_from_footage.run("mine", project / "raw", "edges", quick=True)
+    assert "slug: all frames are empty" in capsys.readouterr().out
 
 
 def test_labels_are_cropped_and_left_out_with_their_frames(edited, project):

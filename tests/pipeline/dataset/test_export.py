@@ -1,7 +1,6 @@
 """`vid2vid export-dataset`, and reading its files back."""
 
 import shutil
-from functools import partial
 from pathlib import Path
 
 import av
@@ -12,11 +11,10 @@ import pytest
 from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.engine import runner, store_admin
-from pipeline.engine.worker import compute
 from pipeline.io import arrays, manifest, palettes
 from pipeline.io.annotations import keypoint_files
 from pipeline.project import new_dataset
-from tests.conftest import PARAMS_TEXT, change_params
+from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
 from tests.pipeline.project.streets import frame, label, objects, write
 
 MAPS = ("segmentation", "instances", "edges", "pose")
@@ -25,9 +23,10 @@ SMALL = {"clips": {"width": 96, "height": 48, "frames": 10}, "optical_flow": {"s
 
 def build(name: str, settings: dict) -> None:
     change_params(paths.PARAMS, {"datasets": {name: {"segmentation_model": {"architecture": None}, **settings}}})
+    change_params(paths.PARAMS, {"machine": IN_PROCESS})
     store_admin.scan(name)
     for stage in ("clips", "segmentation_model", "optical_flow", *MAPS, "dataset"):
-        assert not runner.run(stage, name, partial(map, compute)).failed
+        assert not runner.run(stage, name).failed
 
 
 def stored(name: str) -> list[dict[str, list]]:
@@ -117,7 +116,7 @@ def test_nothing_is_overwritten_and_nothing_stale_is_exported(make):
     with pytest.raises(SystemExit, match="raw exists already"):
         main(["export-dataset", "x", "raw"])
     change_params(paths.PARAMS, {"datasets": {"x": {"clips": {"width": 64}}}})
-    runner.run("clips", "x", partial(map, compute))
+    runner.run("clips", "x")
     with pytest.raises(SystemExit, match="incomplete or out of date: run `vid2vid run x --stage dataset`"):
         main(["export-dataset", "x", "out"])
     assert not Path("out").exists()

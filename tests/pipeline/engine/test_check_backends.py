@@ -28,7 +28,8 @@ def test_a_missing_back_end_does_not_stop_the_others(project, monkeypatch, capsy
 
     printed, page = capsys.readouterr().out, paths.backends_page("x")
     assert "optical_flow (ptlflow flownet2) failed: it still needs optical_flow.options.weights: <b>.ckpt does not exist" in printed
-    assert re.search(r"instances \(components\): [\d.]+ s a frame, \d+ s in all, [\d.]+ GB of memory", printed)
+    assert re.search(r"instances \(components\): [\d.]+ s a frame, \d+ s in all, [\d.]+ kB on disk, [\d.]+ GB of memory", printed)
+    assert re.search(r"Disk space without networks: about .* \(clips .*, maps .*, synthesize .*\)\. .* has .*B free", printed)
     assert "The data set has 24 frames" in (html := (page / "index.html").read_text()) and "&lt;b&gt;.ckpt" in html
     shown = np.asarray(Image.open(page / "media/segmentation.png"))[:, :96, :3]
     np.testing.assert_array_equal(shown, palettes.load("cityscapes").paint(label(1)))
