@@ -42,7 +42,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.paper_training", description=__doc__)
     parser.add_argument("camvid", type=Path, help="folder with images/ and labels/: successive frames of CamVid")
     parser.add_argument("project", type=Path, help="folder for the project, and for phases.png")
-    parser.add_argument("--steps", type=int, nargs=5, default=[600, 400, 300, 700, 500], help="of each phase")
+    parser.add_argument("--steps", type=int, nargs=5, default=[600, 400, 200, 700, 250], help="of each phase")
     parser.add_argument("--threads", type=int, default=1)
     asked = parser.parse_args()
     camvid = asked.camvid.resolve()

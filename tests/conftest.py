@@ -57,6 +57,12 @@ def pytest_sessionstart() -> None:
     gc.disable()  # imports leave little garbage, but it would be searched for again and again
 
 
+def pytest_itemcollected(item: pytest.Item) -> None:
+    """Most tests of the applications render videos. `make test` does not even import them."""
+    if item.path.is_relative_to(REPOSITORY / "tests/pipeline/apps"):
+        item.add_marker(pytest.mark.slow)
+
+
 def pytest_collection_finish() -> None:
     gc.freeze()
     gc.set_threshold(20_000)

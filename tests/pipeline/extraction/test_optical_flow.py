@@ -118,6 +118,7 @@ def test_torchvision_loads_the_weights_of_the_authors_of_raft(tmp_path):
     np.testing.assert_allclose(raft(source, target), expected, atol=1e-3 * np.abs(expected).max())
 
 
+@pytest.mark.slow
 def test_other_weights_and_unknown_networks_are_refused(shared_data):
     weights = str(shared_data / "weights" / "raft-small.pth")
     with pytest.raises(InputError, match=r"raft-small.pth does not fit RAFT"):

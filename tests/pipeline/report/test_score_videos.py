@@ -18,6 +18,8 @@ from pipeline.report.score_videos import Pair, _aligned
 from tests.conftest import PARAMS_TEXT
 from tests.pipeline.report.test_report import Page
 
+pytestmark = pytest.mark.slow
+
 FRAMES = 6
 TEXTURE = cv2.GaussianBlur(np.random.default_rng(0).integers(0, 256, (64, 100, 3), np.uint8), (0, 0), 2)
 TEXTURE = cv2.normalize(TEXTURE, None, 0, 255, cv2.NORM_MINMAX)

@@ -19,6 +19,8 @@ from pipeline.trained.generator import save_generator
 from tests.conftest import REPOSITORY
 from tests.pipeline.synthesis.untrained import save_untrained
 
+pytestmark = pytest.mark.slow
+
 
 def run(monkeypatch: pytest.MonkeyPatch, *options: str) -> None:
     monkeypatch.setattr(sys, "argv", ["pipeline", "predict", "--model", "smoke", "--video", "seen.mp4", "--out", "future.mp4", *options])

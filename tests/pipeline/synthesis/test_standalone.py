@@ -20,6 +20,8 @@ from tests.conftest import PARAMS_TEXT, change_params
 from tests.pipeline.dataset.mapped_clips import CAR
 from tests.pipeline.synthesis.untrained import Street, frames_in, save_untrained, save_untrained_with_looks
 
+pytestmark = pytest.mark.slow
+
 FRAMES = 4
 CLIP = ("--model", "mine", "--clip", "drive")
 FILES = ("--maps", "plain", "--frames-per-second", "12.5")

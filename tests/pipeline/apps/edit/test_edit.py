@@ -14,8 +14,6 @@ from pipeline.io.store import Store
 from pipeline.vision.shots import Shot
 from tests.pipeline.apps.edit.scene import painted, passing, wall
 
-pytestmark = pytest.mark.slow
-
 LENGTH = 6
 WALL = wall(0, LENGTH)
 FILMED = passing(WALL, LENGTH)

@@ -25,8 +25,6 @@ from tests.pipeline.apps.edit.test_edits import result
 from tests.pipeline.apps.edit.things.square import EMPTY, FILMED, LENGTH, MASKS
 from tests.pipeline.io.video import test_hdr
 
-pytestmark = pytest.mark.slow
-
 OTHER_SHOT = passing(wall(1, 4) // np.uint8([4, 4, 1]), 4)
 
 

@@ -76,7 +76,6 @@ def trained(tmp_path_factory) -> Path:
     return project
 
 
-@pytest.mark.slow
 def test_the_longest_shot_is_stored_with_one_crop_and_landmarks_alone(trained):
     data = trained / "data/anna"
     rows = manifest.clips(data / "clips")
@@ -89,7 +88,6 @@ def test_the_longest_shot_is_stored_with_one_crop_and_landmarks_alone(trained):
     assert "photographs" in (trained / "model/README.md").read_text()
 
 
-@pytest.mark.slow
 def test_an_exported_portrait_follows_a_video_and_a_camera(trained, project, monkeypatch, capsys):
     model, driver = str(trained / "model"), trained / "driver.mp4"
     made = list(vid2vid.load(model).translate(driver))
@@ -112,7 +110,6 @@ def test_an_exported_portrait_follows_a_video_and_a_camera(trained, project, mon
     assert width_of_face(made[13]) == pytest.approx(width_of_face(made[5]), rel=0.1)
 
 
-@pytest.mark.slow
 def test_what_a_portrait_cannot_do_names_the_task_face(trained, monkeypatch):
     monkeypatch.chdir(trained)
     for command in ("export anna web --onnx", "synthesize --model anna --video driver.mp4 --first-frames . --out x.mp4"):

@@ -19,6 +19,8 @@ from pipeline.params.file import load
 from tests.conftest import REPOSITORY
 from tests.pipeline.weights.local_hub import NAMES, save_dpt, save_mask2former, save_segformer
 
+pytestmark = pytest.mark.slow
+
 DEFAULTS = load(REPOSITORY / "params.yaml").shared(params.SegmentationModel)
 
 
@@ -28,7 +30,6 @@ def frames(count: int, size: tuple[int, int] = (128, 64)) -> np.ndarray:
 
 
 @pytest.mark.parametrize("save", [save_segformer, save_mask2former])
-@pytest.mark.slow
 def test_labels_are_those_of_transformers(tmp_path, save):
     """Also resizes the masks of a Mask2Former to 384x384 pixels."""
     from transformers import AutoImageProcessor, AutoModelForSemanticSegmentation, AutoModelForUniversalSegmentation

@@ -26,7 +26,6 @@ def scene(t, gap):
 
 
 @pytest.mark.parametrize("gap", [0, 9], ids=["at the feet", "apart"])
-@pytest.mark.slow
 def test_a_thing_takes_its_shadow_along_and_other_shadows_stay(gap, monkeypatch):
     monkeypatch.setattr(cast_shadows, "SIDE", 160)
     filmed, right, masks = map(np.stack, zip(*(scene(t, gap) for t in range(LENGTH)), strict=True))

@@ -17,8 +17,6 @@ from pipeline.io.store import Store
 from pipeline.vision.shots import Shot
 from tests.pipeline.apps.edit.scene import HEIGHT, RED, WIDTH, passing, wall
 
-pytestmark = pytest.mark.slow
-
 FRAMES = 10
 FIRST = 5
 """The shot starts at this frame of the footage."""

@@ -22,8 +22,6 @@ from pipeline.vision.masks import within_distance
 from pipeline.vision.shots import Shot
 from tests.pipeline.apps.edit.things.square import EMPTY, FILMED, LENGTH, MASKS
 
-pytestmark = pytest.mark.slow
-
 
 def edited(settings, keyframes=None, frames=ALWAYS, masks=None, filmed=FILMED):
     shot = Shot(range(LENGTH), lambda span: (filmed[t] for t in span))
