@@ -42,6 +42,12 @@ def problem(url: str, error: BaseException) -> str:
     return f"the Prefect server at {url} answers with the status {error.response.status_code}{hint}"
 
 
+def is_busy(error: BaseException) -> bool:
+    """A server with SQLite answers 503 while another request writes."""
+    is_locked = isinstance(error, httpx.HTTPStatusError) and error.response.status_code == httpx.codes.SERVICE_UNAVAILABLE
+    return is_locked or isinstance(error, httpx.ReadTimeout)
+
+
 def may_pass(error: BaseException) -> bool:
     """Returns whether the same request may succeed later."""
     return isinstance(error, httpx.TransportError) or (isinstance(error, httpx.HTTPStatusError) and error.response.is_server_error)

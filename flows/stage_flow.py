@@ -115,6 +115,8 @@ class Display(Observer):
         self._updates.append(partial(self._set_state, state))
         self._closed.set()
         self._thread.join(LAST_UPDATES_SECONDS)
+        if self._thread.is_alive():
+            progress.notice(f"the Prefect server at {self._url} is too busy to show the end of {self._name}")
 
     def _send_until_closed(self) -> None:
         with connection.client(self._url) as self._client:
@@ -122,6 +124,9 @@ class Display(Observer):
                 try:
                     return self._send()
                 except Exception as error:
+                    if connection.is_busy(error):
+                        time.sleep(1)
+                        continue
                     progress.notice(f"{connection.problem(self._url, error)}: {self._name} runs without it")
                     if self._closed.is_set() or not connection.may_pass(error):
                         return

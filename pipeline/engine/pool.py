@@ -106,6 +106,7 @@ class Worker:
         if self._is_stopped():
             return Outcome(job.name, "failed", "interrupted")
         if self._executor is None:
+            os.environ.setdefault("PYTHONWARNINGS", "ignore:resource_tracker")  # it would list its semaphores if this process is killed
             arguments = (os.getpid(), self._project, self._variables, self._heartbeats)
             self._executor = ProcessPoolExecutor(1, get_context("spawn"), initializer=_set_up, initargs=arguments)
         try:

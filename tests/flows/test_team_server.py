@@ -3,12 +3,15 @@
 import shutil
 import signal
 from pathlib import Path
+from unittest.mock import Mock
 
 import httpx
 import pytest
 from prefect.settings import Settings
+from prefect.states import Completed
 
 from flows import environment
+from flows.stage_flow import Display
 from tests.clone import free_port
 from tests.flows.deployment_run import wait_for_slow_clip, write_slow_clip
 from tests.flows.processes import wait_for
@@ -79,3 +82,12 @@ def test_deployments_are_served_there_and_its_end_costs_only_the_display(project
     (project.root / "go").touch()
     assert stage.wait(60) == 0 and "2 computed" in printed()
     assert printed().count("runs without it") == 1 and "Traceback" not in printed()
+
+
+def test_a_busy_server_still_learns_how_a_stage_has_ended(monkeypatch, capsys):
+    request = httpx.Request("POST", "http://127.0.0.1:1/api")
+    busy = httpx.HTTPStatusError("", request=request, response=httpx.Response(503, request=request))
+    monkeypatch.setattr(Display, "_create", Mock(side_effect=[busy, None]))
+    monkeypatch.setattr(Display, "_set_state", set_state := Mock())
+    Display("clips", "a", str(request.url)).close(Completed())
+    assert [call.args[0].name for call in set_state.call_args_list] == ["Running", "Completed"] and not capsys.readouterr().err
