@@ -1,6 +1,7 @@
 """Sends jobs to this machine's workers or to Dask, and shows their progress."""
 
 import os
+import re
 import time
 from collections.abc import Generator
 from contextlib import closing
@@ -34,13 +35,18 @@ def compute(
         return []
     observer.planned(jobs)
     forecast = Forecast(title, jobs, out) if out and jobs[0].stage.clip_by_clip else None
-    outcomes, num_failed = [], 0
+    tracebacks = paths.RUNS / f"{time.strftime('%Y%m%d-%H%M%S')}-{re.sub('[@ ]', '-', title)}-{os.getpid()}"
+    outcomes = []
+    num_failed = num_bad = 0
     with closing(_start(jobs, machine, observer)) as running, progress.Bar(title, len(jobs)) as bar:
         for outcome in running:
             observer.ended(outcome)
             outcomes.append(outcome)
-            num_failed += outcome.state == "failed"
-            bar.advance(f"{reused} reused, {num_failed} failed")
+            if outcome.trace:
+                _write_traceback(tracebacks, outcome)
+            num_bad += outcome.is_bad_footage
+            num_failed += outcome.state == "failed" and not outcome.is_bad_footage
+            bar.advance(f"{reused} reused, {num_failed} failed" + f", {num_bad} unusable" * (num_bad > 0))
             if forecast:
                 forecast.add(outcome.name)
     return sorted(outcomes, key=lambda outcome: outcome.name)
@@ -61,9 +67,6 @@ def _start(jobs: list[Job], machine: params.Machine, observer: Observer) -> Gene
     return pool.compute_all(jobs, machine, observer.started)
 
 
-def write_tracebacks(stage: str, dataset: str, failed: list[Outcome]) -> None:
-    folder = paths.RUNS / f"{time.strftime('%Y%m%d-%H%M%S')}-{stage}-{dataset}-{os.getpid()}"
-    for outcome in failed:
-        if outcome.trace:
-            folder.mkdir(parents=True, exist_ok=True)
-            (folder / f"{outcome.name.replace('*', 'all')}.traceback.txt").write_text(outcome.trace)
+def _write_traceback(folder: Path, outcome: Outcome) -> None:
+    folder.mkdir(parents=True, exist_ok=True)
+    (folder / f"{outcome.name.replace('*', 'all')}.traceback.txt").write_text(outcome.trace)

@@ -35,7 +35,6 @@ def with_parts(job: Job, dataset: str, machine: params.Machine, observer: dispat
         outcomes = dispatch.compute(title, missing, where, observer, len(parts) - len(missing))
         launch.make_reproducible(job.device, job.threads)  # a part in this process has set one thread
         if failed := [outcome for outcome in outcomes if outcome.state == "failed"]:
-            dispatch.write_tracebacks(job.stage.name, dataset, failed)
             raise InputError("\n".join(map(str, failed)))
         return [json.loads((job.store.path(part.key) / FILE).read_text()) for part in parts]
 

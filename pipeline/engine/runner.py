@@ -85,7 +85,6 @@ def run(stage_name: str, dataset: str, observer: Observer | None = None) -> Summ
             failed = []
         if not failed or stage.per not in ("dataset", "method"):  # an earlier model stays until there is a new one: `persist` in dvc.yaml
             shutil.rmtree(folder, ignore_errors=True)
-        dispatch.write_tracebacks(stage_name, dataset, failed)
         if failed:
             return Summary(stage_name, dataset, computed, reused, failed, time.monotonic() - start, advice=advice)
         left_out = publish(stage, jobs, store, folder, bad)

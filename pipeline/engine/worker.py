@@ -27,7 +27,8 @@ class Outcome:
 
     def __str__(self) -> str:
         """The problem, after the name of the clip. There is no such name if the stage works on the whole data set."""
-        message = self.problem if self.name == WHOLE else named(self.name, self.problem)
+        names_its_file = self.problem.startswith(f"{self.name}.")
+        message = self.problem if self.name == WHOLE or names_its_file else named(self.name, self.problem)
         return f"{message} (traceback in {paths.RUNS}/)" if self.trace else message
 
 
