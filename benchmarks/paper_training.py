@@ -85,12 +85,13 @@ def print_scores() -> None:
     real = [rgb[clip][:FRAMES] for clip in clips]
 
     videos = {"mean colour": [colours[labels[clip][:FRAMES]] for clip in clips]}
-    blending = {"mean colour": ["", ""]}
+    blending = {"mean colour": ["", "", ""]}
     for name, generated in after_each_phase(clips):
-        videos[name] = [as_frames(one) for one in generated]
-        blending[name] = [f"{float(value):.2f}" for value in diagnostics.blending(generated[-1]).values()]
+        videos[name] = [as_frames(one.image) for one in generated]
+        of_mask = (f"{float(value):.2f}" for value in diagnostics.blending(generated[-1]).values())
+        blending[name] = [distance(as_frames(generated[-1].raw), real[-1]), *of_mask]
     rows = ([name, *map(distance, made, real), *blending[name]] for name, made in videos.items())
-    print_table(["", "distance, training", "distance, test", "mask decided", "sharpness after blending"], rows)
+    print_table(["", "distance, training", "distance, test", "before blending", "mask decided", "sharpness after blending"], rows)
     columns = [np.concatenate([video[FRAMES // 2] for video in made]) for made in (*videos.values(), real)]
     visualize.save(Path("phases.png"), visualize.side_by_side(columns))
 
@@ -115,8 +116,8 @@ def generate(generator: torch.nn.Module, maps: Maps, p: params.Train, scales: in
     return generator(channels, foreground_of(channels, maps.kind), None, scales=scales)
 
 
-def as_frames(generated: Generated) -> np.ndarray:
-    frames = ((generated.image[0] + 1) * 127.5).round().clamp(0, 255).byte().movedim(1, -1).numpy()
+def as_frames(video: torch.Tensor) -> np.ndarray:
+    frames = ((video[0] + 1) * 127.5).round().clamp(0, 255).byte().movedim(1, -1).numpy()
     return np.stack([cv2.resize(frame, SIZE, interpolation=cv2.INTER_CUBIC) for frame in frames])
 
 
