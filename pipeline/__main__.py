@@ -147,6 +147,7 @@ def _add_data_sets(commands: Any) -> None:
     new.add_argument("--frames", default="", metavar="FOLDER", help="the folder of the frames in PATH, if there is a choice")
     new.add_argument("--labels", default="", metavar="FOLDER", help="the folder of the label images in PATH, if there is a choice")
     new.add_argument("--palette", default="", help=PALETTE_HELP)
+    new.add_argument("--packing", default="", help="where label images have classes and objects, as in red:green,blue or grey:1000")
     new.add_argument("--quick", action="store_true", help="train only briefly, for a first result")
     new.add_argument(
         "--weights-from",

@@ -1,17 +1,20 @@
 """Short commands of `vid2vid`. Others are functions of the module that does the work: see pipeline/__main__.py."""
 
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 from pipeline import paths, weights
-from pipeline.clips import clip_table
-from pipeline.engine import preflight, store_admin
+from pipeline.clips import clip_table, raw_files
+from pipeline.clips.sources import items_of
+from pipeline.engine import preflight, split_leaks, store_admin
 from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError
 from pipeline.params.file import load, load_or_released
+from pipeline.progress import notice_all
 from pipeline.project import machine, new_dataset, new_from_footage
+from pipeline.project.choices import Choices, parse_packing
 from pipeline.project.create import create_if_missing
-from pipeline.project.footage_source import Choices
 
 OF_THE_PAPER = ("cityscapes", "apolloscape", "faceforensics", "dance")
 
@@ -54,6 +57,7 @@ def new(
     frames: str = "",
     labels: str = "",
     palette: str = "",
+    packing: str = "",
     **masks: list[Path],
 ) -> None:
     """`masks`: the files of --remove, --cut-out and --blur."""
@@ -64,8 +68,8 @@ def new(
         raise InputError(f"--cut-out {person_masks[-1]}: --task person takes one file, with a mask of the person in one frame")
     if (edited and task != "edit") or (weights_from and task in ("edit", "portrait")):
         raise InputError("--edited only works with --task edit, and --weights-from only with --task street or --like")
-    if (frames or labels or (palette and not like)) and task in (None, "edit", "portrait"):
-        raise InputError("--frames and --labels only work with --task street, person or edges, and --palette also with --like")
+    if (frames or labels or packing or (palette and not like)) and task in (None, "edit", "portrait"):
+        raise InputError("--frames, --labels and --packing only work with --task street, person or edges, and --palette also with --like")
     if like and quick:
         raise InputError("--quick only works with --task: the steps of --like are those of the copied entry")
     create_if_missing()
@@ -78,7 +82,7 @@ def new(
         machine.use_gpus(replace_single_gpu=gpus > 1)
         print(f"{paths.PARAMS} has {name} now.")
     elif path and task:
-        choices = Choices(frames, labels, palette) if frames or labels or palette else None
+        choices = Choices(frames, labels, palette, parse_packing(packing)) if frames or labels or palette or packing else None
         given = {"edited": edited, "weights_from": weights_from, "choices": choices, "mask": next(iter(person_masks), None)}
         options = {option: value for option, value in given.items() if value} | ({"masks": masks} if any(masks.values()) else {})
         new_from_footage.of_task(task)(name, path, quick=quick, **options)
@@ -89,6 +93,10 @@ def new(
     all_params = load(paths.PARAMS)
     for dataset in {name, all_params.entry(name).segmentation.weights_from}:  # the segmentation model may be that of another data set
         store_admin.scan(dataset)
+    source, hashes = all_params.entry(name).source, raw_files.read(paths.files_table(name))
+    if all_params.entry(name).has_maps:
+        with suppress(InputError):  # the check below reports it
+            notice_all(split_leaks.warnings(name, source, items_of(source, sorted(hashes)), hashes))
     try:
         preflight.check(STAGES["clips"], name, all_params)
         print(f"Next: vid2vid run {name}")

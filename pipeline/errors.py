@@ -3,7 +3,7 @@
 import errno
 import os
 import reprlib
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from difflib import get_close_matches
 
@@ -92,3 +92,7 @@ def is_out_of_memory(error: BaseException) -> bool:
     """Covers Python and torch. On a CPU, and in some libraries of CUDA, torch raises RuntimeError."""
     named = ("allocate memory", "out of memory", "ALLOC_FAILED")
     return isinstance(error, MemoryError) or type(error).__name__ == "OutOfMemoryError" or any(words in str(error) for words in named)
+
+
+def some_names(names: Sequence[str], most: int = 5) -> str:
+    return ", ".join(names[:most]) + (f" and {len(names) - most} more" if len(names) > most else "")

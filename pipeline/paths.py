@@ -4,6 +4,7 @@ data/<dataset>.files.csv              raw files with hashes (in git)
 data/<dataset>.clips.csv              clips with their splits (in git)
 data/<dataset>.labels/                pictures that somebody has labelled with `vid2vid label` (in git)
 data/<dataset>.palette.yaml           the classes of a labelling tool (in git)
+data/<dataset>.sequences.csv          sequences with their splits, from `vid2vid new` (in git)
 data/<dataset>.keys/                  frames that somebody has edited (in git)
 data/<dataset>.things/<name>/         masks of a thing (in git)
 data/<dataset>/<stage>/manifest.csv   results of a stage, with their keys in the store
@@ -83,6 +84,11 @@ def own_labels(dataset: str) -> Path:
 def palette(dataset: str) -> Path:
     """The classes that `vid2vid new` has taken from the files of a labelling tool."""
     return DATA / f"{dataset}.palette.yaml"
+
+
+def sequences(dataset: str) -> Path:
+    """The split of each sequence, and why some are left out."""
+    return DATA / f"{dataset}.sequences.csv"
 
 
 def keys(dataset: str) -> Path:

@@ -103,7 +103,18 @@ def plan_cuts(footage: Footage, test_frames: TestFrames, p: params.Clips, name: 
             problem = f"the longest shot for the split {split} has {longest} frames, but clips.frames is {p.frames}"
             advice = f": set it to {longest} or less" if longest > 1 else ""
             raise BadFootage(f"{name}: {problem}{advice}")
+    if p.max_test_frames:
+        test = _first_frames(test, max(p.max_test_frames, p.frames), p.frames)
     return [*(("train", frames) for frames in train), *(("test", frames) for frames in test)]
+
+
+def _first_frames(shots: list[range], count: int, shortest: int) -> list[range]:
+    kept = []
+    for shot in shots:
+        if count >= shortest:
+            kept.append(shot[:count])
+        count -= len(shot)
+    return kept
 
 
 def _shots(footage: Footage, frames: range) -> list[range]:

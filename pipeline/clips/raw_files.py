@@ -7,7 +7,7 @@ edit, but no program can set the time of the last change (ctime).
 import csv
 import json
 import os
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -27,10 +27,13 @@ OWN_LABELS = "/labels/"
 """Paths of raw files are relative, so they do not begin with a slash."""
 
 
-def run(dataset: str, path: Path | None, others: Mapping[str, Path] | None = None) -> list[dict[str, Any]]:
+def run(
+    dataset: str, path: Path | None, others: Mapping[str, Path] | None = None, unused: Callable[[list[str]], set[str]] | None = None
+) -> list[dict[str, Any]]:
     """Writes the table and returns its rows. `path` is that of the source, or None if it has no files.
 
     `others`: further files or folders by the name of their setting. The table lists them as /SETTING/FILE.
+    `unused` takes the names of all files, and returns those that need no hash.
     """
     if path == Path() or (path and not path.exists()):
         has_clips = paths.manifest(paths.stage(dataset, "clips")).is_file()
@@ -47,6 +50,7 @@ def run(dataset: str, path: Path | None, others: Mapping[str, Path] | None = Non
         if not other.exists():
             raise InputError(f"datasets.{dataset}.source.{setting}: there is no folder or file {other}")
         found |= {f"/{setting}/{name}": file for name, file in _paths(other).items()}
+    skipped = unused([*found]) if unused else set()
     for name, file in track(found.items(), "scanning" if len(found) - len(known) > MANY_FILES else "", len(found)):
         try:
             name.encode()
@@ -57,7 +61,10 @@ def run(dataset: str, path: Path | None, others: Mapping[str, Path] | None = Non
             folders.refuse(error)
         version = [state.st_size, [state.st_mtime_ns, state.st_ctime_ns]]
         old = known.get(name, [])
-        files[name] = old if old[:2] == version else [*version, file_sha256(Path(file))]
+        if name in skipped:
+            files[name] = [*version, ""]
+        else:
+            files[name] = old if old[:2] == version and old[2] else [*version, file_sha256(Path(file))]
     rows = [{"path": name, "bytes": size, "sha256": sha256} for name, (size, _, sha256) in files.items()]
     manifest.write_table(paths.files_table(dataset), [*rows, *_own_labels(dataset)], ["path", "bytes", "sha256"])
     if files != known:

@@ -7,7 +7,7 @@ from pipeline import params, paths
 from pipeline.clips import raw_files, trimming
 from pipeline.clips.clips import centre_crop, plan_cuts
 from pipeline.clips.sources import VIDEOS, Footage, Item, items_of, open_item
-from pipeline.engine import check_backends, preflight, store_admin
+from pipeline.engine import check_backends, preflight, split_leaks, store_admin
 from pipeline.engine.stages import STAGES
 from pipeline.errors import BadFootage, InputError, named
 from pipeline.io import video
@@ -23,12 +23,13 @@ def run(dataset: str, backends: bool = False) -> int:
 
     With `backends`, it then tries each back-end on a few frames.
     """
-    sizes = {row["path"]: row["bytes"] for row in store_admin.scan(dataset)}
+    scanned = store_admin.scan(dataset)
+    sizes = {row["path"]: row["bytes"] for row in scanned}
     all_params = load(paths.PARAMS)
     entry = all_params.entry(dataset)
     items = items_of(entry.source, sorted(sizes))
     root = raw_files.root(params.raw_path(entry.source) or Path())
-    used = {file for item in items for files in (item.files, *(found.values() for found in item.truth.values())) for file in files}
+    used = {file for item in items for file in item.all_files}
     empty = {file for file in used if sizes[file] == 0}
     problems = [f"{file}: is empty" for file in sorted(empty)]
     usable, num_frames = list[Item](), Counter[str]()
@@ -49,6 +50,8 @@ def run(dataset: str, backends: bool = False) -> int:
         print("A run goes on without the sequences with these problems: see clips.max_left_out")
     preflight.check_items(items, dataset, all_params)
     if warning := preflight.missing_split(items, dataset):
+        print(warning)
+    for warning in split_leaks.warnings(dataset, entry.source, items, {row["path"]: row["sha256"] for row in scanned}):
         print(warning)
     if backends and usable and check_backends.run(dataset, all_params, usable, num_frames):
         return 1

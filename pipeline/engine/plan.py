@@ -17,7 +17,7 @@ from pipeline import applications, fingerprint, params, paths, weights
 from pipeline.clips import raw_files, sources
 from pipeline.clips.sources import items_of
 from pipeline.conditions.maps import Maps
-from pipeline.engine import preflight, store_admin
+from pipeline.engine import preflight, split_leaks, store_admin
 from pipeline.engine.stages import MAPS, STAGES, Stage
 from pipeline.errors import InputError
 from pipeline.extraction import backends
@@ -28,6 +28,7 @@ from pipeline.older_releases.keys import version_in_key
 from pipeline.params.file import Params
 from pipeline.params.section import MOST_THREADS
 from pipeline.params.tasks import Application
+from pipeline.progress import notice_all
 
 GPU_LIBRARIES = {"torch", "pyopenpose"}
 
@@ -108,6 +109,9 @@ def _plan_items(stage: Stage, dataset: str, all_params: Params, store: Store) ->
     preflight.check_items(items, dataset, all_params)
     if warning := preflight.missing_split(items, dataset):
         print(warning, file=sys.stderr, flush=True)
+    if unhashed := [file for item in items for file in item.all_files if not files[file]]:
+        raise InputError(f"{unhashed[0]} was left out at the last scan: run `vid2vid scan {dataset}`")
+    notice_all(split_leaks.copies(items, files) if all_params.entry(dataset).has_maps else ())
     make_job = job_maker(stage, dataset, all_params, store)
     jobs = []
     for item in items:

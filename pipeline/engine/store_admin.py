@@ -2,17 +2,20 @@
 
 import shutil
 from collections.abc import Iterable
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 from pipeline import params, paths, weights
-from pipeline.clips import raw_files
+from pipeline.clips import raw_files, splits
+from pipeline.clips.sources import VIDEOS, items_of
 from pipeline.engine.preflight import weights_in
 from pipeline.engine.stages import STAGES, Stage
 from pipeline.errors import InputError
 from pipeline.extraction import backends
 from pipeline.io import arrays, manifest
 from pipeline.io.folders import is_hidden
+from pipeline.io.images.files import IMAGES
 from pipeline.io.outputs import link_or_copy
 from pipeline.io.store import ALL_RESULTS, Store, files_in, is_complete
 from pipeline.older_releases.projects import replace_links
@@ -32,7 +35,15 @@ def list_raw_files(dataset: str) -> list[dict[str, Any]]:
     all_params = load(paths.PARAMS)
     all_params.require(dataset)
     source = all_params.entry(dataset).source
-    return raw_files.run(dataset, params.raw_path(source), params.other_paths(source))
+    return raw_files.run(dataset, params.raw_path(source), params.other_paths(source), partial(_unused, source))
+
+
+def _unused(source: params.Source, files: list[str]) -> set[str]:
+    """Returns the videos and images that `source.sequences` leaves out. They may be most of a large data set."""
+    if not isinstance(source, params.Frames | params.VideoFiles) or not splits.leaves_out_most(source):
+        return set()
+    used = {file for item in items_of(source, sorted(files)) for file in item.all_files}
+    return {file for file in files if file not in used and file.lower().endswith((*IMAGES, *VIDEOS))}
 
 
 def show_size() -> None:

@@ -4,9 +4,11 @@ from pathlib import Path
 from typing import Any
 
 from pipeline import params
+from pipeline.errors import InputError
 from pipeline.extraction import backends
 from pipeline.extraction.backends.segmentation import Labels
 from pipeline.io import arrays
+from pipeline.io.palettes import Palette
 from pipeline.prefetch import ahead, behind
 from pipeline.progress import track
 
@@ -14,11 +16,24 @@ from pipeline.progress import track
 def run_clip(
     clips: Path, segmentation_model: Path, out: Path, p: params.Segmentation, made_by: dict[str, Any], device: str, bar: str = ""
 ) -> None:
-    """Writes `segmentation.zip` with `label`, the class id of each pixel. The attribute `palette` has the classes."""
+    """Writes `segmentation.zip` with `label`, the class id of each pixel. The attribute `palette` has the classes.
+
+    Where true labels are kept, `predicted.zip` has what the back-end has found, for the scores.
+    """
     labels: Labels = backends.load(p, clips=clips, segmentation_model=segmentation_model, device=device)
     frames = arrays.reading(clips / "frames.zip")
     attributes = {**made_by, "palette": labels.palette.as_attributes()}
-    with arrays.writing(out / "segmentation.zip", attributes) as writer, behind(writer.append) as append:
+    given = clips / "segmentation.zip"
+    keeps_given = p.keep_given and given.is_file()
+    found = out / ("predicted.zip" if keeps_given else "segmentation.zip")
+    with arrays.writing(found, attributes) as writer, behind(writer.append) as append:
         for rgb in track(ahead(frames.batches("rgb", p.batch_size)), bar, len(frames["rgb"]), p.batch_size):
             for label in labels.find(rgb):
                 append("label", label)
+    if keeps_given:
+        true, predicted = arrays.Clip(given), arrays.Clip(found)
+        if Palette(**true.attributes["palette"]).names() != labels.palette.names():
+            raise InputError(f"{clips.name}: the back-end has other classes than the true labels: set segmentation.keep_given to false")
+        known = set(true.attributes["labelled_frames"])
+        merged = ((true if t in known else predicted)["label"][t] for t in range(len(frames["rgb"])))
+        arrays.write(out / "segmentation.zip", attributes, label=merged)

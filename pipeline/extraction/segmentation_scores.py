@@ -23,7 +23,8 @@ def _scores(segmentation: Path, labelled: list[LabelledFrame]) -> dict[str, Any]
     palette = labelled[0].palette()
     counts: Any = 0
     for frame in labelled:
-        labels = arrays.reading(segmentation / frame.folder.name / "segmentation.zip")
+        predicted = segmentation / frame.folder.name / "predicted.zip"
+        labels = arrays.reading(predicted if predicted.is_file() else predicted.with_name("segmentation.zip"))
         if (found := Palette(**labels.attributes["palette"])) != palette:
             raise InputError(
                 f"{segmentation / frame.folder.name}: the labels have palette {found.name}, but the true labels have {palette.name}: "

@@ -18,6 +18,7 @@ from pipeline.params.sources import (
     Videos,
     cuts_out,
     has_labels,
+    has_objects,
     has_real_person,
 )
 from pipeline.params.tasks import Application, Task, application_of
@@ -92,7 +93,7 @@ def _problems_of_maps(e: Entry) -> Iterator[str]:
         yield "clips.full_size is for models of label maps that show the whole frame, such as streets: set it to null"
     if e.instances.backend and not e.segmentation.backend:
         yield "instances.backend needs label maps, but segmentation.backend is null: set instances.backend to null too"
-    if e.instances.backend == "given" and e.source.kind not in ("sample_street", "apolloscape", "paired"):
+    if e.instances.backend == "given" and not has_objects(e.source):
         yield f"instances.backend is given, but {e.source.kind} does not have the instances of every frame"
     if not e.has_maps:
         yield "segmentation, pose and edges all have backend null, but the model needs at least one of these maps"

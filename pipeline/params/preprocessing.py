@@ -40,6 +40,8 @@ class Clips(Section):
     large_test_frames: Count | None = None
     """With `full_size`, about this many test frames of each sequence are stored at that size: the first ones of each shot, and at least
     10 of each. Only these are scored and shown in the report. The generated video has all frames. null = all."""
+    max_test_frames: Count | None = None
+    """Only the first this many test frames of each sequence are used; null = all."""
     max_left_out: Fraction = 0.0
     """Largest share of the videos or sequences that may be left out because they are damaged, empty or too short. It is rounded up to
     whole sequences. `left_out.csv` lists them. 0 = any of them stops the stage."""
@@ -137,6 +139,8 @@ class Segmentation(OptionalBackend):
     """Data set whose segmentation model labels the frames and scores the synthesized videos."""
     batch_size: Count
     """Frames per batch. DINOv2 sees only some frames of a batch. With 1, it sees all, which takes two to three times as long."""
+    keep_given: bool = False
+    """Frames with true labels keep them, and the back-end labels only the others. false = it labels all, which flickers less."""
 
 
 class Instances(OptionalBackend):

@@ -34,6 +34,37 @@ class SampleStreet(Section):
     frames_per_second: Count
 
 
+Channel = Literal["red", "green", "blue", "alpha"]
+
+
+class Packing(Section):
+    """Where label images have the class of a pixel, and the number of its object."""
+
+    classes: Literal["grey", "index", "colour", "mask"] | Channel
+    """The grey value, the index in the colour table, the colour of the palette, or a channel of 8 or 16 bits.
+    `mask`: 0 is the background, and each other value is an object."""
+    objects: list[Channel] = []  # noqa: RUF012  # pydantic copies it
+    """The channels with the number of the object, the highest byte first."""
+    first_object: Literal[0, 1] = 1
+    """The smallest number in `objects` that stands for an object."""
+    divisor: Count | None = None
+    """Values above 255 are objects: class * divisor + number. Smaller ones are classes."""
+
+    @property
+    def has_objects(self) -> bool:
+        return bool(self.objects or self.divisor or self.classes == "mask")
+
+    @property
+    def is_plain(self) -> bool:
+        return self.classes in ("grey", "index", "colour") and not self.divisor
+
+    @model_validator(mode="after")
+    def _is_possible(self) -> "Packing":
+        if self.objects and (self.divisor or self.classes in ("grey", "index", "colour", "mask", *self.objects)):
+            raise ValueError("objects need the classes in another channel, and no divisor")
+        return self
+
+
 class Frames(Section):
     """Folders of images, optionally with label images."""
 
@@ -41,7 +72,7 @@ class Frames(Section):
     path: str
     frames: str
     """Folder of images in `path`. Each subfolder is a sequence. Without subfolders, the folder is a single sequence.
-    `*` stands for any one folder, as in `data/*/origin`."""
+    `*` stands for any one folder or a part of its name, as in `data/*/origin` and `*annot`."""
     labels: str | None
     """Folder of label images in `path`, with the same subfolders, and the names or numbers of their frames; null = none."""
     labels_cover: Literal["all", "some"]
@@ -73,6 +104,16 @@ class Frames(Section):
     use_numbers: bool = False
     """The numbers in file names count frames. They pair frames and labels, and no clip crosses a gap in them. Label images without
     a frame are left out, and so are frames without a label image, if `labels_cover` is `all`."""
+    sequences: str | None = None
+    """The table of sequences and their splits that `vid2vid new` writes: see VideoFiles."""
+    divide_by_lists: bool = False
+    """Lists such as val.txt divide the frames of a folder into the sequences FOLDER/train, FOLDER/val and FOLDER/test."""
+    packing: Packing | None = None
+    """How the label images are read; null = it is guessed for each sequence, and objects are not read."""
+    shapes: Literal["coco", "yolo"] | None = None
+    """`labels` has outlines in this format, in place of label images."""
+    objects_tracked: bool = False
+    """Whether a number in the labels means the same object in all frames. false = objects are tracked, and get new ids."""
 
 
 class VideoFiles(Section):
@@ -88,6 +129,9 @@ class VideoFiles(Section):
     """CSV file in `path` with the columns sequence and split (train, test or none). It replaces the settings that begin with `test`."""
     test_frames: CountOrZero
     """Number of frames for testing at the end of all other videos."""
+    sequences: str | None = None
+    """CSV file in the project, which `vid2vid new` writes, with the columns sequence and split. `train` follows the settings that begin
+    with `test`, `test` is all for testing, and `none` is left out. A sequence without a row follows its published split."""
     accurate_colours: bool = False
     """Round accurately when frames are converted to RGB. false = videos are read 1 to 2 levels too dark, as older data sets have them."""
     ignore_flashes: bool = False
@@ -294,6 +338,8 @@ def other_paths(source: Source) -> dict[str, Path]:
         named = {"palette": source.palette}  # `vid2vid new` has written it, and DVC must see edits
     if isinstance(source, Videos) and source.mask:
         named = {"mask": source.mask}
+    if isinstance(source, Frames | VideoFiles):
+        named["sequences"] = source.sequences
     return {setting: paths.raw(path) for setting, path in named.items() if path}
 
 
@@ -312,3 +358,10 @@ def has_labels(source: Source) -> bool:
             return False
         case _:
             return True
+
+
+def has_objects(source: Source) -> bool:
+    """Returns whether the source can have the instances of every frame."""
+    if isinstance(source, Frames):
+        return bool(source.shapes or (source.packing and source.packing.has_objects))
+    return isinstance(source, SampleStreet | Apolloscape | Paired)

@@ -10,7 +10,7 @@ from pipeline import params
 from pipeline.clips import scene_cuts
 from pipeline.clips.clips import plan_cuts
 from pipeline.clips.sources import Footage
-from pipeline.errors import BadFootage, InputError
+from pipeline.errors import BadFootage, InputError, some_names
 from pipeline.project.recipes import Recipe
 
 CLIP_FRAMES = (range(40, 19, -1), range(19, 9, -1))
@@ -61,10 +61,24 @@ def _best(footage: Mapping[str, Footage], usual: list[str], recipe: Recipe, shar
                     options.append((sum(counts), clips, test_frames))
         if options:
             _, clips, test_frames = max(options, key=lambda option: option[0])
-            used = training_frames(footage, test_frames, clips)
-            stride = ceil(clips.frames * used / recipe.train_frames) if used > recipe.train_frames else None
-            return clips.model_copy(update={"stride": stride}), test_frames
+            return _thinned(clips, training_frames(footage, test_frames, clips), recipe), test_frames
     return None
+
+
+def training_clips(footage: Mapping[str, Footage], recipe: Recipe, shared: params.Clips) -> params.Clips:
+    """For sequences that are all for training. Returns the length that leaves out fewest of them, and then fewest frames."""
+    longest = [max(map(len, scene_cuts.between(one.shots, one.num_frames))) for one in footage.values()]
+    if max(longest) < FEWEST:
+        raise InputError(f"{some_names([*footage])}: no {FEWEST} frames follow each other without a cut, as a training clip needs")
+    lengths = CLIP_FRAMES[0] if median_high(longest) >= CLIP_FRAMES[0][-1] else CLIP_FRAMES[1]
+    options = [shared.model_copy(update={"frames": frames, "stride": None}) for frames in lengths]
+    clips = max(options, key=lambda one: (sum(shot >= one.frames for shot in longest), training_frames(footage, 0, one)))
+    return _thinned(clips, training_frames(footage, 0, clips), recipe)
+
+
+def _thinned(clips: params.Clips, num_frames: int, recipe: Recipe) -> params.Clips:
+    stride = ceil(clips.frames * num_frames / recipe.train_frames) if num_frames > recipe.train_frames else None
+    return clips.model_copy(update={"stride": stride})
 
 
 def training_frames(footage: Mapping[str, Footage], test_frames: int, clips: params.Clips) -> int:

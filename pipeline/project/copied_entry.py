@@ -4,8 +4,10 @@ from pathlib import Path
 from typing import Any
 
 from pipeline import params
-from pipeline.clips import raw_files
+from pipeline.clips import published_splits, raw_files
 from pipeline.clips.sources import paired
+from pipeline.clips.sources.frames import by_sequence
+from pipeline.clips.sources.videos import video_files
 from pipeline.errors import InputError
 from pipeline.io import palettes
 from pipeline.io.annotations.instance_files import background_of
@@ -13,6 +15,8 @@ from pipeline.io.annotations.street_palettes import better_palette
 from pipeline.io.images.files import by_folder
 from pipeline.params import yaml_file
 from pipeline.progress import notice
+from pipeline.project.raw_data import sequence_table
+from pipeline.project.raw_data.sequence_table import Row
 
 Changes = dict[str, dict[str, Any]]
 """Section -> its new settings."""
@@ -42,6 +46,29 @@ def changes(source: params.Frames | params.Paired, palette: str) -> Changes:
         elif (background := background_of(instances, source.no_instance)) != source.no_instance:
             found["source"]["no_instance"] = background
     return found
+
+
+def split(name: str, source: params.Frames | params.VideoFiles, clip_frames: int) -> dict[str, Any]:
+    """Returns the settings of the source for the split that its files were published with. The table of the entry is for other files."""
+    path = Path(source.path)
+    root, files = raw_files.root(path), raw_files.names(path)
+    if isinstance(source, params.Frames):
+        frames, labels = by_sequence(source, files)
+        own = {key: [*group, *labels.get(key, [])] for key, group in frames.items()}
+        unlabelled = frames.keys() - labels.keys() if labels and source.labels_cover == "all" else set()
+    else:
+        own, unlabelled = {file: [file] for file in video_files(files, root)}, set()
+    rows = [Row(key, published) for key, published in published_splits.of_sequences(root, files, own).items()]
+    for row in (row for row in rows if row.sequence in unlabelled):
+        row.leave_out("without labels")
+    table = None if source.splits else sequence_table.choose(name, rows, path, is_chosen=True, few=False)
+    if table:
+        print("Sequences:", *sequence_table.described(table), sep="\n  ")
+    if table and any(row.split == "test" for row in rows):
+        return {"sequences": table, "test_frames": 0} | ({"test_share": 0.0} if isinstance(source, params.FaceForensics) else {})
+    if source.sequences:
+        return {"sequences": table, "test_frames": source.test_frames or clip_frames}
+    return {"sequences": table} if table else {}
 
 
 def _of_export(root: Path) -> Changes:

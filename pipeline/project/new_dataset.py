@@ -55,6 +55,9 @@ def run(name: str, path: Path | None, like: str, weights_from: str | None = None
         for section, changes in copied_entry.changes(source.model_copy(update={"path": entry["source"]["path"]}), palette).items():
             entry[section] = entry.get(section) or {}
             entry[section].update(changes)
+    if path and isinstance(source, params.Frames | params.VideoFiles) and (in_catalog or paths.as_setting(path) != raw_path(source)):
+        moved = source.model_copy(update={"path": entry["source"]["path"]})
+        entry["source"].update(copied_entry.split(name, moved, all_params.entry(like).clips.frames))
     # By default, only replace the name of the copied entry: it may use the model of another data set.
     if pretrained := pretrained_weights(weights_from, all_params):
         entry.setdefault("segmentation_model", {})["pretrained_weights"] = pretrained

@@ -1,7 +1,8 @@
 """`vid2vid new PATH --task TASK`: looks at the footage, and adds a data set with settings that suit it."""
 
-from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from collections import Counter
+from collections.abc import Callable
+from dataclasses import dataclass, replace
 from functools import partial
 from math import sqrt
 from pathlib import Path
@@ -16,11 +17,14 @@ from pipeline.errors import BadFootage, InputError
 from pipeline.io import palettes
 from pipeline.io.file_order import gaps
 from pipeline.params.file import Params, load
-from pipeline.progress import notice
-from pipeline.project import footage_source, machine, new_dataset
-from pipeline.project.clip_length import fitting_clips
-from pipeline.project.footage_source import Choices, Task
-from pipeline.project.recipes import GOOD, ON_GPU, QUICK, Recipe, expected_time
+from pipeline.params.preprocessing import has_similar_shape
+from pipeline.progress import notice, track
+from pipeline.project import machine, new_dataset, summary
+from pipeline.project.choices import Choices
+from pipeline.project.clip_length import fitting_clips, training_clips
+from pipeline.project.raw_data import footage_source
+from pipeline.project.raw_data.footage_source import Task
+from pipeline.project.recipes import GOOD, ON_GPU, QUICK, Recipe
 
 MOST_CUTS = 5
 """In footage with more cuts, no labels are looked for: each scene would get its own."""
@@ -37,14 +41,31 @@ class Draft:
     source: params.Videos | params.Frames | params.FaceForensics
     footage: dict[str, Footage]
     size: tuple[int, int]
-    """Width and height of the footage."""
+    """The usual width and height of the footage."""
     recipe: Recipe
     sections: dict[str, dict[str, Any]]
     """Settings that differ from the defaults."""
     left_out: dict[str, str]
     """What is wrong with each sequence that is not in `footage`."""
+    sizes: dict[str, tuple[int, int]]
+    """Of each sequence."""
+    tested: set[str]
+    """The sequences that are all for testing. If there are none, the end of each sequence is."""
     results: str = ""
     """What the summary says about the results."""
+
+    @property
+    def for_training(self) -> dict[str, Footage]:
+        return {name: one for name, one in self.footage.items() if name not in self.tested}
+
+    def clips(self) -> tuple[params.Clips, int]:
+        """Also returns `source.test_frames`."""
+        shared = load(paths.PARAMS).shared(params.Clips)
+        if not self.tested:
+            return fitting_clips(self.footage, self.recipe, shared)
+        clips = training_clips(self.for_training, self.recipe, shared)
+        is_long = self.recipe is QUICK and any(self.footage[name].num_frames > QUICK.test_frames for name in self.tested)
+        return clips.model_copy(update={"max_test_frames": QUICK.test_frames if is_long else None}), 0
 
 
 def of_task(task: str) -> Callable[..., None]:
@@ -65,46 +86,59 @@ def draft_of(name: str, path: Path, task: Task, *, quick: bool, weights_from: st
         raise InputError(f"{path}: no such folder or file")
     recipe = QUICK if quick else ON_GPU if gpu else GOOD
     files = raw_files.names(path)
+    choices = replace(choices or Choices(), few_sequences=quick, keep_unlabelled=bool(weights_from))
     source, left_out = footage_source.find(name, path, files, task, all_params, choices)
     pretrained = _check_labeller(weights_from, task, source, all_params) if weights_from and weights_from != name else None
 
-    items = [item for item in items_of(source, files) if item.name not in left_out]
-    footage = _opened(items, raw_files.root(path), left_out)
+    items = items_of(source, files)
+    footage, sizes = _opened(items, raw_files.root(path), left_out)
+    tested = {item.name for item in items if item.parameters["test_frames"] == "all"}
+    if not footage.keys() - tested or (tested and not footage.keys() & tested):
+        raise InputError("\n".join(left_out.values()))
     if isinstance(source, params.Frames) and not any(one.shots for one in footage.values()):
         source = source.model_copy(update={"scene_threshold": None})  # later runs need not look for cuts again
-    after_gaps = sum(len(gaps([*item.files])) for item in items)  # the scene goes on there
+    after_gaps = sum(len(gaps([*item.files])) for item in items if item.name in footage)  # the scene goes on there
     num_cuts = sum(len(one.shots) for one in footage.values()) - after_gaps
     maps = _maps(task, name, source, name if pretrained else weights_from, num_cuts, all_params)
     if pretrained:
         maps["segmentation_model"] = {"pretrained_weights": pretrained}
         del maps["segmentation"]["options"]  # only the classes of this model
-    height, width = next(next(iter(footage.values())).frames).rgb.shape[:2]
-    sizes = frame_size(1.0 if task == "face" else width / height, min(recipe.pixels, width * height))
+    width, height = _usual_size([*sizes.values()])
+    small = frame_size(1.0 if task == "face" else width / height, min(recipe.pixels, width * height))
+    sections = {"clips": {"width": small[0], "height": small[1]}, **maps}
     chosen = footage_source.with_face(source, all_params) if task == "face" else source
-    return Draft(name, chosen, footage, (width, height), recipe, {"clips": {"width": sizes[0], "height": sizes[1]}, **maps}, left_out)
+    return Draft(name, chosen, footage, (width, height), recipe, sections, left_out, sizes, tested & footage.keys())
 
 
-def _opened(items: list[Item], root: Path, left_out: dict[str, str]) -> dict[str, Footage]:
-    """Adds sequences that cannot be opened to `left_out`."""
-    footage = {}
-    for item in items:
+def _opened(items: list[Item], root: Path, left_out: dict[str, str]) -> tuple[dict[str, Footage], dict[str, tuple[int, int]]]:
+    """Also returns the width and height of each sequence. Adds those that cannot be opened to `left_out`."""
+    footage: dict[str, Footage] = {}
+    sizes = {}
+    items = [item for item in items if item.name not in left_out]
+    for item in track(items, "opening the sequences" if len(items) > footage_source.FEW_SEQUENCES else "", len(items)):
         try:
-            footage[item.name] = open_item(item, root)
+            one = open_item(item, root)
+            height, width = (next(one.pictures()) if footage else next(one.frames).rgb).shape[:2]  # the first also tries its labels
+            footage[item.name], sizes[item.name] = one, (width, height)
         except BadFootage as error:
             left_out[item.name] = str(error)
-    if not footage:
-        raise InputError("\n".join(left_out.values()))
-    return footage
+    return footage, sizes
+
+
+def _usual_size(sizes: list[tuple[int, int]]) -> tuple[int, int]:
+    """Returns the most frequent size of the most frequent shape."""
+    counts = Counter(sizes)
+    return max(counts, key=lambda size: (sum(counts[other] for other in counts if has_similar_shape(size, other)), counts[size]))
 
 
 def add(draft: Draft) -> None:
-    clips, test_frames = fitting_clips(draft.footage, draft.recipe, load(paths.PARAMS).shared(params.Clips))
-    left_out = dict(draft.left_out)
+    clips, test_frames = draft.clips()
+    left_out, planned = dict(draft.left_out), {}
     for name, one in draft.footage.items():
         try:
-            plan_cuts(one, test_frames, clips, name)
+            planned[name] = plan_cuts(one, "all" if name in draft.tested else test_frames, clips, name)
         except BadFootage:
-            room = f"a training clip of {clips.frames} frames and {test_frames} test frames"
+            room = f"a training clip of {clips.frames} frames and {test_frames} test frames" if test_frames else f"{clips.frames} frames"
             left_out[name] = f"{name}: has {one.num_frames} frames, and no room for {room}{' between its cuts' * bool(one.shots)}"
     used = {name: one for name, one in draft.footage.items() if name not in left_out}
     if Path(draft.source.path).is_dir():
@@ -119,50 +153,8 @@ def add(draft: Draft) -> None:
     new_dataset.add(draft.name, settings)
     if draft.recipe is ON_GPU:
         machine.use_gpus()
-    _print_choices(draft.name, used, test_frames, draft.results)
-    if left_out:
-        print(f"  {'left out':10}{len(left_out)} of {len(left_out) + len(used)} sequences, as clips.max_left_out allows:")
-        for name in sorted(left_out):
-            print(f"  {'':10}{left_out[name]}")
-
-
-def _print_choices(name: str, footage: Mapping[str, Footage], test_frames: int, results: str) -> None:
-    all_params = load(paths.PARAMS)
-    entry = all_params.entry(name)
-    planned = [clip for item, one in footage.items() for clip in plan_cuts(one, test_frames, entry.clips, item)]
-    lines = {"footage": f"{sum(one.num_frames for one in footage.values())} frames, {sum(len(one.shots) for one in footage.values())} cuts"}
-    if isinstance(entry.source, params.Frames):
-        lines["footage"] += f", {entry.source.frames_per_second:g} frames per second"
-    if params.has_labels(entry.source):
-        assert isinstance(entry.source, params.Frames)
-        lines["folders"] = f"frames in {entry.source.frames}, labels in {entry.source.labels}"
-        lines["labels"] = _described(str(entry.source.palette))
-        if entry.source.labels_cover == "some":
-            lines["labels"] += "; some frames have none, so a model learns from the others, and labels all"
-    elif pretrained := entry.segmentation_model.pretrained_weights:
-        lines["labels"] = f"the classes of {pretrained.partition('@')[0]} that occur"
-    elif entry.segmentation.weights_from != name:
-        lines["labels"] = f"from the segmentation model of {entry.segmentation.weights_from}; --weights-from {name} finds new ones"
-    elif entry.segmentation.backend:
-        lines["labels"] = f"found in the footage; `vid2vid label {name}` names and corrects them"
-    num_clips = sum(split == "train" for split, _ in planned)
-    lines["training"] = (
-        f"{num_clips} {'clip' if num_clips == 1 else 'clips'} of {entry.clips.frames} frames, at {entry.clips.width}x{entry.clips.height}"
-    )
-    if results:
-        lines["results"] = results
-    lines["testing"] = f"the last {test_frames} frames" + (" of each sequence" if len(footage) > 1 else "")
-    lines["time"] = expected_time(entry, sum(len(frames) for _, frames in planned), all_params.machine)
-    print(f"{paths.PARAMS} has {name} now:")
-    for what, text in lines.items():
-        print(f"  {what:10}{text}")
-
-
-def _described(palette: str) -> str:
-    if Path(palette).parent != paths.DATA:
-        return f"ids of the palette {palette}"
-    names = [one.name + " (a thing)" * one.thing for one in palettes.load(palette).classes]
-    return f"{', '.join(names[:8])}{' ...' * (len(names) > 8)}; you can change them in {palette}"
+    sizes = {name: draft.sizes[name] for name in used}
+    summary.show(draft.name, used, planned=planned, sizes=sizes, results=draft.results, left_out=left_out)
 
 
 def frame_size(aspect_ratio: float, pixels: int) -> tuple[int, int]:
@@ -189,9 +181,11 @@ def _maps(
     augmentation = {"flip": 0.5, "drop_edges": 0.3, "add_things": 12, "whole_things": True}
     street: dict[str, dict[str, Any]] = {"edges": {"backend": "canny"}, "train": {"optimizer": "muon", "augmentation": augmentation}}
     if isinstance(source, params.Frames) and source.labels_cover == "all":
-        return {"segmentation": {"backend": "given", "weights_from": name}, **street}
+        instances = {"instances": {"backend": "given"}} if params.has_objects(source) else {}
+        return {"segmentation": {"backend": "given", "weights_from": name}, **instances, **street}
     if params.has_labels(source):
-        return {"segmentation_model": {**DINOV2, "label_every": 1}, "segmentation": {"weights_from": weights_from or name}, **street}
+        filling = {"weights_from": weights_from or name, "keep_given": True}
+        return {"segmentation_model": {**DINOV2, "label_every": 1}, "segmentation": filling, **street}
     if (labeller := weights_from or _labeller(all_params) or name) != name:
         lines = {"options": LIGHT_LINES} if all_params.entry(labeller).segmentation.options.get("light_lines") else {}
         return {"segmentation": {"weights_from": labeller, **lines}, **street}

@@ -4,11 +4,9 @@ from math import ceil
 from pathlib import Path
 from typing import Any
 
-from pipeline import params, paths
 from pipeline.io.images.pixels import fitting_size
-from pipeline.params.file import load
 from pipeline.params.preprocessing import LARGEST_RESULT, MOST_REFERENCES, has_similar_shape
-from pipeline.project.clip_length import fitting_clips, training_frames
+from pipeline.project.clip_length import training_frames
 from pipeline.project.new_from_footage import add, draft_of
 
 LEAST_SHRINKING = 1.25
@@ -19,12 +17,12 @@ LARGE_TEST_FRAMES = 300
 
 def run(name: str, path: Path, **options: Any) -> None:
     draft = draft_of(name, path, "street", **options)
-    clips, test_frames = fitting_clips(draft.footage, draft.recipe, load(paths.PARAMS).shared(params.Clips))
+    clips, test_frames = draft.clips()
     large, small = tuple(clips.crop or draft.size), (draft.sections["clips"]["width"], draft.sections["clips"]["height"])
     has_labels = draft.sections["segmentation"].get("backend", "trained")
     if has_labels and min(large[0] / small[0], large[1] / small[1]) >= LEAST_SHRINKING and has_similar_shape(large, small):
         width, height = fitting_size(large, LARGEST_RESULT)
-        every = ceil(training_frames(draft.footage, test_frames, clips) / MOST_REFERENCES)
+        every = ceil(training_frames(draft.for_training, test_frames, clips) / MOST_REFERENCES)
         draft.sections["clips"] |= {"full_size": [width, height], "reference_every": every, "large_test_frames": LARGE_TEST_FRAMES}
         draft.results = f"{width}x{height}, made of real pixels of the training frames, which the model holds"
     add(draft)

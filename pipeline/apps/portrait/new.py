@@ -9,8 +9,9 @@ from pipeline.clips import raw_files
 from pipeline.clips.sources import items_of, open_item
 from pipeline.errors import InputError
 from pipeline.params.file import load
-from pipeline.project import footage_source, new_dataset, recipes
+from pipeline.project import new_dataset, recipes
 from pipeline.project.clip_length import fitting_clips
+from pipeline.project.raw_data import footage_source
 
 LARGEST = 1024
 PORTRAIT_TRAINING: dict[str, Any] = {

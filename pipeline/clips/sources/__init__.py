@@ -56,6 +56,10 @@ class Item:
     folders: dict[str, Path] = field(default_factory=dict)
     """Where the files of `truth` are, if they are not in the source's path."""
 
+    @property
+    def all_files(self) -> list[str]:
+        return [*self.files, *(file for found in self.truth.values() for file in found.values())]
+
 
 @dataclass(frozen=True)
 class SourceFrame:

@@ -43,7 +43,7 @@ def items(source: params.FaceForensics, files: list[str]) -> list[Item]:
     names = {file: path.stem if stems[path.stem] == 1 else str(path.with_suffix("")) for file in default if (path := PurePosixPath(file))}
     return [
         Item(item_name(names[file]), source.kind, (file,), {**videos.parameters(source, file, test_frames), **face})
-        for file, test_frames in splits.test_frames(source, default).items()
+        for file, test_frames in splits.test_frames(source, default, files).items()
     ]
 
 

@@ -1,19 +1,26 @@
 """Folders of images. Each folder is a sequence. All, some or none of the frames have label images."""
 
 import re
+from collections.abc import Callable
 from dataclasses import replace
+from functools import lru_cache
 from math import ceil
 from pathlib import Path, PurePosixPath
 from typing import Any
 
 from pipeline import params, paths
-from pipeline.clips import scene_cuts, splits, trimming
-from pipeline.clips.sources import Footage, Item, image_files, item_name, masks, pairing, rate
+from pipeline.clips import published_splits, scene_cuts, splits, trimming
+from pipeline.clips.sources import Footage, Item, image_files, item_name, masks, pairing, rate, shapes
 from pipeline.clips.sources.pairing import stem
 from pipeline.errors import InputError
 from pipeline.io import palettes, tables
+from pipeline.io.annotations.label_files import LabelImages
+from pipeline.io.annotations.packed_labels import PackedLabels
 from pipeline.io.file_order import gaps, in_order, two_for_one_number
 from pipeline.io.images.files import by_folder, subfolder
+
+Groups = dict[str, list[str]]
+"""Sequence -> its files."""
 
 
 def items(source: params.Frames, files: list[str]) -> list[Item]:
@@ -27,28 +34,53 @@ def items(source: params.Frames, files: list[str]) -> list[Item]:
     palette = palettes.load(source.palette).as_attributes() if source.palette else None
     common = {"frames_per_second": rate(source.frames_per_second), "scene_threshold": source.scene_threshold, "palette": palette}
     common |= trimming.parameters(source) | ({} if source.background is None else {"background": source.background})
+    if source.packing:
+        common |= {"packing": source.packing.model_dump(), "tracked": source.objects_tracked}
     default: dict[str, splits.TestFrames] = {
         folder: "all" if folder in source.test_sequences else source.test_frames for folder in sorted({**images, **labels})
     }
+    own_files = {folder: [*images.get(folder, []), *labels.get(folder, [])] for folder in default}
     made = [
         _item(source, folder, images.get(folder, []), labels.get(folder, []), {**common, "test_frames": test_frames})
-        for folder, test_frames in splits.test_frames(source, default).items()
+        for folder, test_frames in splits.test_frames(source, default, files, own_files).items()
     ]
     found = [item for item, _ in made]
     pairing.say_unpaired([file for _, unpaired in made for file in unpaired])
     pairing.say_gaps([item.files for item in found], use_numbers=source.use_numbers)
+    if source.shapes:
+        records = shapes.records(source, files)
+        return [shapes.with_records(item, records, source) for item in found]
     if not (source.masks and source.labels and source.palette):
         return found
     of_frames = masks_in(paths.raw(source.path), files, source.frames, source.labels)
     return [_with_masks(item, of_frames, source) for item in found]
 
 
-def by_sequence(source: params.Frames, files: list[str]) -> tuple[dict[str, list[str]], dict[str, list[str]]]:
+def by_sequence(source: params.Frames, files: list[str]) -> tuple[Groups, Groups]:
     """Returns the frames and the label images of each sequence. One of their folders may lie inside the other."""
-    if source.labels is None or source.masks:
+    images, labels = _by_folder(source, files)
+    return _divided(source, files, images, labels) if source.divide_by_lists else (images, labels)
+
+
+def _divided(source: params.Frames, files: list[str], images: Groups, labels: Groups) -> tuple[Groups, Groups]:
+    """Frames that no list names stay in the sequence of their folder."""
+    split_of = published_splits.of_files(paths.raw(source.path), files, [image for group in images.values() for image in group])
+    new_images, new_labels = Groups(), Groups()
+    for folder, group in images.items():
+        label_of = pairing.partners(group, labels.get(folder, []))
+        for image in group:
+            name = PurePosixPath(folder, split_of[image]).as_posix()
+            new_images.setdefault(name, []).append(image)
+            if image in label_of:
+                new_labels.setdefault(name, []).append(label_of[image])
+    return new_images, new_labels
+
+
+def _by_folder(source: params.Frames, files: list[str]) -> tuple[Groups, Groups]:
+    if source.labels is None or source.masks or source.shapes:
         return by_folder([file for file in files if not (source.masks and masks.of_label_studio(file))], source.frames), {}
     of_frames, of_labels = _outside(files, source.labels, source.frames), _outside(files, source.frames, source.labels)
-    return by_folder(of_frames, source.frames), by_folder(of_labels, source.labels, stars=PurePosixPath(source.frames).parts.count("*"))
+    return by_folder(of_frames, source.frames), by_folder(of_labels, source.labels, stars=source.frames.count("*"))
 
 
 def _outside(files: list[str], inner: str, outer: str) -> list[str]:
@@ -57,16 +89,30 @@ def _outside(files: list[str], inner: str, outer: str) -> list[str]:
 
 
 def open_item(item: Item, root: Path) -> Footage:
-    readers, background = {}, item.parameters.get("background")
+    if "shapes" in item.parameters:
+        footage = shapes.drawn(image_files.footage(replace(item, truth={}), root), item, root)
+    else:
+        footage = _with_label_images(item, root)
+    return scene_cuts.with_cuts(trimming.trimmed(footage, item), item)
+
+
+def _with_label_images(item: Item, root: Path) -> Footage:
+    readers: dict[str, Callable[[Path], Any]] = {}
+    background = item.parameters.get("background")
     if of_first := item.parameters.get("masks"):
         item = replace(item, truth={"label": item.truth["label"]})
         of_path = {root / first: [(root / file, id_) for file, id_ in all_masks] for first, all_masks in of_first.items()}
         readers["label"] = lambda path: masks.read(of_path[path], palettes.VOID if background is None else background)
-    footage = image_files.footage(item, root, readers)
+    if "packing" in item.parameters:
+        packing, palette = params.Packing(**item.parameters["packing"]), palettes.Palette(**item.parameters["palette"])
+        images = LabelImages(image_files.truth_files(item, root, "label"), palette, known_coding=packing.classes)
+        read = lru_cache(maxsize=1)(PackedLabels(images, packing).read)
+        readers = {"label": lambda path: read(path)[0], "instance": lambda path: read(path)[1]}
+    footage = replace(image_files.footage(item, root, readers), instances_linked=item.parameters.get("tracked", False))
     if background is not None:  # tools also write label images for the frames that nobody has labelled
         frames = (one if one.label is None or (one.label != background).any() else replace(one, label=None) for one in footage.frames)
         footage = replace(footage, frames=frames)
-    return scene_cuts.with_cuts(trimming.trimmed(footage, item), item)
+    return footage
 
 
 def masks_in(root: Path, files: list[str], frames: str, labels: str) -> masks.Masks:
@@ -101,15 +147,17 @@ def _item(source: params.Frames, folder: str, images: list[str], labels: list[st
     if label_of and source.labels_cover == "all" and not problem:
         unpaired += [image for image in order if image not in label_of]
         order = [image for image in order if image in label_of]
-    if not labels and not source.masks:  # a label image belongs to a whole file
+    if not (labels or source.masks or source.shapes):  # a label image belongs to a whole file
         order, pages = image_files.with_pages(source.path, order)
     after_gaps = [ceil(t / source.take_every) for t in gaps(order)] if source.use_numbers else []
     order, pages = order[:: source.take_every], pages[:: source.take_every]
     label = {t: label_of[image] for t, image in enumerate(order) if image in label_of}
     after_gaps = [t for t in after_gaps if t < len(order)]
-    parameters = {**parameters, **image_files.parameters(source.path, order, {"label": label}, parameters["palette"], after_gaps)}
+    guessed = {} if source.packing else {"label": label}
+    parameters = {**parameters, **image_files.parameters(source.path, order, guessed, parameters["palette"], after_gaps)}
+    truth = {"label": label, "instance": label} if params.has_objects(source) else {"label": label}
     parameters |= {"pages": pages} if pages else {}
-    return Item(name, source.kind, tuple(order), parameters, {"label": label}, problem), [] if problem else unpaired
+    return Item(name, source.kind, tuple(order), parameters, truth, problem), [] if problem else unpaired
 
 
 def _problem(source: params.Frames, folder: str, images: list[str], labels: list[str], label_of: dict[str, str]) -> str:
@@ -126,7 +174,7 @@ def _problem(source: params.Frames, folder: str, images: list[str], labels: list
     if alone:
         return f"{alone[0]}: has no frame with the same name {counts}"
     for image in images:
-        if image not in label_of and source.labels is not None and source.labels_cover == "all" and not source.masks:
+        if image not in label_of and source.labels is not None and source.labels_cover == "all" and not (source.masks or source.shapes):
             return f"{image}: has no label image {counts}; if this is intended, set source.labels_cover to some"
     return ""
 

@@ -39,7 +39,7 @@ def items(source: params.Videos, files: list[str]) -> list[Item]:
             hashed,
             folders={setting: path.absolute() for setting, path in params.other_paths(source).items()},
         )
-        for file, test_frames in splits.test_frames(source, default).items()
+        for file, test_frames in splits.test_frames(source, default, files).items()
     ]
 
 

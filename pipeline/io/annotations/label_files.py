@@ -56,6 +56,9 @@ class LabelImages:
     palette: Palette
     new_ids: dict[int, int] | None = None
     """Id in the files -> id in the palette. None: they are the same."""
+    known_coding: str = ""
+    """See `coding`. Empty: some of the files are compared."""
+    compare_all: bool = False
     _table: dict[int, Colour] = field(default_factory=dict)
     """The colour of each index that was read as an id."""
 
@@ -72,6 +75,8 @@ class LabelImages:
     def coding(self) -> str:
         """What shows the class in coloured images: the `index` in the colour table, a `grey` value that is an id, the `colour`, or the
         id in one of the CHANNELS."""
+        if self.known_coding:
+            return self.known_coding
         entries = {(index, colour) for index, colour in self._entries if index not in self.palette.void}
         colours = {colour for _, colour in entries}
         have_tables = all(index != NO_TABLE for index, _ in entries)
@@ -104,11 +109,6 @@ class LabelImages:
         best = [n for n in fitting if areas[n] == max(areas.values())]
         return CHANNELS[best[0]] if len(best) == 1 else None
 
-    @property
-    def has_objects(self) -> bool:
-        """Whether other channels than that of the ids have values, which are not read."""
-        return self.coding in CHANNELS and any(sum(colour) > colour[CHANNELS.index(self.coding)] for _, colour in self._entries)
-
     def _are_ids(self, entries: set[tuple[int, Colour]]) -> bool:
         """Returns whether all indices have the colours of their classes, those of Pascal VOC, or evenly spaced greys."""
         step = max([0, *_greys(colour for _, colour in entries)]) / max([1, *(index for index, _ in entries)])
@@ -137,7 +137,8 @@ class LabelImages:
     def _entries(self) -> set[tuple[int, Colour]]:
         """The indices that some images use, with their colours. Images without a colour table have the index NO_TABLE."""
         coloured = [path for path in self.files if read_mode(path) in ("P", "RGB", "RGBA")]
-        return {entry for path in some(coloured) for entry in _colours(_open(path, "RGBA"), path, MOST_OBJECTS)}
+        compared = coloured if self.compare_all else some(coloured)
+        return {entry for path in compared for entry in _colours(_open(path, "RGBA"), path, MOST_OBJECTS)}
 
     def _ids(self, image: Image.Image, path: Path) -> UInt8[np.ndarray, "h w"]:
         if image.mode == "1":

@@ -1,5 +1,6 @@
 """Tells which files of a folder are images."""
 
+import re
 from functools import cache
 from pathlib import Path, PurePosixPath
 
@@ -25,7 +26,7 @@ def by_folder(files: list[str], below: str, endings: tuple[str, ...] = IMAGES, s
     """
     subfolder_of = cache(lambda parent: subfolder(parent, below, stars))
     inside = {file: name for file in files if (name := subfolder_of(file.rpartition("/")[0])) is not None}
-    suffixes = {file: PurePosixPath(file).suffix.lower() for file in inside}
+    suffixes = {file: file[file.rfind(".") :].lower() for file in inside}
     if endings == IMAGES and {*suffixes.values()}.isdisjoint(IMAGES):
         endings = (DPX,)
     folders: dict[str, list[str]] = {}
@@ -48,15 +49,20 @@ def by_folder(files: list[str], below: str, endings: tuple[str, ...] = IMAGES, s
 def subfolder(path: str, below: str, stars: int | None = None) -> str | None:
     """Returns `path` relative to the folder `below`, or None if it is not in it.
 
-    A `*` in `below` stands for any one folder, whose name is kept: data/a/rgb/left in data/*/rgb is a/left.
+    A `*` in `below` stands for the name of a folder or a part of it, which is kept: data/a/rgb/left in data/*/rgb is a/left.
     `stars`: how many of these names are kept; None = all.
     """
-    parts, pattern = PurePosixPath(path).parts, PurePosixPath(below).parts
-    if len(parts) < len(pattern) or any(wanted not in ("*", part) for wanted, part in zip(pattern, parts, strict=False)):
+    path = PurePosixPath(path).as_posix() if path.startswith(".") else path.rstrip("/")
+    match = _pattern(below).match("" if path in ("", ".") else f"{path}/")
+    if not match:
         return None
-    matched = [part for wanted, part in zip(pattern, parts, strict=False) if wanted == "*"]
-    return PurePosixPath(*matched[:stars], *parts[len(pattern) :]).as_posix()
+    return "/".join([*match.groups()[:stars], path[match.end() :]]).strip("/") or "."
+
+
+@cache
+def _pattern(folder: str) -> re.Pattern[str]:
+    return re.compile("".join(re.escape(part).replace(r"\*", "([^/]+)") + "/" for part in PurePosixPath(folder).parts))
 
 
 def images_among(names: list[str]) -> list[str]:
-    return [name for name in names if PurePosixPath(name).suffix.lower() in (*IMAGES, DPX)]
+    return [name for name in names if name.lower().endswith((*IMAGES, DPX))]

@@ -1,19 +1,28 @@
-"""Makes a palette of the classes that a labelling tool lists.
+"""Makes a palette of the classes that a labelling tool or a data set lists.
 
 labelmap.txt       CVAT: a line `NAME:RED,GREEN,BLUE:PARTS:ACTIONS` for each class
 class_names.txt    labelme: a name on each line, which begin with id 0. Its label images have the colours of Pascal VOC.
+colors.txt         Virtual KITTI 2: a line `NAME RED GREEN BLUE` for each class. The name may also come last.
+*.json             VSPW: the id of each name
 """
 
+import json
 import re
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 
-from pipeline.errors import InputError, shown
+from pipeline.errors import InputError, shown, unreadable
 from pipeline.io import palettes, tables
 from pipeline.io.palettes import VOID, Class, Palette, colours
 from pipeline.io.palettes.colours import Colour
+from pipeline.progress import notice
 
 LABELMAP, CLASS_NAMES = "labelmap.txt", "class_names.txt"
+LISTS = (LABELMAP, CLASS_NAMES, "colors.txt", "label_colors.txt", "class_dict.csv", "label_num_dic_final.json")
+"""The names of the files that are looked for."""
+RGB = r"(?P<red>\d+)[\s,;]+(?P<green>\d+)[\s,;]+(?P<blue>\d+)"
+COLOUR_LINES = re.compile(rf"(?P<name>.+?)[\s,;]+{RGB}"), re.compile(rf"{RGB}[\s,;]+(?P<name>.+)")
 LINE = re.compile(r"(.+?)\s*:\s*(?:(\d+)\s*,\s*(\d+)\s*,\s*(\d+))?\s*(?::.*)?")
 
 BACKGROUND, BLACK = "background", (0, 0, 0)
@@ -21,13 +30,24 @@ THINGS = {"animal", "ball", "bike", "cup", "cyclist", "human", "van", "vehicle"}
 """Classes with these names, and with those of the things in the built-in palettes, can be counted."""
 
 
-def read(path: Path) -> Palette:
+def read(path: Path, void: Sequence[int] = ()) -> Palette:
+    """`void`: the ids in a JSON file that mean no label."""
+    if path.suffix.lower() == ".json":
+        with unreadable(f"{path}: does not have an id up to {VOID} for each name"):
+            named = {int(id_): name for name, id_ in json.loads(tables.read_text(path)).items()}
+            numbered, things = of_ids(sorted(named), void), _things()
+        return replace(numbered, classes=tuple(replace(one, name=named[one.id], thing=named[one.id] in things) for one in numbered.classes))
     lines = [line for line in map(str.strip, tables.read_text(path).split("\n")) if line and not line.startswith("#")]
     if path.name.lower() == LABELMAP:
         classes = [_class_of(line, n, path) for n, line in enumerate(lines)]
         if not any(name.lower() == BACKGROUND or colour == BLACK for name, colour in classes):
             classes.insert(0, (BACKGROUND, BLACK))
         return _palette(classes, str(path))
+    for form in COLOUR_LINES:
+        rows = [row for line in lines if (row := form.fullmatch(line.replace('"', "")))]
+        if len(rows) >= max(2, len(lines) - 1):  # the first line may name the columns
+            with unreadable(f"{path}: a colour has values above 255"):
+                return _palette([(row["name"], (int(row["red"]), int(row["green"]), int(row["blue"]))) for row in rows], str(path))
     names = [BACKGROUND if name == "_background_" else name for name in lines if name != "__ignore__"]
     table = [colours.of_voc(id_) for id_ in range(len(names))]
     if names and names[0].lower() != BACKGROUND:  # black would look like no label
@@ -42,9 +62,24 @@ def of_names(names: Sequence[str], where: str) -> Palette:
     return _palette([(background, BLACK), *zip(others, colours.distinct(len(others)), strict=True)], where)
 
 
-def of_ids(ids: Sequence[int]) -> Palette:
+def of_ids(ids: Sequence[int], void: Sequence[int] = ()) -> Palette:
     """For classes without names and colours."""
-    return Palette("own", tuple(Class(id_, f"class {id_}", colours.of_voc(id_)) for id_ in ids), (VOID,))
+    classes = (Class(id_, f"class {id_}", colours.of_voc(id_)) for id_ in ids if id_ not in (*void, VOID))
+    return Palette("own", tuple(classes), (*void, VOID))
+
+
+def of_objects(id_of: dict[str, int], where: str) -> Palette:
+    """For the classes of outlines. They keep their ids if these fit, and the background gets the first free one."""
+    if len(id_of) >= VOID:
+        raise InputError(f"{where}: has {len(id_of)} classes, but a palette has at most {VOID} with the background: join some")
+    if len({*id_of.values()} & {*range(VOID)}) < len(id_of):
+        notice(f"{where}: the ids of the classes repeat or exceed {VOID - 1}, so they are counted anew. Their names stay.")
+        id_of = {name: id_ for id_, name in enumerate(id_of, start=1)}
+    coloured = zip(id_of.items(), colours.distinct(len(id_of)), strict=True)
+    classes = [Class(id_, name, colour, thing=name.lower() != BACKGROUND) for (name, id_), colour in coloured]
+    if all(one.thing for one in classes):
+        classes.append(Class(min({*range(VOID)} - {*id_of.values()}), BACKGROUND, BLACK))
+    return Palette("own", tuple(sorted(classes, key=lambda one: one.id)), (VOID,))
 
 
 def background_of(palette: Palette) -> int | None:
@@ -65,6 +100,10 @@ def _palette(classes: list[tuple[str, Colour]], where: str) -> Palette:
     for name, colour in classes:
         if name_of.setdefault(colour, name) != name:
             raise InputError(f"{where}: {name_of[colour]} and {name} both have the colour {colour}: change one, and export again")
-    things = THINGS | {one.name for known in ("camvid", "cityscapes", "voc") for one in palettes.load(known).classes if one.thing}
+    things = _things()
     made = (Class(id_, name, colour, thing=name.lower() in things, learned=name != "ignored") for id_, (name, colour) in enumerate(classes))
     return Palette("own", tuple(made), (VOID,))
+
+
+def _things() -> set[str]:
+    return THINGS | {one.name for known in ("camvid", "cityscapes", "voc") for one in palettes.load(known).classes if one.thing}

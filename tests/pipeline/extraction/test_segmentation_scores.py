@@ -4,7 +4,10 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
+from pipeline import params
 from pipeline.errors import InputError
+from pipeline.extraction import segmentation
+from pipeline.extraction.backends.segmentation import Labels
 from pipeline.extraction.segmentation_scores import run
 from pipeline.io import arrays
 from tests.pipeline.extraction.test_segmentation_model import PALETTE, write_clips
@@ -36,3 +39,15 @@ def test_classes_that_are_not_learned_are_ignored(tmp_path):
 def test_labels_of_another_palette_are_refused(tmp_path):
     with pytest.raises(InputError, match="the labels have palette other, but the true labels have toy"):
         scores(tmp_path, [HALF] * 2, replace(PALETTE, name="other"))
+
+
+def test_true_labels_are_kept_but_not_scored_against_themselves(tmp_path, monkeypatch):
+    clips = write_clips(tmp_path / "clips", [("b", "test", "s", 0, [HALF, HALF], [1])], PALETTE)
+    shifted = np.roll(HALF, 2, axis=1)
+    monkeypatch.setattr("pipeline.extraction.backends.load", lambda *_, **__: Labels(palette=PALETTE, find=lambda rgb: shifted[None]))
+    (out := tmp_path / "labels" / "b").mkdir(parents=True)
+    p = params.Segmentation(backend="trained", options={}, weights_from="x", batch_size=1, keep_given=True)
+    segmentation.run_clip(clips / "b", tmp_path, out, p, {}, "cpu")
+    np.testing.assert_array_equal(arrays.reading(out / "segmentation.zip")["label"][:], [shifted, HALF])
+    run(clips, tmp_path / "labels", tmp_path)
+    assert json.loads((tmp_path / "metrics.json").read_text())["miou"] == 0.333333

@@ -41,11 +41,6 @@ def in_channel(t: int, palette: str, channel: int = 0, with_objects: int | None 
     return rgba
 
 
-def bitmask(t: int) -> np.ndarray:
-    """BDD100K has the number of an object in the alpha channel."""
-    return np.dstack([in_channel(t, "cityscapes_train")[..., :3], objects(t)])
-
-
 def test_imaginaire():
     for split in ("train", "val"):
         write(f"raw/{split}/images/seq1/{{:06d}}.jpg", frame)
@@ -69,24 +64,14 @@ def test_vspw_has_a_folder_for_each_video(task, capsys):
         assert "The label images in data/*/mask are not used" in capsys.readouterr().err
 
 
-def test_kitti_step_has_its_labels_in_two_splits_and_objects_in_blue(capsys):
+def test_labels_in_two_splits_belong_to_the_frames_for_training(capsys):
     for sequence, split in (("0000", "train"), ("0002", "val")):
         write(f"raw/training/image_02/{sequence}/{{:06d}}.png", frame)
-        write(f"raw/testing/image_02/{sequence}/{{:06d}}.png", frame, range(30))
-        write(f"raw/panoptic_maps/{split}/{sequence}/{{:06d}}.png", lambda t: in_channel(t, "cityscapes_train", 0, 2)[..., :3])
+        write(f"raw/testing/image_02/{sequence}/{{:06d}}.png", frame, range(21))
+        write(f"raw/truth/{split}/{sequence}/{{:06d}}.png", lambda t: in_channel(t, "cityscapes_train", 0, 2)[..., :3])
     assert new().source.palette == "cityscapes_train"
     assert_labels_fit({"0000": ALL, "0002": ALL})
     assert "The images in testing/image_02/0000 and 1 more folders are not used" in capsys.readouterr().err
-
-
-def test_bdd100k_has_two_kinds_of_labels():
-    write("raw/images/seg_track_20/train/b1c9/b1c9-{:07d}.jpg", frame)
-    write("raw/labels/seg_track_20/bitmasks/train/b1c9/b1c9-{:07d}.png", bitmask)
-    write("raw/labels/seg_track_20/colormaps/train/b1c9/b1c9-{:07d}.png", lambda t: palettes.load("cityscapes").paint(label(t)))
-    with pytest.raises(SystemExit, match="add one of these: .*--labels labels/seg_track_20/bitmasks; .*--labels labels/seg_track_20/color"):
-        new()
-    new("--task street --quick --labels raw/labels/seg_track_20/bitmasks")
-    assert_labels_fit({"train-b1c9": ALL})
 
 
 @pytest.mark.parametrize(("palette", "channel"), [("carla", 0), ("carla_old", 0), ("carla", 2)])

@@ -101,16 +101,13 @@ def test_dvc_sees_an_edit_of_the_palette(raw):
     assert [row["path"] for row in store_admin.scan("mine") if row not in before] == ["/palette/mine.palette.yaml"]
 
 
-@pytest.mark.parametrize(
-    ("folder", "as_image", "names"), [("SegmentationClass", indexed, "voc: background, aero"), ("labels", np.asarray, "camvid: sky")]
-)
-def test_guessed_names_are_announced(raw, capsys, folder, as_image, names):
+@pytest.mark.parametrize(("folder", "as_image"), [("SegmentationClass", indexed), ("labels", np.asarray)])
+def test_names_are_not_guessed(raw, capsys, folder, as_image):
     write_frames(raw / "images")
     for t in SOME:
         save(as_image(truth(t)), raw / folder / f"frame {t}.png")
-    assert [*labels_read(raw)] == [*SOME]
-    said = capsys.readouterr().err
-    assert "guessed" in said and names in said and "class_names.txt" in said
+    assert labels_read(raw)[4] == [[f"class {id_}" for id_ in row] for row in truth(4)]
+    assert "class_names.txt" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("form", ["labels/{name}/frame {t}.png", "Masks/frame {t}_{name}.png"])

@@ -125,7 +125,7 @@ def test_long_footage_without_a_usable_shot_is_refused_quickly(monkeypatch):
 
 def test_labelled_images_of_a_street(raw):
     for t in range(40):
-        for folder, value in (("images", 90), ("labels", t % 12)):  # the ids of CamVid
+        for folder, value in (("images", 90), ("labels", t % 12)):
             (raw / folder).mkdir(exist_ok=True)
             Image.new("L", (64, 48), value).save(raw / folder / f"{t}.png")
     write_video(raw / "preview.mp4", 60)
@@ -133,7 +133,7 @@ def test_labelled_images_of_a_street(raw):
     write_video(raw.parent / "drive.mp4", 60)
     new_from_footage.run("drive", raw.parent / "drive.mp4", "street", quick=True)
     street, drive = (load(paths.PARAMS).entry(name) for name in ("street", "drive"))
-    assert (street.source.palette, street.segmentation.backend) == ("camvid", "given")
+    assert (street.source.palette, street.segmentation.backend) == ("data/street.palette.yaml", "given")
     assert (drive.segmentation.backend, drive.segmentation.weights_from) == ("trained", "street")
 
 

@@ -5,14 +5,18 @@ Label images are known by their pixels: they consist of flat areas. Their frames
 
 import re
 import shlex
+from collections import Counter
 from collections.abc import Collection, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import cache
+from math import ceil
 from os.path import commonpath
 from pathlib import Path, PurePosixPath
 
 import numpy as np
 
+from pipeline.clips.published_splits import WORD
 from pipeline.clips.sources import masks, pairing
 from pipeline.clips.sources.frames import by_name, masks_in
 from pipeline.errors import InputError
@@ -31,6 +35,9 @@ FLAT = 0.8
 MOST_SEARCHES = 20
 """The number of label folders for which all other folders are compared. The rest is expected to lie as one of these does."""
 
+MANY_FOLDERS = 50
+"""More folders than this in one place are sequences, not kinds of images."""
+
 Parts = tuple[str, ...]
 """The path of a folder."""
 Folders = dict[Parts, list[str]]
@@ -43,21 +50,22 @@ class Layout:
 
     frames: str = ""
     labels: str = ""
+    shapes: str = ""
+    """`source.shapes`, if the labels are no images."""
 
 
 def find(root: Path, files: list[str], chosen: Layout, *, needs_labels: bool, has_videos: bool) -> Layout:
     """`chosen`: what the user has named. Raises InputError if there are several possibilities, or if labels would become footage."""
     folders: Folders = {}
-    for file in (file for file in files if PurePosixPath(file).suffix.lower() in IMAGES):
-        folders.setdefault(PurePosixPath(file).parts[:-1], []).append(file)
+    for file in (file for file in files if file.lower().endswith(IMAGES)):
+        folders.setdefault(tuple(file.split("/")[:-1]), []).append(file)
     for option, name in (("--frames", chosen.frames), ("--labels", chosen.labels)):
         if name and not any(_is_in(folder, name) for folder in folders):
             raise InputError(f"{option} {name}: there are no images in {root / name}; name a folder in {root}")
-    looked_at = track(folders.items(), "looking for labels" * (len(folders) > MOST_SEARCHES), len(folders))
-    labels = {folder: images for folder, images in looked_at if _has_labels(root, folder, images, chosen)}
+    labels = _label_folders(root, folders, chosen)
     footage = {folder: images for folder, images in folders.items() if folder not in labels}
 
-    named = _by_names(files)
+    named = chosen if chosen.frames and chosen.labels else _by_names(files)
     layout = Layout(chosen.frames or named.frames, chosen.labels or named.labels)
     if not (chosen.frames and chosen.labels) and not _is_paired(root, files, layout):
         layout = _the_only(root, _layouts(labels, footage), chosen, needs_labels=needs_labels) or layout
@@ -70,6 +78,23 @@ def find(root: Path, files: list[str], chosen: Layout, *, needs_labels: bool, ha
         )
     _say_left_out(layout, labels, footage)
     return layout
+
+
+def _label_folders(root: Path, folders: Folders, chosen: Layout) -> Folders:
+    """Of many folders that differ only in the name of their sequence, a few stand for all if they agree."""
+    paths = {folder[:depth] for folder in folders for depth in range(1, len(folder) + 1)}
+    num_children = Counter(path[:-1] for path in paths)
+    groups: dict[tuple[object, ...], list[Parts]] = {}
+    for folder, images in folders.items():
+        pattern = ["*" if num_children[folder[:depth]] > MANY_FOLDERS else part for depth, part in enumerate(folder)]
+        groups.setdefault((*pattern, PurePosixPath(images[0]).suffix, _is_in(folder, chosen.labels)), []).append(folder)
+    has_labels = cache(lambda folder: _has_labels(root, folder, folders[folder], chosen))
+    found: list[Parts] = []
+    for group in track(groups.values(), "looking for labels" * (len(folders) > MOST_SEARCHES), len(groups)):
+        answers = {has_labels(folder) for folder in (*group[:4], *group[:: ceil(len(group) / 8)], group[-1])}
+        if any(answers):
+            found += group if all(answers) else filter(has_labels, group)
+    return {folder: folders[folder] for folder in sorted(found)}
 
 
 def _has_labels(root: Path, folder: Parts, images: list[str], chosen: Layout) -> bool:
@@ -141,23 +166,37 @@ def _layouts(labels: Folders, footage: Folders) -> list[Layout]:
                 layout, pairs = _generalised(frames, folder, labels, footage)
                 found[layout] = {*pairs.values()}
                 todo = {other: images for other, images in todo.items() if other not in pairs}
-    # KITTI-STEP has the labels of one folder of frames in train/ and val/.
+    # The labels of one folder of frames may be in train/ and val/.
     for frames_folder in {layout.frames for layout in found}:
         same = {layout: paired for layout, paired in found.items() if layout.frames == frames_folder}
         paths = [PurePosixPath(layout.labels).parts for layout in same]
         if len({*map(len, paths)}) == 1 and sum(map(len, same.values())) == len(set().union(*same.values())):
             found = {layout: paired for layout, paired in found.items() if layout not in same}
-            found[Layout(frames_folder, PurePosixPath(*_with_stars(paths)).as_posix())] = set()
+            found[Layout(frames_folder, PurePosixPath(*with_stars(paths)).as_posix())] = set()
     return sorted(found)
+
+
+def _all_splits(layouts: Collection[Layout]) -> list[Layout]:
+    """Joins those that differ only in their split: train with trainannot, and val with valannot, give * with *annot."""
+    groups: dict[Layout, list[Layout]] = {}
+    for one in layouts:
+        groups.setdefault(Layout(WORD.sub("*", one.frames), WORD.sub("*", one.labels)), []).append(one)
+    return sorted(joined if len(group) > 1 else group[0] for joined, group in groups.items())
 
 
 def _nearest(folder: Parts, labels: list[str], footage: Folders) -> list[Parts]:
     """Returns the folders that may have the frames of these labels: their paths are most alike, and their files agree best."""
-    likeness = {other: sum(_shared(folder, other)) for other in footage}
-    most = max(likeness.values(), default=0)
+    likeness = {other: (sum(_shared(folder, other)), _same_split(folder, other)) for other in footage}
+    most = max(likeness.values(), default=None)
     counts = {other: len(pairing.partners(footage[other], labels)) for other in footage if likeness[other] == most}
     overlaps = {other: count / len(footage[other]) for other, count in counts.items() if 2 * count > len(labels)}
-    return [other for other, overlap in overlaps.items() if overlap > 0.9 * max(overlaps.values())]
+    return [other for other, share in overlaps.items() if share > 0.9 * max(overlaps.values())]
+
+
+def _same_split(labels: Parts, frames: Parts) -> tuple[bool, bool]:
+    """Returns whether both paths name the same split, and whether both or neither name test. Frames of val may be among those of train."""
+    of_labels, of_frames = ({word.lastgroup for word in WORD.finditer("/".join(path))} for path in (labels, frames))
+    return of_labels == of_frames, ("test" in of_labels) == ("test" in of_frames)
 
 
 def _shared(a: Parts, b: Parts) -> tuple[int, int]:
@@ -179,21 +218,22 @@ def _generalised(frames: Parts, folder: Parts, labels: Folders, footage: Folders
     of_frames, of_labels = frames[start : len(frames) - end], folder[start : len(folder) - end]
     alike = [other for other in footage if len(other) >= start and other[start : start + len(of_frames)] == of_frames]
     partners = {(*other[:start], *of_labels, *other[start + len(of_frames) :]): other for other in alike}
-    top = _with_stars([other[:start] for other in alike])
+    top = with_stars([other[:start] for other in alike])
     layout = Layout(PurePosixPath(*top, *of_frames).as_posix(), PurePosixPath(*top, *of_labels).as_posix())
     return layout, {other: partner for other, partner in partners.items() if other in labels}
 
 
-def _with_stars(paths: list[Parts]) -> Parts:
+def with_stars(paths: list[Parts]) -> Parts:
     return tuple(parts[0] if len({*parts}) == 1 else "*" for parts in zip(*paths, strict=True))
 
 
 def _the_only(root: Path, layouts: list[Layout], chosen: Layout, *, needs_labels: bool) -> Layout | None:
     """Raises InputError if several layouts agree with the choice of the user, and no usual name decides."""
-    layouts = [one for one in layouts if not chosen.frames or _overlap(one.frames, chosen.frames)]
-    layouts = [one for one in layouts if not chosen.labels or _overlap(one.labels, chosen.labels)]
+    layouts = [one for one in layouts if not chosen.frames or overlap(one.frames, chosen.frames)]
+    layouts = [one for one in layouts if not chosen.labels or overlap(one.labels, chosen.labels)]
     layouts = [one for one in layouts if named([one.frames], (*FRAMES, "rgb"))] or layouts
     layouts = [one for one in layouts if named([one.labels], LABELS)] or layouts
+    layouts = _all_splits(layouts)
     if not needs_labels:
         layouts = [*{one.frames: one for one in layouts}.values()]
     if len(layouts) > 1:
@@ -202,7 +242,7 @@ def _the_only(root: Path, layouts: list[Layout], chosen: Layout, *, needs_labels
     return next(iter(layouts), None)
 
 
-def _overlap(a: str, b: str) -> bool:
+def overlap(a: str, b: str) -> bool:
     return subfolder(a, b) is not None or subfolder(b, a) is not None
 
 

@@ -1,0 +1,122 @@
+"""Reads the outlines of objects, and draws them with pycocotools.
+
+COCO    a JSON file for many frames, with polygons in pixels or run-length encoded masks
+YOLO    a text file for each frame, with a line `CLASS X Y X Y ...` for each object, in fractions of the width and height
+"""
+
+import json
+import warnings
+from collections.abc import Sequence
+from dataclasses import dataclass
+from functools import lru_cache
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+from jaxtyping import Bool
+from pycocotools import mask as coco_mask
+
+from pipeline.errors import InputError, unreadable
+from pipeline.io import folders, tables
+from pipeline.io.annotations.packed_labels import Labels, ObjectIds
+from pipeline.io.palettes import Palette
+
+TRIANGLE = 6
+"""A polygon has at least this many coordinates. Four are a box."""
+
+
+@dataclass(frozen=True)
+class Shape:
+    category: str | int
+    """The name of its class in COCO, the id in YOLO."""
+    outline: list[list[float]] | dict[str, Any]
+    """As `segmentation` in COCO. Empty if the object has only a box."""
+    size: tuple[int, int]
+    """The width and height that the coordinates refer to."""
+    track: int | None = None
+
+
+@dataclass(frozen=True)
+class Coco:
+    categories: dict[int, str]
+    shapes: dict[str, list[Shape]]
+    """By the file name of their image."""
+
+
+def read_coco(path: Path) -> Coco | None:
+    """Returns None for a JSON file of another kind, and for one without any outline."""
+    with unreadable(f"{path}: is not a complete COCO file; export it again"):
+        return _read_coco(path.absolute(), folders.version_of(path))
+
+
+@lru_cache(maxsize=8)
+def _read_coco(path: Path, version: tuple[int, int]) -> Coco | None:
+    text = tables.read_text(path)
+    if '"segmentation"' not in text or '"image_id"' not in text:
+        return None
+    content = json.loads(text)
+    if not isinstance(content, dict):  # the predictions of a model are a list
+        return None
+    categories = {one["id"]: str(one["name"]) for one in content["categories"]}
+    images = {one["id"]: one for one in content["images"]}
+    shapes: dict[str, list[Shape]] = {one["file_name"]: [] for one in images.values()}
+    for one in content["annotations"]:
+        image, outline = images[one["image_id"]], one.get("segmentation") or []
+        if isinstance(outline, list):
+            outline = [polygon for polygon in outline if len(polygon) >= TRIANGLE]
+        attributes = one["attributes"] if isinstance(one.get("attributes"), dict) else {}
+        track = one.get("track_id", attributes.get("track_id"))
+        size = int(image["width"]), int(image["height"])
+        shapes[image["file_name"]].append(Shape(categories[one["category_id"]], outline, size, None if track is None else int(track)))
+    return Coco(categories, shapes) if any(shape.outline for found in shapes.values() for shape in found) else None
+
+
+def read_yolo(path: Path) -> list[Shape]:
+    """A last number without a partner is the track, as CVAT writes it."""
+    shapes = []
+    for number, line in enumerate(tables.read_text(path).splitlines(), start=1):
+        if not line.strip():
+            continue
+        with unreadable(f"{path}: line {number} is not CLASS X Y X Y ..., with fractions of the width and height"):
+            class_id, *points = map(float, line.split())
+            track = int(points.pop()) if len(points) % 2 else None
+            if not class_id.is_integer() or not all(-1 <= value <= 2 for value in points):
+                raise ValueError("a value is out of range")
+        shapes.append(Shape(int(class_id), [points] if len(points) >= TRIANGLE else [], (1, 1), track))
+    return shapes
+
+
+def draw(
+    shapes: Sequence[Shape], size: tuple[int, int], *, palette: Palette, background: int, ids: ObjectIds | None, where: Path
+) -> Labels:
+    """Where shapes overlap, the smaller one is in front. `size`: width and height. Without `ids`, the objects count from 1."""
+    id_of: dict[str | int, int] = {key: one.id for one in palette.classes for key in (one.id, one.name)}
+    label = np.full(size[::-1], background, np.uint8)
+    instance = np.zeros(size[::-1], np.uint16)
+    with unreadable(f"{where}: a shape does not fit its frame of {size[0]}x{size[1]} pixels; export the labels with their frames"):
+        encoded = [(_encoded(shape, *size), shape) for shape in shapes if shape.outline]
+        encoded.sort(key=lambda one: -int(coco_mask.area(one[0])))
+        for number, (runs, shape) in enumerate(encoded, start=1):
+            if shape.category not in id_of:
+                raise InputError(f"{where}: the class {shape.category} is not in source.palette: add it there")
+            pixels, class_id = _decoded(runs), id_of[shape.category]
+            id_ = ids.of(class_id, shape.track) if ids and shape.track is not None else number
+            label[pixels] = class_id
+            instance[pixels] = id_ if class_id in palette.things else 0
+    return label, instance
+
+
+def _encoded(shape: Shape, width: int, height: int) -> Any:
+    if isinstance(shape.outline, dict):
+        is_compressed = isinstance(shape.outline["counts"], str)
+        return shape.outline if is_compressed else coco_mask.frPyObjects(shape.outline, *shape.outline["size"])
+    scale = np.divide((width, height), shape.size)
+    if shape.size != (1, 1) and not np.isclose(scale[0], scale[1], rtol=0.02):
+        raise ValueError(f"it is for {shape.size[0]}x{shape.size[1]}")
+    polygons = [(np.reshape(polygon, (-1, 2)) * scale).ravel().tolist() for polygon in shape.outline]
+    return coco_mask.merge(coco_mask.frPyObjects(polygons, height, width))
+
+
+def _decoded(runs: Any) -> Bool[np.ndarray, "h w"]:
+    with warnings.catch_warnings(action="ignore", category=DeprecationWarning):  # about its own use of NumPy
+        return coco_mask.decode(runs).astype(bool)

@@ -1,0 +1,179 @@
+"""Finds out what a folder of footage contains: videos, images, or images with labels; and whether it has bars and fades."""
+
+import re
+from itertools import islice
+from pathlib import Path
+from typing import Any, Literal, TypeVar
+
+import numpy as np
+from jaxtyping import UInt8
+from PIL import Image
+
+from pipeline import params
+from pipeline.clips import published_splits, raw_files, trimming
+from pipeline.clips.sources import Item, items_of, open_item
+from pipeline.clips.sources.videos import rate_to_use, video_files
+from pipeline.errors import BadFootage, InputError
+from pipeline.frame_lists import format_frames
+from pipeline.io.images.files import by_folder
+from pipeline.io.video.files import say_left_out
+from pipeline.params.file import Params
+from pipeline.progress import notice, track
+from pipeline.project.choices import Choices
+from pipeline.project.raw_data import folder_layout, frames_source, known_datasets, sequence_table, shape_source
+from pipeline.project.raw_data.folder_layout import LABELS, Layout, named
+from pipeline.project.raw_data.known_datasets import Known
+from pipeline.project.raw_data.sequence_table import Row
+
+T = TypeVar("T", bound=params.Source)
+Task = Literal["face", "person", "street", "edges"]
+
+FEW_COLOURS, FLAT = 32, 0.85
+"""See `_is_flat`."""
+
+OTHER_LABELS = re.compile(r"\.(json|xml)$|(^|/)labels/.*\.txt$", re.IGNORECASE)
+
+FINDING = "finding bars and fades"
+FEW_SEQUENCES = 3
+"""With more, one progress bar counts the sequences, in place of one for the frames of each."""
+
+
+def find(
+    name: str, path: Path, files: list[str], task: Task, all_params: Params, choices: Choices | None = None
+) -> tuple[params.Videos | params.Frames, dict[str, str]]:
+    """Returns where the frames are, and their labels, if there are any. Other settings are as in the catalog.
+
+    Also returns what is wrong with each damaged sequence. Raises InputError if all are damaged.
+    """
+    source = _files_of(name, path, files, task, all_params, choices or Choices())
+    if not source.scene_threshold and isinstance(source, params.Frames):  # a published data set is used as it is
+        return source, {}
+    items = items_of(source.model_copy(update={"scene_threshold": None}), files)
+    trims, damaged = [], {}
+    for item in track(items, FINDING if len(items) > FEW_SEQUENCES else "", len(items)):
+        try:
+            trims.append(_trim_of(item, raw_files.root(path), FINDING if len(items) <= FEW_SEQUENCES else ""))
+        except BadFootage as error:
+            damaged[item.name] = str(error)
+    if damaged and not trims:
+        raise InputError("\n".join(damaged.values()))
+    has_fades = any(trim.kept.any() for trim in trims) and not all(trim.kept.all() for trim in trims)
+    return source.model_copy(update={"cut_bars": any(trim.picture != trim.whole for trim in trims), "skip_fades": has_fades}), damaged
+
+
+def _trim_of(item: Item, root: Path, bar: str) -> trimming.Trim:
+    """Also prints notices about bars that stay, and about pictures that look like labels."""
+    footage = open_item(item, root)
+    trim = trimming.find(track(footage.pictures(), bar, footage.num_frames))
+    if trim.other_bars:
+        frames = format_frames(trim.other_bars, most=10)
+        notice(f"{item.name}: black bars stay in frames {frames}, because others have none: save these shots as a file of their own")
+    if _is_flat(next(trimming.cropped(islice(footage.pictures(), int(trim.kept.argmax()), None), trim.picture))):
+        notice(
+            f"{item.name} has a few flat colours, as label images do, but is taken for footage. "
+            "If these are labels, put them into labels/ and their frames into images/, and use --task street."
+        )
+    return trim
+
+
+def _files_of(name: str, path: Path, files: list[str], task: Task, all_params: Params, choices: Choices) -> params.Videos | params.Frames:
+    videos = [] if choices.frames else video_files(files, raw_files.root(path))
+    known, layout = None, Layout()
+    if task == "street" or not videos:
+        known, layout = _layout(path, files, choices, needs_labels=task == "street", has_videos=bool(videos))
+    has_labels = bool(task == "street" and layout.frames and layout.labels)
+    if (choices.palette or choices.packing) and not has_labels:
+        option = f"--palette {choices.palette}" if choices.palette else "--packing"
+        raise InputError(f"{option}: {path} has no frames with label images, or --task is not street")
+    if task == "street" and not has_labels and (unread := [file for file in files if OTHER_LABELS.search(file)]):
+        notice(f"{unread[0]} is not read. If it has labels, export them as masks or polygons with their frames: see docs/guide/labels.md.")
+    if videos and not has_labels:
+        if task == "street" and layout.labels:
+            notice(f"The labels in {layout.labels} are not used, because their frames are missing: put these into images/.")
+        return _of_videos(name, path, files, videos, all_params, choices)
+    settings = {
+        "path": str(path),
+        "frames": _folder_of_frames(path, files, layout, task),
+        "labels": layout.labels or None,
+        "shapes": layout.shapes or None,
+        "labels_cover": "some",
+        "palette": choices.palette or None,
+        "packing": choices.packing,
+        "use_numbers": True,
+        "scene_threshold": None if known and known.packing else _from_catalog(params.Videos, "videos", all_params).scene_threshold,
+        "ignore_flashes": True,
+        **({"frames_per_second": known.frames_per_second} if known and known.frames_per_second else {}),
+    }
+    if has_labels:
+        say_left_out(path, videos, "the frames with labels are used")  # beside them, a video is mostly a preview
+    elif layout.labels:
+        notice(f"The label images in {layout.labels} are not used: only --task street learns from labels.")
+    source = _from_catalog(params.Frames, "camvid", all_params, **settings)
+    return frames_source.completed(name, source, files, choices=choices, known=known, uses_labels=has_labels)
+
+
+def _layout(path: Path, files: list[str], choices: Choices, *, needs_labels: bool, has_videos: bool) -> tuple[Known | None, Layout]:
+    """Label images come before outlines."""
+    root, chosen = raw_files.root(path), Layout(_inside(choices.frames, path), _inside(choices.labels, path))
+    known, published = known_datasets.find(files)
+    if known and chosen.frames in ("", published.frames) and chosen.labels in ("", published.labels):
+        notice(f"The folders are those of {known.name}. {known.note}".strip())
+        return known, folder_layout.find(root, files, published, needs_labels=needs_labels, has_videos=has_videos)
+    if needs_labels and chosen.labels and (outlines := shape_source.find(root, files, chosen)):
+        return None, outlines
+    layout = folder_layout.find(root, files, chosen, needs_labels=needs_labels, has_videos=has_videos)
+    if needs_labels and not layout.labels:
+        return None, shape_source.find(root, files, chosen) or layout
+    if known and layout.labels and folder_layout.overlap(layout.labels, published.labels):
+        return known.model_copy(update={"frames_per_second": None, "split": ""}), layout  # a part of it
+    return None, layout
+
+
+def _folder_of_frames(path: Path, files: list[str], layout: Layout, task: Task) -> str:
+    if not layout.frames and (alone := layout.labels or named(by_folder(files, "."), LABELS)):
+        raise InputError(
+            f"{path}: {alone} has label images, but their frames were not found: put them into images/ and the labels into labels/, "
+            "with a subfolder for each recording"
+        )
+    if task != "face" and (layout.frames or by_folder(files, ".")):
+        return layout.frames or "."
+    if path.is_file():
+        raise InputError(f"{path} is not a video (mp4, mov, mkv, avi, webm, mts and others)")
+    images = "" if task == "face" else ", and no images in this folder, in images/ or in frames/"
+    raise InputError(f"{path}: there are no videos (mp4, mov, mkv, avi, webm, mts and others){images}")
+
+
+def _of_videos(name: str, path: Path, files: list[str], videos: list[str], all_params: Params, choices: Choices) -> params.Videos:
+    root = raw_files.root(path)
+    rows = [Row(video, split) for video, split in published_splits.of_files(root, files, videos).items()]
+    table = sequence_table.choose(name, rows, path, is_chosen=False, few=choices.few_sequences)
+    rate = rate_to_use([root / row.sequence for row in rows if row.split != "none"])
+    better = {"accurate_colours": True, "ignore_flashes": True}  # a project may have an older catalog of its own
+    return _from_catalog(params.Videos, "videos", all_params, path=str(path), frames_per_second=rate, sequences=table, **better)
+
+
+def _inside(folder: str, path: Path) -> str:
+    """Returns a folder relative to `path`. A shell completes it with `path` in front."""
+    typed, top = Path(folder).expanduser().absolute(), path.absolute()
+    return (typed.relative_to(top) if typed.is_relative_to(top) and top != Path.cwd() else Path(folder)).as_posix() if folder else ""
+
+
+def _is_flat(rgb: UInt8[np.ndarray, "h w 3"]) -> bool:
+    """A label image has few colours. If it was saved as JPEG, a few still cover most of what is not black."""
+    exact = Image.fromarray(rgb).getcolors(FEW_COLOURS)
+    counts = np.sort(np.bincount((rgb[rgb.max(axis=-1) > 40] >> 3) @ np.array([1 << 10, 1 << 5, 1])))
+    are_few = bool(exact) or counts[-FEW_COLOURS:].sum() > FLAT * counts.sum()
+    return bool(are_few and (rgb[:, 1:] == rgb[:, :-1]).all(axis=-1).mean() > 0.7)  # in grey footage, neighbours differ
+
+
+def with_face(source: params.Videos | params.Frames, all_params: Params) -> params.FaceForensics:
+    """Returns the same videos, cropped to the face."""
+    kept = {name: getattr(source, name) for name in params.VideoFiles.model_fields}
+    return _from_catalog(params.FaceForensics, "faceforensics", all_params, **kept, folders=["."], test_share=0.0)
+
+
+def _from_catalog(cls: type[T], name: str, all_params: Params, **changes: Any) -> T:
+    """Returns the source of an entry of the catalog with these changes."""
+    source = all_params.example(name).source
+    assert isinstance(source, cls)
+    return source.model_copy(update=changes)

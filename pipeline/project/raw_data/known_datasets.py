@@ -1,0 +1,69 @@
+"""Recognizes the published data sets of known_datasets.yaml by their folders and the names of their frames."""
+
+import re
+from collections.abc import Collection
+from functools import cache
+from pathlib import Path, PurePosixPath
+
+from pydantic import BaseModel, ConfigDict
+
+from pipeline import params
+from pipeline.io.images.files import by_folder, images_among, subfolder
+from pipeline.params import yaml_file
+from pipeline.project.raw_data.folder_layout import Layout, with_stars
+
+
+class Known(BaseModel):
+    model_config = ConfigDict(frozen=True, extra="forbid")
+
+    name: str
+    document: str
+    """Where the facts of this row are from."""
+    layouts: tuple[tuple[str, str], ...] = ()
+    """The folder of the frames and that of the labels. They may be at any depth."""
+    frame_names: str = ""
+    """A regular expression for the path of a frame, if other data sets have the same folders."""
+    packing: params.Packing | None = None
+    tracked: bool = False
+    palette: str = ""
+    """Empty: a file of the data set names the classes, or else they are named by their ids."""
+    void: tuple[int, ...] = ()
+    """Without a palette: the ids besides 255 that mean no label."""
+    split: str = ""
+    """Where it is published, for the warning that it is missing. Empty: there is none."""
+    frames_per_second: float | None = None
+    note: str = ""
+    """What its users should know."""
+
+
+@cache
+def table() -> list[Known]:
+    return [Known(**row) for row in yaml_file.read(Path(__file__).with_suffix(".yaml"))]
+
+
+def find(files: list[str]) -> tuple[Known | None, Layout]:
+    examples = {file.rpartition("/")[0]: file for file in images_among(files)}  # folder -> one of its images
+    for known in table():
+        for frames, labels in known.layouts:
+            if (above := _above(labels, examples)) is None:
+                continue
+            for top in (above, _above(frames, examples) or "."):  # two archives may unpack to two folders
+                layout = Layout(PurePosixPath(top, frames).as_posix(), PurePosixPath(above, labels).as_posix())
+                if _fits(known, layout, [*examples.values()]):
+                    return known, layout
+    return None, Layout()
+
+
+def _above(pattern: str, folders: Collection[str]) -> str | None:
+    """Returns the folder that contains `pattern`, with stars if there are several. None if there is none."""
+    all_parts = [tuple(folder.split("/")) for folder in folders]
+    for depth in range(max(map(len, all_parts), default=0)):
+        if tops := [parts[:depth] for parts in all_parts if subfolder("/".join(parts[depth:]), pattern) is not None]:
+            return PurePosixPath(*with_stars(tops)).as_posix()
+    return None
+
+
+def _fits(known: Known, layout: Layout, examples: list[str]) -> bool:
+    frames = by_folder(examples, layout.frames)
+    labelled = frames.keys() & by_folder(examples, layout.labels, stars=layout.frames.count("*"))
+    return bool(labelled) and all(re.search(known.frame_names, frames[name][0]) for name in labelled)

@@ -1,0 +1,102 @@
+"""Chooses the packing and the palette with which all label images of a data set can be read."""
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+import cv2
+import numpy as np
+
+from pipeline import params
+from pipeline.errors import InputError
+from pipeline.io import palettes
+from pipeline.io.annotations.label_files import ADVICE, BLACK, CHANNELS, LabelImages, some
+from pipeline.io.annotations.packed_labels import Labels, PackedLabels
+from pipeline.io.annotations.street_palettes import STREETS, looks_like_street, the_only
+from pipeline.io.palettes import VOID, Class, Palette, of_tools
+from pipeline.progress import notice
+from pipeline.project.raw_data import label_values
+from pipeline.project.raw_data.label_values import Survey
+
+TO_NAME = f"put {of_tools.CLASS_NAMES} beside the folder of the labels, with a name on each line from id 0, or use --palette"
+
+
+@dataclass(frozen=True)
+class Reading:
+    palette: Palette
+    packing: params.Packing
+
+    def read(self, files: Sequence[Path]) -> Iterator[Labels]:
+        images = LabelImages(files, self.palette, known_coding=self.packing.classes)
+        return (PackedLabels(images, self.packing).read(file) for file in files)
+
+
+def with_palette(palette: Palette, survey: Survey, packing: params.Packing | None) -> Reading:
+    """Raises InputError if a label image does not fit the palette. Without `packing`, the values decide."""
+    if not packing and not _has_colours(palette, survey):
+        packing = label_values.packing_of(survey)
+    if not packing:
+        compared = [*survey.examples, *some(survey.readable)]
+        coding = LabelImages(compared, palette, compare_all=True).coding if survey.colours else "grey"
+        packing = params.Packing.model_validate({"classes": "colour" if coding in CHANNELS else coding})
+    reading = Reading(palette, packing)
+    for _ in reading.read(survey.examples):
+        pass
+    return reading
+
+
+def _has_colours(palette: Palette, survey: Survey) -> bool:
+    return set() < survey.colours - {BLACK} <= {one.colour for one in palette.classes}
+
+
+def of_street(survey: Survey, packing: params.Packing | None) -> Reading | None:
+    """Returns the built-in palette whose colours the labels have, or in which they show a street."""
+    streets = {}
+    has_voc_colours = _has_colours(palettes.load("voc"), survey)  # tools use them for any classes, and CamVid has some of them
+    for name in STREETS:
+        with suppress(InputError):
+            reading = with_palette(palettes.load(name), survey, packing)
+            if _has_colours(reading.palette, survey) and not has_voc_colours:
+                return reading
+            if looks_like_street([label for label, _ in reading.read(some(survey.readable))], reading.palette):
+                streets[name] = reading
+    if chosen := the_only([*streets], survey.examples[0].parent):
+        notice(f"The labels show a street in the palette {chosen}, so the classes get its names. For other names, {TO_NAME}.")
+        return streets[chosen]
+    return None
+
+
+def by_id(survey: Survey, packing: params.Packing | None, void: Sequence[int] = ()) -> Reading:
+    """Names the classes by their ids, or by their colours."""
+    folder = survey.examples[0].parent
+    try:
+        reading = with_palette(of_tools.of_ids(range(VOID), void), survey, packing)
+    except InputError as error:
+        if packing or survey.greys or len(survey.colours) >= VOID:
+            raise InputError(f"{error}; --packing says how classes and objects are stored") from None
+        colours = enumerate(sorted(survey.colours))
+        classes = tuple(Class(id_, f"colour {red} {green} {blue}", (red, green, blue)) for id_, (red, green, blue) in colours)
+        reading = with_palette(Palette("own", classes, (VOID,)), survey, params.Packing(classes="colour"))
+    ids, in_areas, square = set[int](), set[int](), np.ones((3, 3), np.uint8)
+    for label, _ in reading.read([*survey.examples, *some(survey.readable)]):
+        ids.update(np.unique(label).tolist())
+        in_areas.update(np.unique(label[cv2.erode(label, square) == cv2.dilate(label, square)]).tolist())
+    if 2 * len(in_areas) <= len(ids):
+        raise InputError(f"{folder}: most values of the label images occur only along outlines: {ADVICE}")
+    classes = tuple(one for one in reading.palette.classes if one.id in ids)
+    if len(classes) < 2:
+        problem = f"the label images have {len(classes)} (255 means no label)"
+        raise InputError(f"{folder}: too few classes to choose a palette: {problem}; name one with --palette")
+    notice(f"Nothing names the classes, so they are named by their values. To name them, {TO_NAME}.")
+    return replace(reading, palette=replace(reading.palette, classes=classes))
+
+
+def with_things(reading: Reading, survey: Survey) -> Palette:
+    """Marks the classes whose objects have numbers."""
+    all_things = replace(reading.palette, classes=tuple(replace(one, thing=True) for one in reading.palette.classes))
+    numbered = set(reading.palette.things)
+    for label, instance in replace(reading, palette=all_things).read(survey.examples):
+        if instance is not None:
+            numbered.update(np.unique(label[instance > 0]).tolist())
+    return replace(reading.palette, classes=tuple(replace(one, thing=one.id in numbered) for one in reading.palette.classes))

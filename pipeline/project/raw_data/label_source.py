@@ -1,0 +1,160 @@
+"""Finds out how the label images in a folder of footage are to be read, and which classes they have."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path, PurePosixPath
+
+from pipeline import params, paths
+from pipeline.clips.sources import items_of, masks, open_item, pairing, shapes
+from pipeline.clips.sources.frames import by_name, by_sequence, masks_in
+from pipeline.errors import InputError
+from pipeline.io import palettes
+from pipeline.io.annotations.label_files import some
+from pipeline.io.images.files import subfolder
+from pipeline.io.palettes import VOID, Palette, of_tools
+from pipeline.progress import notice, track
+from pipeline.project.raw_data import known_datasets, label_classes, label_values
+from pipeline.project.raw_data.known_datasets import Known
+from pipeline.project.raw_data.label_classes import Reading
+from pipeline.project.raw_data.label_values import Survey
+
+DROPPED = 40
+"""If at most one of this many frames lacks its label image, these frames are left out. Otherwise, a model labels them."""
+
+
+@dataclass(frozen=True)
+class Labelled:
+    """A sequence."""
+
+    frames: list[str]
+    labels: list[str]
+    """The label files of those frames that have one."""
+    is_complete: bool
+
+
+def sequences(source: params.Frames, files: list[str], *, needs_labels: bool) -> dict[str, Labelled]:
+    frames, labels = by_sequence(source, [file for file in files if not masks.of_label_studio(file)])
+    file_of: dict[str, str] = {}
+    if source.shapes:
+        file_of = {frame: record.file for frame, record in shapes.records(source, files).items()}
+    elif source.masks:
+        file_of = {frame: own[0][0] for frame, own in masks_in(Path(source.path), files, source.frames, str(source.labels)).items()}
+    found = {name: Labelled([], [], is_complete=False) for name in labels}
+    for name, own in frames.items():
+        paired = [file_of[frame] for frame in own if frame in file_of] or [*pairing.partners(own, labels.get(name, [])).values()]
+        is_complete = 2 * len(paired) > len(own) if source.shapes else _is_complete(own, labels.get(name, paired), len(paired))
+        found[name] = Labelled(own, paired, is_complete)
+    if needs_labels and source.labels and not any(one.labels for one in found.values()):
+        raise InputError(
+            f"{Path(source.path, source.labels)}: 0 of {sum(map(len, labels.values()))} label images have the name or number of a frame: "
+            "name each like its frame, or if each shows one class, CLASS/FRAME.png"
+        )
+    return dict(sorted(found.items()))
+
+
+def with_masks(name: str, source: params.Frames, files: list[str], used: list[Labelled]) -> params.Frames:
+    palette = of_masks(source, files)
+    assert palette
+    return _with_background(_saved(name, source, palette), files, expected=sum(len(one.frames) for one in used))
+
+
+def with_images(
+    name: str, source: params.Frames, files: list[str], *, used: list[Labelled], unused: list[Labelled], known: Known | None
+) -> params.Frames:
+    """Decides on all label images of the `used` sequences, and one of each other. `source` has the palette and packing of the user."""
+    root = Path(source.path)
+    labels = [file for one in used for file in one.labels]
+    survey = label_values.survey([root / file for file in (*labels, *(one.labels[len(one.labels) // 2] for one in unused if one.labels))])
+    beside = next((found for file in ("palette.yaml", *of_tools.LISTS) if (found := _beside(labels[0], files, file))), None)
+    named = source.palette or (str(root / beside) if beside else "")
+    reading, known = _reading(survey, named, source.packing, known)
+    are_blank = [label.min() == VOID for label, _ in reading.read(some(survey.readable))]
+    is_complete = all(one.is_complete for one in used) and 2 * sum(are_blank) < len(are_blank)
+    tracked = reading.packing.classes == "mask" or bool(known and known.tracked)
+    settings = {"packing": reading.packing, "objects_tracked": tracked, "labels_cover": "all" if is_complete else "some"}
+    source = source.model_copy(update=settings)
+    if named.lower().endswith((".yaml", ".yml")) or (palettes.is_built_in(reading.palette) and named != "voc"):
+        return source.model_copy(update={"palette": named or reading.palette.name})
+    source = _saved(name, source, label_classes.with_things(reading, survey))
+    if known or reading.packing.has_objects:
+        return source
+    return _with_background(source, files, expected=len(labels) if is_complete else -1)
+
+
+def _reading(survey: Survey, named: str, packing: params.Packing | None, known: Known | None) -> tuple[Reading, Known | None]:
+    """Also returns the data set whose row the labels fit. `named`: a built-in palette, or a file with the classes."""
+    if known and known.packing:
+        try:
+            return _as_named(survey, named or known.palette, packing or known.packing, known.void), known
+        except InputError as problem:
+            notice(f"The folders are those of {known.name}, but the labels are not: {problem}")
+    if not named and (packing or label_values.packing_of(survey)) == params.Packing(classes="mask"):
+        named = "object"
+    reading = (None if named else label_classes.of_street(survey, packing)) or _as_named(survey, named, packing)
+    for row in (row for row in known_datasets.table() if not row.layouts and row.palette == reading.palette.name):
+        if not packing and row.packing and row.packing.classes == reading.packing.classes and reading.packing.objects:
+            return Reading(reading.palette, row.packing), row
+    return reading, None
+
+
+def _as_named(survey: Survey, named: str, packing: params.Packing | None, void: Sequence[int] = ()) -> Reading:
+    if not named:
+        return label_classes.by_id(survey, packing, void)
+    is_list = named.lower().endswith((".txt", ".csv", ".json"))
+    palette = of_tools.read(paths.raw(named), void) if is_list else palettes.load(named)
+    return label_classes.with_palette(palette, survey, packing)
+
+
+def _saved(name: str, source: params.Frames, palette: Palette) -> params.Frames:
+    palettes.save(palette, paths.palette(name))
+    return source.model_copy(update={"palette": paths.palette(name).as_posix()})
+
+
+def _with_background(source: params.Frames, files: list[str], *, expected: int) -> params.Frames:
+    """Labelling tools fill the frames that nobody has labelled with the background. `expected`: labelled frames, if all are."""
+    background = of_tools.background_of(palettes.load(str(source.palette)))
+    if background is None and "segmentationclass" not in str(source.labels).lower():
+        return source
+    source = source.model_copy(update={"background": background or 0, "labels_cover": "some"})
+    return source.model_copy(update={"labels_cover": "all" if _count_labelled(source, files) == expected else "some"})
+
+
+def _is_complete(frames: list[str], labels: list[str], paired: int) -> bool:
+    """Returns whether all frames were meant to have labels. Each camera of a simulator may drop some, and about equally many."""
+    return paired > 0 and len(frames) - paired <= len(frames) // DROPPED + 2 * (len(labels) - paired)
+
+
+def _beside(label: str, files: list[str], name: str) -> str | None:
+    """Returns the nearest file of this name, in small or capital letters, that lies beside a label image or above it."""
+    found = [PurePosixPath(file) for file in files if file.rpartition("/")[2].lower() == name]
+    above = [path for path in found if subfolder(label, path.parent.as_posix()) is not None]
+    return max(above, key=lambda path: len(path.parts)).as_posix() if above else None
+
+
+def of_masks(source: params.Frames, files: list[str]) -> Palette | None:
+    """Returns the classes if no label image has the name of a frame, but each shows one class."""
+    root, folder = Path(source.path), str(source.labels)
+    if "*" in folder:
+        return None
+    labels = by_name(files, folder)
+    are_tasks = any(map(masks.of_label_studio, labels.values()))
+    if not are_tasks and not by_name(files, source.frames).keys().isdisjoint(labels):
+        return None
+    try:
+        names = {name for found in masks_in(root, files, source.frames, folder).values() for _, name in found}
+    except InputError:
+        if are_tasks:
+            raise
+        return None
+    return of_tools.of_names(sorted(names), str(root / folder)) if len(names) > 1 or are_tasks else None  # `mask` in FRAME_mask is no class
+
+
+def _count_labelled(source: params.Frames, files: list[str]) -> int:
+    """Reads all label images. Raises InputError if none has a class."""
+    count = 0
+    for item in items_of(source.model_copy(update={"scene_threshold": None}), files):
+        frames = track(open_item(item, Path(source.path)).frames, "reading the labels", len(item.files))
+        count += sum(frame.label is not None and bool(frame.label.min() != VOID) for frame in frames)
+    if not count:
+        raise InputError(f"{source.path}: the label images show only the background: label at least one frame, and export again")
+    return count

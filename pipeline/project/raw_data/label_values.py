@@ -1,0 +1,125 @@
+"""Reads all label images once, and finds out from their values how classes and objects are packed."""
+
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+
+from pipeline import params
+from pipeline.errors import BadFootage, InputError
+from pipeline.io.annotations.label_files import ADVICE, MODES, MOST_OBJECTS, RULE
+from pipeline.io.annotations.packed_labels import CHANNELS, LARGEST
+from pipeline.io.images import is_deep, read_exact
+from pipeline.io.images.deep import read_16_bits
+from pipeline.io.palettes import VOID
+from pipeline.progress import track
+from pipeline.project import machine
+
+DIVISORS = (10_000, 1000, 256, 100)
+"""Data sets store class * divisor + number with these."""
+MANY_FILES = 200
+"""With more, the progress is shown."""
+SMALL_IDS, MANY_IDS = 64, 5
+"""A channel with MANY_IDS values, all below SMALL_IDS, has classes. Colours have larger values."""
+
+Value = tuple[int, ...]
+"""A grey value; or red, green, blue and alpha; or these four and the index in a colour table."""
+
+
+@dataclass
+class Survey:
+    values: set[Value] = field(default_factory=set)
+    examples: list[Path] = field(default_factory=list)
+    """Few images that have all values between them. What can read these can read all."""
+    readable: list[Path] = field(default_factory=list)
+    has_areas: bool = False
+    """Whether any image has several values."""
+
+    @property
+    def greys(self) -> set[int]:
+        return {value[0] for value in self.values if len(value) == 1}
+
+    @property
+    def colours(self) -> set[Value]:
+        return {value[:3] for value in self.values if len(value) > 1}
+
+
+def survey(files: Sequence[Path]) -> Survey:
+    """Skips damaged files. The stage `clips` reports them."""
+    found = Survey()
+    with ThreadPoolExecutor(machine.threads()) as threads:
+        for path, values in zip(
+            files, track(threads.map(_values, files), "reading the labels" * (len(files) > MANY_FILES), len(files)), strict=True
+        ):
+            if not values <= found.values:
+                found.examples.append(path)
+            if values:
+                found.readable.append(path)
+            found.values |= values
+            found.has_areas |= len(values) > 1
+    if not found.readable:
+        raise InputError(f"{files[0]}: neither this label image nor any other can be read: unpack them again")
+    return found
+
+
+def _values(path: Path) -> set[Value]:
+    try:
+        image = read_exact(path, (*MODES, "RGBA"), RULE)
+    except BadFootage:
+        return set()
+    if image.mode[0] == "I":
+        return {(value,) for value in np.unique(np.asarray(image)).tolist()}
+    if is_deep(path) and (deep := read_16_bits(path)) is not None:
+        pixels = np.zeros((*deep.shape[:2], 4), np.uint16)
+        pixels[..., : deep.shape[2]] = deep
+        return {*map(tuple, np.unique(pixels.view(np.uint64)).view(np.uint16).reshape(-1, 4).tolist())}
+    counted: Any = image.getcolors(MOST_OBJECTS)
+    if counted is None:
+        raise InputError(f"{path}: {RULE}; this one has more than {MOST_OBJECTS} colours: {ADVICE}")
+    if image.mode == "P":
+        table = [*(image.getpalette() or []), *[0] * 768]
+        return {(*table[3 * index : 3 * index + 3], 255, index) for _, index in counted}
+    return {(value,) if isinstance(value, int) else (*value, 255)[:4] for _, value in counted}
+
+
+def packing_of(found: Survey) -> params.Packing | None:
+    """Returns None if each value is a class: an id, or a colour."""
+    are_grey = all(len({*colour}) == 1 for colour in found.colours)
+    has_tables = any(len(value) > len(CHANNELS) for value in found.values)
+    if are_grey and not has_tables and found.has_areas and {value[0] for value in found.values} == {0, VOID}:
+        return params.Packing(classes="mask")
+    if large := [value for value in found.greys if VOID < value != LARGEST]:
+        return _with_divisor(large)
+    if are_grey or not any(len(value) == len(CHANNELS) for value in found.values):
+        return None
+    return _in_channels(np.array([value[: len(CHANNELS)] for value in found.values if len(value) > 1]))
+
+
+def _with_divisor(values: list[int]) -> params.Packing | None:
+    """Objects count from 0 or 1, so the right divisor leaves small remainders."""
+    for divisor in DIVISORS:
+        classes, numbers = np.divmod(values, divisor)
+        if classes.min() > 0 and classes.max() <= VOID and numbers.min() <= 1 and numbers.max() < min(divisor / 2, 1000):
+            return params.Packing(classes="grey", divisor=divisor)
+    return None
+
+
+def _in_channels(values: np.ndarray) -> params.Packing | None:
+    """Numbers of objects can look like classes. But areas such as road have no number, so they show the channel of the classes."""
+    used = [n for n in range(len(CHANNELS)) if np.ptp(values[:, n]) > 0]
+    candidates = []
+    for n in used:
+        ids = {*values[:, n].tolist()} - {0, VOID, LARGEST}
+        others = values[:, [other for other in used if other != n]]
+        areas = np.count_nonzero(~others.any(axis=1) & (values[:, n] > 0))
+        are_numbers = others.size == 0 or (others == 1).any() or (others > VOID).any()
+        are_small = max(ids, default=0) < SMALL_IDS and (areas > 1 or len(ids) >= MANY_IDS)
+        if ids and max(ids) < VOID and (are_small or (are_numbers and (areas > 0 or max(ids) < SMALL_IDS))):
+            candidates.append((areas, -len(ids), -n))
+    if not candidates:
+        return None
+    best = -max(candidates)[2]
+    return params.Packing.model_validate({"classes": CHANNELS[best], "objects": [CHANNELS[n] for n in used if n != best]})

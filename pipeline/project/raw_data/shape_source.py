@@ -1,0 +1,90 @@
+"""Finds labels in the formats of COCO and YOLO, and their classes."""
+
+from collections.abc import Collection
+from contextlib import suppress
+from os.path import commonpath
+from pathlib import Path, PurePosixPath
+
+from pipeline import params, paths
+from pipeline.clips.sources import shapes
+from pipeline.errors import InputError
+from pipeline.io import palettes
+from pipeline.io.annotations import shape_files
+from pipeline.io.images.files import images_among, subfolder
+from pipeline.io.palettes import of_tools
+from pipeline.params import yaml_file
+from pipeline.progress import notice, track
+from pipeline.project.raw_data.folder_layout import Layout, with_stars
+
+
+def find(root: Path, files: list[str], chosen: Layout) -> Layout | None:
+    """Returns None if no frame has outlines."""
+    frames = [file for file in images_among(files) if not chosen.frames or subfolder(file, chosen.frames) is not None]
+    others = [file for file in files if not chosen.labels or subfolder(file, chosen.labels) is not None]
+    if frames and (records := shapes.in_coco_files(root, [file for file in others if file.lower().endswith(".json")], frames)):
+        return Layout(chosen.frames or _common(records), _common({record.file for record in records.values()}), "coco")
+    texts, all_files = dict[str, tuple[str, ...]](), set(others)  # label file -> the folder that has images/ and labels/
+    for frame in frames:
+        top, separator, inside = f"/{frame}".rpartition("/images/")
+        if separator and (text := f"{top}/labels/{inside.rpartition('.')[0]}.txt"[1:]) in all_files:
+            texts[text] = PurePosixPath(top[1:]).parts
+    if len({*map(len, texts.values())}) == 1 and any(_has_outlines(root / text) for text in texts):
+        if chosen.frames and chosen.labels:
+            return Layout(chosen.frames, chosen.labels, "yolo")
+        folder = PurePosixPath(*with_stars([*texts.values()]))
+        return Layout(str(folder / "images"), str(folder / "labels"), "yolo")
+    return None
+
+
+def _common(files: Collection[str]) -> str:
+    return commonpath({file.rpartition("/")[0] for file in files}) or "."
+
+
+def _has_outlines(path: Path) -> bool:
+    with suppress(InputError):  # another kind of text
+        return any(shape.outline for shape in shape_files.read_yolo(path))
+    return False
+
+
+def with_shapes(name: str, source: params.Frames, files: list[str], frames: list[list[str]], palette: str) -> params.Frames:
+    """Writes the palette of the data set, unless `palette` names one. `frames`: those of each sequence that is used."""
+    root, records = Path(source.path), shapes.records(source, files)
+    found = {frame: record.read(root) for frame, record in track(records.items(), "reading the labels", len(records))}
+    every = [shape for own in found.values() for shape in own]
+    if boxes := sum(not shape.outline for shape in every):
+        notice(f"{boxes} of {len(every)} objects have a box but no outline, and are left out.")
+    categories = {shape.category for shape in every}
+    if not palette:
+        classes = _of_coco(root, records.values()) if source.shapes == "coco" else _of_yolo(root, files, {*map(int, categories)})
+        palettes.save(of_tools.of_objects(classes, str(root / str(source.labels))), paths.palette(name))
+        palette = paths.palette(name).as_posix()
+    if (background := of_tools.background_of(palettes.load(palette))) is None:
+        raise InputError(f"--palette {palette}: outlines need a class named background: add one, or leave the option out")
+    # Tools export the frames that nobody has labelled, too. If these are few, they show no object.
+    labelled = [sum(bool(found.get(frame)) for frame in own) for own in frames]
+    is_complete = 2 * sum(labelled) > sum(map(len, frames)) and all(not found.keys().isdisjoint(own) for own in frames)
+    if is_complete and (empty := sum(map(len, frames)) - sum(labelled)):
+        notice(f"{empty} frames have no outlines, so they are all background.")
+    tracked = all(shape.track is not None for shape in every if shape.outline)
+    settings = {"palette": palette, "background": background, "labels_cover": "all" if is_complete else "some", "objects_tracked": tracked}
+    return source.model_copy(update=settings)
+
+
+def _of_coco(root: Path, records: Collection[shapes.Record]) -> dict[str, int]:
+    """Roboflow lists a name twice: first as a parent that no object has."""
+    read = filter(None, (shape_files.read_coco(root / file) for file in sorted({record.file for record in records})))
+    return {name: id_ for coco in read for id_, name in coco.categories.items()}
+
+
+def _of_yolo(root: Path, files: list[str], used: set[int]) -> dict[str, int]:
+    names = {id_: f"class {id_}" for id_ in used}
+    for file in sorted((file for file in files if file.lower().endswith((".yaml", ".yml"))), key=len):
+        content = yaml_file.read(root / file)
+        if isinstance(content, dict) and "kpt_shape" in content:
+            raise InputError(f"{root / file}: these labels are keypoints, not outlines: name the folder of the images as PATH")
+        if isinstance(content, dict) and isinstance(listed := content.get("names"), list | dict):
+            pairs = listed.items() if isinstance(listed, dict) else enumerate(listed)
+            names |= {int(id_): str(name) for id_, name in pairs if str(id_).isdigit()}
+            break
+    all_names = [*names.values()]
+    return {name if all_names.count(name) == 1 else f"{name} {id_}": id_ for id_, name in names.items()}

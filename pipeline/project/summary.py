@@ -1,0 +1,108 @@
+"""Prints what `vid2vid new --task` has chosen."""
+
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+
+from pipeline import params, paths
+from pipeline.clips.clips import MOST_ENLARGED
+from pipeline.clips.sources import Footage
+from pipeline.errors import some_names
+from pipeline.io import palettes
+from pipeline.params.file import load
+from pipeline.params.preprocessing import has_similar_shape
+from pipeline.project.raw_data import sequence_table
+from pipeline.project.recipes import expected_time
+
+Lines = Iterator[tuple[str, str]]
+"""Each has a heading and a text."""
+
+
+def show(
+    name: str,
+    footage: Mapping[str, Footage],
+    *,
+    planned: Mapping[str, list[tuple[str, range]]],
+    sizes: Mapping[str, tuple[int, int]],
+    results: str,
+    left_out: Mapping[str, str],
+) -> None:
+    """All mappings are by the name of a sequence. `planned`: the split and the frames of its clips. `left_out`: what is wrong with it."""
+    all_params = load(paths.PARAMS)
+    entry, clips = all_params.entry(name), [clip for own in planned.values() for clip in own]
+    lines = [*_footage(entry, footage), *_labels(name, entry), *_clips(entry, clips, len(footage)), *_other_sizes(entry, sizes)]
+    if results:
+        lines.append(("results", results))
+    lines.append(("time", expected_time(entry, sum(len(frames) for _, frames in clips), all_params.machine)))
+    if left_out:
+        lines.append(("left out", f"{len(left_out)} of {len(left_out) + len(footage)} sequences, as clips.max_left_out allows:"))
+        lines += [("", left_out[sequence]) for sequence in sorted(left_out)]
+    print(f"{paths.PARAMS} has {name} now:")
+    for heading, text in lines:
+        print(f"  {heading:10}{text}")
+
+
+def _footage(entry: params.Entry, footage: Mapping[str, Footage]) -> Lines:
+    source = entry.source
+    rate = f", {source.frames_per_second:g} frames per second" if isinstance(source, params.Frames) else ""
+    yield (
+        "footage",
+        f"{sum(one.num_frames for one in footage.values())} frames, {sum(len(one.shots) for one in footage.values())} cuts{rate}",
+    )
+    if isinstance(source, params.Frames | params.VideoFiles) and source.sequences:
+        yield from (("" if n else "sequences", line) for n, line in enumerate(sequence_table.described(source.sequences)))
+
+
+def _labels(name: str, entry: params.Entry) -> Lines:
+    source = entry.source
+    if isinstance(source, params.Frames) and source.labels:
+        yield "folders", f"frames in {source.frames}, labels in {source.labels}"
+        yield "labels", _classes(str(source.palette))
+        if source.labels_cover == "some":
+            yield "", "some frames have none: a model learns from the others, and labels these"
+        if source.packing and not source.packing.is_plain:
+            yield "packing", _packing(source.packing)
+        if params.has_objects(source) and entry.instances.backend != "given":
+            yield "objects", "found as regions of their class, because only some frames have their numbers"
+    elif pretrained := entry.segmentation_model.pretrained_weights:
+        yield "labels", f"the classes of {pretrained.partition('@')[0]} that occur"
+    elif entry.segmentation.weights_from != name:
+        yield "labels", f"from the segmentation model of {entry.segmentation.weights_from}; --weights-from {name} finds new ones"
+    elif entry.segmentation.backend:
+        yield "labels", f"found in the footage; `vid2vid label {name}` names and corrects them"
+
+
+def _classes(palette: str) -> str:
+    if Path(palette).parent != paths.DATA:
+        return f"ids of the palette {palette}"
+    names = [one.name + " (a thing)" * one.thing for one in palettes.load(palette).classes]
+    return f"{some_names(names, most=8)}; you can change them in {palette}"
+
+
+def _packing(packing: params.Packing) -> str:
+    if packing.classes == "mask":
+        return "0 is the background, and each other value an object"
+    if packing.divisor:
+        return f"class * {packing.divisor} + the number of the object"
+    return f"classes in {packing.classes}" + (f", objects in {' and '.join(packing.objects)}" if packing.objects else "")
+
+
+def _clips(entry: params.Entry, clips: list[tuple[str, range]], num_sequences: int) -> Lines:
+    assert isinstance(entry.source, params.Frames | params.VideoFiles)
+    p, count = entry.clips, sum(split == "train" for split, _ in clips)
+    yield "training", f"{count} {'clip' if count == 1 else 'clips'} of {p.frames} frames, at {p.width}x{p.height}"
+    if entry.source.test_frames:
+        yield "testing", f"the last {entry.source.test_frames} frames" + (" of each sequence" if num_sequences > 1 else "")
+    else:
+        limit = f": only the first {p.max_test_frames} of each sequence, as clips.max_test_frames says" if p.max_test_frames else ""
+        yield "testing", f"{sum(len(frames) for split, frames in clips if split == 'test')} frames{limit}"
+
+
+def _other_sizes(entry: params.Entry, sizes: Mapping[str, tuple[int, int]]) -> Lines:
+    if entry.task != "maps" or isinstance(entry.source, params.FaceForensics):  # the crop follows a person
+        return
+    width, height = entry.clips.full_size or (entry.clips.width, entry.clips.height)
+    named = {f"{name} ({size[0]}x{size[1]})": size for name, size in sizes.items()}
+    if cropped := [name for name, size in named.items() if not has_similar_shape(size, (width, height))]:
+        yield "cropped", f"to the shape of {width}x{height}: {some_names(cropped, most=10)}"
+    if enlarged := [name for name, size in named.items() if max(width / size[0], height / size[1]) > MOST_ENLARGED]:
+        yield "enlarged", some_names(enlarged, most=10)
