@@ -31,7 +31,7 @@ ONLY_FILLERS = re.compile(rf"(?:{FILLER}|instances|20\d\d|[\W_])*", re.IGNORECAS
 """What may stand beside the word. Anything else makes an ordinary name, such as test_drive or train_station."""
 
 LISTS = (".txt", ".lst", ".csv", ".json")
-ENDING = re.compile(f"(?:{'|'.join(map(re.escape, (*IMAGES, *VIDEOS)))})$", re.IGNORECASE)
+ENDINGS = (*IMAGES, *VIDEOS)
 
 Parts = tuple[str, ...]
 
@@ -83,8 +83,9 @@ def _listed(root: Path, files: Sequence[str], wanted: Sequence[str]) -> Iterator
     below: dict[Parts, list[str]] = {}  # a file or folder that an entry may name -> its files
     for file in wanted if entries else ():
         parts = _parts(file)
-        for depth in (depth for depth, part in enumerate(parts, start=1) if part in last_parts):
-            below.setdefault(parts[:depth], []).append(file)
+        for depth, part in enumerate(parts, start=1):
+            if part in last_parts:
+                below.setdefault(parts[:depth], []).append(file)
     by_ending: dict[Parts, list[Parts]] = {}
     for path in below:
         for start in range(len(path)):
@@ -101,7 +102,8 @@ def _listed(root: Path, files: Sequence[str], wanted: Sequence[str]) -> Iterator
 def _named_by(entry: str, names: set[str]) -> Parts:
     """After a space may come the labels of a frame, or the number of a class. But `names` of files and folders may have spaces, too."""
     parts = _parts(entry)
-    has_more = any(" " in part and part not in names for part in parts) and not (len(entry.split(".")) == 2 and ENDING.search(entry))
+    is_one_file = entry.count(".") == 1 and entry.lower().endswith(ENDINGS)
+    has_more = not is_one_file and any(" " in part and part not in names for part in parts)
     return _parts(entry.split()[0]) if has_more else parts
 
 
@@ -111,7 +113,8 @@ def _one_frame(paths: list[Parts]) -> list[Parts]:
 
 
 def _parts(path: str) -> Parts:
-    return tuple(part for part in ENDING.sub("", tables.comparable(path)).split("/") if part not in ("", "."))
+    stem = path.rpartition(".")[0] if path.lower().endswith(ENDINGS) else path
+    return tuple([part for part in tables.comparable(stem).split("/") if part not in ("", ".")])
 
 
 def _entries(root: Path, files: Sequence[str]) -> Iterator[tuple[str, str]]:

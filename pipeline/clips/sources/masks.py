@@ -30,7 +30,7 @@ Masks = dict[str, list[tuple[str, str]]]
 
 
 def of_label_studio(file: str) -> re.Match[str] | None:
-    return LABEL_STUDIO.fullmatch(PurePosixPath(file).name)
+    return LABEL_STUDIO.fullmatch(file.rpartition("/")[2])
 
 
 def by_frame(root: Path, files: list[str], frames: dict[str, str], masks: dict[str, str]) -> Masks:

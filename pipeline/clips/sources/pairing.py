@@ -1,7 +1,6 @@
 """Finds the frame that a label image, or another file with ground truth, belongs to."""
 
 from collections.abc import Sequence
-from pathlib import PurePosixPath
 
 from pipeline.io import tables
 from pipeline.io.file_order import gaps, same_numbers
@@ -11,7 +10,7 @@ TURN_ON = "set source.use_numbers to true"
 
 
 def stem(file: str) -> str:
-    return tables.comparable(PurePosixPath(file).stem)
+    return tables.comparable(file.rpartition("/")[2].rsplit(".", 1)[0])
 
 
 def partners(frames: list[str], others: list[str], *, use_numbers: bool = True) -> dict[str, str]:

@@ -63,7 +63,7 @@ def videos_among(folder: Path, files: list[str]) -> list[str]:
 
 
 def _ending(file: str) -> str:
-    return PurePosixPath(file).suffix.lower()
+    return file[file.rfind(".") :].lower()  # with a million files, pathlib would take a minute
 
 
 def _start(path: Path) -> bytes | None:

@@ -22,7 +22,7 @@ from pipeline.clips.sources.frames import by_name, masks_in
 from pipeline.errors import InputError
 from pipeline.io.annotations.label_files import MODES, MOST_OBJECTS, some
 from pipeline.io.images import read_exact
-from pipeline.io.images.files import IMAGES, subfolder
+from pipeline.io.images.files import IMAGES, by_folder, subfolder
 from pipeline.progress import notice, track
 
 FRAMES = ("images", "frames", "jpegimages")
@@ -123,9 +123,9 @@ def _is_flat(path: Path) -> bool:
 
 def _by_names(files: list[str]) -> Layout:
     """Returns the folders with usual names. They may be inside the folder that an archive unpacks to."""
-    images = [file for file in files if PurePosixPath(file).suffix.lower() in IMAGES]
+    images = [file for file in files if file.lower().endswith(IMAGES)]
     tasks = {PurePosixPath(file).parent.as_posix() for file in images if masks.of_label_studio(file)}
-    parents = {PurePosixPath(file).parent for file in images if not masks.of_label_studio(file)}
+    parents = {*map(PurePosixPath, {file.rpartition("/")[0] for file in images if not masks.of_label_studio(file)})}
     top = PurePosixPath(commonpath(parents) if parents else "")
     folders = {parent.parts[0] for parent in parents if parent.parts}
     inside = {(top / parent.relative_to(top).parts[0]).as_posix() for parent in parents if parent != top}
@@ -146,13 +146,21 @@ def _is_paired(root: Path, files: list[str], layout: Layout) -> bool:
     """Returns whether the label images have the names of frames, or are masks of single classes that belong to frames."""
     if not (layout.frames and layout.labels):
         return False
-    frames, labels = by_name(files, layout.frames), by_name(files, layout.labels)
-    if not frames.keys().isdisjoint(labels) or any(map(masks.of_label_studio, labels.values())):
+    if have_same_names(files, layout.frames, layout.labels):
+        return True
+    labels = by_name(files, layout.labels)
+    if any(map(masks.of_label_studio, labels.values())):
         return True
     with suppress(InputError):
         masks_in(root, files, layout.frames, layout.labels)
         return all(map(masks.has_one_class, some([root / file for file in labels.values()])))
     return False
+
+
+def have_same_names(files: list[str], frames: str, labels: str) -> bool:
+    """Returns whether any label image has the subfolder and the name of a frame."""
+    of_frames, of_labels = by_folder(files, frames), by_folder(files, labels)
+    return any(pairing.partners(of_frames.get(folder, []), own, use_numbers=False) for folder, own in of_labels.items())
 
 
 def _layouts(labels: Folders, footage: Folders) -> list[Layout]:

@@ -6,7 +6,7 @@ from pathlib import Path, PurePosixPath
 
 from pipeline import params, paths
 from pipeline.clips.sources import items_of, masks, open_item, pairing, shapes
-from pipeline.clips.sources.frames import by_name, by_sequence, masks_in
+from pipeline.clips.sources.frames import by_sequence, masks_in
 from pipeline.errors import InputError
 from pipeline.io import palettes
 from pipeline.io.annotations.label_files import some
@@ -14,6 +14,7 @@ from pipeline.io.images.files import subfolder
 from pipeline.io.palettes import VOID, Palette, of_tools
 from pipeline.progress import notice, track
 from pipeline.project.raw_data import known_datasets, label_classes, label_values
+from pipeline.project.raw_data.folder_layout import have_same_names
 from pipeline.project.raw_data.known_datasets import Known
 from pipeline.project.raw_data.label_classes import Reading
 from pipeline.project.raw_data.label_values import Survey
@@ -134,11 +135,8 @@ def _beside(label: str, files: list[str], name: str) -> str | None:
 def of_masks(source: params.Frames, files: list[str]) -> Palette | None:
     """Returns the classes if no label image has the name of a frame, but each shows one class."""
     root, folder = Path(source.path), str(source.labels)
-    if "*" in folder:
-        return None
-    labels = by_name(files, folder)
-    are_tasks = any(map(masks.of_label_studio, labels.values()))
-    if not are_tasks and not by_name(files, source.frames).keys().isdisjoint(labels):
+    are_tasks = any(masks.of_label_studio(file) and subfolder(file, folder) for file in files)
+    if "*" in folder or (not are_tasks and have_same_names(files, source.frames, folder)):
         return None
     try:
         names = {name for found in masks_in(root, files, source.frames, folder).values() for _, name in found}
