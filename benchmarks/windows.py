@@ -1,17 +1,27 @@
 """Loading training windows from clip files, compared with loading the same frames from folders of PNG files by OpenCV.
 
 A window is 6 frames with labels, instances, optical flow and its confidence. The PNG files of optical flow have 16 bits, as in KITTI.
+With --dataset, it compares `vid2vid.open_dataset` with the PNG files of `vid2vid export-dataset`, which have no optical flow.
 """
 
 import argparse
+import sys
 import tempfile
+from collections.abc import Callable
+from contextlib import redirect_stdout
+from functools import partial
 from pathlib import Path
+from typing import Any
 
 import cv2
 import numpy as np
+from PIL import Image
 
+import vid2vid
 from benchmarks.measure import median_seconds, print_table
 from pipeline import sample_world
+from pipeline.dataset import export
+from pipeline.dataset.export.clips import FILES
 from pipeline.io import arrays
 
 FRAMES = 6
@@ -23,8 +33,12 @@ def main() -> None:
     parser.add_argument("--sizes", nargs="+", default=["256x128", "1024x512"], help="WIDTHxHEIGHT")
     parser.add_argument("--windows", type=int, default=50, help="in each round")
     parser.add_argument("--rounds", type=int, default=7)
+    parser.add_argument("--dataset", nargs="+", help="finished data sets of this project, in place of rendered clips")
     arguments = parser.parse_args()
     cv2.setNumThreads(1)
+    if arguments.dataset:
+        header = ["data set", "open_dataset", "PNG, Pillow", "times as fast", "PNG, OpenCV", "times as fast"]
+        return print_table(header, (of_dataset(name, arguments.windows, arguments.rounds) for name in arguments.dataset))
     rows = (measured(size, arguments.windows, arguments.rounds) for size in arguments.sizes)
     print_table(["size", "clip files", "PNG files", "times as fast"], rows)
 
@@ -41,6 +55,31 @@ def measured(size: str, windows: int, rounds: int) -> list[str]:
         seconds = median_seconds(sides, rounds)
     rates = [f"{windows / value:.0f} per second" for value in seconds.values()]
     return [size, *rates, f"{seconds['from_png'] / seconds['from_clip']:.1f}"]
+
+
+def of_dataset(name: str, count: int, rounds: int) -> list[str]:
+    parts = {array: FILES[array][0] for array in vid2vid.open_dataset(name).maps if array in ("rgb", "label", "instance", "edge")}
+    windows = vid2vid.open_dataset(name, frames=8, maps=[*parts])
+    chosen = np.random.default_rng(0).integers(len(windows), size=count).tolist()
+    with tempfile.TemporaryDirectory() as temporary:
+        folder = Path(temporary, "export")
+        with redirect_stdout(sys.stderr):
+            export.run(name, folder)
+        parts["rgb"] = "B" if (folder / "train_B").is_dir() else "img"
+
+        def from_files(read: Callable[[str], Any], index: int) -> list[np.ndarray]:
+            row, first = windows.locate(index)
+            clip, times = windows.clips["clip"][row], range(first, first + 8)
+            return [np.stack([read(f"{folder}/train_{part}/{clip}/{t:06d}.png") for t in times]) for part in parts.values()]
+
+        for ours, theirs in zip(windows[chosen[0]].values(), from_files(Image.open, chosen[0]), strict=True):
+            np.testing.assert_array_equal(ours.squeeze(-1), theirs)
+        opencv = partial(cv2.imread, flags=cv2.IMREAD_UNCHANGED)
+        readers: list[Callable[[int], Any]] = [windows.__getitem__, partial(from_files, Image.open), partial(from_files, opencv)]
+        sides = {str(n): partial(lambda read: [len(read(index)) for index in chosen], read) for n, read in enumerate(readers)}
+        own, *others = median_seconds(sides, rounds).values()
+    about = f"{name}, {windows.clips['width'][0]}x{windows.clips['height'][0]}: {', '.join(parts)}"
+    return [about, f"{count / own:.1f} per second", *(f"{value:.1f}" for other in others for value in (count / other, other / own))]
 
 
 def write(folder: Path, width: int, height: int, *, num_frames: int) -> None:

@@ -15,7 +15,8 @@ from pipeline.errors import InputError, storage_problem
 TASKS = ("edit", "portrait", "face", "person", "street", "edges")
 GROUPS = {
     "Edit a video": ("edit", "keys"),
-    "Train a model on your footage": ("new", "run", "label", "catalog", "check", "describe", "export-dataset"),
+    "Train a model on your footage": ("new", "run", "label", "catalog", "check", "describe"),
+    "Use a data set elsewhere": ("get-dataset", "export-dataset"),
     "Use a model": ("synthesize", "play", "predict", "export", "import"),
     "Compare videos": ("score", "grid", "study"),
     "Try an example": ("demo", "demo-street", "demo-remove", "demo-edit", "demo-portrait", "demo-face", "demo-person"),
@@ -64,6 +65,7 @@ def _parser() -> argparse.ArgumentParser:
     commands = parser.add_subparsers(required=True, metavar="COMMAND", prog="vid2vid", help=argparse.SUPPRESS)
     _add_pipeline(commands)
     _add_data_sets(commands)
+    _add_new(commands)
     _add_videos(commands)
     _add_models(commands)
     _add_study(commands)
@@ -111,7 +113,16 @@ def _add_data_sets(commands: Any) -> None:
     export = _add(commands, "export-dataset", "pipeline.dataset.export:run", "write frames and maps as files, for other trainers")
     export.add_argument("dataset")
     export.add_argument("folder", type=Path, help="new folder")
-    export.add_argument("--videos", action="store_true", help="a video for each clip and map; default: the folders of NVIDIA/vid2vid")
+    layout = export.add_mutually_exclusive_group()
+    layout.add_argument("--videos", action="store_true", help="a video for each clip and map; default: folders of images")
+    layout.add_argument("--for", dest="trainer", choices=["nvidia", "diffusion"], help="suit the files to a trainer, and print its options")
+    export.add_argument("--control", choices=["segmentation", "pose", "edges"], help="with --for: the maps that the trainer learns from")
+    get = _add(commands, "get-dataset", "flows.get_dataset:run", "fetch a version of a data set from another repository, through DVC")
+    get.add_argument("repository", help="address or folder of the project's git repository")
+    get.add_argument("dataset")
+    get.add_argument("--rev", default="HEAD", help="a tag, branch or commit; default: the last commit")
+    get.add_argument("--out", type=Path, metavar="FOLDER", help="default: data/DATASET")
+    get.add_argument("--remote", help="name of one of the project's DVC remotes; default: its default remote")
     describe = _add(commands, "describe", "pipeline.commands:describe", "show the number of clips, frames and seconds of a data set")
     describe.add_argument("dataset")
     _add(commands, "catalog", "pipeline.commands:catalog", "list the data sets that `new --like` can add")
@@ -128,6 +139,8 @@ def _add_data_sets(commands: Any) -> None:
     keys.add_argument("--add", type=int, default=0, metavar="N", help="write the N frames that the keyframes cover worst")
     keys.add_argument("--frame", dest="frames", type=int, action="append", default=[], metavar="NUMBER", help="write this frame")
 
+
+def _add_new(commands: Any) -> None:
     new = _add(commands, "new", "pipeline.commands:new", "add a video or a folder as a data set to params.yaml")
     new.add_argument("path", type=Path, nargs="?", help="a video, or a folder with the raw files")
     new.add_argument("--name", required=True, help="name of the new data set")
@@ -154,6 +167,10 @@ def _add_data_sets(commands: Any) -> None:
         metavar="MODEL",
         help="what labels a street: a data set with its own model, a segmentation model on the Hugging Face hub (OWNER/MODEL), or a folder",
     )
+    clips = new.add_argument_group("clips for another trainer", "With any of these, all footage is kept, and none is set aside for a test.")
+    clips.add_argument("--size", default="", metavar="WIDTHxHEIGHT", help="such as 832x480; default: that of the footage")
+    clips.add_argument("--clip-frames", type=int, metavar="N", help="the length of a clip, such as 81")
+    clips.add_argument("--frames-per-second", "--fps", type=float, metavar="RATE", help="videos are converted to it; images have it")
 
 
 def _add_videos(commands: Any) -> None:

@@ -10,6 +10,7 @@ trial         the frames for `vid2vid check --backends`
 needs         its weights, and the networks that its stages import by name: see `Needs`
 model         its subclass of `Model`
 statistics    what its exported model remembers of the training clips
+export        the frames of a clip for other trainers
 card          writes the card of its exported model
 page          what `vid2vid play` shows
 """
@@ -49,6 +50,7 @@ TABLE: dict[str | None, dict[str, str]] = {
         "train": "training:run",
         "model": "model:CutOutModel",
         "statistics": "figure.screen:statistics",
+        "export": "figure.screen:before_background",
         "evaluate": "scores:run",
         "report": "report:run",
     },

@@ -1,6 +1,7 @@
 """Short commands of `vid2vid`. Others are functions of the module that does the work: see pipeline/__main__.py."""
 
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -13,7 +14,7 @@ from pipeline.errors import InputError
 from pipeline.params.file import load, load_or_released
 from pipeline.progress import notice_all
 from pipeline.project import machine, new_dataset, new_from_footage
-from pipeline.project.choices import Choices, parse_packing
+from pipeline.project.choices import Choices, parse_packing, parse_size
 from pipeline.project.create import create_if_missing
 
 OF_THE_PAPER = ("cityscapes", "apolloscape", "faceforensics", "dance")
@@ -58,6 +59,9 @@ def new(
     labels: str = "",
     palette: str = "",
     packing: str = "",
+    size: str = "",
+    clip_frames: int | None = None,
+    frames_per_second: float | None = None,
     **masks: list[Path],
 ) -> None:
     """`masks`: the files of --remove, --cut-out and --blur."""
@@ -72,6 +76,15 @@ def new(
         raise InputError("--frames, --labels and --packing only work with --task street, person or edges, and --palette also with --like")
     if like and quick:
         raise InputError("--quick only works with --task: the steps of --like are those of the copied entry")
+    choices = Choices(
+        frames, labels, palette, parse_packing(packing), size=parse_size(size), clip_frames=clip_frames, frames_per_second=frames_per_second
+    )
+    if choices.keeps_all and (task in (None, "edit", "portrait") or person_masks):
+        raise InputError(
+            "--size, --clip-frames and --frames-per-second only work with --task street, person, face or edges, without a mask"
+        )
+    if frames.isdecimal() and path and not (path / frames).is_dir():
+        raise InputError(f"--frames names the folder of the frames: for the length of a clip, use --clip-frames {frames}")
     create_if_missing()
     if like:
         gpus = machine.count_gpus() if like in OF_THE_PAPER else 0
@@ -82,15 +95,20 @@ def new(
         machine.use_gpus(replace_single_gpu=gpus > 1)
         print(f"{paths.PARAMS} has {name} now.")
     elif path and task:
-        choices = Choices(frames, labels, palette, parse_packing(packing)) if frames or labels or palette or packing else None
-        given = {"edited": edited, "weights_from": weights_from, "choices": choices, "mask": next(iter(person_masks), None)}
+        given: dict[str, Any] = {"edited": edited, "weights_from": weights_from, "mask": next(iter(person_masks), None)}
+        given |= {"choices": choices} if choices != Choices() else {}
         options = {option: value for option, value in given.items() if value} | ({"masks": masks} if any(masks.values()) else {})
-        new_from_footage.of_task(task)(name, path, quick=quick, **options)
-        if task == "face":
+        add = partial(new_from_footage.run, task=task) if choices.keeps_all else new_from_footage.of_task(task)
+        add(name, path, quick=quick, **options)
+        if task == "face" and not choices.keeps_all:
             print("For the video of one person, --task portrait is faster, and as sharp as the footage.")
     else:
         raise InputError("--task needs the path of a video, or of a folder of videos")
-    all_params = load(paths.PARAMS)
+    _say_what_is_next(name, only_dataset=choices.keeps_all)
+
+
+def _say_what_is_next(name: str, *, only_dataset: bool) -> None:
+    all_params, command = load(paths.PARAMS), f"vid2vid run {name}" + " --stage dataset" * only_dataset
     for dataset in {name, all_params.entry(name).segmentation.weights_from}:  # the segmentation model may be that of another data set
         store_admin.scan(dataset)
     source, hashes = all_params.entry(name).source, raw_files.read(paths.files_table(name))
@@ -98,10 +116,10 @@ def new(
         with suppress(InputError):  # the check below reports it
             notice_all(split_leaks.warnings(name, source, items_of(source, sorted(hashes)), hashes))
     try:
-        preflight.check(STAGES["clips"], name, all_params)
-        print(f"Next: vid2vid run {name}")
+        preflight.check(STAGES["clips"], name, all_params, ["dataset"] if only_dataset else STAGES)
+        print(f"Next: {command}")
     except InputError as missing:
-        print(f"Before it can run: {missing}\nThen: vid2vid run {name}")
+        print(f"Before it can run: {missing}\nThen: {command}")
 
 
 def store(action: str, unfinished: bool) -> None:

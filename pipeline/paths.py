@@ -27,6 +27,8 @@ TABLES_DVC_YAML = Path("tables/dvc.yaml")
 DATA = Path("data")
 REPORTS = Path("reports")
 RUNS = Path("runs")
+ORIGIN = "origin.json"
+"""In the folder of a data set that `vid2vid get-dataset` has fetched."""
 
 CHECKOUT = Path(__file__).parents[1]
 """The folder with the source code, unless the package was installed from a wheel."""
@@ -89,6 +91,16 @@ def palette(dataset: str) -> Path:
 def sequences(dataset: str) -> Path:
     """The split of each sequence, and why some are left out."""
     return DATA / f"{dataset}.sequences.csv"
+
+
+def caption(video: Path) -> Path | None:
+    """The text file beside a video, if there is one."""
+    return next(filter(Path.is_file, map(video.with_suffix, (".txt", ".TXT"))), None)
+
+
+def scene(clip_folder: Path) -> Path:
+    """The background of a cut-out person."""
+    return clip_folder / "scene.zip"
 
 
 def keys(dataset: str) -> Path:

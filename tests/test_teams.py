@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+import vid2vid
 from flows import environment
 from pipeline.io.store import SIZES
 from tests.conftest import IN_PROCESS, change_params
@@ -89,3 +90,17 @@ def test_an_experiment_finds_footage_that_its_copy_lacks(first, tmp_path):
     sh(second, "git rm -q --cached raw.dvc", "rm raw.dvc", "git -c user.name=a -c user.email=a@localhost commit -qm untrack")
     sh(second, "git config user.name a", "git config user.email a@localhost")
     assert "clips@m: 2 computed" in sh(second, "dvc exp run --temp -S datasets.m.clips.width=48 clips@m")
+
+
+def test_another_repository_gets_a_version_by_its_tag(first, tmp_path, monkeypatch):
+    """The later commit has no data set any more, and the repository has no cache."""
+    sh(tmp_path, f"git clone -q {first} origin")
+    commit = "git -c user.name=a -c user.email=a@localhost commit -qam m"
+    sh(tmp_path / "origin", f"dvc remote modify lab url {first.parent}/remote", commit, "git tag v1", "git rm -q dvc.lock", commit)
+    monkeypatch.chdir(tmp_path)
+    assert "has no finished data set m at HEAD" in sh(tmp_path, "! vid2vid get-dataset origin m")
+    sh(tmp_path, f"vid2vid get-dataset file://{tmp_path}/origin m --rev v1")
+    assert vid2vid.open_dataset("m")[1]["label"].equal(vid2vid.open_dataset(first / "data/m")[1]["label"])
+    assert not Path("data/m/train").exists()
+    Path("data/m/notes.txt").touch()
+    assert "exists already" in sh(tmp_path, "! vid2vid get-dataset origin m --rev v1")

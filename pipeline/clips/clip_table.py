@@ -45,8 +45,8 @@ def described(dataset: str) -> str:
         raise InputError(f"{paths.clip_list(dataset)} is missing: `dvc repro clips@{dataset}` makes it")
     parts = [f"{dataset}, from {paths.clip_list(dataset)}:", per_split(manifest.table(paths.clip_list(dataset))).to_string()]
     class_tables = {split: paths.stage(dataset, "dataset") / f"{split}_classes.csv" for split in ("train", "test")}
-    if all(table.is_file() for table in class_tables.values()):
-        shares = pd.DataFrame({split: _shares(table) for split, table in class_tables.items()})
+    if class_tables["train"].is_file():
+        shares = pd.DataFrame({split: _shares(table) for split, table in class_tables.items() if table.is_file()})
         shares = shares[shares.max(axis="columns") > 0].sort_values("train", ascending=False)
         parts += ["", "Share of each class in the pixels of the data set:", shares.to_string(na_rep="", float_format="%.4f")]
     quality = paths.stage(dataset, "quality_page") / "index.html"

@@ -1,6 +1,7 @@
 """Cuts source videos into clips. All have the same frame size; training clips also have the same length."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass
 from itertools import chain, islice, pairwise
 from pathlib import Path
 from typing import Any
@@ -29,7 +30,25 @@ Tap = Callable[[int, Iterator[SourceFrame], Path], Iterator[SourceFrame]]
 def run_item(item: Item, root: Path, out: Path, p: params.Clips, made_by: dict[str, Any]) -> None:
     """Writes the clips of a source item."""
     footage = open_item(item, root)
-    write_clips(item, footage, plan_cuts(footage, item.parameters["test_frames"], p, item.name), out=out, p=p, made_by=made_by)
+    planned = plan_cuts(footage, item.parameters["test_frames"], p, item.name)
+
+    def once_more() -> Iterator[SourceFrame]:
+        yield from open_item(item, root).frames if footage.truth or footage.box else map(SourceFrame, footage.pictures())
+
+    write_clips(item, footage, planned, out=out, p=p, made_by=made_by, second_pass=once_more())
+
+
+@dataclass
+class _Reader:
+    """Reads parts of the footage in their order."""
+
+    frames: Iterator[SourceFrame]
+    position: int = 0
+
+    def read(self, part: range) -> Iterator[SourceFrame]:
+        frames = islice(self.frames, part.start - self.position, part.stop - self.position)
+        self.position = part.stop
+        return frames
 
 
 def write_clips(
@@ -41,11 +60,15 @@ def write_clips(
     p: params.Clips,
     made_by: dict[str, Any],
     tap: Tap | None = None,
+    second_pass: Iterable[SourceFrame] = (),
 ) -> None:
-    """Clips that the source cannot crop, such as those without a face, are left out and listed."""
+    """Clips that the source cannot crop, such as those without a face, are left out and listed.
+
+    `second_pass`: the same frames, for clips that overlap. Keeping a clip of 4K frames in memory would take gigabytes.
+    """
     rows: list[dict[str, Any]] = []
     left_out: list[dict[str, Any]] = []
-    next_frame = 0  # of `footage.frames`, which is read in order
+    reader, second_reader = _Reader(footage.frames), _Reader(iter(second_pass))
     for number, (split, frames) in enumerate(planned):
         first = footage.numbers[frames.start] if footage.numbers else frames.start
         about: dict[str, Any] = {"clip": f"{item.name}_{first:06d}", "split": split, "num_frames": len(frames)}
@@ -55,8 +78,7 @@ def write_clips(
             left_out.append({**about, "reason": str(reason)})
             continue
         about |= {"sequence": item.name, "first_frame": first, "frames_per_second": footage.frames_per_second}
-        clip: Iterator[SourceFrame] = islice(footage.frames, frames.start - next_frame, frames.stop - next_frame)
-        next_frame = frames.stop
+        clip = (reader if frames.start >= reader.position else second_reader).read(frames)
         if footage.box:
             whole = next(clip)
             clip, about["box"] = chain([whole], clip), tuple(footage.box)
@@ -96,6 +118,9 @@ def plan_cuts(footage: Footage, test_frames: TestFrames, p: params.Clips, name: 
     shots = {"train": _shots(footage, range(first_test)), "test": _shots(footage, range(first_test, footage.num_frames))}
     step = p.stride or p.frames
     train = [range(t, t + p.frames) for shot in shots["train"] for t in range(shot.start, shot.stop - p.frames + 1, step)]
+    if p.keep_rest:
+        ends = [shot[-p.frames :] for shot in shots["train"] if len(shot) > p.frames]
+        train = sorted({*train, *ends}, key=lambda clip: clip.start)
     test = [shot for shot in shots["test"] if len(shot) >= p.frames or not footage.shots]
     for split, clips in {"train": train, "test": test}.items():
         if shots[split] and not clips:

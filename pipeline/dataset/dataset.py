@@ -22,6 +22,9 @@ POINTS = ("keypoints", "landmarks")
 
 def run_split(split: str, clips: Path, maps: Maps, optical_flow: Path | None, out: Path, p: params.Dataset) -> None:
     """Writes `SPLIT.parquet` with the clips to use, `SPLIT_classes.csv` with the share of each class, and a table of the clips left out."""
+    if split == "test" and not manifest.clips(clips, split):  # only scores need any
+        pd.DataFrame(included_clips(clips, "train", [])).assign(start=0).head(0).to_parquet(out / "test.parquet", index=False)
+        return
     rows, left_out = _select_frames(included_clips(clips, split, p.exclude), maps, p.min_frames)
     if left_out:
         pd.DataFrame(left_out).to_csv(paths.clips_left_out(out), index=False, lineterminator="\n")

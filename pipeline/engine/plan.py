@@ -74,6 +74,8 @@ def plan(stage: Stage, dataset: str, all_params: Params, store: Store) -> list[J
         return _plan_items(stage, dataset, all_params, store)
     make_job = job_maker(stage, dataset, all_params, store)
     clips = manifest.clips(paths.stage(dataset, "clips"))
+    if not any(row["split"] == "test" for row in clips):
+        preflight.check_without_tests(stage, dataset)
     folders = _input_folders(stage, dataset, all_params)
     keys = {name: manifest.keys(folder) for name, folder in folders.items() if folder}  # stage -> name of the result -> key
 
@@ -107,7 +109,9 @@ def _plan_items(stage: Stage, dataset: str, all_params: Params, store: Store) ->
     files = raw_files.read(paths.files_table(dataset)) if path else {}
     items = items_of(source, sorted(files))
     preflight.check_items(items, dataset, all_params)
-    if warning := preflight.missing_split(items, dataset):
+    if preflight.missing_split(items, dataset, ["testing"]):
+        preflight.check_without_tests(stage, dataset)
+    if warning := preflight.missing_split(items, dataset, ["training"]):
         print(warning, file=sys.stderr, flush=True)
     if unhashed := [file for item in items for file in item.all_files if not files[file]]:
         raise InputError(f"{unhashed[0]} was left out at the last scan: run `vid2vid scan {dataset}`")

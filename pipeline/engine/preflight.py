@@ -31,6 +31,7 @@ TARGETS = "V2V_TARGETS"
 """An environment variable: the last stages of this run as STAGE@DATASET, separated by spaces. DVC does not tell them to a stage."""
 
 TRAININGS = {"train", "train_image_generator", "methods"}
+NEED_TESTS = {"synthesize", "evaluate", "report", "methods", "tables"}
 
 
 def targets_of_run(dataset: str) -> list[str] | None:
@@ -211,14 +212,25 @@ def check_items(items: list[Item], dataset: str, all_params: Params) -> None:
         raise InputError(f"{where}.instances.backend is given, but {without_instances[0]} has no instance images: use components")
 
 
-def missing_split(items: list[Item], dataset: str) -> str | None:
-    """Returns a warning if there are no sequences for training, or none for testing."""
-    for split, test_frames in {"training": "all", "testing": 0}.items():
+def missing_split(items: list[Item], dataset: str, splits: Collection[str] = ("training", "testing")) -> str | None:
+    """Returns a warning if there are no sequences for one of the splits."""
+    for split in splits:
+        test_frames, effect = ("all", "the stage dataset will fail") if split == "training" else (0, "no model can be scored")
         # A sequence with a problem may be for either split.
         if items and all(item.parameters.get("test_frames") == test_frames and not item.problem for item in items):
-            problem = f"{dataset} has no sequence for {split}, so the stage dataset will fail"
-            return f"warning: {problem}: change the split in datasets.{dataset}.source, or add sequences"
+            return f"warning: {dataset} has no sequence for {split}, so {effect}: see the split in datasets.{dataset}.source"
     return None
+
+
+def check_without_tests(stage: Stage, dataset: str) -> None:
+    """For a data set without test clips. Raises InputError if this stage needs them, or a later one of this run."""
+    targets = targets_of_run(dataset)
+    advice = f"set datasets.{dataset}.source.test_frames, or stop earlier with `vid2vid run {dataset} --stage dataset` or `--stage train`"
+    problem = f"{dataset} has no test clips, which videos, scores and the report need: {advice}"
+    if NEED_TESTS.intersection([stage.name, *(targets or ())]):
+        raise InputError(problem)
+    if stage.name == "train" and targets is None:
+        notice(problem)
 
 
 def advice_to_leave_out(bad: int, total: int, dataset: str, all_params: Params) -> str:

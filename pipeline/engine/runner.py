@@ -10,7 +10,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-from pipeline import paths
+from pipeline import params, paths
 from pipeline.clips import clip_table
 from pipeline.engine import dispatch, preflight
 from pipeline.engine.dispatch import Observer
@@ -21,7 +21,7 @@ from pipeline.engine.store_admin import require_complete
 from pipeline.engine.worker import Outcome, call
 from pipeline.errors import InputError, storage_problem
 from pipeline.fingerprint import key_of
-from pipeline.io import manifest
+from pipeline.io import captions, manifest
 from pipeline.io.store import ALL_RESULTS, InUse, Store
 from pipeline.params.file import load
 
@@ -87,6 +87,8 @@ def run(stage_name: str, dataset: str, observer: Observer | None = None) -> Summ
             shutil.rmtree(folder, ignore_errors=True)
         if failed:
             return Summary(stage_name, dataset, computed, reused, failed, time.monotonic() - start, advice=advice)
+        if stage.per == "item" and isinstance(all_params.entry(dataset).source, params.VideoFiles):
+            captions.write(folder, {job.name: job.arguments["root"] / job.arguments["item"].files[0] for job in jobs})
         left_out = publish(stage, jobs, store, folder, bad)
         shutil.rmtree(planned, ignore_errors=True)
         if stage.per == "item":
@@ -128,7 +130,6 @@ def publish(stage: Stage, jobs: list[Job], store: Store, folder: Path, bad: Sequ
     jobs = [job for job in jobs if job.name not in problems]
     left_out = [*sequences, *_left_out(stage, jobs, store)]
     if left_out:
-        folder.mkdir(parents=True)
         manifest.write_table(paths.left_out(folder), left_out, list(left_out[0]))
     rows = _clip_rows(jobs, store) if stage.per == "item" else [{"clip": job.name, "key": job.key} for job in jobs]
     if left_out and not rows:

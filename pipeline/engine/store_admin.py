@@ -35,7 +35,10 @@ def list_raw_files(dataset: str) -> list[dict[str, Any]]:
     all_params = load(paths.PARAMS)
     all_params.require(dataset)
     source = all_params.entry(dataset).source
-    return raw_files.run(dataset, params.raw_path(source), params.other_paths(source), partial(_unused, source))
+    path, others = params.raw_path(source), params.other_paths(source)
+    if isinstance(source, params.VideoFiles) and path and path.is_file() and (caption := paths.caption(path)):
+        others["caption"] = caption
+    return raw_files.run(dataset, path, others, partial(_unused, source))
 
 
 def _unused(source: params.Source, files: list[str]) -> set[str]:

@@ -64,6 +64,8 @@ def run_clip(clips: Path, out: Path, p: params.Pose, made_by: dict[str, Any], de
     refuse_gaps(missing, clips.name, p)
     carried = [t for t, person in enumerate(slots[0]) if person and t not in tracks[0]]
     attributes = {**made_by, "width": width, "height": height, "missing": missing, "carried": carried}
+    if p.missing == "keep":
+        attributes |= {"missing": [], "empty": missing}
     with arrays.writing(out / "pose.zip", attributes) as writer, behind(writer.append) as append:
         for kept in zip(*slots, strict=True):  # the people in one frame, by slot
             if poses.keypoints:

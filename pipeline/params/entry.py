@@ -91,6 +91,12 @@ def _problems_of_maps(e: Entry) -> Iterator[str]:
         yield "segmentation_model.pretrained_weights is for footage without label images, which can have other classes"
     if e.clips.full_size and (not e.segmentation.backend or e.task != "maps" or isinstance(e.source, FaceForensics)):
         yield "clips.full_size is for models of label maps that show the whole frame, such as streets: set it to null"
+    if e.edges.missing == "keep" or (e.pose.missing == "keep" and cuts_out(e.source)):
+        yield "missing: keep is only for poses, without source.cut_out: use cut"
+    if e.clips.keep_rest and e.application:
+        yield "clips.keep_rest must be false for portraits, with source.cut_out and with clips.full_size"
+    if e.clips.keep_rest and e.train.validation.every:
+        yield "clips.keep_rest must be false with train.validation.every, whose clips would share frames with the training"
     if e.instances.backend and not e.segmentation.backend:
         yield "instances.backend needs label maps, but segmentation.backend is null: set instances.backend to null too"
     if e.instances.backend == "given" and not has_objects(e.source):

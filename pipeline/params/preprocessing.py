@@ -40,6 +40,8 @@ class Clips(Section):
     large_test_frames: Count | None = None
     """With `full_size`, about this many test frames of each sequence are stored at that size: the first ones of each shot, and at least
     10 of each. Only these are scored and shown in the report. The generated video has all frames. null = all."""
+    keep_rest: bool = False
+    """Keep the frames at the end of a shot that fill no clip, in one more clip that overlaps the one before it."""
     max_test_frames: Count | None = None
     """Only the first this many test frames of each sequence are used; null = all."""
     max_left_out: Fraction = 0.0
@@ -168,8 +170,8 @@ class Gaps(OptionalBackend):
 
     carry: CountOrZero
     """Longest gap, in frames, that is filled by interpolation (edges) or repetition (pose)."""
-    missing: Literal["refuse", "cut"]
-    """Clips with longer gaps: `cut` them to the longest part without gaps, or `refuse` them."""
+    missing: Literal["refuse", "cut", "keep"]
+    """Clips with longer gaps: `cut` them to the longest part without gaps, or `refuse` them. Poses can `keep` them as empty maps."""
 
 
 class Pose(Gaps):

@@ -1,11 +1,15 @@
-"""The options of `vid2vid new --task` that say how footage is read."""
+"""The options of `vid2vid new --task` that say how footage is read and cut."""
 
+import re
 from dataclasses import dataclass
 
 from pydantic import ValidationError
 
 from pipeline import params
 from pipeline.errors import InputError
+
+SHORTEST_CLIP = 3
+"""The generator needs two past frames."""
 
 
 @dataclass(frozen=True)
@@ -19,6 +23,29 @@ class Choices:
     few_sequences: bool = False
     keep_unlabelled: bool = False
     """Whether a model is to label the sequences that have no labels."""
+    size: tuple[int, int] | None = None
+    clip_frames: int | None = None
+    frames_per_second: float | None = None
+
+    def __post_init__(self) -> None:
+        if self.clip_frames is not None and self.clip_frames < SHORTEST_CLIP:
+            raise InputError(f"--clip-frames {self.clip_frames}: a clip has at least {SHORTEST_CLIP} frames")
+        if self.frames_per_second is not None and not 0.01 <= self.frames_per_second <= 1000:
+            raise InputError(f"--frames-per-second {self.frames_per_second:g}: it must be 0.01 to 1000")
+
+    @property
+    def keeps_all(self) -> bool:
+        """Whoever chooses the clips wants them for another trainer: none are left out to save time, or set aside for a test."""
+        return bool(self.size or self.clip_frames or self.frames_per_second)
+
+
+def parse_size(text: str) -> tuple[int, int] | None:
+    if not text:
+        return None
+    match = re.fullmatch(r"(\d+)\s*[xX×*]\s*(\d+)", text.strip())
+    if not match or not all(16 <= int(side) <= 16_384 for side in match.groups()):
+        raise InputError(f"--size {text}: write width and height, each 16 to 16384, as in 832x480")
+    return int(match[1]), int(match[2])
 
 
 def parse_packing(text: str) -> params.Packing | None:

@@ -12,25 +12,17 @@ from pipeline import applications, params, paths
 from pipeline.clips import raw_files
 from pipeline.clips.clips import plan_cuts
 from pipeline.clips.sources import Footage, Item, items_of, open_item
-from pipeline.engine.stages import has_own_model
-from pipeline.errors import BadFootage, InputError
-from pipeline.io import palettes
+from pipeline.errors import BadFootage, InputError, some_names
 from pipeline.io.file_order import gaps
-from pipeline.params.file import Params, load
+from pipeline.params.file import load
 from pipeline.params.preprocessing import has_similar_shape
-from pipeline.progress import notice, track
-from pipeline.project import machine, new_dataset, summary
+from pipeline.progress import track
+from pipeline.project import machine, new_dataset, summary, task_maps
 from pipeline.project.choices import Choices
 from pipeline.project.clip_length import fitting_clips, training_clips
 from pipeline.project.raw_data import footage_source
 from pipeline.project.raw_data.footage_source import Task
 from pipeline.project.recipes import GOOD, ON_GPU, QUICK, Recipe
-
-MOST_CUTS = 5
-"""In footage with more cuts, no labels are looked for: each scene would get its own."""
-
-DINOV2 = {"architecture": "dinov2"}
-LIGHT_LINES = {"light_lines": True}
 
 
 @dataclass
@@ -51,6 +43,7 @@ class Draft:
     """Of each sequence."""
     tested: set[str]
     """The sequences that are all for testing. If there are none, the end of each sequence is."""
+    choices: Choices
     results: str = ""
     """What the summary says about the results."""
 
@@ -61,6 +54,9 @@ class Draft:
     def clips(self) -> tuple[params.Clips, int]:
         """Also returns `source.test_frames`."""
         shared = load(paths.PARAMS).shared(params.Clips)
+        if self.choices.keeps_all:
+            frames = self.choices.clip_frames or training_clips(self.for_training, self.recipe, shared).frames
+            return shared.model_copy(update={"frames": frames, "stride": None, "keep_rest": True}), 0
         if not self.tested:
             return fitting_clips(self.footage, self.recipe, shared)
         clips = training_clips(self.for_training, self.recipe, shared)
@@ -86,9 +82,10 @@ def draft_of(name: str, path: Path, task: Task, *, quick: bool, weights_from: st
         raise InputError(f"{path}: no such folder or file")
     recipe = QUICK if quick else ON_GPU if gpu else GOOD
     files = raw_files.names(path)
-    choices = replace(choices or Choices(), few_sequences=quick, keep_unlabelled=bool(weights_from))
+    choices = choices or Choices()
+    choices = replace(choices, few_sequences=quick and not choices.keeps_all, keep_unlabelled=bool(weights_from))
     source, left_out = footage_source.find(name, path, files, task, all_params, choices)
-    pretrained = _check_labeller(weights_from, task, source, all_params) if weights_from and weights_from != name else None
+    pretrained = task_maps.check_labeller(weights_from, task, source, all_params) if weights_from and weights_from != name else None
 
     items = items_of(source, files)
     footage, sizes = _opened(items, raw_files.root(path), left_out)
@@ -99,15 +96,18 @@ def draft_of(name: str, path: Path, task: Task, *, quick: bool, weights_from: st
         source = source.model_copy(update={"scene_threshold": None})  # later runs need not look for cuts again
     after_gaps = sum(len(gaps([*item.files])) for item in items if item.name in footage)  # the scene goes on there
     num_cuts = sum(len(one.shots) for one in footage.values()) - after_gaps
-    maps = _maps(task, name, source, name if pretrained else weights_from, num_cuts, all_params)
+    maps = task_maps.settings(task, name, source, name if pretrained else weights_from, num_cuts, all_params)
     if pretrained:
         maps["segmentation_model"] = {"pretrained_weights": pretrained}
         del maps["segmentation"]["options"]  # only the classes of this model
     width, height = _usual_size([*sizes.values()])
     small = frame_size(1.0 if task == "face" else width / height, min(recipe.pixels, width * height))
+    if choices.keeps_all:
+        small = choices.size or (small if task == "face" else (width, height))
+        maps = task_maps.for_other_trainers(maps, choices.clip_frames)
     sections = {"clips": {"width": small[0], "height": small[1]}, **maps}
     chosen = footage_source.with_face(source, all_params) if task == "face" else source
-    return Draft(name, chosen, footage, (width, height), recipe, sections, left_out, sizes, tested & footage.keys())
+    return Draft(name, chosen, footage, (width, height), recipe, sections, left_out, sizes, tested & footage.keys(), choices)
 
 
 def _opened(items: list[Item], root: Path, left_out: dict[str, str]) -> tuple[dict[str, Footage], dict[str, tuple[int, int]]]:
@@ -141,6 +141,8 @@ def add(draft: Draft) -> None:
             room = f"a training clip of {clips.frames} frames and {test_frames} test frames" if test_frames else f"{clips.frames} frames"
             left_out[name] = f"{name}: has {one.num_frames} frames, and no room for {room}{' between its cuts' * bool(one.shots)}"
     used = {name: one for name, one in draft.footage.items() if name not in left_out}
+    if not used.keys() - draft.tested:
+        raise InputError(f"{some_names([*left_out.values()], most=3)}: choose fewer with --clip-frames")
     if Path(draft.source.path).is_dir():
         share = len(left_out) / (len(left_out) + len(used))
         clips = clips.model_copy(update={"max_left_out": min(1.0, round(share + new_dataset.MAX_LEFT_OUT, 2))})
@@ -161,70 +163,3 @@ def frame_size(aspect_ratio: float, pixels: int) -> tuple[int, int]:
     """Returns width and height with about this many pixels. Both are multiples of 8, because the generator halves frames three times."""
     height = sqrt(pixels / aspect_ratio)
     return 8 * max(4, round(height * aspect_ratio / 8)), 8 * max(4, round(height / 8))
-
-
-def _maps(
-    task: Task, name: str, source: params.Videos | params.Frames, weights_from: str | None, num_cuts: int, all_params: Params
-) -> dict[str, dict[str, Any]]:
-    """Returns the settings of the maps that the model learns from."""
-    no_labels: dict[str, dict[str, Any]] = {"segmentation": {"backend": None, "weights_from": name}, "instances": {"backend": None}}
-    match task:
-        case "face":
-            return {**no_labels, "edges": {"backend": "face_sketch"}}
-        case "person":
-            # The background does not move, so there is nothing to warp.
-            train, tables = {"generator": {"foreground": True, "warping": False}}, {"methods": ["vid2vid", "pix2pix_hd", "covst"]}
-            return {**no_labels, "pose": {"backend": "mediapipe"}, "train": train, "tables": tables}
-        case "edges":
-            return {**no_labels, "edges": {"backend": "canny"}}
-    # Labels alone give blurred frames, so a street also has edges. What people draw may have none, and can stand anywhere.
-    augmentation = {"flip": 0.5, "drop_edges": 0.3, "add_things": 12, "whole_things": True}
-    street: dict[str, dict[str, Any]] = {"edges": {"backend": "canny"}, "train": {"optimizer": "muon", "augmentation": augmentation}}
-    if isinstance(source, params.Frames) and source.labels_cover == "all":
-        instances = {"instances": {"backend": "given"}} if params.has_objects(source) else {}
-        return {"segmentation": {"backend": "given", "weights_from": name}, **instances, **street}
-    if params.has_labels(source):
-        filling = {"weights_from": weights_from or name, "keep_given": True}
-        return {"segmentation_model": {**DINOV2, "label_every": 1}, "segmentation": filling, **street}
-    if (labeller := weights_from or _labeller(all_params) or name) != name:
-        lines = {"options": LIGHT_LINES} if all_params.entry(labeller).segmentation.options.get("light_lines") else {}
-        return {"segmentation": {"weights_from": labeller, **lines}, **street}
-    if num_cuts > MOST_CUTS and not weights_from:
-        notice(
-            f"The footage shows {num_cuts + 1} scenes. Labels can only be found for a place that the camera shows for a while, "
-            f"so {name} will learn from edges alone. To find labels all the same, add --weights-from {name}."
-        )
-        return {**no_labels, "edges": {"backend": "canny"}}
-    # DINOv2 sees about a third of the frames of a large batch.
-    segmentation = {"weights_from": name, "batch_size": 16, "options": LIGHT_LINES}
-    return {"segmentation_model": {**DINOV2, "join_kinds": True}, "segmentation": segmentation, **street}
-
-
-def _check_labeller(name: str, task: Task, source: params.Videos | params.Frames, all_params: Params) -> str | None:
-    """Raises InputError if the segmentation model `name` would not be used, or has other classes than the label images.
-
-    Returns the setting `segmentation_model.pretrained_weights`, or None if `name` is a data set.
-    """
-    if task != "street":
-        raise InputError(f"--weights-from {name} is for --task street: the task {task} needs no labels")
-    pretrained = new_dataset.pretrained_weights(name, all_params)
-    theirs = None if pretrained else all_params.entry(name).source
-    if isinstance(source, params.Frames) and params.has_labels(source):
-        if pretrained or source.labels_cover == "all":
-            raise InputError(f"--weights-from {name}: leave it out, because the frames have label images")
-        if isinstance(theirs, params.Frames) and _classes(theirs) != _classes(source):
-            raise InputError(f"--weights-from {name}: its palette is {theirs.palette}, but the label images here have {source.palette}")
-    return pretrained
-
-
-def _classes(source: params.Frames) -> tuple[palettes.Class, ...]:
-    return palettes.load(source.palette).classes if source.palette else ()
-
-
-def _labeller(all_params: Params) -> str | None:
-    """Returns a data set with labels of real streets, if there is one."""
-    for name in all_params.datasets():
-        source = all_params.entry(name).source
-        if has_own_model(name, all_params) and params.has_labels(source) and not isinstance(source, params.SampleStreet):
-            return name
-    return None

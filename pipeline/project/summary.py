@@ -32,7 +32,10 @@ def show(
     lines = [*_footage(entry, footage), *_labels(name, entry), *_clips(entry, clips, len(footage)), *_other_sizes(entry, sizes)]
     if results:
         lines.append(("results", results))
-    lines.append(("time", expected_time(entry, sum(len(frames) for _, frames in clips), all_params.machine)))
+    if entry.clips.keep_rest:
+        lines += _coverage(footage, planned)
+    else:
+        lines.append(("time", expected_time(entry, sum(len(frames) for _, frames in clips), all_params.machine)))
     if left_out:
         lines.append(("left out", f"{len(left_out)} of {len(left_out) + len(footage)} sequences, as clips.max_left_out allows:"))
         lines += [("", left_out[sequence]) for sequence in sorted(left_out)]
@@ -43,7 +46,11 @@ def show(
 
 def _footage(entry: params.Entry, footage: Mapping[str, Footage]) -> Lines:
     source = entry.source
-    rate = f", {source.frames_per_second:g} frames per second" if isinstance(source, params.Frames) else ""
+    rate = (
+        f", {source.frames_per_second:g} frames per second"
+        if isinstance(source, params.Frames | params.VideoFiles) and source.frames_per_second
+        else ""
+    )
     yield (
         "footage",
         f"{sum(one.num_frames for one in footage.values())} frames, {sum(len(one.shots) for one in footage.values())} cuts{rate}",
@@ -92,9 +99,19 @@ def _clips(entry: params.Entry, clips: list[tuple[str, range]], num_sequences: i
     yield "training", f"{count} {'clip' if count == 1 else 'clips'} of {p.frames} frames, at {p.width}x{p.height}"
     if entry.source.test_frames:
         yield "testing", f"the last {entry.source.test_frames} frames" + (" of each sequence" if num_sequences > 1 else "")
+    elif count == len(clips):
+        yield "testing", "none: only scores need it, see source.test_frames"
     else:
         limit = f": only the first {p.max_test_frames} of each sequence, as clips.max_test_frames says" if p.max_test_frames else ""
         yield "testing", f"{sum(len(frames) for split, frames in clips if split == 'test')} frames{limit}"
+
+
+def _coverage(footage: Mapping[str, Footage], planned: Mapping[str, list[tuple[str, range]]]) -> Lines:
+    used = {name: len({t for _, frames in clips for t in frames}) for name, clips in planned.items()}
+    if twice := sum(len(frames) for clips in planned.values() for _, frames in clips) - sum(used.values()):
+        yield "overlap", f"{twice} frames are in two clips, so that the end of each shot is kept: see clips.keep_rest"
+    if lost := {name: one.num_frames - used[name] for name, one in footage.items() if one.num_frames > used[name]}:
+        yield "too short", f"{sum(lost.values())} frames are in shots that fill no clip: {some_names([*lost])}"
 
 
 def _other_sizes(entry: params.Entry, sizes: Mapping[str, tuple[int, int]]) -> Lines:

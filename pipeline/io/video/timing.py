@@ -12,7 +12,7 @@ import av
 import numpy as np
 from av.video.frame import PictureType
 
-from pipeline.errors import BadFootage, InputError
+from pipeline.errors import BadFootage
 from pipeline.progress import with_heartbeats
 
 MAX_JITTER = 0.5
@@ -201,7 +201,7 @@ def _select(path: Path, seconds: list[float], rates: list[Fraction], frames_per_
             return Selection([1] * len(seconds), rate)
         frames_per_second = float(rate)
     elif frames_per_second * median > 1.01:
-        raise InputError(f"{path}: source.frames_per_second is {frames_per_second:g}, but the video has only {1 / median:.4g}")
+        raise BadFootage(f"{path}: source.frames_per_second is {frames_per_second:g}, but the video has only {1 / median:.4g}")
     count = int((seconds[-1] - seconds[0] + TIME_TOLERANCE) * frames_per_second) + 1
     if count > MAX_REPEATS * len(seconds):
         raise BadFootage(f"{path}: has only {len(seconds)} frames in {seconds[-1] - seconds[0]:.0f} s: cut out the longest pause")

@@ -102,8 +102,9 @@ def _files_of(name: str, path: Path, files: list[str], task: Task, all_params: P
         "use_numbers": True,
         "scene_threshold": None if known and known.packing else _from_catalog(params.Videos, "videos", all_params).scene_threshold,
         "ignore_flashes": True,
-        **({"frames_per_second": known.frames_per_second} if known and known.frames_per_second else {}),
     }
+    if rate := choices.frames_per_second or (known.frames_per_second if known else None):
+        settings["frames_per_second"] = rate
     if has_labels:
         say_left_out(path, videos, "the frames with labels are used")  # beside them, a video is mostly a preview
     elif layout.labels:
@@ -147,7 +148,7 @@ def _of_videos(name: str, path: Path, files: list[str], videos: list[str], all_p
     root = raw_files.root(path)
     rows = [Row(video, split) for video, split in published_splits.of_files(root, files, videos).items()]
     table = sequence_table.choose(name, rows, path, is_chosen=False, few=choices.few_sequences)
-    rate = rate_to_use([root / row.sequence for row in rows if row.split != "none"])
+    rate = choices.frames_per_second or rate_to_use([root / row.sequence for row in rows if row.split != "none"])
     better = {"accurate_colours": True, "ignore_flashes": True}  # a project may have an older catalog of its own
     return _from_catalog(params.Videos, "videos", all_params, path=str(path), frames_per_second=rate, sequences=table, **better)
 

@@ -148,4 +148,4 @@ def test_the_package_imports_no_library_before_it_is_used(project):
 def test_a_module_that_hides_ours_is_named(project, own):
     Path(own).parent.mkdir(exist_ok=True)
     Path(own).touch()
-    assert f"{own.removesuffix('/__init__.py')} hides the package" in python("import vid2vid").stderr.splitlines()[-1]
+    assert f"{own.removesuffix('/__init__.py')} hides the package" in python("import vid2vid; vid2vid.load").stderr.splitlines()[-1]

@@ -48,10 +48,12 @@ def window(box: PersonBox, shape: tuple[int, ...]) -> Box:
     return Box(left, top, right - left, bottom - top)
 
 
-def cut(image: np.ndarray, box: PersonBox, width: int, height: int) -> np.ndarray:
+def cut(image: np.ndarray, box: PersonBox, width: int, height: int, margin: int = 0) -> np.ndarray:
+    """`margin`: more pixels on the left and on the right."""
     matrix = into(box, width, height)
+    matrix[0, 2] += margin
     smooth = cv2.GaussianBlur(image, (0, 0), 0.35 / matrix[0, 0]) if matrix[0, 0] < 0.7 else image
-    return cv2.warpAffine(smooth, matrix, (width, height), flags=cv2.INTER_CUBIC, borderMode=cv2.BORDER_REPLICATE)
+    return cv2.warpAffine(smooth, matrix, (width + 2 * margin, height), flags=cv2.INTER_CUBIC, borderMode=cv2.BORDER_REPLICATE)
 
 
 def out_of(points: Float[np.ndarray, "t n 2"], boxes: Float[np.ndarray, "t 3"], width: int, height: int) -> Float[np.ndarray, "t n 2"]:

@@ -3,7 +3,7 @@
 Networks learn the screen at once, and all stages and exported models can treat these frames as any others.
 """
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -24,7 +24,7 @@ SCREENS = np.array([(40, 200, 40), (200, 40, 200), (40, 40, 200)], np.uint8)
 """Green, magenta and blue."""
 SURE = 0.15, 0.75
 """A pixel is all person below the first share of the screen's colour, and all background above the second."""
-FILE = "scene.zip"
+FILE = paths.scene(Path()).name
 PERSON_FILE = "person.zip"
 """With `source.real_pixels`. In a training clip: see tracked.py. In a synthesized clip: the whole frames, without bars."""
 BOX_DECIMALS = 3
@@ -145,3 +145,15 @@ def statistics(dataset: str, source: params.Source) -> dict[str, np.ndarray]:
 def real_frames(clip: Path) -> arrays.ArrayView:
     """Returns the frames of a test clip. Those of a cut-out person are whole and stabilized, but have no bars."""
     return arrays.reading(clip / (FILE if (clip / FILE).is_file() else "frames.zip"))["rgb"]
+
+
+def before_background(clip: Path, times: range, margin: int) -> Iterator[Picture]:
+    """Yields the box of each frame with the real background, wider by `margin` pixels on both sides."""
+    scene, frames = Scene.of(clip), arrays.reading(clip / "frames.zip")["rgb"]
+    assert scene
+    height, width = frames.shape[1:3]
+    for t in times:
+        behind = boxes.cut(scene.background, scene.boxes[t], width, height, margin)
+        middle = np.s_[:, margin : margin + width]
+        behind[middle] = keyed(frames[t], behind[middle], scene.screen)
+        yield behind

@@ -1,0 +1,40 @@
+"""`vid2vid export-dataset`: writes the frames and maps of a finished data set as ordinary files. docs/guide/export.md shows the layouts.
+
+Each layout is a module with a function `write`, which returns the lines to print.
+"""
+
+from pathlib import Path
+
+from pipeline import paths
+from pipeline.dataset.export import diffusion, exact, nvidia
+from pipeline.dataset.export.clips import Export, clips_of
+from pipeline.dataset.finished import Finished
+from pipeline.errors import InputError
+from pipeline.io import outputs
+from pipeline.params.file import load
+from pipeline.params.tasks import require_ability
+
+
+@outputs.cleaning_up()
+def run(dataset: str, folder: Path, videos: bool = False, trainer: str | None = None, control: str | None = None) -> None:
+    """With `trainer`, the data set may also be one that `vid2vid get-dataset` has fetched."""
+    if control and not trainer:
+        raise InputError("--control only works with --for")
+    if trainer and any((place / paths.ORIGIN).is_file() for place in (paths.DATA / dataset, Path(dataset))):
+        finished, workers = Finished.open(dataset), None
+    else:
+        all_params = load(paths.PARAMS)
+        all_params.require(dataset)
+        require_ability(all_params.entry(dataset).task, "export_maps", dataset)
+        finished, workers = Finished(paths.DATA / dataset), all_params.machine.workers
+    outputs.require_new_folder("FOLDER", folder)
+    clips = clips_of(finished, whole=not trainer)
+    with outputs.replacing(folder) as out:
+        out.mkdir()
+        export = Export(dataset, clips, out, folder, workers)
+        if trainer:
+            lines = (nvidia if trainer == "nvidia" else diffusion).write(export, control)
+        else:
+            lines = exact.write(export, all_params.entry(dataset), videos=videos)
+        outputs.require_new_folder("FOLDER", folder)  # it may have been made since
+    print(*lines, sep="\n")

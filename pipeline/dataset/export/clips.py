@@ -1,0 +1,137 @@
+"""The clips of an export, and the files that several layouts share."""
+
+import os
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from fractions import Fraction
+from pathlib import Path
+from typing import Any, TypeVar
+
+import numpy as np
+from PIL import Image
+
+from pipeline import applications, paths, visualize
+from pipeline.conditions.maps import Maps
+from pipeline.dataset.finished import MAPS, SPLITS, Finished
+from pipeline.errors import InputError
+from pipeline.io import arrays
+from pipeline.io.annotations import keypoint_files
+from pipeline.io.video import lossless
+from pipeline.io.video.writing import writing_video
+from pipeline.progress import track
+
+T = TypeVar("T")
+
+CRF = 10
+"""The quality of the videos of frames. Their loss cannot be seen."""
+
+FILES: dict[str, tuple[str, str, Callable[[Path, np.ndarray], None]]] = {
+    "rgb": ("B", ".png", visualize.save),
+    "label": ("A", ".png", visualize.save),
+    "instance": ("inst", ".png", lambda path, instance: Image.fromarray(instance).save(path)),
+    "edge": ("edges", ".png", lambda path, edge: visualize.save(path, edge[..., 0])),
+    "landmarks": ("keypoints", ".txt", keypoint_files.write_landmarks),
+    "keypoints": ("openpose", ".json", keypoint_files.write_openpose),
+    "iuv": ("densepose", ".png", lambda path, iuv: visualize.save(path, iuv[..., ::-1])),  # the part is blue, as DensePose saves it
+}
+"""Array -> its folder after `train_` or `test_`, the extension of its files, and the function that writes one."""
+
+
+@dataclass(frozen=True)
+class Clip:
+    row: dict[Any, Any]
+    """Of the table of its split."""
+    times: range
+    """The frames that are exported."""
+    folder: Path
+    """In the output of the stage `clips`."""
+    maps: Maps
+
+    @property
+    def name(self) -> str:
+        return self.row["clip"]
+
+    @property
+    def rate(self) -> Fraction:
+        return Fraction(self.row["frames_per_second"])
+
+    def views(self) -> dict[str, arrays.ArrayView]:
+        files = [arrays.reading(self.folder / "frames.zip"), *self.maps.files().values()]
+        return {name: file[name] for file in files for name in file.names() if name in FILES}
+
+    def read(self, name: str) -> Iterator[np.ndarray]:
+        view = self.views()[name]
+        return (view[t] for t in self.times)
+
+    def write_files(self, out: Path, name: str, values: Iterable[np.ndarray] | None = None, part: str = "") -> str:
+        """Writes a file for each frame of an array, or of `values` in its place. Returns their folder, relative to `out`."""
+        usual_part, ending, write = FILES[name]
+        folder = f"{self.row['split']}_{part or usual_part}/{self.name}"
+        (out / folder).mkdir(parents=True)
+        for t, value in enumerate(self.read(name) if values is None else values):
+            write(out / folder / f"{t:06d}{ending}", value)
+        return folder
+
+    def write_videos(self, out: Path, frames: Iterable[np.ndarray]) -> dict[str, str]:
+        """Writes a video of the frames, and one of the picture of each map. Returns the files, relative to `out`."""
+        stages = [stage for stage in self.maps.folders if stage != "instances"]  # they have no picture
+        files = {name: f"{name}/{self.name}.mp4" for name in ("video", *stages)}
+        for name in files:
+            (out / name).mkdir(parents=True, exist_ok=True)
+        with writing_video(out / files["video"], frames_per_second=self.rate, crf=CRF, generated=False) as append:
+            for rgb in frames:
+                append(rgb)
+        for stage in stages:
+            lossless.write(out / files[stage], map(Maps(**{stage: self.maps.folders[stage]}).picture, self.times), self.rate)
+        return files
+
+    def as_filmed(self, margin: int = 0) -> Iterator[np.ndarray]:
+        """Yields the frames, wider by `margin` pixels on both sides. A cut-out person gets their background back."""
+        own = applications.function("person", "export") if paths.scene(self.folder).is_file() else None
+        if own:
+            return own(self.folder, self.times, margin)
+        return (np.pad(rgb, ((0, 0), (margin, margin), (0, 0))) for rgb in self.read("rgb"))
+
+
+def clips_of(finished: Finished, *, whole: bool) -> list[Clip]:
+    """Raises InputError if a map is missing or out of date. `whole`: also take the frames that show no face or person."""
+    rows = [row for split in SPLITS for row in finished.clips(split).to_dict("records")]
+    stages, clips = [stage for stage in MAPS if finished.has(stage)], []
+    for row in rows:
+        name = row["clip"]
+        for stage in stages:
+            finished.file(stage, name)
+        if whole:
+            row |= {"start": 0, "num_frames": finished.stored_clips[name]["num_frames"]}
+        maps = Maps(**{stage: finished.folder / stage / name for stage in stages})
+        clips.append(Clip(row, range(row["start"], row["start"] + row["num_frames"]), finished.folder / "clips" / name, maps))
+    return clips
+
+
+@dataclass(frozen=True)
+class Export:
+    dataset: str
+    clips: list[Clip]
+    out: Path
+    """The folder to write to."""
+    folder: Path
+    """Its name when it is complete."""
+    workers: int | None
+
+    def for_each(self, write: Callable[[Clip], T]) -> list[T]:
+        threads = ThreadPoolExecutor(self.workers or os.cpu_count())
+        try:
+            return list(track(threads.map(write, self.clips), "writing clips", len(self.clips)))
+        finally:
+            threads.shutdown(cancel_futures=True)
+
+    def control(self, chosen: str | None, preferred: Sequence[str]) -> str:
+        """Returns the stage whose maps the trainer gets as its input."""
+        there = [stage for stage in preferred if stage in self.clips[0].maps.folders]
+        if not there or (chosen and chosen not in there):
+            raise InputError(f"{self.dataset} has no {chosen or 'maps'}: set {chosen or 'edges'}.backend, and run it again")
+        return chosen or there[0]
+
+    def summary(self) -> str:
+        return f"{self.folder} has {len(self.clips)} clips with {sum(len(clip.times) for clip in self.clips)} frames"

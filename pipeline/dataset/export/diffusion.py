@@ -1,0 +1,75 @@
+"""`--for diffusion`: a folder for each split, which DiffSynth-Studio, musubi-tuner and Hugging Face's `videofolder` all read."""
+
+import json
+import shlex
+from collections.abc import Iterator
+from functools import partial
+from pathlib import Path
+
+from pipeline.dataset.export.clips import Clip, Export
+from pipeline.errors import some_names
+
+TABLE = "metadata.jsonl"
+"""From a CSV file, these programs would read an empty caption as NaN, and 007 as a number."""
+CONFIG = "dataset.toml"
+FRAME_STEP, SIZE_STEP = 4, 16
+"""The trainers take 4 n + 1 frames, whose sides are multiples of 16."""
+
+
+def write(export: Export, control: str | None) -> list[str]:
+    control = export.control(control, ("pose", "segmentation", "edges"))
+    rows = export.for_each(partial(_write_clip, export.out, control))
+    longest = max(len(clip.times) for clip in export.clips if clip.row["split"] == "train")
+    frames = longest - (longest - 1) % FRAME_STEP
+    width, height = (export.clips[0].row[side] // SIZE_STEP * SIZE_STEP for side in ("width", "height"))
+    folder = export.folder.absolute()
+    for split in {clip.row["split"] for clip in export.clips}:
+        own = [row for row, clip in zip(rows, export.clips, strict=True) if clip.row["split"] == split]
+        (export.out / split / TABLE).write_text("".join(f"{json.dumps(row)}\n" for row in own))
+        (export.out / split / CONFIG).write_text(_config(folder / split, control, frames=frames, size=[width, height]), encoding="utf-8")
+    files = shlex.join(["--dataset_base_path", str(folder / "train"), "--dataset_metadata_path", str(folder / "train" / TABLE)])
+    size = f"--width {width} --height {height} --num_frames {frames}"
+    return [
+        f"{export.summary()}. The control videos are those in {control}/.",
+        *_remarks(export, longest),
+        "DiffSynth-Studio:",
+        f"  {files} --data_file_keys video,control_video --extra_inputs control_video {size}",
+        "musubi-tuner:",
+        f"  --dataset_config {shlex.quote(str(folder / 'train' / CONFIG))}",
+        "Hugging Face:",
+        f"  datasets.load_dataset('videofolder', data_dir={str(folder)!r})",
+    ]
+
+
+def _write_clip(out: Path, control: str, clip: Clip) -> dict[str, str]:
+    """Returns its row. `videofolder` replaces a column X by the video in X_file_name, but only if X comes first."""
+    folder, caption = out / clip.row["split"], clip.row["caption"]
+    files = clip.write_videos(folder, clip.as_filmed())
+    video = files.pop("video")
+    (folder / video).with_suffix(".txt").write_text(caption, encoding="utf-8")
+    others = {f"{name}_file_name": file for name, file in {"control_video": files[control], **files}.items()}
+    return {"video": video, "control_video": files[control], "prompt": caption, "file_name": video, **others}
+
+
+def _config(folder: Path, control: str, *, frames: int, size: list[int]) -> str:
+    """For musubi-tuner, which needs absolute paths. `full` also keeps shorter clips."""
+    general = {"resolution": size, "caption_extension": ".txt", "batch_size": 1, "enable_bucket": True}
+    folders = {f"{name}_directory": str(folder / part) for name, part in {"video": "video", "control": control, "cache": ".cache"}.items()}
+    lines = []
+    for title, values in {"[general]": general, "[[datasets]]": {**folders, "frame_extraction": "full", "max_frames": frames}}.items():
+        lines += [title, *(f"{name} = {json.dumps(value, ensure_ascii=False)}" for name, value in values.items()), ""]
+    return "\n".join(lines)
+
+
+def _remarks(export: Export, frames: int) -> Iterator[str]:
+    first = export.clips[0].row
+    if extra := (frames - 1) % FRAME_STEP:
+        yield f"The trainers use {frames - extra} of {frames} frames: set clips.frames to 4 n + 1, such as 49 or 81."
+    if first["width"] % SIZE_STEP or first["height"] % SIZE_STEP:
+        yield f"The trainers crop {first['width']}x{first['height']}: set clips.width and clips.height to multiples of {SIZE_STEP}."
+    if shorter := [clip.name for clip in export.clips if clip.row["split"] == "train" and len(clip.times) < frames]:
+        yield f"These clips are shorter, because some of their frames show nobody: {some_names(shorter)}."
+    if empty := [clip.name for clip in export.clips if any(file.attributes.get("empty") for file in clip.maps.files().values())]:
+        yield f"The poses are black where nobody was found, in {some_names(empty)}: dataset.exclude leaves clips out."
+    if without := sorted({clip.row["sequence"] for clip in export.clips if not clip.row["caption"]}):
+        yield f"There is no caption for {some_names(without)}: write VIDEO.txt beside each video, and run the stage dataset again."

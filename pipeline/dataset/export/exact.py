@@ -1,0 +1,79 @@
+"""The layouts without `--for`: folders of images, or videos. Their maps have the stored values."""
+
+from fractions import Fraction
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from ruamel.yaml import YAML
+
+from pipeline import params
+from pipeline.clips.sources import paired
+from pipeline.dataset.export.clips import Clip, Export
+from pipeline.io import manifest, palettes
+from pipeline.io.video import lossless
+
+TABLE, PALETTE = "metadata.csv", "palette.yaml"
+COLUMNS = ["clip", "split", "sequence", "first_frame", "num_frames", "frames_per_second", "width", "height"]
+
+SHORT_CLIP = 10
+"""The default training needs clips of this many frames."""
+
+
+def write(export: Export, entry: params.Entry, *, videos: bool) -> list[str]:
+    out, folder, first = export.out, export.folder, export.clips[0]
+    files = export.for_each(partial(_write_videos if videos else _write_images, out))
+    table = [{name: clip.row[name] for name in COLUMNS} | own for clip, own in zip(export.clips, files, strict=True)]
+    manifest.write_table(out / TABLE, table, list(table[0]))
+    if palette := first.maps.kind.palette:
+        palettes.save(palette, out / PALETTE)
+    if not videos:
+        YAML().dump(_settings(entry, first), out / paired.SETTINGS)
+    return [
+        f"{export.summary()}: {', '.join(files[0])}. {folder / TABLE} lists them.",
+        "Optical flow is not exported." + ("" if videos else f" To read it back: vid2vid new {folder} --like paired --name NAME"),
+    ]
+
+
+def _has_only_people(clip: Clip) -> bool:
+    """NVIDIA's layout has the frames of faces and poses in `img`, and those of labels in `B`."""
+    names = clip.views().keys()
+    return "label" not in names and not names.isdisjoint({"landmarks", "keypoints", "iuv"})
+
+
+def _write_images(out: Path, clip: Clip) -> dict[str, str]:
+    frames = clip.write_files(out, "rgb", part="img" if _has_only_people(clip) else "B")
+    return {"frames": frames, **{name: clip.write_files(out, name) for name in clip.views() if name != "rgb"}}
+
+
+def _write_videos(out: Path, clip: Clip) -> dict[str, str]:
+    files = clip.write_videos(out, clip.read("rgb"))
+    for name in (name for name in clip.views() if name in ("label", "instance")):  # several classes can have one colour
+        folder = f"{name}_ids"
+        files[folder] = f"{folder}/{clip.name}.mkv"
+        (out / folder).mkdir(exist_ok=True)
+        lossless.write(out / files[folder], clip.read(name), clip.rate)
+    return files
+
+
+def _settings(entry: params.Entry, clip: Clip) -> dict[str, dict[str, Any]]:
+    """Returns what the entry `paired` of the catalog must change to read the images back. Edges are found again in the frames."""
+    first, files, palette = clip.row, clip.maps.files(), clip.maps.kind.palette
+    stored = {stage: file.attributes["parameters"]["p"] for stage, file in files.items()}  # params.yaml may have changed since
+    settings: dict[str, dict[str, Any]] = {
+        "source": {
+            "palette": palette and (palette.name if palettes.is_built_in(palette) else PALETTE),
+            "frames_per_second": float(Fraction(first["frames_per_second"])),
+            **({"no_instance": 0, "instances_linked": True} if "instances" in files else {}),
+        },
+        "clips": {"width": first["width"], "height": first["height"], "crop": None, "frames": first["num_frames"], "stride": None},
+        **{stage: {"backend": "given" if stage in files else None} for stage in ("segmentation", "instances")},
+        **{stage: stored[stage] for stage in ("edges", "pose") if stage in files},
+    }
+    if _has_only_people(clip) and "landmarks" in clip.views():  # they are smoothed already
+        settings["edges"] |= {"backend": "face_sketch_given", "options": {}, "smooth": 0.0}
+    if _has_only_people(clip) and "pose" in files:
+        settings["pose"] |= {"backend": "given", "options": {}}
+    if first["num_frames"] < SHORT_CLIP:
+        settings["train"] = {"window_frames": min(entry.train.window_frames, 4), "video_discriminator": {"strides": []}}
+    return settings

@@ -1,0 +1,139 @@
+"""`--for nvidia`: folders of images that suit the loaders of NVIDIA/vid2vid. Their rules are in its folder data/."""
+
+import shlex
+from dataclasses import dataclass, replace
+from itertools import pairwise
+from math import ceil
+
+import numpy as np
+
+from pipeline.dataset.export.clips import Clip, Export
+from pipeline.errors import InputError, some_names
+from pipeline.io import palettes
+
+PAST_FRAMES = 2
+"""A sample has this many frames before those that are generated."""
+SAMPLE_FRAMES = 6
+FACE_CROP = 2.5
+"""The loader crops a square of this many widths of the landmarks. If that exceeds the frame, its sketch is wrong, without an error."""
+STRIP_STEP = 32
+"""Of poses, it keeps a quarter of the width on each side of the middle, rounded down to a multiple of this."""
+BODY_MARGIN = 0.05
+"""Around the keypoints, as a share of the frame's height."""
+SIZE_STEP = 64
+"""FlowNet2 needs multiples of this."""
+NUMPY_REMARK = "With a current NumPy, its data/keypoint2img.py needs int() around the last argument of np.linspace."
+
+
+@dataclass(frozen=True)
+class Mode:
+    options: str
+    """Of both train.py and test.py."""
+    remarks: tuple[str, ...] = ()
+
+
+def write(export: Export, control: str | None) -> list[str]:
+    control = export.control(control, ("segmentation", "pose", "edges"))
+    is_face = control == "edges" and "landmarks" in export.clips[0].views()
+    clips = [*map(_with_landmarks, export.clips)] if is_face else export.clips
+    export = replace(export, clips=[clip for clip in clips if len(clip.times) > PAST_FRAMES])
+    lengths = [len(clip.times) for clip in export.clips if clip.row["split"] == "train"]
+    if not lengths:
+        raise InputError(f"NVIDIA/vid2vid needs clips of {PAST_FRAMES + 1} frames or more: raise clips.frames of {export.dataset}")
+    mode = _faces(export) if is_face else {"segmentation": _labels, "pose": _poses, "edges": _edges}[control](export)
+    lines = [f"{export.summary()}, with the maps of {control}.", *mode.remarks]
+    if short := [clip.name for clip in clips if len(clip.times) <= PAST_FRAMES]:
+        lines.append(f"These clips are too short, and left out: {some_names(short)}.")
+    options = f"{shlex.join(['--name', export.folder.name, '--dataroot', str(export.folder.absolute())])} {mode.options}"
+    lines += ["In NVIDIA/vid2vid:", f"  python train.py {options} --n_frames_total {min(SAMPLE_FRAMES, min(lengths) - PAST_FRAMES)}"]
+    if len(lengths) < len(export.clips):
+        lines.append(f"  python test.py {options}" + ("" if control == "pose" else " --use_real_img"))
+    return lines
+
+
+def _load_size(side: float) -> int:
+    return max(2, round(side / SIZE_STEP)) * SIZE_STEP
+
+
+def _labels(export: Export) -> Mode:
+    """The model has a channel for each id below --label_nc, so pixels without a label get the first free id."""
+    first = export.clips[0]
+    palette, has_instances = first.maps.kind.palette, "instance" in first.views()
+    assert palette
+    free = palette.num_labels
+
+    def write_clip(clip: Clip) -> None:
+        clip.write_files(export.out, "rgb", clip.as_filmed())
+        clip.write_files(export.out, "label", (np.minimum(label, free) for label in clip.read("label")))
+        if has_instances:
+            clip.write_files(export.out, "instance")
+
+    export.for_each(write_clip)
+    palettes.save(replace(palette, void=(free,)), export.out / "palette.yaml")
+    options = f"--label_nc {free + 1} --loadSize {_load_size(first.row['width'])}" + " --use_instance" * has_instances
+    if foreground := palette.foreground or palette.things:
+        options += f" --fg --fg_labels {','.join(map(str, foreground))}"
+    return Mode(options, (f"Pixels without a label have the id {free}.",))
+
+
+def _edges(export: Export) -> Mode:
+    """The loader fails on grey pictures."""
+
+    def write_clip(clip: Clip) -> None:
+        clip.write_files(export.out, "rgb", clip.as_filmed())
+        clip.write_files(export.out, "rgb", (edge[..., :1].repeat(3, axis=-1) for edge in clip.read("edge")), part="A")
+
+    export.for_each(write_clip)
+    return Mode(f"--label_nc 0 --input_nc 3 --loadSize {_load_size(export.clips[0].row['width'])}")
+
+
+def _with_landmarks(clip: Clip) -> Clip:
+    """Returns the longest part in which all frames have landmarks."""
+    missing = [t for t, points in zip(clip.times, clip.read("landmarks"), strict=True) if np.isnan(points).any()]
+    borders = pairwise([clip.times.start - 1, *missing, clip.times.stop])
+    return replace(clip, times=max((range(before + 1, after) for before, after in borders), key=len))
+
+
+def _faces(export: Export) -> Mode:
+    width, height = export.clips[0].row["width"], export.clips[0].row["height"]
+    crop = FACE_CROP * (1 + max(float(np.ptp(points[:, 0])) for clip in export.clips for points in clip.read("landmarks")))
+    left, top = (max(0, ceil((crop - side) / 2)) for side in (width, height))
+
+    def write_clip(clip: Clip) -> None:
+        frames = (np.pad(rgb, ((top, top), (left, left), (0, 0)), mode="edge") for rgb in clip.read("rgb"))
+        clip.write_files(export.out, "rgb", frames, part="img")
+        clip.write_files(export.out, "landmarks", (points + np.array([left, top], np.float32) for points in clip.read("landmarks")))
+
+    export.for_each(write_clip)
+    remarks = [NUMPY_REMARK]
+    if left or top:
+        factor = ceil(10 * crop / min(width, height)) / 10
+        advice = f"If the footage shows more around the face, multiply source.face_enlarge by {factor} for real pixels."
+        remarks.insert(0, f"The loader crops more than the frames show, so their border is repeated by {max(left, top)} pixels. {advice}")
+    return Mode(f"--dataset_mode face --input_nc 15 --loadSize {_load_size(crop)}", tuple(remarks))
+
+
+def _poses(export: Export) -> Mode:
+    """Widens the frames until everybody is in the strip that the loader keeps."""
+    first = export.clips[0]
+    width, height, kinds = first.row["width"], first.row["height"], first.views().keys() & {"keypoints", "iuv"}
+    reach = width / 2
+    if "keypoints" in kinds:
+        seen = (people[people[..., 2] > 0] for clip in export.clips for people in clip.read("keypoints"))
+        reach = min(reach, BODY_MARGIN * height + max(float(np.abs(points[:, 0] - width / 2).max(initial=0)) for points in seen))
+    step = STRIP_STEP * height / _load_size(height)  # before the loader scales the frames
+    margin = max(0, ceil(2 * ceil(reach / step) * step - width / 2))
+
+    def write_clip(clip: Clip) -> None:
+        clip.write_files(export.out, "rgb", clip.as_filmed(margin), part="img")
+        if "keypoints" in kinds:
+            shift = np.array([margin, 0, 0], np.float32)
+            clip.write_files(export.out, "keypoints", (people + shift * (people[..., 2:] > 0) for people in clip.read("keypoints")))
+        if "iuv" in kinds:
+            clip.write_files(export.out, "iuv", (np.pad(iuv, ((0, 0), (margin, margin), (0, 0))) for iuv in clip.read("iuv")))
+
+    export.for_each(write_clip)
+    only = "" if len(kinds) == 2 else " --openpose_only" if "keypoints" in kinds else " --densepose_only"
+    size = f"--resize_or_crop scaleHeight --loadSize {_load_size(height)}"
+    widened = [f"The loader keeps only the middle half, so the frames are wider by {margin} pixels on each side."] if margin else []
+    return Mode(f"--dataset_mode pose{only} --input_nc {3 * len(kinds)} {size} --no_first_img", (*widened, NUMPY_REMARK))

@@ -1,0 +1,86 @@
+"""Opens the folder of a finished data set. Needs neither its project, nor the raw files, nor the store."""
+
+from dataclasses import dataclass
+from functools import cached_property
+from pathlib import Path
+from typing import Any
+
+import pandas as pd
+
+from pipeline import paths
+from pipeline.errors import InputError
+from pipeline.io import arrays, captions, manifest
+from pipeline.io.palettes import Palette
+from pipeline.io.split_table import read_index
+
+SPLITS = ("train", "test")
+MAPS = ("segmentation", "instances", "edges", "pose")
+STAGES = ("clips", *MAPS, "optical_flow", "dataset")
+"""Their outputs are the data set."""
+
+
+@dataclass(frozen=True)
+class Finished:
+    folder: Path
+    """data/NAME in a project."""
+
+    @classmethod
+    def open(cls, name: str | Path) -> "Finished":
+        """Takes the name of a data set in the current folder, or its folder."""
+        places = [paths.DATA / name, Path(name).expanduser()]
+        for folder in places if isinstance(name, str) else places[::-1]:
+            if (folder / "clips").is_dir() or (folder / "dataset").is_dir():
+                return cls(folder.absolute())
+        advice = "make it with `vid2vid run NAME --stage dataset`, fetch it with `vid2vid get-dataset`, or give its folder"
+        raise InputError(f"there is no data set {name} in {Path.cwd()}: {advice}")
+
+    @cached_property
+    def stored_clips(self) -> dict[str, dict[str, Any]]:
+        """The rows of the stage `clips`, by the name of the clip."""
+        return {row["clip"]: row for row in self._manifest("clips")}
+
+    def clips(self, split: str) -> pd.DataFrame:
+        """Returns the table of `read_index`, with the column `caption`. It is empty where there is none."""
+        if split not in SPLITS:
+            raise InputError(f"split is {split!r}, but it must be train or test")
+        if not (self.folder / "dataset" / f"{split}.parquet").is_file():
+            raise self._problem(f"the data set {self.folder.name} is not finished")
+        table, texts = read_index(self.folder / "dataset", split), captions.read(self.folder / "clips")
+        for row in table.to_dict("records"):
+            stored = self.stored_clips.get(row["clip"], {})
+            is_same = all(stored.get(column) == row[column] for column in ("split", "width", "height"))
+            if not is_same or row["start"] + row["num_frames"] > stored["num_frames"]:
+                raise self._outdated(row["clip"])
+        return table.assign(caption=[texts.get(sequence, "") for sequence in table["sequence"]])
+
+    def has(self, stage: str) -> bool:
+        """Returns whether the data set uses a stage."""
+        return bool(self._manifest(stage))
+
+    def file(self, stage: str, clip: str) -> arrays.Clip:
+        """Raises InputError if a map is missing, or was made from other frames."""
+        path = self.folder / stage / clip / ("frames.zip" if stage == "clips" else f"{stage}.zip")
+        if not path.is_file():
+            raise self._outdated(clip)
+        file = arrays.reading(path)
+        if stage != "clips" and file.attributes["inputs"]["clips"] != self.stored_clips[clip]["key"]:
+            raise self._outdated(clip)
+        return file
+
+    @cached_property
+    def palette(self) -> Palette | None:
+        if not self.has("segmentation"):
+            return None
+        return Palette(**self.file("segmentation", next(iter(self.stored_clips))).attributes["palette"])
+
+    def _manifest(self, stage: str) -> list[dict[str, Any]]:
+        if not paths.manifest(self.folder / stage).is_file():
+            raise self._problem(f"{self.folder / stage} is missing")
+        return manifest.read(self.folder / stage)
+
+    def _outdated(self, clip: str) -> InputError:
+        return self._problem(f"the maps of {clip} are incomplete or out of date")
+
+    def _problem(self, text: str) -> InputError:
+        name = self.folder.name
+        return InputError(f"{text}: run `vid2vid run {name} --stage dataset`, or in a clone `dvc pull --with-deps dataset@{name}`")

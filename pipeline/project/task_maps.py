@@ -1,0 +1,98 @@
+"""Chooses the maps of a new data set for its task, and the back-ends that find them."""
+
+from typing import Any
+
+from pipeline import params
+from pipeline.engine.stages import has_own_model
+from pipeline.errors import InputError
+from pipeline.io import palettes
+from pipeline.params.file import Params
+from pipeline.progress import notice
+from pipeline.project import new_dataset
+from pipeline.project.clip_length import FEWEST
+from pipeline.project.raw_data.footage_source import Task
+
+MOST_CUTS = 5
+"""In footage with more cuts, no labels are looked for: each scene would get its own."""
+
+DINOV2 = {"architecture": "dinov2"}
+LIGHT_LINES = {"light_lines": True}
+
+
+def settings(
+    task: Task, name: str, source: params.Videos | params.Frames, weights_from: str | None, num_cuts: int, all_params: Params
+) -> dict[str, dict[str, Any]]:
+    """Returns the settings of the maps that the model learns from."""
+    no_labels: dict[str, dict[str, Any]] = {"segmentation": {"backend": None, "weights_from": name}, "instances": {"backend": None}}
+    match task:
+        case "face":
+            return {**no_labels, "edges": {"backend": "face_sketch"}}
+        case "person":
+            # The background does not move, so there is nothing to warp.
+            train, tables = {"generator": {"foreground": True, "warping": False}}, {"methods": ["vid2vid", "pix2pix_hd", "covst"]}
+            return {**no_labels, "pose": {"backend": "mediapipe"}, "train": train, "tables": tables}
+        case "edges":
+            return {**no_labels, "edges": {"backend": "canny"}}
+    # Labels alone give blurred frames, so a street also has edges. What people draw may have none, and can stand anywhere.
+    augmentation = {"flip": 0.5, "drop_edges": 0.3, "add_things": 12, "whole_things": True}
+    street: dict[str, dict[str, Any]] = {"edges": {"backend": "canny"}, "train": {"optimizer": "muon", "augmentation": augmentation}}
+    if isinstance(source, params.Frames) and source.labels_cover == "all":
+        instances = {"instances": {"backend": "given"}} if params.has_objects(source) else {}
+        return {"segmentation": {"backend": "given", "weights_from": name}, **instances, **street}
+    if params.has_labels(source):
+        filling = {"weights_from": weights_from or name, "keep_given": True}
+        return {"segmentation_model": {**DINOV2, "label_every": 1}, "segmentation": filling, **street}
+    if (labeller := weights_from or _labeller(all_params) or name) != name:
+        lines = {"options": LIGHT_LINES} if all_params.entry(labeller).segmentation.options.get("light_lines") else {}
+        return {"segmentation": {"weights_from": labeller, **lines}, **street}
+    if num_cuts > MOST_CUTS and not weights_from:
+        notice(
+            f"The footage shows {num_cuts + 1} scenes. Labels can only be found for a place that the camera shows for a while, "
+            f"so {name} will learn from edges alone. To find labels all the same, add --weights-from {name}."
+        )
+        return {**no_labels, "edges": {"backend": "canny"}}
+    # DINOv2 sees about a third of the frames of a large batch.
+    segmentation = {"weights_from": name, "batch_size": 16, "options": LIGHT_LINES}
+    return {"segmentation_model": {**DINOV2, "join_kinds": True}, "segmentation": segmentation, **street}
+
+
+def for_other_trainers(maps: dict[str, dict[str, Any]], clip_frames: int | None) -> dict[str, dict[str, Any]]:
+    """Clips keep their length, and nothing is trained that the maps do not need."""
+    changes: dict[str, dict[str, Any]] = {}
+    if "pose" in maps:
+        changes["pose"] = {"missing": "keep"}
+    if maps["segmentation"].get("backend") == "given":
+        changes["segmentation_model"] = {"architecture": None}
+    if clip_frames and clip_frames < FEWEST:  # the settings of the training must fit, although it may never run
+        changes["train"] = {"window_frames": 1, "video_discriminator": {"strides": []}}
+    return {name: maps.get(name, {}) | changes.get(name, {}) for name in maps | changes}
+
+
+def check_labeller(name: str, task: Task, source: params.Videos | params.Frames, all_params: Params) -> str | None:
+    """Raises InputError if the segmentation model `name` would not be used, or has other classes than the label images.
+
+    Returns the setting `segmentation_model.pretrained_weights`, or None if `name` is a data set.
+    """
+    if task != "street":
+        raise InputError(f"--weights-from {name} is for --task street: the task {task} needs no labels")
+    pretrained = new_dataset.pretrained_weights(name, all_params)
+    theirs = None if pretrained else all_params.entry(name).source
+    if isinstance(source, params.Frames) and params.has_labels(source):
+        if pretrained or source.labels_cover == "all":
+            raise InputError(f"--weights-from {name}: leave it out, because the frames have label images")
+        if isinstance(theirs, params.Frames) and _classes(theirs) != _classes(source):
+            raise InputError(f"--weights-from {name}: its palette is {theirs.palette}, but the label images here have {source.palette}")
+    return pretrained
+
+
+def _classes(source: params.Frames) -> tuple[palettes.Class, ...]:
+    return palettes.load(source.palette).classes if source.palette else ()
+
+
+def _labeller(all_params: Params) -> str | None:
+    """Returns a data set with labels of real streets, if there is one."""
+    for name in all_params.datasets():
+        source = all_params.entry(name).source
+        if has_own_model(name, all_params) and params.has_labels(source) and not isinstance(source, params.SampleStreet):
+            return name
+    return None
