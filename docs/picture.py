@@ -2,6 +2,7 @@
 
 `python -m docs.picture street` uses the included model, and `python -m docs.picture NAME [--video]` the test clips of a finished data set.
 `python -m docs.picture demo-street`, `demo-edit` and `demo-portrait` use the results of these demos.
+`python -m docs.picture maps` uses a data set named maps, which has all five.
 """
 
 import sys
@@ -10,11 +11,16 @@ from pathlib import Path
 
 import cv2
 import numpy as np
-from PIL import Image
+import torch
+from PIL import Image, ImageDraw, ImageOps
+from torchvision.utils import flow_to_image
 
+import vid2vid
 from pipeline import paths, sample_world, visualize
 from pipeline.conditions.maps import Maps
+from pipeline.extraction import pose_map
 from pipeline.io import arrays, palettes
+from pipeline.io.palettes import colours
 from pipeline.io.split_table import read_index
 from pipeline.io.video import Video
 from pipeline.synthesis.pretrained import synthesize
@@ -96,6 +102,28 @@ def test_clip(dataset: str, *, as_video: bool) -> None:
     grid(columns).convert("RGB").save(FOLDER / f"{dataset}.jpg", quality=90)
 
 
+def five_maps() -> None:
+    windows = vid2vid.open_dataset("maps", frames=1)
+    one = {name: values[0].numpy() for name, values in windows[len(windows) // 2].items()}
+    assert windows.palette
+    objects = np.array([(0, 0, 0), *colours.distinct(int(one["instance"].max()))], np.uint8)
+    flow = flow_to_image(torch.from_numpy(one["optical_flow_1"]).float().permute(2, 0, 1))
+    pictures = {
+        "rgb": one["rgb"],
+        "label": windows.palette.paint(one["label"]),
+        "instance": objects[one["instance"]],
+        "optical_flow_1": flow.permute(1, 2, 0).numpy(),
+        "keypoints": pose_map.draw_keypoints(one["keypoints"], *one["rgb"].shape[:2]),
+        "edge": one["edge"].repeat(3, axis=-1),
+    }
+    tiles = []
+    for name, picture in pictures.items():
+        tile = ImageOps.expand(Image.fromarray(picture), (0, 34, 0, 0), "#24292f")
+        ImageDraw.Draw(tile).text((10, 4), name, "white", font_size=22)
+        tiles.append(np.asarray(tile))
+    grid([tiles[column::3] for column in range(3)]).save(FOLDER / "maps.webp", quality=80)
+
+
 def animate(name: str, columns: Sequence[Sequence[Sequence[np.ndarray]]], *, num_frames: int, frames_per_second: int) -> None:
     frames = [grid([[video[t] for video in column] for column in columns]) for t in range(num_frames)]
     larger = [frame.resize((2 * frame.width, 2 * frame.height), Image.Resampling.BICUBIC) for frame in frames]
@@ -109,7 +137,9 @@ def grid(columns: list[list[np.ndarray]]) -> Image.Image:
 
 
 if __name__ == "__main__":
-    if special := {"street": street, "demo-street": highway, "demo-edit": edit, "demo-portrait": portrait}.get(sys.argv[1]):
+    if special := {"maps": five_maps, "street": street, "demo-street": highway, "demo-edit": edit, "demo-portrait": portrait}.get(
+        sys.argv[1]
+    ):
         special()
     else:
         test_clip(sys.argv[1], as_video="--video" in sys.argv)

@@ -76,7 +76,7 @@ def _compare_neighbours(optical_flow: Path, segmentation: Path | None, instances
 
 def _count_lost(attributes: dict[str, Any], num_frames: int) -> Finding:
     """Counts frames without a face or person (`missing`), and frames that took it from neighbouring frames (`carried`)."""
-    lost = {name: sorted(attributes[name]) for name in ("missing", "carried") if attributes.get(name)}
+    lost = {name: sorted(attributes[name]) for name in ("missing", "empty", "carried") if attributes.get(name)}
     frames = sorted({t for of_kind in lost.values() for t in of_kind})
     gap = max(runs(frames), key=len, default=range(0))
     what = "; ".join(f"{name} {format_frames(of_kind)}" for name, of_kind in lost.items())

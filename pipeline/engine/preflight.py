@@ -78,6 +78,8 @@ def _needs(stages: set[str], dataset: str, all_params: Params) -> list[str]:
     lines = [line for name in _sections_of(stages) for line in missing(dataset, entry, name)]
     if stages & TRAININGS and entry.train.precision == "float16" and machine.device == "cpu":
         lines.append(f"datasets.{dataset}.train.precision: float16 needs a GPU, but machine.device is cpu: use bfloat16")
+    if stages & TRAININGS and entry.task in ("maps", "cut_out") and not entry.optical_flow.backend:
+        lines.append(f"datasets.{dataset}.optical_flow.backend: a training needs one, such as opencv_dis; `--stage dataset` does not")
     for stage in sorted(stages & TRAININGS):
         if problem := _why_not_together(launch.this_process().world_size, stage, entry):
             lines.append(f"datasets.{dataset}.{problem}")

@@ -109,8 +109,8 @@ def _problems_of_maps(e: Entry) -> Iterator[str]:
             yield "edges.backend is face_landmarks, which needs square clips of the source faceforensics with one_crop true"
         if e.synthesize.first_frame != "itself":
             yield "synthesize.first_frame must be itself for a portrait: only the task face begins with given frames"
-    elif not e.optical_flow.backend:
-        yield "optical_flow.backend is null, but only edits and portraits can be trained without optical flow"
+    elif e.instances.backend and not e.optical_flow.backend:
+        yield "optical_flow.backend is null, but instances are tracked along it: set instances.backend to null too"
     if 1 not in e.optical_flow.strides:
         yield "optical_flow.strides must contain 1"
     if e.optical_flow.backend == "given":

@@ -57,8 +57,8 @@ def settings(
 
 
 def for_other_trainers(maps: dict[str, dict[str, Any]], clip_frames: int | None) -> dict[str, dict[str, Any]]:
-    """Clips keep their length, and nothing is trained that the maps do not need."""
-    changes: dict[str, dict[str, Any]] = {}
+    """Clips keep their length, and nothing is computed that only our own training needs."""
+    changes: dict[str, dict[str, Any]] = {"optical_flow": {"strides": [1]}, "train": {"video_discriminator": {"strides": [1]}}}
     if "pose" in maps:
         changes["pose"] = {"missing": "keep"}
     if maps["segmentation"].get("backend") == "given":

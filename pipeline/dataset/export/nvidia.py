@@ -35,15 +35,17 @@ class Mode:
 def write(export: Export, control: str | None) -> list[str]:
     control = export.control(control, ("segmentation", "pose", "edges"))
     is_face = control == "edges" and "landmarks" in export.clips[0].views()
-    clips = [*map(_with_landmarks, export.clips)] if is_face else export.clips
+    clips = [_with_somebody(clip, is_face=is_face) for clip in export.clips] if is_face or control == "pose" else export.clips
     export = replace(export, clips=[clip for clip in clips if len(clip.times) > PAST_FRAMES])
     lengths = [len(clip.times) for clip in export.clips if clip.row["split"] == "train"]
     if not lengths:
-        raise InputError(f"NVIDIA/vid2vid needs clips of {PAST_FRAMES + 1} frames or more: raise clips.frames of {export.dataset}")
+        raise InputError(
+            f"NVIDIA/vid2vid needs {PAST_FRAMES + 1} frames in a row with maps: raise clips.frames, or choose another --control"
+        )
     mode = _faces(export) if is_face else {"segmentation": _labels, "pose": _poses, "edges": _edges}[control](export)
     lines = [f"{export.summary()}, with the maps of {control}.", *mode.remarks]
     if short := [clip.name for clip in clips if len(clip.times) <= PAST_FRAMES]:
-        lines.append(f"These clips are too short, and left out: {some_names(short)}.")
+        lines.append(f"These clips are too short or show nobody, and are left out: {some_names(short)}.")
     options = f"{shlex.join(['--name', export.folder.name, '--dataroot', str(export.folder.absolute())])} {mode.options}"
     lines += ["In NVIDIA/vid2vid:", f"  python train.py {options} --n_frames_total {min(SAMPLE_FRAMES, min(lengths) - PAST_FRAMES)}"]
     if len(lengths) < len(export.clips):
@@ -87,9 +89,12 @@ def _edges(export: Export) -> Mode:
     return Mode(f"--label_nc 0 --input_nc 3 --loadSize {_load_size(export.clips[0].row['width'])}")
 
 
-def _with_landmarks(clip: Clip) -> Clip:
-    """Returns the longest part in which all frames have landmarks."""
-    missing = [t for t, points in zip(clip.times, clip.read("landmarks"), strict=True) if np.isnan(points).any()]
+def _with_somebody(clip: Clip, *, is_face: bool) -> Clip:
+    """Returns the longest part in which all frames have landmarks, or a pose."""
+    if is_face:
+        missing = [t for t, points in zip(clip.times, clip.read("landmarks"), strict=True) if np.isnan(points).any()]
+    else:
+        missing = [t for t in clip.maps.files()["pose"].attributes.get("empty", ()) if t in clip.times]
     borders = pairwise([clip.times.start - 1, *missing, clip.times.stop])
     return replace(clip, times=max((range(before + 1, after) for before, after in borders), key=len))
 
@@ -108,7 +113,7 @@ def _faces(export: Export) -> Mode:
     remarks = [NUMPY_REMARK]
     if left or top:
         factor = ceil(10 * crop / min(width, height)) / 10
-        advice = f"If the footage shows more around the face, multiply source.face_enlarge by {factor} for real pixels."
+        advice = f"For real pixels, crop {factor} times as wide: with --task face, that is source.face_enlarge."
         remarks.insert(0, f"The loader crops more than the frames show, so their border is repeated by {max(left, top)} pixels. {advice}")
     return Mode(f"--dataset_mode face --input_nc 15 --loadSize {_load_size(crop)}", tuple(remarks))
 
