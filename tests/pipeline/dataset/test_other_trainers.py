@@ -22,6 +22,7 @@ from pipeline.io.annotations import keypoint_files
 from tests.conftest import REPOSITORY
 from tests.pipeline.dataset.test_export import build, face, make, person, street  # noqa: F401
 from tests.pipeline.project.streets import frame, label, objects, write
+from tests.test_docs import examples
 
 # ruff: noqa: F811
 
@@ -136,7 +137,7 @@ def test_videos_with_captions_become_clips_for_diffusion_without_a_test(make, ca
     video.write_mp4(Path("raw/a.mp4"), map(frame, range(40)), "32/1", crf=10)
     Path("raw/a.txt").write_text("a car")
     main(["new", "raw/a.mp4", "--task", "edges", "--name", "x", "--size", "96x48", "--clip-frames", "9", "--fps", "16"])
-    build("x", {})
+    build("x", {"optical_flow": {"backend": None}})
     windows = vid2vid.open_dataset("x", frames=9, maps=["rgb", "caption"])
     assert windows.clips["first_frame"].tolist() == [0, 9, 11] and windows[0]["caption"] == "a car"
     np.testing.assert_array_equal(windows[2]["rgb"], list(video.frames(Path("raw/a.mp4")))[22::2])
@@ -170,3 +171,14 @@ def test_frames_without_the_person_can_be_kept(make, missing, length):
     make(enters_late)
     windows = vid2vid.open_dataset("x", frames=1)
     assert [bool(window["keypoints"].any()) for window in windows] == [False] * (length - 8) + [True] * 8
+
+
+@pytest.mark.slow
+def test_the_examples_of_the_readme_and_the_guide(make):
+    make(person)
+    Path("data/x").rename("data/mine")
+    names = {}
+    for document in ("README.md", "docs/guide/export.md"):
+        exec(examples(document, "python")[0], names)
+    assert next(iter(names["loader"]))["keypoints"].shape == (3, 8, 1, 137, 3)
+    assert names["video"].shape == (3, 8, 3, 48, 96)
