@@ -49,12 +49,10 @@ def _of_project(
         tested = tested & {*HELD_OUT} or {*HELD_OUT}
         own_files = of_sequence or {name: [name] for name in default}
         for name, published in of_sequences(folders.root(paths.raw(source.path)), files, own_files).items():
-            split_of.setdefault(name, "train" if published not in HELD_OUT else "test" if published in tested else "none")
-    return {
-        name: "all" if split_of[name] == "test" else frames
-        for name, frames in default.items()
-        if split_of[name] != "none" or frames == "all"
-    }
+            if published in HELD_OUT:
+                split_of.setdefault(name, "test" if published in tested else "none")
+    used = {name: frames for name, frames in default.items() if split_of.get(name) != "none" or frames == "all"}  # see test_videos
+    return {name: "all" if split_of.get(name) == "test" else frames for name, frames in used.items()}
 
 
 def leaves_out_most(source: params.Frames | params.VideoFiles) -> bool:

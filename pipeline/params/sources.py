@@ -49,6 +49,8 @@ class Packing(Section):
     """The smallest number in `objects` that stands for an object."""
     divisor: Count | None = None
     """Values above 255 are objects: class * divisor + number. Smaller ones are classes."""
+    divide_all: bool = False
+    """With `divisor`: small values are divided, too, and the number 0 is no object."""
 
     @property
     def has_objects(self) -> bool:

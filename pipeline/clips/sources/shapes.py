@@ -1,6 +1,5 @@
 """Labels that are saved as outlines, in the formats of COCO and YOLO."""
 
-from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path, PurePosixPath
 
@@ -27,6 +26,9 @@ class Record:
         coco = shape_files.read_coco(root / self.file)
         return coco.shapes[self.image] if coco else []
 
+    def has_shapes(self, root: Path) -> bool:
+        return bool(self.read(root) if self.image else (root / self.file).stat().st_size > len("\r\n"))
+
 
 def records(source: params.Frames, files: list[str]) -> dict[str, Record]:
     """Returns the record of each frame that has one."""
@@ -40,7 +42,7 @@ def records(source: params.Frames, files: list[str]) -> dict[str, Record]:
 
 
 def in_coco_files(root: Path, json_files: list[str], frames: list[str]) -> dict[str, Record]:
-    """If several files have a frame, `instances_*.json` counts, or else the first."""
+    """Raises InputError if two files have other labels for a frame, unless only one is named `instances`."""
     by_ending: dict[tuple[str, ...], list[str]] = {}
     for frame in frames:
         parts = _parts(frame)
@@ -49,23 +51,30 @@ def in_coco_files(root: Path, json_files: list[str], frames: list[str]) -> dict[
     found: dict[str, Record] = {}
     for file in sorted(json_files, key=lambda file: "instances" not in file):
         coco = shape_files.read_coco(root / file)
-        for image in coco.shapes if coco else ():
-            same = next((by_ending[ending] for ending in _endings(file, image) if ending in by_ending), [])
-            if len(same) > 1:
-                raise InputError(f"{root / file}: {image} can be {same[0]} or {same[1]}: name the folder of the frames with --frames")
-            if same:
-                found.setdefault(same[0], Record(file, image))
+        for frame, image in _frames_of(file, [*coco.shapes] if coco else [], by_ending).items():
+            record = Record(file, image)
+            first = found.setdefault(frame, record)
+            is_of_same_kind = ("instances" in first.file) == ("instances" in file)
+            if first != record and is_of_same_kind and first.read(root) != record.read(root):
+                raise InputError(f"{root}: {first.file} and {file} both label {frame}: merge them, or name one with --labels")
     return found
 
 
-def _endings(file: str, image: str) -> Iterator[tuple[str, ...]]:
-    """Yields how the path of an image in a COCO file may end, the likeliest first."""
-    folder, parts = _parts(file)[:-1], _parts(image)
-    subset = PurePosixPath(file).stem.split("_", 1)[-1]
-    yield *folder[:-1], "images", subset, *parts  # CVAT: annotations/instances_SUBSET.json
-    yield subset, *parts
-    yield *folder, *parts  # Roboflow
-    yield from (parts[start:] for start in range(len(parts)))
+def _frames_of(file: str, images: list[str], by_ending: dict[tuple[str, ...], list[str]]) -> dict[str, str]:
+    """Returns frame -> its name in a COCO file. All names are relative to one folder, or all are from another machine."""
+    folder, stem = _parts(file)[:-1], PurePosixPath(file).stem
+    subset = stem.split("_", 1)[-1]  # as in instances_SUBSET.json
+    tops = [(*folder[:-1], "images", subset), (stem,), (subset,), (*folder, "data"), (*folder, "images"), folder, folder[-1:]]
+    parts = {image: _parts(image) for image in images}
+    ways = [*((top, 0) for top in tops), *(((), start) for start in range(max(map(len, parts.values()), default=0)))]
+    for top, start in ways:
+        found = {image: by_ending[path] for image, own in parts.items() if (path := (*top, *own[start:])) in by_ending}
+        for image, same in found.items():
+            if len(same) > 1:
+                raise InputError(f"{file}: {image} can be {same[0]} or {same[1]}: name the folder of the frames with --frames")
+        if found:
+            return {same[0]: image for image, same in found.items()}
+    return {}
 
 
 def _parts(path: str) -> tuple[str, ...]:

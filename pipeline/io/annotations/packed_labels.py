@@ -90,6 +90,8 @@ def unpack(
             return np.where(value == VOID, VOID, value > 0), np.where(value > 0, value, NO_OBJECT)
         return np.minimum(value, 1), np.where(value > 0, np.where(value == VOID, 1, value), NO_OBJECT)
     value = values[..., CHANNELS.index(packing.classes) if packing.classes in CHANNELS else 0].astype(np.int64)
+    if packing.divisor and packing.divide_all:
+        return np.where(value == LARGEST, VOID, value // packing.divisor), np.where(value % packing.divisor, value, NO_OBJECT)
     value[value == LARGEST] = VOID
     if packing.divisor:
         is_object = value > VOID

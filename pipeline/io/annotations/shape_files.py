@@ -72,14 +72,15 @@ def _read_coco(path: Path, version: tuple[int, int]) -> Coco | None:
 
 
 def read_yolo(path: Path) -> list[Shape]:
-    """A last number without a partner is the track, as CVAT writes it."""
+    """A last number without a partner is the track, or a confidence if it is a fraction."""
     shapes = []
     for number, line in enumerate(tables.read_text(path).splitlines(), start=1):
         if not line.strip():
             continue
         with unreadable(f"{path}: line {number} is not CLASS X Y X Y ..., with fractions of the width and height"):
             class_id, *points = map(float, line.split())
-            track = int(points.pop()) if len(points) % 2 else None
+            track = int(line.split()[-1]) if len(points) % 2 and line.split()[-1].isdecimal() else None
+            points = points[: len(points) // 2 * 2]
             if not class_id.is_integer() or not all(-1 <= value <= 2 for value in points):
                 raise ValueError("a value is out of range")
         shapes.append(Shape(int(class_id), [points] if len(points) >= TRIANGLE else [], (1, 1), track))

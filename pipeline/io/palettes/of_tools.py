@@ -19,7 +19,8 @@ from pipeline.io.palettes.colours import Colour
 from pipeline.progress import notice
 
 LABELMAP, CLASS_NAMES = "labelmap.txt", "class_names.txt"
-LISTS = (LABELMAP, CLASS_NAMES, "colors.txt", "label_colors.txt", "class_dict.csv", "label_num_dic_final.json")
+COLOUR_LISTS = ("colors.txt", "label_colors.txt", "class_dict.csv")
+LISTS = (LABELMAP, CLASS_NAMES, *COLOUR_LISTS, "label_num_dic_final.json")
 """The names of the files that are looked for."""
 RGB = r"(?P<red>\d+)[\s,;]+(?P<green>\d+)[\s,;]+(?P<blue>\d+)"
 COLOUR_LINES = re.compile(rf"(?P<name>.+?)[\s,;]+{RGB}"), re.compile(rf"{RGB}[\s,;]+(?P<name>.+)")
@@ -46,13 +47,28 @@ def read(path: Path, void: Sequence[int] = ()) -> Palette:
     for form in COLOUR_LINES:
         rows = [row for line in lines if (row := form.fullmatch(line.replace('"', "")))]
         if len(rows) >= max(2, len(lines) - 1):  # the first line may name the columns
-            with unreadable(f"{path}: a colour has values above 255"):
-                return _palette([(row["name"], (int(row["red"]), int(row["green"]), int(row["blue"]))) for row in rows], str(path))
+            with unreadable(f"{path}: a colour or an id is above 255"):
+                classes = [(row["name"], (int(row["red"]), int(row["green"]), int(row["blue"]))) for row in rows]
+                return _with_own_ids(_palette(classes, str(path)))
+    if path.suffix.lower() == ".csv":
+        raise InputError(f"{path}: a table of classes needs the columns name, red, green and blue")
     names = [BACKGROUND if name == "_background_" else name for name in lines if name != "__ignore__"]
     table = [colours.of_voc(id_) for id_ in range(len(names))]
     if names and names[0].lower() != BACKGROUND:  # black would look like no label
         table[0] = colours.distinct(1, table)[0]
     return _palette(list(zip(names, table, strict=True)), str(path))
+
+
+def _with_own_ids(palette: Palette) -> Palette:
+    """If each name begins with another number, these are the ids."""
+    matches = [match for one in palette.classes if (match := re.fullmatch(r"(\d+)[\s,;]+(.+)", one.name))]
+    if len({int(match[1]) for match in matches}) < len(palette.classes):
+        return palette
+    things, pairs = _things(), zip(palette.classes, matches, strict=True)
+    classes = (
+        Class(int(match[1]), match[2], one.colour, thing=match[2].lower() in things) for one, match in pairs if int(match[1]) != VOID
+    )
+    return replace(palette, classes=tuple(classes))
 
 
 def of_names(names: Sequence[str], where: str) -> Palette:

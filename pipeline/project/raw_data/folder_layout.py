@@ -16,7 +16,7 @@ from pathlib import Path, PurePosixPath
 
 import numpy as np
 
-from pipeline.clips.published_splits import WORD
+from pipeline.clips.published_splits.names import WORD
 from pipeline.clips.sources import masks, pairing
 from pipeline.clips.sources.frames import by_name, masks_in
 from pipeline.errors import InputError

@@ -28,6 +28,8 @@ def completed(
     rows = [Row(key, published[key], len(one.frames), bool(one.labels)) for key, one in found.items()]
     if known and known.split and not any(row.published in published_splits.HELD_OUT for row in rows):
         notice(f"warning: {known.name} has its split in {known.split}, but no sequence here is of val or test")
+    if any(".rf." in frame for one in found.values() for frame in one.frames[:1]) and len({*published.values()}) > 1:
+        notice("warning: Roboflow may split single frames at random. Clips then jump in time: export each video within one split")
     _leave_out_incomplete(name, rows, found, needs_labels=uses_labels and not choices.keep_unlabelled)
     if not uses_labels:
         source = source.model_copy(update={"labels": None})
@@ -50,9 +52,12 @@ def completed(
 def _leave_out_incomplete(name: str, rows: list[Row], found: dict[str, Labelled], *, needs_labels: bool) -> None:
     """If most sequences have labels for only some frames, a model labels the others anyway, so none is left out for its labels."""
     are_complete = 2 * sum(one.is_complete for one in found.values()) > sum(bool(one.labels) for one in found.values())
+    best = {split: max((found[row.sequence].cover for row in rows if row.published == split), default=0) for split in ("val", "test")}
     for row in rows:
         if not row.num_frames:
             row.leave_out("without frames")
         elif needs_labels and are_complete and not row.has_labels:
             row.leave_out("without labels")
             notice(f"Sequences without labels are left out. To have a model label them, add --weights-from {name}.")
+        elif needs_labels and row.published == "test" and best["test"] < best["val"]:
+            row.leave_out("with fewer labels than val")

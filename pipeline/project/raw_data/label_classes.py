@@ -19,6 +19,8 @@ from pipeline.progress import notice
 from pipeline.project.raw_data import label_values
 from pipeline.project.raw_data.label_values import Survey
 
+TELLING_COLOURS = 3
+"""Fewer may be those of a palette by chance, such as pure red."""
 TO_NAME = f"put {of_tools.CLASS_NAMES} beside the folder of the labels, with a name on each line from id 0, or use --palette"
 
 
@@ -50,16 +52,25 @@ def _has_colours(palette: Palette, survey: Survey) -> bool:
     return set() < survey.colours - {BLACK} <= {one.colour for one in palette.classes}
 
 
+def has_colours_of(path: Path, survey: Survey) -> bool:
+    """Takes a list of colours. Its order says nothing about the ids in grey images."""
+    with suppress(InputError):
+        return not (survey.colours - {BLACK}).isdisjoint(one.colour for one in of_tools.read(path).classes)
+    return False
+
+
 def of_street(survey: Survey, packing: params.Packing | None) -> Reading | None:
     """Returns the built-in palette whose colours the labels have, or in which they show a street."""
     streets = {}
     has_voc_colours = _has_colours(palettes.load("voc"), survey)  # tools use them for any classes, and CamVid has some of them
+    are_telling = len(survey.colours - {BLACK}) >= TELLING_COLOURS and not has_voc_colours
     for name in STREETS:
         with suppress(InputError):
             reading = with_palette(palettes.load(name), survey, packing)
-            if _has_colours(reading.palette, survey) and not has_voc_colours:
+            is_street = looks_like_street([label for label, _ in reading.read(some(survey.readable))], reading.palette)
+            if _has_colours(reading.palette, survey) and (is_street or are_telling):
                 return reading
-            if looks_like_street([label for label, _ in reading.read(some(survey.readable))], reading.palette):
+            if is_street:
                 streets[name] = reading
     if chosen := the_only([*streets], survey.examples[0].parent):
         notice(f"The labels show a street in the palette {chosen}, so the classes get its names. For other names, {TO_NAME}.")
@@ -88,7 +99,7 @@ def by_id(survey: Survey, packing: params.Packing | None, void: Sequence[int] = 
     if len(classes) < 2:
         problem = f"the label images have {len(classes)} (255 means no label)"
         raise InputError(f"{folder}: too few classes to choose a palette: {problem}; name one with --palette")
-    notice(f"Nothing names the classes, so they are named by their values. To name them, {TO_NAME}.")
+    notice(f"Nothing names the classes, so they are named by their values; 255 means no label. To name them, {TO_NAME}.")
     return replace(reading, palette=replace(reading.palette, classes=classes))
 
 

@@ -8,7 +8,7 @@ from pipeline import params, paths
 from pipeline.clips.sources import items_of, masks, open_item, pairing, shapes
 from pipeline.clips.sources.frames import by_sequence, masks_in
 from pipeline.errors import InputError
-from pipeline.io import palettes
+from pipeline.io import palettes, tables
 from pipeline.io.annotations.label_files import some
 from pipeline.io.images.files import subfolder
 from pipeline.io.palettes import VOID, Palette, of_tools
@@ -32,14 +32,20 @@ class Labelled:
     """The label files of those frames that have one."""
     is_complete: bool
 
+    @property
+    def cover(self) -> int:
+        """0 = no frame has labels, 1 = some have, 2 = all have."""
+        return bool(self.labels) + self.is_complete
+
 
 def sequences(source: params.Frames, files: list[str], *, needs_labels: bool) -> dict[str, Labelled]:
     frames, labels = by_sequence(source, [file for file in files if not masks.of_label_studio(file)])
+    root = Path(source.path)
     file_of: dict[str, str] = {}
     if source.shapes:
-        file_of = {frame: record.file for frame, record in shapes.records(source, files).items()}
+        file_of = {frame: record.file for frame, record in shapes.records(source, files).items() if record.has_shapes(root)}
     elif source.masks:
-        file_of = {frame: own[0][0] for frame, own in masks_in(Path(source.path), files, source.frames, str(source.labels)).items()}
+        file_of = {frame: own[0][0] for frame, own in masks_in(root, files, source.frames, str(source.labels)).items()}
     found = {name: Labelled([], [], is_complete=False) for name in labels}
     for name, own in frames.items():
         paired = [file_of[frame] for frame in own if frame in file_of] or [*pairing.partners(own, labels.get(name, [])).values()]
@@ -66,8 +72,7 @@ def with_images(
     root = Path(source.path)
     labels = [file for one in used for file in one.labels]
     survey = label_values.survey([root / file for file in (*labels, *(one.labels[len(one.labels) // 2] for one in unused if one.labels))])
-    beside = next((found for file in ("palette.yaml", *of_tools.LISTS) if (found := _beside(labels[0], files, file))), None)
-    named = source.palette or (str(root / beside) if beside else "")
+    named = source.palette or _file_of_classes(root, files, [one.labels[0] for one in used if one.labels], survey)
     reading, known = _reading(survey, named, source.packing, known)
     are_blank = [label.min() == VOID for label, _ in reading.read(some(survey.readable))]
     is_complete = all(one.is_complete for one in used) and 2 * sum(are_blank) < len(are_blank)
@@ -84,12 +89,15 @@ def with_images(
 
 def _reading(survey: Survey, named: str, packing: params.Packing | None, known: Known | None) -> tuple[Reading, Known | None]:
     """Also returns the data set whose row the labels fit. `named`: a built-in palette, or a file with the classes."""
+    is_mask = label_values.packing_of(survey) == params.Packing(classes="mask")
+    if known and known.palette == "object" and named and not is_mask:  # its folders are also used for classes
+        known = None
     if known and known.packing:
         try:
             return _as_named(survey, named or known.palette, packing or known.packing, known.void), known
         except InputError as problem:
             notice(f"The folders are those of {known.name}, but the labels are not: {problem}")
-    if not named and (packing or label_values.packing_of(survey)) == params.Packing(classes="mask"):
+    if not named and (packing.classes == "mask" if packing else is_mask):
         named = "object"
     reading = (None if named else label_classes.of_street(survey, packing)) or _as_named(survey, named, packing)
     for row in (row for row in known_datasets.table() if not row.layouts and row.palette == reading.palette.name):
@@ -125,11 +133,28 @@ def _is_complete(frames: list[str], labels: list[str], paired: int) -> bool:
     return paired > 0 and len(frames) - paired <= len(frames) // DROPPED + 2 * (len(labels) - paired)
 
 
-def _beside(label: str, files: list[str], name: str) -> str | None:
-    """Returns the nearest file of this name, in small or capital letters, that lies beside a label image or above it."""
-    found = [PurePosixPath(file) for file in files if file.rpartition("/")[2].lower() == name]
-    above = [path for path in found if subfolder(label, path.parent.as_posix()) is not None]
-    return max(above, key=lambda path: len(path.parts)).as_posix() if above else None
+def _file_of_classes(root: Path, files: list[str], labels: list[str], survey: Survey) -> str:
+    """Returns the nearest file that names the classes, or an empty string. `labels`: one of each sequence, which must all agree."""
+    by_folder: dict[str, dict[str, str]] = {name: {} for name in ("palette.yaml", *of_tools.LISTS)}
+    for file in files:
+        folder, _, name = file.rpartition("/")
+        by_folder.get(name.lower(), {})[folder or "."] = file
+    for name, found in by_folder.items():
+        nearest = (next((found[folder] for folder in map(str, PurePosixPath(label).parents) if folder in found), "") for label in labels)
+        different = [*{_classes_in(root / file): file for file in sorted({*nearest} - {""})}.values()]
+        if len(different) > 1:
+            raise InputError(
+                f"{root}: {different[0]} and {different[1]} have different classes: export all with one list, or use --palette"
+            )
+        if different and (name not in of_tools.COLOUR_LISTS or label_classes.has_colours_of(root / different[0], survey)):
+            return str(root / different[0])
+    return ""
+
+
+def _classes_in(path: Path) -> tuple[str, ...]:
+    """Returns the lines of a list. Their order only matters if it gives the ids."""
+    lines = tables.read_text(path).strip().splitlines()
+    return tuple(lines if path.name.lower() == of_tools.CLASS_NAMES else sorted(lines))
 
 
 def of_masks(source: params.Frames, files: list[str]) -> Palette | None:

@@ -92,18 +92,22 @@ def packing_of(found: Survey) -> params.Packing | None:
     if are_grey and not has_tables and found.has_areas and {value[0] for value in found.values} == {0, VOID}:
         return params.Packing(classes="mask")
     if large := [value for value in found.greys if VOID < value != LARGEST]:
-        return _with_divisor(large)
+        return _with_divisor(large, {value for value in found.greys if 0 < value < VOID})
     if are_grey or not any(len(value) == len(CHANNELS) for value in found.values):
         return None
     return _in_channels(np.array([value[: len(CHANNELS)] for value in found.values if len(value) > 1]))
 
 
-def _with_divisor(values: list[int]) -> params.Packing | None:
-    """Objects count from 0 or 1, so the right divisor leaves small remainders."""
+def _with_divisor(values: list[int], small: set[int]) -> params.Packing | None:
+    """Objects count from 0 or 1, so the right divisor leaves small remainders. `small`: the values below 255."""
     for divisor in DIVISORS:
         classes, numbers = np.divmod(values, divisor)
-        if classes.min() > 0 and classes.max() <= VOID and numbers.min() <= 1 and numbers.max() < min(divisor / 2, 1000):
-            return params.Packing(classes="grey", divisor=divisor)
+        starts = [numbers[classes == id_].min() for id_ in np.unique(classes)]
+        are_counted = min(starts) < SMALL_IDS if divisor >= 1000 else max(starts) <= 1  # with a small divisor, they may be ids above 255
+        if classes.min() > 0 and classes.max() <= VOID and are_counted and numbers.max() < min(divisor / 2, 1000):
+            num_areas = len({*classes} - {*classes[numbers > 0]})
+            are_of_class_0 = small == {*range(1, len(small) + 1)}
+            return params.Packing(classes="grey", divisor=divisor, divide_all=num_areas > 1 and are_of_class_0)
     return None
 
 
@@ -115,9 +119,12 @@ def _in_channels(values: np.ndarray) -> params.Packing | None:
         ids = {*values[:, n].tolist()} - {0, VOID, LARGEST}
         others = values[:, [other for other in used if other != n]]
         areas = np.count_nonzero(~others.any(axis=1) & (values[:, n] > 0))
-        are_numbers = others.size == 0 or (others == 1).any() or (others > VOID).any()
-        are_small = max(ids, default=0) < SMALL_IDS and (areas > 1 or len(ids) >= MANY_IDS)
-        if ids and max(ids) < VOID and (are_small or (are_numbers and (areas > 0 or max(ids) < SMALL_IDS))):
+        if not ids or max(ids) > VOID:
+            continue
+        is_no_colour = others.size == 0 or others.max() > VOID
+        are_counted = (others == 1).any() and (areas > 1 or others.max() < SMALL_IDS)
+        are_small = max(ids) < SMALL_IDS and (areas > 1 or len(ids) >= MANY_IDS)
+        if is_no_colour or are_counted or are_small:
             candidates.append((areas, -len(ids), -n))
     if not candidates:
         return None

@@ -56,7 +56,7 @@ def _split_as_published(rows: Sequence[Row], path: Path, *, is_chosen: bool) -> 
         if is_chosen:
             return
         way = "name the folder of the videos as PATH" if usable[0].num_frames is None else "name the folder of the frames with --frames"
-        problem = f"every sequence has frames of the split {' or '.join(sorted(names))}, which is not trained on"
+        problem = f"its folders or lists put frames of every sequence into the split {' or '.join(sorted(names))}, which is not trained on"
         raise InputError(f"{path}: {problem}: add sequences for training, or to train on these all the same, {way}")
     for row in usable:
         if row.published == tested:

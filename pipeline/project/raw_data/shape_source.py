@@ -22,7 +22,7 @@ def find(root: Path, files: list[str], chosen: Layout) -> Layout | None:
     frames = [file for file in images_among(files) if not chosen.frames or subfolder(file, chosen.frames) is not None]
     others = [file for file in files if not chosen.labels or subfolder(file, chosen.labels) is not None]
     if frames and (records := shapes.in_coco_files(root, [file for file in others if file.lower().endswith(".json")], frames)):
-        return Layout(chosen.frames or _common(records), _common({record.file for record in records.values()}), "coco")
+        return Layout(chosen.frames or _common(records), chosen.labels or _common({record.file for record in records.values()}), "coco")
     texts, all_files = dict[str, tuple[str, ...]](), set(others)  # label file -> the folder that has images/ and labels/
     for frame in frames:
         top, separator, inside = f"/{frame}".rpartition("/images/")
@@ -49,7 +49,8 @@ def _has_outlines(path: Path) -> bool:
 def with_shapes(name: str, source: params.Frames, files: list[str], frames: list[list[str]], palette: str) -> params.Frames:
     """Writes the palette of the data set, unless `palette` names one. `frames`: those of each sequence that is used."""
     root, records = Path(source.path), shapes.records(source, files)
-    found = {frame: record.read(root) for frame, record in track(records.items(), "reading the labels", len(records))}
+    used = [frame for own in frames for frame in own if frame in records]
+    found = {frame: records[frame].read(root) for frame in track(used, "reading the labels", len(used))}
     every = [shape for own in found.values() for shape in own]
     if boxes := sum(not shape.outline for shape in every):
         notice(f"{boxes} of {len(every)} objects have a box but no outline, and are left out.")
@@ -62,7 +63,8 @@ def with_shapes(name: str, source: params.Frames, files: list[str], frames: list
         raise InputError(f"--palette {palette}: outlines need a class named background: add one, or leave the option out")
     # Tools export the frames that nobody has labelled, too. If these are few, they show no object.
     labelled = [sum(bool(found.get(frame)) for frame in own) for own in frames]
-    is_complete = 2 * sum(labelled) > sum(map(len, frames)) and all(not found.keys().isdisjoint(own) for own in frames)
+    are_listed = source.shapes == "yolo" or len(used) == sum(map(len, frames))
+    is_complete = are_listed and all(labelled) and 2 * sum(labelled) > sum(map(len, frames))
     if is_complete and (empty := sum(map(len, frames)) - sum(labelled)):
         notice(f"{empty} frames have no outlines, so they are all background.")
     tracked = all(shape.track is not None for shape in every if shape.outline)
@@ -77,14 +79,16 @@ def _of_coco(root: Path, records: Collection[shapes.Record]) -> dict[str, int]:
 
 
 def _of_yolo(root: Path, files: list[str], used: set[int]) -> dict[str, int]:
-    names = {id_: f"class {id_}" for id_ in used}
+    names: dict[int, str] = {}
     for file in sorted((file for file in files if file.lower().endswith((".yaml", ".yml"))), key=len):
         content = yaml_file.read(root / file)
         if isinstance(content, dict) and "kpt_shape" in content:
             raise InputError(f"{root / file}: these labels are keypoints, not outlines: name the folder of the images as PATH")
         if isinstance(content, dict) and isinstance(listed := content.get("names"), list | dict):
             pairs = listed.items() if isinstance(listed, dict) else enumerate(listed)
-            names |= {int(id_): str(name) for id_, name in pairs if str(id_).isdigit()}
-            break
+            for id_, name in ((int(id_), str(name)) for id_, name in pairs if str(id_).isdigit()):
+                if names.setdefault(id_, name) != name:
+                    raise InputError(f"{root / file}: class {id_} is {name}, but {names[id_]} in another file: export all with one list")
+    names = {id_: f"class {id_}" for id_ in used} | names
     all_names = [*names.values()]
     return {name if all_names.count(name) == 1 else f"{name} {id_}": id_ for id_, name in names.items()}

@@ -175,9 +175,11 @@ def test_davis_has_masks_and_a_sequence_that_shows_a_train():
     [
         (of_kinds([(1, 9, 7), (3, 80, 7), (9, 5, 90), (11, 0, 0), (12, 200, 0), (14, 2, 1)]), STREET, [0, 0, 0, 0, 200, 258]),  # CARLA
         (of_kinds([7, 11, 21, 23, 24001, 26000], np.uint16), STREET, [0, 0, 0, 0, 24001, 26000]),
+        (of_kinds([40000, 41000, 41000, 41000, 1, 2001], np.uint16), ["class 40", *["class 41"] * 3, "class 0"], [0, 0, 0, 0, 1]),
+        (of_kinds([(255, 0, 0), *[(0, 0, 0)] * 5]), ["colour 255 0 0", "colour 0 0 0"], None),  # a rider in Cityscapes
         (lambda t: np.dstack([objects(t) > 0, 0 * kinds(t), label(t)]), STREET, [0, 0, 0, 0, 1, 65535]),  # each class counts from 1
         (of_kinds([11, 6, 6, 4, 0, 8]), [f"class {id_}" for id_ in (11, 6, 6, 4, 0, 8)], None),  # CamVid has these ids, too
-        (of_kinds([(200, 30, 30), *[(30, 30, 200)] * 5]), ["colour 200 30 30", "colour 30 30 200"], None),
+        (of_kinds([(200, 1, 30), *[(30, 30, 200)] * 5]), ["colour 200 1 30", "colour 30 30 200"], None),
     ],
 )
 def test_packings_of_other_data_sets(draw, names, numbers):
@@ -185,6 +187,15 @@ def test_packings_of_other_data_sets(draw, names, numbers):
     write("raw/labels/{}.png", draw)
     new()
     assert_read("images", names, numbers)
+
+
+def test_own_classes_in_the_folders_of_davis_with_a_test_split_of_first_frames():
+    for split in ("train", "val", "test"):
+        write(f"raw/JPEGImages/480p/{split}/{{:05d}}.jpg", frame, FEW)
+        write(f"raw/Annotations/480p/{split}/{{:05d}}.png", label, [0] if split == "test" else FEW)
+    assert new("--task street --palette cityscapes").segmentation.backend == "given"
+    assert splits() == {"train": "train", "val": "test"}
+    assert_read("val", STREET)
 
 
 def test_a_class_in_a_single_frame_is_found():

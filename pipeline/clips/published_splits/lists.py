@@ -1,0 +1,86 @@
+"""Reads the lists of a split. A list has the split in its name (val.txt, instances_val.json), in a column, or in its keys."""
+
+import csv
+import json
+import re
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from pathlib import Path, PurePosixPath
+from typing import Any
+
+from pipeline.clips.published_splits.names import of_names
+from pipeline.io import tables
+from pipeline.io.video.files import VIDEOS
+from pipeline.params import yaml_file
+
+LISTS = (".txt", ".lst", ".csv", ".json", ".yaml", ".yml")
+NAME_COLUMN = re.compile(r"[\w ]*(seq(uence)?|video|file|path|name|clip|image|frame|\bid|_id)s?", re.IGNORECASE)
+CLASS_COLUMN = re.compile("label|class|categ|action", re.IGNORECASE)
+
+Column = set[tuple[str, str]]
+"""Entries, each with its split and its text. Of several columns, the one that names most files counts."""
+
+
+def read_all(root: Path, files: Sequence[str]) -> Iterator[tuple[str, list[Column]]]:
+    """Yields each list with its columns."""
+    captions = {f"{file.rpartition('.')[0]}.txt" for file in files if file.lower().endswith(VIDEOS)}
+    by_folder: dict[str, list[PurePosixPath]] = {}
+    for file in files:
+        if file.lower().endswith(LISTS) and not file.startswith("/") and file not in captions:
+            by_folder.setdefault(file.rpartition("/")[0], []).append(PurePosixPath(file))
+    for lists in by_folder.values():
+        split_of = of_names(path.stem for path in lists)
+        for path in lists:
+            is_about_all = len(path.parts) <= 3 and (path.suffix.lower() in (".csv", ".yaml", ".yml") or "split" in path.stem.lower())
+            if path.stem in split_of or is_about_all:
+                columns = None if path.stem not in split_of else [{(split_of[path.stem], "")}]  # if it cannot be read
+                with suppress(ValueError, csv.Error):
+                    columns = _columns(root / path, split_of.get(path.stem, ""))
+                if columns:
+                    yield str(path), columns
+
+
+def _columns(path: Path, split: str) -> list[Column]:
+    """`split`: that of the file's name, or empty."""
+    text, ending = tables.read_text(path), path.suffix.lower()
+    if ending in (".txt", ".lst"):
+        records = [{"name": re.split(r"[,;\t]", line)[0].strip('" ')} for line in text.splitlines()]
+    elif ending == ".csv":
+        records = _rows(text)
+    else:
+        records = list(_records(json.loads(text) if ending == ".json" else yaml_file.values(text, path)))
+    split_of = of_names({record.get("split", "") for record in records})
+    columns: dict[str, Column] = {}
+    for record in records:
+        if own := split_of.get(record.get("split", ""), split):
+            for name, cell in record.items():
+                if cell and name not in ("", "split") and not CLASS_COLUMN.search(name):
+                    columns.setdefault(name, set()).add((own, cell))
+    return [*columns.values()]
+
+
+def _rows(text: str) -> list[dict[str, str]]:
+    """Without a header, the first column has the names."""
+    delimiter = max(tables.DELIMITERS, key=text.partition("\n")[0].count)
+    first, *others = [[cell.strip() for cell in row] for row in csv.reader(text.splitlines(), delimiter=delimiter) if row]
+    header = [name.lower() for name in first]
+    if "split" in header or any(map(NAME_COLUMN.fullmatch, header)):
+        return [dict(zip(header, row, strict=False)) for row in others]
+    return [{"name": row[0]} for row in (first, *others)]
+
+
+def _records(value: Any) -> Iterator[dict[str, str]]:
+    """Takes the content of a JSON or YAML file."""
+    if isinstance(value, str):
+        yield {"name": value}
+    elif isinstance(value, list):
+        for one in value:
+            yield from [{str(key): text for key, text in one.items() if isinstance(text, str)}] if isinstance(one, dict) else _records(one)
+    elif isinstance(value, dict):
+        splits = of_names(key for key in value if isinstance(key, str))
+        if {*splits.values()} > {"train"}:
+            for key, split in splits.items():
+                if key == "train" or value[key] != value.get("train"):  # YOLO needs a val, so people repeat their train
+                    yield from (record | {"split": split} for record in _records(value[key]))
+        else:
+            yield from _records(value.get("images") or value.get("videos") or [*value])
