@@ -32,7 +32,7 @@ def run(repository: str, dataset: str, rev: str, out: Path | None, remote: str |
     logging.getLogger("dvc").setLevel(logging.CRITICAL)
     shown = re.sub(r"(?<=://)[^/@]*@", "", repository)  # without a password
     with _explained(f"{shown} cannot be opened at {rev}: check its address, and that this revision is pushed"):
-        project = DVCFileSystem(repository, rev=rev, remote=remote)
+        project = DVCFileSystem(repository, rev=rev, **_remote(remote))
         commit = project.repo.get_rev()
         made = {output.def_path for output in project.repo.index.outs if output.hash_info}
     if not all(paths.stage(dataset, stage).as_posix() in made for stage in STAGES):
@@ -40,7 +40,8 @@ def run(repository: str, dataset: str, rev: str, out: Path | None, remote: str |
         advice = f"there, run `vid2vid run {dataset} --stage dataset` and commit dvc.lock"
         raise InputError(f"{shown} has no finished data set {dataset} at {rev} (it has {others}): {advice}")
     with outputs.replacing(out) as new:
-        with _explained(f"{shown}: the files of {dataset} cannot be fetched: check the access to its remote, and run `dvc push` there"):
+        advice = "run `dvc push` there, or give the address of its remote with --remote"
+        with _explained(f"{shown}: the files of {dataset} cannot be fetched: {advice}"):
             _download(project, dataset, new)
         counts = [f"{len(Finished(new).clips(split))} {split}" for split in SPLITS]
         (new / ORIGIN).write_text(json.dumps({"repository": shown, "dataset": dataset, "rev": rev, "commit": commit}, indent=1) + "\n")
@@ -50,9 +51,19 @@ def run(repository: str, dataset: str, rev: str, out: Path | None, remote: str |
     print(f"In Python: vid2vid.open_dataset({str(out)!r})")
 
 
+def _remote(remote: str | None) -> dict[str, Any]:
+    """Takes the name of a remote, its address, or its folder. A remote may have moved since a version was tagged."""
+    if not remote or "/" not in remote:
+        return {"remote": remote}
+    url = remote if "://" in remote else str(Path(remote).expanduser().resolve())
+    return {"remote": "given", "config": {"remote": {"given": {"url": url}}}}
+
+
 def _require_replaceable(out: Path) -> None:
-    if not (out / ORIGIN).is_file() or not {entry.name for entry in out.iterdir()} <= {*STAGES, ORIGIN, ".gitignore", ".DS_Store"}:
-        outputs.require_new_folder("--out", out)
+    if out.exists() and not (out / ORIGIN).is_file():
+        raise InputError(f"{out} exists already, and is no fetched data set: choose a new folder with --out")
+    if own := sorted(entry for entry in out.glob("*") if entry.name not in (*STAGES, ORIGIN, ".gitignore", ".DS_Store")):
+        raise InputError(f"{own[0]} would be lost: move it away, or choose a new folder with --out")
 
 
 def _download(project: Any, dataset: str, out: Path) -> None:

@@ -122,7 +122,7 @@ def _add_data_sets(commands: Any) -> None:
     get.add_argument("dataset")
     get.add_argument("--rev", default="HEAD", help="a tag, branch or commit; default: the last commit")
     get.add_argument("--out", type=Path, metavar="FOLDER", help="default: data/DATASET")
-    get.add_argument("--remote", help="name of one of the project's DVC remotes; default: its default remote")
+    get.add_argument("--remote", help="name, address or folder of the DVC remote; default: that of the project")
     describe = _add(commands, "describe", "pipeline.commands:describe", "show the number of clips, frames and seconds of a data set")
     describe.add_argument("dataset")
     _add(commands, "catalog", "pipeline.commands:catalog", "list the data sets that `new --like` can add")

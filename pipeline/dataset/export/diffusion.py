@@ -22,7 +22,7 @@ def write(export: Export, control: str | None) -> list[str]:
     longest = max(len(clip.times) for clip in export.clips if clip.row["split"] == "train")
     frames = longest - (longest - 1) % FRAME_STEP
     width, height = (export.clips[0].row[side] // SIZE_STEP * SIZE_STEP for side in ("width", "height"))
-    folder = export.folder.absolute()
+    folder = export.folder.resolve()
     for split in {clip.row["split"] for clip in export.clips}:
         own = [row for row, clip in zip(rows, export.clips, strict=True) if clip.row["split"] == split]
         (export.out / split / TABLE).write_text("".join(f"{json.dumps(row)}\n" for row in own))
