@@ -87,7 +87,7 @@ test-all: test test-slow  ## run all checks and all tests
 test-detectron2:  ## run the tests that need detectron2: make test-detectron2 PYTHON=/path/to/python
 	OMP_NUM_THREADS=1 "$(PYTHON)" -m pytest -q -m detectron2
 
-GPU_PACKAGES := torch torchvision timm einops jaxtyping numpy scipy scikit-image pillow opencv-python-headless pandas pyarrow pydantic ruamel.yaml safetensors zarr numcodecs av jinja2 huggingface-hub tensorboard tqdm ai-edge-litert pytest
+GPU_PACKAGES := torch torchvision timm einops jaxtyping numpy scipy scikit-image pillow opencv-python-headless pandas pyarrow pycocotools pydantic ruamel.yaml safetensors zarr numcodecs av jinja2 huggingface-hub tensorboard tqdm ai-edge-litert pytest
 GPU_MODULES := $(patsubst scikit_image,skimage,$(patsubst pillow,PIL,$(patsubst opencv_%,cv2,$(subst -,_,$(GPU_PACKAGES)))))
 
 gpu-check: $(if $(GIVEN_PYTHON),,install)  ## measure speed on a GPU, then run tests and all stages on it; PYTHON=python3 uses your own Python

@@ -55,7 +55,8 @@ def run(dataset: str, backends: bool = False) -> int:
         print(warning)
     if backends and usable and check_backends.run(dataset, all_params, usable, num_frames):
         return 1
-    preflight.check(STAGES["clips"], dataset, all_params)
+    is_only_data = entry.task == "maps" and not entry.optical_flow.backend
+    preflight.check(STAGES["clips"], dataset, all_params, ["dataset"] if is_only_data else STAGES)
     return 1 if problems else 0
 
 
