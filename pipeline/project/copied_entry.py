@@ -61,6 +61,9 @@ def split(name: str, source: params.Frames | params.VideoFiles, clip_frames: int
     rows = [Row(key, published) for key, published in published_splits.of_sequences(root, files, own).items()]
     for row in (row for row in rows if row.sequence in unlabelled):
         row.leave_out("without labels")
+    if isinstance(source, params.FaceForensics) and any(row.sequence.startswith("val/original/") for row in rows):
+        for row in (row for row in rows if row.published == "test"):
+            row.leave_out("because the paper tests on val")
     table = None if source.splits else sequence_table.choose(name, rows, path, is_chosen=True, few=False)
     if table:
         print("Sequences:", *sequence_table.described(table), sep="\n  ")

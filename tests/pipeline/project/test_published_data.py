@@ -260,6 +260,13 @@ def test_folders_of_videos_give_the_split_and_copies_are_named(options, capsys):
     assert "x trains on Validation-b of the published split val" in capsys.readouterr().out
 
 
+def test_faceforensics_is_tested_on_val_as_in_the_paper():
+    write_videos("train/original/a.mp4", "val/original/b.mp4", "test/original/c.mp4")
+    new("--like faceforensics")
+    change_params(paths.PARAMS, {"datasets": {"x": {"source": {"folders": ["train/original", "val/original"]}}}})
+    assert splits() == {"a": "train", "b": "test"}
+
+
 def test_a_test_split_alone_is_not_trained_on():
     write_videos("test/a.mp4")
     with pytest.raises(SystemExit, match="split test, which is not trained on"):
