@@ -47,7 +47,7 @@ def write(export: Export, control: str | None) -> list[str]:
     if short := [clip.name for clip in clips if len(clip.times) <= PAST_FRAMES]:
         lines.append(f"These clips are too short or show nobody, and are left out: {some_names(short)}.")
     options = f"{shlex.join(['--name', export.folder.name, '--dataroot', str(export.folder.resolve())])} {mode.options}"
-    lines += ["In NVIDIA/vid2vid:", f"  python train.py {options} --n_frames_total {min(SAMPLE_FRAMES, min(lengths) - PAST_FRAMES)}"]
+    lines += ["In NVIDIA/vid2vid:", f"  python train.py {options} --n_frames_total {min(SAMPLE_FRAMES, max(lengths) - PAST_FRAMES)}"]
     if len(lengths) < len(export.clips):
         lines.append(f"  python test.py {options}" + ("" if control == "pose" else " --use_real_img"))
     return lines
