@@ -35,7 +35,7 @@ def items(source: params.Frames, files: list[str]) -> list[Item]:
     common = {"frames_per_second": rate(source.frames_per_second), "scene_threshold": source.scene_threshold, "palette": palette}
     common |= trimming.parameters(source) | ({} if source.background is None else {"background": source.background})
     if source.packing:
-        common |= {"packing": source.packing.model_dump(), "tracked": source.objects_tracked}
+        common |= {"packing": source.packing.counted(), "tracked": source.objects_tracked}
     default: dict[str, splits.TestFrames] = {
         folder: "all" if folder in source.test_sequences else source.test_frames for folder in sorted({**images, **labels})
     }

@@ -51,10 +51,10 @@ def read_coco(path: Path) -> Coco | None:
 
 @lru_cache(maxsize=8)
 def _read_coco(path: Path, version: tuple[int, int]) -> Coco | None:
-    text = tables.read_text(path)
-    if '"segmentation"' not in text or '"image_id"' not in text:
+    letters = path.read_bytes().replace(b"\0", b"")  # UTF-16 has zero bytes; an unrelated file may have any encoding
+    if b'"segmentation"' not in letters or b'"image_id"' not in letters:
         return None
-    content = json.loads(text)
+    content = json.loads(tables.read_text(path))
     if not isinstance(content, dict):  # the predictions of a model are a list
         return None
     categories = {one["id"]: str(one["name"]) for one in content["categories"]}

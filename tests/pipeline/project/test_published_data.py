@@ -229,6 +229,12 @@ def test_coco_has_polygons_masks_and_a_file_for_each_split():
     assert_read("val", [*["background"] * 4, "person", "car"], [0, 0, 0, 0, 3, 8], t=20)
 
 
+def test_an_unrelated_json_file_may_have_any_encoding():
+    write("raw/images/{}.png", frame)
+    Path("raw/camera.json").write_text('{"place": "東京"}', encoding="shift_jis")
+    assert new().source.labels is None
+
+
 def test_yolo_has_no_file_for_a_frame_without_objects():
     for split in ("train", "valid"):
         write(f"raw/{split}/images/frame_{{:06d}}.png", frame, FEW)

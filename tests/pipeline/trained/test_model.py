@@ -144,8 +144,8 @@ def test_the_package_imports_no_library_before_it_is_used(project):
     assert python("import sys, vid2vid; print(sorted({'numpy', 'av', 'torch'} & {*sys.modules}))").stdout == "[]\n"
 
 
-@pytest.mark.parametrize("own", ["models.py", "pipeline/__init__.py"])
-def test_a_module_that_hides_ours_is_named(project, own):
+@pytest.mark.parametrize(("own", "code"), [("models.py", "from vid2vid import load"), ("pipeline/__init__.py", "import vid2vid")])
+def test_a_module_that_hides_ours_is_named(project, own, code):
     Path(own).parent.mkdir(exist_ok=True)
     Path(own).touch()
-    assert f"{own.removesuffix('/__init__.py')} hides the package" in python("import vid2vid; vid2vid.load").stderr.splitlines()[-1]
+    assert f"{own.removesuffix('/__init__.py')} hides the package" in python(code).stderr.splitlines()[-1]
