@@ -27,6 +27,8 @@ TABLES_DVC_YAML = Path("tables/dvc.yaml")
 DATA = Path("data")
 REPORTS = Path("reports")
 RUNS = Path("runs")
+SCENE = "scene.zip"
+"""In the folder of a clip: the background of a cut-out person."""
 ORIGIN = "origin.json"
 """In the folder of a data set that `vid2vid get-dataset` has fetched."""
 
@@ -96,11 +98,6 @@ def sequences(dataset: str) -> Path:
 def caption(video: Path) -> Path | None:
     """The text file beside a video, if there is one."""
     return next(filter(Path.is_file, map(video.with_suffix, (".txt", ".TXT"))), None)
-
-
-def scene(clip_folder: Path) -> Path:
-    """The background of a cut-out person."""
-    return clip_folder / "scene.zip"
 
 
 def keys(dataset: str) -> Path:

@@ -33,7 +33,7 @@ def run_item(item: Item, root: Path, out: Path, p: params.Clips, made_by: dict[s
     planned = plan_cuts(footage, item.parameters["test_frames"], p, item.name)
 
     def once_more() -> Iterator[SourceFrame]:
-        yield from open_item(item, root).frames if footage.truth or footage.box else map(SourceFrame, footage.pictures())
+        yield from open_item(item, root).frames if footage.truth else map(SourceFrame, footage.pictures())
 
     write_clips(item, footage, planned, out=out, p=p, made_by=made_by, second_pass=once_more())
 

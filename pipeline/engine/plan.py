@@ -109,8 +109,6 @@ def _plan_items(stage: Stage, dataset: str, all_params: Params, store: Store) ->
     files = raw_files.read(paths.files_table(dataset)) if path else {}
     items = items_of(source, sorted(files))
     preflight.check_items(items, dataset, all_params)
-    if preflight.missing_split(items, dataset, ["testing"]):
-        preflight.check_without_tests(stage, dataset)
     if warning := preflight.missing_split(items, dataset, ["training"]):
         print(warning, file=sys.stderr, flush=True)
     if unhashed := [file for item in items for file in item.all_files if not files[file]]:

@@ -53,9 +53,6 @@ def check(stage: Stage, dataset: str, all_params: Params, targets: Collection[st
         _check_segmentation_model(dataset, all_params, f"{paths.PARAMS}: datasets.{dataset}")
     if lines := _needs(ahead, dataset, all_params):
         raise InputError("\n  ".join([f"{dataset} still needs:", *lines]))
-    source = all_params.entry(dataset).source
-    if isinstance(source, params.Videos) and not (source.test_frames or source.test_videos or source.splits or source.sequences):
-        check_without_tests(stage, dataset)  # before any download; other sources are checked with their files
     if not stage.reads() or stage.name in TRAININGS:  # so that a missing connection does not stop a run after hours
         for name in names_of_weights(dataset, all_params, ahead):
             weights.path_of(name)  # downloads it, if it is in a Python package
@@ -174,7 +171,10 @@ def missing(dataset: str, entry: params.Entry, name: str) -> Iterator[str]:
     section = getattr(entry, name)
     if isinstance(section, params.Clips):
         path = params.raw_path(entry.source)
-        if path and not items_of(entry.source, raw_files.names(path)):
+        items = items_of(entry.source, raw_files.names(path)) if path else []
+        if missing_split(items, dataset, ["testing"]):
+            check_without_tests(STAGES["clips"], dataset)
+        if path and not items:
             guide = "paper" if entry.source.kind in ("cityscapes", "apolloscape", "faceforensics") else "own-data"
             yield f"{entry.source.kind} footage in {path}: docs/guide/{guide}.md shows the layout"
     if isinstance(section, params.Backend) and section.backend:

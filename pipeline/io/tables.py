@@ -42,15 +42,15 @@ def read(path: Path, *layouts: Collection[str]) -> list[dict[str, str]]:
     text = read_text(path)
     with unreadable(f"{path}: is damaged, perhaps by a missing quote"):
         for delimiter in DELIMITERS:
-            for number, cells in enumerate(_cells(text, delimiter, strict=False)):
+            for number, cells in enumerate(split_cells(text, delimiter, strict=False)):
                 names = {cell.casefold() for cell in cells}
                 if layout := next((layout for layout in layouts if names.issuperset(map(str.casefold, layout))), None):
-                    return _rows(path, _cells(text, delimiter, strict=True)[number:], layout)
+                    return _rows(path, split_cells(text, delimiter, strict=True)[number:], layout)
     needed = ", or ".join(" and ".join(layout) for layout in layouts)
     raise InputError(f"{path}: is not a table with the columns {needed}")
 
 
-def _cells(text: str, delimiter: str, *, strict: bool) -> list[list[str]]:
+def split_cells(text: str, delimiter: str, *, strict: bool) -> list[list[str]]:
     """Returns the lines that are not empty. `strict`: raise csv.Error for wrong quotes."""
     lines = csv.reader(io.StringIO(text), delimiter=delimiter, skipinitialspace=True, strict=strict)
     return [cells for line in lines if any(cells := [plain(cell.strip()) for cell in line])]

@@ -3,6 +3,7 @@
 Only a setting that is newer than the first release has a default here, for older files: see `Section.counted`.
 """
 
+from pipeline.params.edits import *
 from pipeline.params.entry import *
 from pipeline.params.networks import *
 from pipeline.params.preprocessing import *

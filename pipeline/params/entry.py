@@ -7,10 +7,10 @@ from typing import Annotated, cast
 from pydantic import Field, model_validator
 
 from pipeline.params import preprocessing, results
+from pipeline.params.edits import Edit
 from pipeline.params.section import Section
 from pipeline.params.sources import (
     Cityscapes,
-    Edit,
     FaceForensics,
     Paired,
     SampleStreet,

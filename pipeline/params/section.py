@@ -24,6 +24,8 @@ def _ascending(values: list[float]) -> list[float]:
 
 
 Ascending = AfterValidator(_ascending)
+FrameRange = Annotated[list[CountOrZero], Field(min_length=2, max_length=2), Ascending]
+"""The numbers of the first and the last frame."""
 
 
 class Section(BaseModel):

@@ -1,15 +1,13 @@
 """`datasets.NAME.source`: where the frames come from. docs/guide/own-data.md shows the folder layouts."""
 
 from pathlib import Path
-from typing import Annotated, Any, Literal
+from typing import Annotated, Literal
 
 from pydantic import Field, PositiveFloat, model_validator
 
 from pipeline import paths
-from pipeline.params.section import Ascending, Count, CountOrZero, Fraction, Pixels, Rate, Section
-
-FrameRange = Annotated[list[CountOrZero], Field(min_length=2, max_length=2), Ascending]
-"""The numbers of the first and the last frame."""
+from pipeline.params.edits import Edit
+from pipeline.params.section import Count, CountOrZero, Fraction, FrameRange, Pixels, Rate, Section
 
 
 class SampleStreet(Section):
@@ -216,108 +214,6 @@ class Apolloscape(Section):
 
     kind: Literal["apolloscape"]
     path: str
-
-
-Carry = Literal["auto", "grade", "paint", "look"]
-
-
-SPELLINGS = {"color": "colour", "cut-out": "cut_out", "cut out": "cut_out", "cutout": "cut_out"}
-
-
-class Thing(Section):
-    """What is done with a thing. `horse: remove` is short for `horse: {do: remove}`, and `dog: "#2060ff"` for a colour."""
-
-    do: Literal["remove", "cut_out", "blur", "colour", "mask"]
-    """`mask` changes nothing, and only writes the masks of all frames."""
-    colour: Annotated[str, Field(pattern=r"^#[0-9a-fA-F]{6}$")] | None = None
-    """Red, green and blue, as in "#2060ff"; null = the colours that a keyframe gives it."""
-    invert: bool = False
-    """Do it to everything but the thing."""
-    still: bool = False
-    """Do not follow the masks, but hold them still in the picture, as over a time stamp."""
-    shadow: bool = False
-    """With `remove`: also find the shadow that it casts, and remove that. New edits have true."""
-    steady: bool = False
-    """With `cut_out` or `colour`: average its edge over 7 frames where the picture stands still, against flicker. New edits have true."""
-    strength: Annotated[float, Field(ge=0.1, le=3)] = 1.0
-    """With `blur`: a factor for its width. Below 1, a face may be recognized."""
-    frames: FrameRange | None = None
-    """Do it only from the first to the last of these frames; null = in all."""
-
-    @model_validator(mode="before")
-    @classmethod
-    def _in_full(cls, given: Any) -> Any:
-        if given is None:
-            raise ValueError('say what is done: remove, cut_out, blur, colour, or a colour in quotes, as in "#2060ff"')
-        if isinstance(given, str):
-            given = {"do": "colour", "colour": given} if given.startswith("#") else {"do": given}
-        if not isinstance(given, dict):
-            return given
-        named = {SPELLINGS.get(name, name): value for name, value in given.items()}
-        return named | ({"do": SPELLINGS.get(named["do"], named["do"])} if isinstance(named.get("do"), str) else {})
-
-    @model_validator(mode="after")
-    def _is_possible(self) -> "Thing":
-        if self.invert and self.do == "remove":
-            raise ValueError("everything but a thing cannot be removed: use `do: cut_out` without invert")
-        return self
-
-
-class PaintLimit(Section):
-    """Shows a painted region only in some frames."""
-
-    key: CountOrZero
-    """The frame in which it is painted."""
-    at: Annotated[list[CountOrZero], Field(min_length=2, max_length=2)]
-    """x and y of a painted pixel there."""
-    frames: FrameRange | None
-    """The first and the last frame that show it; null = none does."""
-    strokes: bool = False
-    """Whether it is in the strokes of that frame, such as frame_0010.strokes.png, and not in its keyframe."""
-
-
-class Edit(Section):
-    """Footage of which some or all frames have been edited. The model learns the edit, and applies it to the other frames."""
-
-    kind: Literal["edit"]
-    path: str
-    """A video, or a folder with its frames."""
-    keys: str | None
-    """Folder of keyframes, each with the number of its frame in its name. null = take them from `truth`."""
-    truth: str | None
-    """The edited video, or a folder with all of its frames, to compare the result with; null = there is none."""
-    truth_keys: Count
-    """Without `keys`, this many frames of `truth` are learned from. They are spread over the first four fifths; the rest is scored."""
-    frames_per_second: Rate
-    """Only for a folder of frames."""
-    scene_threshold: PositiveFloat | None
-    """Nothing is carried across a cut: see VideoFiles."""
-    accurate_colours: bool = False
-    """Round accurately when frames are converted to RGB. false = videos are read 1 to 2 levels too dark, as older data sets have them."""
-    ignore_flashes: bool = False
-    """Do not take a flash for a cut, nor the next picture of an animation that holds each for several frames."""
-    carry: Carry = "look"
-    """How keyframes are carried to other frames. `auto` takes each apart into a grade, paint and a look; only a look needs a training.
-    `grade` keeps only the change of all colours, `paint` sticks all local changes to their surfaces, and `look` trains on all."""
-    carry_at: dict[int, Carry] = {}  # noqa: RUF012  # pydantic copies it
-    """Replaces `carry` for the keyframes of these frames, as in {50: paint}."""
-    things: dict[Annotated[str, Field(pattern=r"^[^./][^/]*$")], Thing] = {}  # noqa: RUF012
-    """The masks of each are in the folder of its name in data/NAME.things, beside `keys`."""
-    places: list[PaintLimit] = []  # noqa: RUF012
-
-    @model_validator(mode="after")
-    def _has_edited_frames(self) -> "Edit":
-        if self.keys is None and self.truth is None:
-            raise ValueError("keys and truth are both null, but one must name the edited frames")
-        if self.keys is None and self.things:
-            raise ValueError("things need a folder for keyframes, beside which their masks are; it may be empty")
-        return self
-
-    @property
-    def things_folder(self) -> Path:
-        """data/shot.keys -> data/shot.things"""
-        keys = Path(str(self.keys)).expanduser()
-        return keys.with_name(f"{keys.name.removesuffix('.keys')}.things")
 
 
 Source = SampleStreet | Frames | Videos | FaceForensics | Paired | Cityscapes | Apolloscape | Edit

@@ -62,7 +62,7 @@ def _columns(path: Path, split: str) -> list[Column]:
 def _rows(text: str) -> list[dict[str, str]]:
     """Without a header, the first column has the names."""
     delimiter = max(tables.DELIMITERS, key=text.partition("\n")[0].count)
-    first, *others = [[cell.strip() for cell in row] for row in csv.reader(text.splitlines(), delimiter=delimiter) if row]
+    first, *others = tables.split_cells(text, delimiter, strict=False)
     header = [name.lower() for name in first]
     if "split" in header or any(map(NAME_COLUMN.fullmatch, header)):
         return [dict(zip(header, row, strict=False)) for row in others]

@@ -88,7 +88,7 @@ class Clip:
 
     def as_filmed(self, margin: int = 0) -> Iterator[np.ndarray]:
         """Yields the frames, wider by `margin` pixels on both sides. A cut-out person gets their background back."""
-        own = applications.function("person", "export") if paths.scene(self.folder).is_file() else None
+        own = applications.function("person", "export") if (self.folder / paths.SCENE).is_file() else None
         if own:
             return own(self.folder, self.times, margin)
         return (np.pad(rgb, ((0, 0), (margin, margin), (0, 0))) for rgb in self.read("rgb"))

@@ -2,13 +2,13 @@
 
 import shlex
 from dataclasses import dataclass, replace
-from itertools import pairwise
 from math import ceil
 
 import numpy as np
 
 from pipeline.dataset.export.clips import Clip, Export
 from pipeline.errors import InputError, some_names
+from pipeline.frame_lists import runs
 from pipeline.io import palettes
 
 PAST_FRAMES = 2
@@ -92,11 +92,10 @@ def _edges(export: Export) -> Mode:
 def _with_somebody(clip: Clip, *, is_face: bool) -> Clip:
     """Returns the longest part in which all frames have landmarks, or a pose."""
     if is_face:
-        missing = [t for t, points in zip(clip.times, clip.read("landmarks"), strict=True) if np.isnan(points).any()]
+        shown = [t for t, points in zip(clip.times, clip.read("landmarks"), strict=True) if not np.isnan(points).any()]
     else:
-        missing = [t for t in clip.maps.files()["pose"].attributes.get("empty", ()) if t in clip.times]
-    borders = pairwise([clip.times.start - 1, *missing, clip.times.stop])
-    return replace(clip, times=max((range(before + 1, after) for before, after in borders), key=len))
+        shown = sorted(set(clip.times) - set(clip.maps.files()["pose"].attributes.get("empty", ())))
+    return replace(clip, times=max(runs(shown), key=len, default=range(0)))
 
 
 def _faces(export: Export) -> Mode:

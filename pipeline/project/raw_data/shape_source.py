@@ -21,7 +21,8 @@ def find(root: Path, files: list[str], chosen: Layout) -> Layout | None:
     """Returns None if no frame has outlines."""
     frames = [file for file in images_among(files) if not chosen.frames or subfolder(file, chosen.frames) is not None]
     others = [file for file in files if not chosen.labels or subfolder(file, chosen.labels) is not None]
-    if frames and (records := shapes.in_coco_files(root, [file for file in others if file.lower().endswith(".json")], frames)):
+    json_files = [file for file in others if file.lower().endswith(".json")]
+    if frames and json_files and (records := shapes.in_coco_files(root, json_files, frames)):
         return Layout(chosen.frames or _common(records), chosen.labels or _common({record.file for record in records.values()}), "coco")
     texts, all_files = dict[str, tuple[str, ...]](), set(others)  # label file -> the folder that has images/ and labels/
     for frame in frames:

@@ -24,7 +24,7 @@ SCREENS = np.array([(40, 200, 40), (200, 40, 200), (40, 40, 200)], np.uint8)
 """Green, magenta and blue."""
 SURE = 0.15, 0.75
 """A pixel is all person below the first share of the screen's colour, and all background above the second."""
-FILE = paths.scene(Path()).name
+FILE = paths.SCENE
 PERSON_FILE = "person.zip"
 """With `source.real_pixels`. In a training clip: see tracked.py. In a synthesized clip: the whole frames, without bars."""
 BOX_DECIMALS = 3
