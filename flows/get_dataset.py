@@ -20,7 +20,7 @@ from pipeline.paths import ORIGIN
 from pipeline.progress import track
 
 DOWNLOADS = 8
-"""At the same time."""
+"""The number of parallel downloads."""
 
 
 @outputs.cleaning_up()
@@ -61,7 +61,7 @@ def _remote(remote: str | None) -> dict[str, Any]:
 
 def _require_replaceable(out: Path) -> None:
     if out.exists() and not (out / ORIGIN).is_file():
-        raise InputError(f"{out} exists already, and is no fetched data set: choose a new folder with --out")
+        raise InputError(f"{out} exists already, and get-dataset did not create it: choose a new folder with --out")
     if own := sorted(entry for entry in out.glob("*") if entry.name not in (*STAGES, ORIGIN, ".gitignore", ".DS_Store")):
         raise InputError(f"{own[0]} would be lost: move it away, or choose a new folder with --out")
 
@@ -85,7 +85,7 @@ def _download(project: Any, dataset: str, out: Path) -> None:
 
 @contextmanager
 def _explained(problem: str) -> Iterator[None]:
-    """DVC, git and each kind of remote have errors of their own. The first cause says most."""
+    """Converts errors of DVC, git and remotes to an InputError that names their root cause."""
     try:
         yield
     except Exception as error:

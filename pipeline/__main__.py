@@ -115,7 +115,7 @@ def _add_data_sets(commands: Any) -> None:
     export.add_argument("folder", type=Path, help="new folder")
     layout = export.add_mutually_exclusive_group()
     layout.add_argument("--videos", action="store_true", help="a video for each clip and map; default: folders of images")
-    layout.add_argument("--for", dest="trainer", choices=["nvidia", "diffusion"], help="suit the files to a trainer, and print its options")
+    layout.add_argument("--for", dest="trainer", choices=["nvidia", "diffusion"], help="write a trainer's layout, and print its options")
     export.add_argument("--control", choices=["segmentation", "pose", "edges"], help="with --for: the maps that the trainer learns from")
     get = _add(commands, "get-dataset", "flows.get_dataset:run", "fetch a version of a data set from another repository, through DVC")
     get.add_argument("repository", help="address or folder of the project's git repository")
@@ -170,7 +170,9 @@ def _add_new(commands: Any) -> None:
     clips = new.add_argument_group("clips for another trainer", "With any of these, all footage is kept, and none is set aside for a test.")
     clips.add_argument("--size", default="", metavar="WIDTHxHEIGHT", help="such as 832x480; default: that of the footage")
     clips.add_argument("--clip-frames", type=int, metavar="N", help="the length of a clip, such as 81")
-    clips.add_argument("--frames-per-second", "--fps", type=float, metavar="RATE", help="videos are converted to it; images have it")
+    clips.add_argument(
+        "--frames-per-second", "--fps", type=float, metavar="RATE", help="convert videos to this rate; for images, their own rate"
+    )
 
 
 def _add_videos(commands: Any) -> None:

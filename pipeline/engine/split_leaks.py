@@ -10,7 +10,7 @@ from pipeline.clips.sources import VIDEOS, Item
 from pipeline.errors import some_names
 
 SHARED_FRAMES = 5
-"""Fewer equal images are no sign of a copy: many videos begin with a black frame."""
+"""A copy shares at least this many images. Unrelated videos may share a black frame."""
 
 
 def warnings(dataset: str, source: params.Source, items: Sequence[Item], hashes: Mapping[str, str]) -> Iterator[str]:
@@ -41,7 +41,7 @@ def copies(items: Sequence[Item], hashes: Mapping[str, str]) -> Iterator[str]:
 
 
 def _by_split(item: Item) -> tuple[Sequence[str], Sequence[str]]:
-    """Returns the files for training, and those for testing. Copies of a video that both end with a test share no frame across splits."""
+    """Returns the files for training, and those for testing. A video that is split counts only for training."""
     test_frames = item.parameters.get("test_frames", 0)
     if test_frames == "all":
         return (), item.files

@@ -92,7 +92,7 @@ def _problems_of_maps(e: Entry) -> Iterator[str]:
     if e.clips.full_size and (not e.segmentation.backend or e.task != "maps" or isinstance(e.source, FaceForensics)):
         yield "clips.full_size is for models of label maps that show the whole frame, such as streets: set it to null"
     if e.edges.missing == "keep" or (e.pose.missing == "keep" and cuts_out(e.source)):
-        yield "missing: keep is only for poses, without source.cut_out: use cut"
+        yield "edges.missing cannot be keep, nor can pose.missing with source.cut_out: set it to cut"
     if e.clips.keep_rest and e.application:
         yield "clips.keep_rest must be false for portraits, with source.cut_out and with clips.full_size"
     if e.clips.keep_rest and e.train.validation.every:

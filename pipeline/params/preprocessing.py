@@ -43,7 +43,7 @@ class Clips(Section):
     keep_rest: bool = False
     """Keep the frames at the end of a shot that fill no clip, in one more clip that overlaps the one before it."""
     max_test_frames: Count | None = None
-    """Only the first this many test frames of each sequence are used; null = all."""
+    """Maximum number of test frames of each sequence, taken from the start; null = all."""
     max_left_out: Fraction = 0.0
     """Largest share of the videos or sequences that may be left out because they are damaged, empty or too short. It is rounded up to
     whole sequences. `left_out.csv` lists them. 0 = any of them stops the stage."""

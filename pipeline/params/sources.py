@@ -113,7 +113,7 @@ class Frames(Section):
     shapes: Literal["coco", "yolo"] | None = None
     """`labels` has outlines in this format, in place of label images."""
     objects_tracked: bool = False
-    """Whether a number in the labels means the same object in all frames. false = objects are tracked, and get new ids."""
+    """Whether a number in the labels means the same object in all frames. false = the stage `instances` assigns new ids."""
 
 
 class VideoFiles(Section):

@@ -35,7 +35,7 @@ class Choices:
 
     @property
     def keeps_all(self) -> bool:
-        """Whoever chooses the clips wants them for another trainer: none are left out to save time, or set aside for a test."""
+        """Whether the clips are for another trainer. Then no footage is skipped to save time, or set aside for testing."""
         return bool(self.size or self.clip_frames or self.frames_per_second)
 
 

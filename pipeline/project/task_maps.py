@@ -65,7 +65,7 @@ def for_other_trainers(maps: dict[str, dict[str, Any]], clip_frames: int | None)
         changes["segmentation_model"] = {"architecture": None}
     if clip_frames and clip_frames < FEWEST:  # the settings of the training must fit, although it may never run
         changes["train"] = {"window_frames": 1, "video_discriminator": {"strides": []}}
-    if "augmentation" in maps.get("train", {}):  # it would forbid to add poses, or other edges
+    if "augmentation" in maps.get("train", {}):  # it does not work with poses or other edges, which users may add
         changes["train"]["augmentation"] = {}
     return {name: maps.get(name, {}) | changes.get(name, {}) for name in maps | changes}
 

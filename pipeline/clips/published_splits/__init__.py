@@ -42,7 +42,7 @@ def of_files(root: Path, files: Sequence[str], wanted: Sequence[str]) -> dict[st
 
 
 def _of_folders(folders: Collection[str]) -> dict[str, str]:
-    """The innermost name counts, because everything may lie in a folder `test`. But val/train is a sequence of val that shows a train."""
+    """Returns the split of each folder. The innermost name counts, unless an outer val or test has a sibling train."""
     children: dict[Parts, set[str]] = {}
     for parts in (tuple(folder.split("/")) for folder in folders):
         for depth, part in enumerate(parts):
@@ -76,7 +76,7 @@ def _listed(all_lists: dict[str, list[lists.Column]], in_folders: dict[str, str]
     for name, fold in sorted(folds.items()):
         is_whole = {*fold.values()} > {"train"}
         if is_whole and any(split == "train" and found.get(file) in HELD_OUT for file, split in fold.items()):
-            notice(f"The lists {name} are another fold, and are not used.")
+            notice(f"The lists {name} are not used, because they contradict an earlier fold.")
         else:
             found |= {file: most_held_out([split, found.get(file, "")]) for file, split in fold.items()}
     return found
@@ -100,7 +100,7 @@ class _Index:
                 self._by_ending.setdefault(path[start:], []).append(path)
 
     def find(self, entry: str, list_file: str) -> list[Parts]:
-        """An entry is the end of a path. Or it is from another machine, and ends with a path from a folder above its list."""
+        """Returns the paths that end with the entry. If there are none, drops its first folders, which may be from another machine."""
         folder = _parts(list_file)[:-1]
         for parts in _forms(entry):
             if parts in self._by_ending:
@@ -111,13 +111,13 @@ class _Index:
         return []
 
     def _without_frames(self, paths: list[Parts]) -> list[Parts]:
-        """The number of a sequence is also that of many frames. Only two images of one name are a frame and its labels."""
+        """Prefers sequences: 0001 may name both a folder and many frames. Two matching images are a frame and its label image."""
         sequences = [path for path in paths if len(self.files[path]) > 1 or self.files[path][0].lower().endswith(VIDEOS)]
         return sequences or (paths if len(paths) <= 2 else [])
 
 
 def _forms(entry: str) -> list[Parts]:
-    """A name may have spaces. But after a space may also come the labels of a frame, or the number of a class."""
+    """Returns the paths that an entry may mean: the whole line, or its first word, as in `a.avi 7`."""
     first = entry.partition(" ")[0]
     if first == entry or first.lower().endswith(ENDINGS):
         return [_parts(first)]

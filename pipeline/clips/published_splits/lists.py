@@ -33,7 +33,7 @@ def read_all(root: Path, files: Sequence[str]) -> Iterator[tuple[str, list[Colum
         for path in lists:
             is_about_all = len(path.parts) <= 3 and (path.suffix.lower() in (".csv", ".yaml", ".yml") or "split" in path.stem.lower())
             if path.stem in split_of or is_about_all:
-                columns = None if path.stem not in split_of else [{(split_of[path.stem], "")}]  # if it cannot be read
+                columns = None if path.stem not in split_of else [{(split_of[path.stem], "")}]  # an unreadable list gets a warning
                 with suppress(ValueError, csv.Error):
                     columns = _columns(root / path, split_of.get(path.stem, ""))
                 if columns:

@@ -86,7 +86,7 @@ class Clip:
             lossless.write(out / files[stage], map(Maps(**{stage: self.maps.folders[stage]}).picture, self.times), self.rate)
         return files
 
-    def as_filmed(self, margin: int = 0) -> Iterator[np.ndarray]:
+    def with_background(self, margin: int = 0) -> Iterator[np.ndarray]:
         """Yields the frames, wider by `margin` pixels on both sides. A cut-out person gets their background back."""
         own = applications.function("person", "export") if (self.folder / paths.SCENE).is_file() else None
         if own:

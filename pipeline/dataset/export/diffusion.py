@@ -44,7 +44,7 @@ def write(export: Export, control: str | None) -> list[str]:
 def _write_clip(out: Path, control: str, clip: Clip) -> dict[str, str]:
     """Returns its row. `videofolder` replaces a column X by the video in X_file_name, but only if X comes first."""
     folder, caption = out / clip.row["split"], clip.row["caption"]
-    files = clip.write_videos(folder, clip.as_filmed())
+    files = clip.write_videos(folder, clip.with_background())
     video = files.pop("video")
     (folder / video).with_suffix(".txt").write_text(caption, encoding="utf-8")
     others = {f"{name}_file_name": file for name, file in {"control_video": files[control], **files}.items()}

@@ -17,12 +17,12 @@ SAMPLE_FRAMES = 6
 FACE_CROP = 2.5
 """The loader crops a square of this many widths of the landmarks. If that exceeds the frame, its sketch is wrong, without an error."""
 STRIP_STEP = 32
-"""Of poses, it keeps a quarter of the width on each side of the middle, rounded down to a multiple of this."""
+"""For poses, the loader keeps a quarter of the width on each side of the middle, rounded down to a multiple of this."""
 BODY_MARGIN = 0.05
 """Around the keypoints, as a share of the frame's height."""
 SIZE_STEP = 64
 """FlowNet2 needs multiples of this."""
-NUMPY_REMARK = "With a current NumPy, its data/keypoint2img.py needs int() around the last argument of np.linspace."
+NUMPY_REMARK = "With a current NumPy, NVIDIA's data/keypoint2img.py needs int() around the last argument of np.linspace."
 
 
 @dataclass(frozen=True)
@@ -65,7 +65,7 @@ def _labels(export: Export) -> Mode:
     free = palette.num_labels
 
     def write_clip(clip: Clip) -> None:
-        clip.write_files(export.out, "rgb", clip.as_filmed())
+        clip.write_files(export.out, "rgb", clip.with_background())
         clip.write_files(export.out, "label", (np.minimum(label, free) for label in clip.read("label")))
         if has_instances:
             clip.write_files(export.out, "instance")
@@ -82,7 +82,7 @@ def _edges(export: Export) -> Mode:
     """The loader fails on grey pictures."""
 
     def write_clip(clip: Clip) -> None:
-        clip.write_files(export.out, "rgb", clip.as_filmed())
+        clip.write_files(export.out, "rgb", clip.with_background())
         clip.write_files(export.out, "rgb", (edge[..., :1].repeat(3, axis=-1) for edge in clip.read("edge")), part="A")
 
     export.for_each(write_clip)
@@ -129,7 +129,7 @@ def _poses(export: Export) -> Mode:
     margin = max(0, ceil(2 * ceil(reach / step) * step - width / 2))
 
     def write_clip(clip: Clip) -> None:
-        clip.write_files(export.out, "rgb", clip.as_filmed(margin), part="img")
+        clip.write_files(export.out, "rgb", clip.with_background(margin), part="img")
         if "keypoints" in kinds:
             shift = np.array([margin, 0, 0], np.float32)
             clip.write_files(export.out, "keypoints", (people + shift * (people[..., 2:] > 0) for people in clip.read("keypoints")))

@@ -72,7 +72,7 @@ def _read_coco(path: Path, version: tuple[int, int]) -> Coco | None:
 
 
 def read_yolo(path: Path) -> list[Shape]:
-    """A last number without a partner is the track, or a confidence if it is a fraction."""
+    """A line may end with one more number: a track id if it is an integer, and otherwise a confidence."""
     shapes = []
     for number, line in enumerate(tables.read_text(path).splitlines(), start=1):
         if not line.strip():

@@ -51,7 +51,7 @@ class Layout:
     frames: str = ""
     labels: str = ""
     shapes: str = ""
-    """`source.shapes`, if the labels are no images."""
+    """`source.shapes`, if the labels are outlines."""
 
 
 def find(root: Path, files: list[str], chosen: Layout, *, needs_labels: bool, has_videos: bool) -> Layout:
@@ -81,7 +81,7 @@ def find(root: Path, files: list[str], chosen: Layout, *, needs_labels: bool, ha
 
 
 def _label_folders(root: Path, folders: Folders, chosen: Layout) -> Folders:
-    """Of many folders that differ only in the name of their sequence, a few stand for all if they agree."""
+    """Returns the folders of label images. Checks a sample of similar folders, and all of them only if the sample is mixed."""
     paths = {folder[:depth] for folder in folders for depth in range(1, len(folder) + 1)}
     num_children = Counter(path[:-1] for path in paths)
     groups: dict[tuple[object, ...], list[Parts]] = {}

@@ -50,7 +50,7 @@ def completed(
 
 
 def _leave_out_incomplete(name: str, rows: list[Row], found: dict[str, Labelled], *, needs_labels: bool) -> None:
-    """If most sequences have labels for only some frames, a model labels the others anyway, so none is left out for its labels."""
+    """Leaves out sequences without frames, those without labels if most others are complete, and a poorly labelled test split."""
     are_complete = 2 * sum(one.is_complete for one in found.values()) > sum(bool(one.labels) for one in found.values())
     best = {split: max((found[row.sequence].cover for row in rows if row.published == split), default=0) for split in ("val", "test")}
     for row in rows:

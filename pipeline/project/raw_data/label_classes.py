@@ -20,7 +20,7 @@ from pipeline.project.raw_data import label_values
 from pipeline.project.raw_data.label_values import Survey
 
 TELLING_COLOURS = 3
-"""Fewer may be those of a palette by chance, such as pure red."""
+"""It takes this many colours to identify a palette. Fewer can match by chance."""
 TO_NAME = f"put {of_tools.CLASS_NAMES} beside the folder of the labels, with a name on each line from id 0, or use --palette"
 
 
@@ -53,7 +53,7 @@ def _has_colours(palette: Palette, survey: Survey) -> bool:
 
 
 def has_colours_of(path: Path, survey: Survey) -> bool:
-    """Takes a list of colours. Its order says nothing about the ids in grey images."""
+    """Returns whether the label images use any colour of this list. Grey ids cannot be named by it."""
     with suppress(InputError):
         return not (survey.colours - {BLACK}).isdisjoint(one.colour for one in of_tools.read(path).classes)
     return False

@@ -68,7 +68,7 @@ def with_masks(name: str, source: params.Frames, files: list[str], used: list[La
 def with_images(
     name: str, source: params.Frames, files: list[str], *, used: list[Labelled], unused: list[Labelled], known: Known | None
 ) -> params.Frames:
-    """Decides on all label images of the `used` sequences, and one of each other. `source` has the palette and packing of the user."""
+    """Sets the palette and packing, unless `source` has them. Reads all `used` label images, and one per `unused` sequence."""
     root = Path(source.path)
     labels = [file for one in used for file in one.labels]
     survey = label_values.survey([root / file for file in (*labels, *(one.labels[len(one.labels) // 2] for one in unused if one.labels))])
@@ -120,7 +120,7 @@ def _saved(name: str, source: params.Frames, palette: Palette) -> params.Frames:
 
 
 def _with_background(source: params.Frames, files: list[str], *, expected: int) -> params.Frames:
-    """Labelling tools fill the frames that nobody has labelled with the background. `expected`: labelled frames, if all are."""
+    """Labelling tools fill the frames that nobody has labelled with the background. `expected`: the count if all have labels."""
     background = of_tools.background_of(palettes.load(str(source.palette)))
     if background is None and "segmentationclass" not in str(source.labels).lower():
         return source

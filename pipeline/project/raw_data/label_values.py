@@ -33,7 +33,7 @@ Value = tuple[int, ...]
 class Survey:
     values: set[Value] = field(default_factory=set)
     examples: list[Path] = field(default_factory=list)
-    """Few images that have all values between them. What can read these can read all."""
+    """A few images that together contain every value, so a palette needs to be checked only on these."""
     readable: list[Path] = field(default_factory=list)
     has_areas: bool = False
     """Whether any image has several values."""

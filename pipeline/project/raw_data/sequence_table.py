@@ -62,9 +62,9 @@ def _split_as_published(rows: Sequence[Row], path: Path, *, is_chosen: bool) -> 
         if row.published == tested:
             row.split = "test"
         elif row.published == "val":
-            row.leave_out("of the split val")
+            row.leave_out("published as val")
         elif not row.published and "train" in names:
-            row.leave_out("of no published split")
+            row.leave_out("not in any published split")
 
 
 def _keep_few(rows: Sequence[Row]) -> None:
