@@ -80,7 +80,7 @@ def versions_in(project: Path) -> dict[str, int]:
 
 
 STREETS, EDIT = Stored("0.1.0", "small"), Stored("0.2.0", "edit", "edit")
-PLACE = Stored("0.4.0", "street", "place")
+PLACE, DRIVE = Stored("0.4.0", "street", "place"), Stored("0.5.0", "drive")
 STORED = [
     STREETS,
     EDIT,
@@ -90,6 +90,7 @@ STORED = [
     Stored("0.2.0", "person", "person"),
     Stored("0.4.0", "person", "person"),
     PLACE,
+    DRIVE,
 ]
 
 
