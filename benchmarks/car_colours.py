@@ -1,7 +1,8 @@
 """Whether a model with `train.appearance` gives cars the colours that they should have.
 
-The encoder describes the cars of the test clips by a few features. The clips are generated with these, and again with each car's features
-exchanged for those of another car. A car should be nearer to its real colour in the first case, in all frames.
+The encoder describes the cars of the test clips by a few features.
+The clips are generated with these, and again with each car's features exchanged for those of another car.
+A car should be nearer to its real colour in the first case, in all frames.
 """
 
 import argparse
@@ -42,7 +43,9 @@ def main() -> None:
 
 
 def colour_errors(dataset: str, clip: str, generator: TrainedGenerator) -> pd.DataFrame:
-    """Returns for each frame and `car` how far its mean RGB colour is from the real one, with its `own` and with the `other` features."""
+    """Returns for each frame and `car` how far its mean RGB colour is from the real one, with its `own` and with the
+    `other` features.
+    """
     maps = Maps.of_clip(dataset, clip)
     frames = list(range(len(maps)))
     rgb = arrays.reading(paths.stage(dataset, "clips") / clip / "frames.zip")["rgb"].take(frames)
@@ -59,14 +62,22 @@ def colour_errors(dataset: str, clip: str, generator: TrainedGenerator) -> pd.Da
     masks = np.where(stored["label"] == car, appearance_ids(stored["label"], stored["instance"]), 0)
     rows = []
     each = list(maps.one_by_one(range(len(maps))))
-    given = ([one | {"appearance": Appearances(looks).of(one["label"], one["instance"])} for one in each] for looks in (own, other))
+    given = (
+        [one | {"appearance": Appearances(looks).of(one["label"], one["instance"])} for one in each]
+        for looks in (own, other)
+    )
     videos = (generate(generator, with_appearances, "cpu") for with_appearances in given)
     for t, (with_own, with_other) in enumerate(zip(*videos, strict=True)):
         for id_ in cars:
             pixels = masks[t] == id_
             if pixels.sum() >= MIN_PIXELS:
                 real, *made = (frame[pixels].mean(axis=0) for frame in (rgb[t], with_own, with_other))
-                rows.append({"car": id_, **dict(zip(("own", "other"), (np.linalg.norm(colour - real) for colour in made), strict=True))})
+                rows.append(
+                    {
+                        "car": id_,
+                        **dict(zip(("own", "other"), (np.linalg.norm(colour - real) for colour in made), strict=True)),
+                    }
+                )
     return pd.DataFrame(rows)
 
 

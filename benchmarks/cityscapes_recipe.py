@@ -1,7 +1,8 @@
-"""Runs the entry `cityscapes` on real pictures, through its three Prefect deployments, and scores the DeepLabV3 that it trains.
+"""Runs the entry `cityscapes` on real pictures, through its three Prefect deployments, and scores the DeepLabV3 that it
+trains.
 
-CamVid is laid out as Cityscapes: overlapping snippets of 30 frames, of which only the 20th has labels. The last 30 frames are in no
-training snippet. They are the snippet of `val`, and all 30 are scored.
+CamVid is laid out as Cityscapes: overlapping snippets of 30 frames, of which only the 20th has labels.
+The last 30 frames are in no training snippet. They are the snippet of `val`, and all 30 are scored.
 """
 
 import argparse
@@ -46,10 +47,16 @@ Labels = UInt8[np.ndarray, "t h w"]
 
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.cityscapes_recipe", description=__doc__)
-    parser.add_argument("camvid", type=Path, help="folder with images/ and labels/: successive frames of CamVid, with the ids 0 to 11")
+    parser.add_argument(
+        "camvid", type=Path, help="folder with images/ and labels/: successive frames of CamVid, with the ids 0 to 11"
+    )
     parser.add_argument("project", type=Path, help="new folder for the project")
-    parser.add_argument("--raft", default="princeton-raft_small-things", help="name or absolute path of the weights of RAFT-small")
-    parser.add_argument("--steps", type=int, default=440, help="of DeepLabV3; the default takes half an hour on 2 cores")
+    parser.add_argument(
+        "--raft", default="princeton-raft_small-things", help="name or absolute path of the weights of RAFT-small"
+    )
+    parser.add_argument(
+        "--steps", type=int, default=440, help="of DeepLabV3; the default takes half an hour on 2 cores"
+    )
     asked = parser.parse_args()
     camvid = asked.camvid.resolve()
     asked.project.mkdir(parents=True)
@@ -91,10 +98,18 @@ def make_small(raft: str, steps: int) -> None:
     entry: dict[str, Any] = settings["datasets"][NAME]
     entry["clips"].update(width=WIDTH, height=HEIGHT)
     entry["segmentation_model"].update(
-        architecture="deeplabv3_resnet50", backbone_weights="resnet50.a1_in1k", crop=[193, 193], steps=steps, save_every=50
+        architecture="deeplabv3_resnet50",
+        backbone_weights="resnet50.a1_in1k",
+        crop=[193, 193],
+        steps=steps,
+        save_every=50,
     )
     entry["instances"] = {"backend": "components"}
-    entry["optical_flow"] = {"backend": "ptlflow", "options": {"model": "raft_small", "weights": raft}, "strides": [1, 3]}
+    entry["optical_flow"] = {
+        "backend": "ptlflow",
+        "options": {"model": "raft_small", "weights": raft},
+        "strides": [1, 3],
+    }
     entry["evaluate"] = {}
     train = entry["train"]
     train.update(vgg_weights=None, precision="float32", checkpointing=False, log_every=10, preview_every=50)
@@ -112,18 +127,24 @@ def print_scores(camvid: Path) -> None:
     palette, clips = palettes.load(NAME), paths.stage(NAME, "clips")
     held_out = manifest.clips(clips, "test")[0]["clip"]
     labels = [read_label(path) for path in sorted((camvid / "labels").glob("*.png"))[-SNIPPET:]]
-    truth = palette.learned_labels(np.stack([cv2.resize(one, (WIDTH, HEIGHT), interpolation=cv2.INTER_NEAREST_EXACT) for one in labels]))
+    truth = palette.learned_labels(
+        np.stack([cv2.resize(one, (WIDTH, HEIGHT), interpolation=cv2.INTER_NEAREST_EXACT) for one in labels])
+    )
     rgb = arrays.reading(clips / held_out / "frames.zip")["rgb"]
     default = load(paths.PARAMS).shared(params.SegmentationModel).model_copy(update={"label_every": 1})
     predicted = {
         "DeepLabV3": arrays.reading(paths.stage(NAME, "segmentation") / held_out / "segmentation.zip")["label"][:],
         f"{default.architecture} (default of params.yaml)": labels_of(default, clips, rgb),
-        "dinov2 (default of `vid2vid new`)": labels_of(default.model_copy(update={"architecture": "dinov2"}), clips, rgb),
+        "dinov2 (default of `vid2vid new`)": labels_of(
+            default.model_copy(update={"architecture": "dinov2"}), clips, rgb
+        ),
         "copy of the nearest label": np.broadcast_to(labelled_frames(clips, "train")[-1].label(), truth.shape),
     }
     classes = [id_ for id_ in palette.learned if (truth == id_).any()]
     counts = {name: confusion(truth, found, palette.num_labels) for name, found in predicted.items()}
-    rows = ([name, f"{mean_iou(one):.3f}", *(f"{value:.2f}" for value in iou(one)[classes])] for name, one in counts.items())
+    rows = (
+        [name, f"{mean_iou(one):.3f}", *(f"{value:.2f}" for value in iou(one)[classes])] for name, one in counts.items()
+    )
     print_table(["labels", "mIoU", *(palette.names()[id_] for id_ in classes)], rows)
 
 

@@ -54,20 +54,27 @@ def main() -> None:
     parser.add_argument("--width", type=int, default=256)
     arguments = parser.parse_args()
     table = scores(read(arguments.video, arguments.frames, arguments.width), pairs=5)
-    print_table(["video", *table.columns], ([str(name), *(f"{value:.3g}" for value in row)] for name, row in table.iterrows()))
+    print_table(
+        ["video", *table.columns], ([str(name), *(f"{value:.3g}" for value in row)] for name, row in table.iterrows())
+    )
 
 
 def read(path: Path, num_frames: int, width: int) -> np.ndarray:
     """Returns the first frames, scaled to this width."""
     frames = images.read_frames(sorted(path.iterdir())[:num_frames]) if path.is_dir() else video.frames(path)
-    scaled = (cv2.resize(rgb, (width, round(width * len(rgb) / rgb.shape[1])), interpolation=cv2.INTER_AREA) for rgb in frames)
+    scaled = (
+        cv2.resize(rgb, (width, round(width * len(rgb) / rgb.shape[1])), interpolation=cv2.INTER_AREA) for rgb in frames
+    )
     return np.stack(list(islice(scaled, num_frames)))
 
 
 def scores(rgb: np.ndarray, pairs: int) -> pd.DataFrame:
     """Returns a row for each damage."""
     random = np.random.default_rng(0)
-    found = {name: np.clip(np.rint(damage(rgb.astype(np.float32), random)), 0, 255).astype(np.uint8) for name, damage in DAMAGES.items()}
+    found = {
+        name: np.clip(np.rint(damage(rgb.astype(np.float32), random)), 0, 255).astype(np.uint8)
+        for name, damage in DAMAGES.items()
+    }
     with TemporaryDirectory() as temporary:
         folder = Path(temporary)
         arrays.write(folder / "frames.zip", {}, rgb=rgb)

@@ -19,7 +19,10 @@ def prefect_server() -> Iterator[str]:
         probe.bind(("127.0.0.1", 0))
         port = probe.getsockname()[1]
     log = Path("server.log")
-    with log.open("w") as file, subprocess.Popen([sys.executable, "-m", "pipeline", "server", "--port", str(port)], stdout=file) as server:
+    with (
+        log.open("w") as file,
+        subprocess.Popen([sys.executable, "-m", "pipeline", "server", "--port", str(port)], stdout=file) as server,
+    ):
         try:
             while "Ready" not in log.read_text():
                 if server.poll() is not None:
@@ -42,4 +45,7 @@ def run_deployment(name: str, api_url: str) -> list[str]:
             printed.append(line)
     if process.returncode:
         sys.exit(f"error: {name} failed")
-    return [f"{time.monotonic() - start:.0f} s", "".join(re.findall(r"\d+ stages? ran, .* up to date", "".join(printed))[-1:])]
+    return [
+        f"{time.monotonic() - start:.0f} s",
+        "".join(re.findall(r"\d+ stages? ran, .* up to date", "".join(printed))[-1:]),
+    ]

@@ -89,7 +89,10 @@ def hit_a_worker(stage: str, number: signal.Signals) -> None:
     while True:
         for process in psutil.Process().children(recursive=True):
             with suppress(psutil.Error):
-                is_worker = "--multiprocessing-fork" in process.cmdline() and process.environ().get("DVC_STAGE") == f"{stage}@{NAME}"
+                is_worker = (
+                    "--multiprocessing-fork" in process.cmdline()
+                    and process.environ().get("DVC_STAGE") == f"{stage}@{NAME}"
+                )
                 if is_worker and any(file.mode != "r" and file.path.endswith(".zip") for file in process.open_files()):
                     process.send_signal(number)
                     return

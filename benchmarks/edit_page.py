@@ -1,7 +1,7 @@
 """How long the page of `vid2vid edit` takes to answer, in Chromium on the same cores.
 
-It opens VIDEO in an empty folder, paints in its middle frame, and clicks the thing at X, Y there. Times depend on the machine, so the last
-row has the speed of one core.
+It opens VIDEO in an empty folder, paints in its middle frame, and clicks the thing at X, Y there.
+Times depend on the machine, so the last row has the speed of one core.
 """
 
 import argparse
@@ -38,12 +38,16 @@ class Editor:
         self._module = page.evaluate_handle("import('./model.js')")
 
     def until(self, condition: str) -> None:
-        self.page.wait_for_function(f"({{ model, isIn }}) => {condition}", arg=self._module, polling=20, timeout=PATIENCE)
+        self.page.wait_for_function(
+            f"({{ model, isIn }}) => {condition}", arg=self._module, polling=20, timeout=PATIENCE
+        )
 
     def move(self, x: float, y: float) -> None:
         box = self.page.locator("#picture").bounding_box()
         assert box
-        self.page.mouse.move(box["x"] + x / self.video.width * box["width"], box["y"] + y / self.video.height * box["height"], steps=4)
+        self.page.mouse.move(
+            box["x"] + x / self.video.width * box["width"], box["y"] + y / self.video.height * box["height"], steps=4
+        )
 
     def release(self) -> int:
         """Returns the revision of the change."""
@@ -61,9 +65,14 @@ class Editor:
 def opened(video: Video, width: int = 1280, height: int = 800) -> Iterator[tuple[Editor, float, psutil.Process]]:
     """Yields the page, the seconds from the command to its first frame, and the server."""
     with sync_playwright() as playwright, TemporaryDirectory() as project:
-        browser = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=["--no-sandbox", "--disable-gpu"])
+        browser = playwright.chromium.launch(
+            executable_path=shutil.which("chromium"), args=["--no-sandbox", "--disable-gpu"]
+        )
         page = browser.new_page(viewport={"width": width, "height": height})
-        command, start = [sys.executable, "-m", "pipeline", "edit", str(video.path.resolve()), "--no-browser"], perf_counter()
+        command, start = (
+            [sys.executable, "-m", "pipeline", "edit", str(video.path.resolve()), "--no-browser"],
+            perf_counter(),
+        )
         with subprocess.Popen(command, cwd=project, stdout=subprocess.PIPE, text=True) as server:
             try:
                 page.goto(next(line.split()[0] for line in server.stdout or () if line.startswith("http")))
@@ -83,7 +92,9 @@ def measure(editor: Editor, x: float, y: float, *, whole: bool) -> dict[str, flo
     page.mouse.down()
     editor.move(0.25 * video.width, 0.65 * video.height)
     start, revision = perf_counter(), editor.release()
-    editor.until(f"model.state.revision >= {revision} && ![{t - 1}, {t + 1}].some(t => isIn(model.state.unfinished, t))")
+    editor.until(
+        f"model.state.revision >= {revision} && ![{t - 1}, {t + 1}].some(t => isIn(model.state.unfinished, t))"
+    )
     found = {"a stroke is in the frames next to it": perf_counter() - start}
     if whole:
         editor.until("!model.state.unfinished.length")
@@ -93,7 +104,9 @@ def measure(editor: Editor, x: float, y: float, *, whole: bool) -> dict[str, flo
     found["a further click, median of 4"] = median(editor.click(x, y) for _ in range(4))
     if whole:
         sleep(0.5)
-        found["the thing is followed through all frames"] = 0.5 + seconds(lambda: editor.until("!model.state.unfinished.length"))
+        found["the thing is followed through all frames"] = 0.5 + seconds(
+            lambda: editor.until("!model.state.unfinished.length")
+        )
     else:
         found["the cuts are found, after that"] = seconds(
             lambda: editor.until("!model.state.activities.some(one => /cuts/.test(one.title))")
@@ -111,10 +124,15 @@ def main() -> None:
     arguments = parser.parse_args()
     video = Video(arguments.video.resolve())
     with opened(video) as (editor, seconds_to_open, server):
-        found = {"the first frame shows": seconds_to_open} | measure(editor, arguments.x, arguments.y, whole=not arguments.long)
+        found = {"the first frame shows": seconds_to_open} | measure(
+            editor, arguments.x, arguments.y, whole=not arguments.long
+        )
         memory = server.memory_info().rss
     rows = [[name, f"{value:.2f} s"] for name, value in found.items()]
-    print_table(["until", "time"], [*rows, ["memory of the server", f"{memory / 1e9:.1f} GB"], ["one core", f"{core_speed():.0f} GFLOPS"]])
+    print_table(
+        ["until", "time"],
+        [*rows, ["memory of the server", f"{memory / 1e9:.1f} GB"], ["one core", f"{core_speed():.0f} GFLOPS"]],
+    )
 
 
 if __name__ == "__main__":

@@ -1,4 +1,6 @@
-"""How long "Save video" takes once the page of `vid2vid edit` has finished its preview of `demo-remove`, beside another checkout."""
+"""How long "Save video" takes once the page of `vid2vid edit` has finished its preview of `demo-remove`, beside another
+checkout.
+"""
 
 import argparse
 import json
@@ -32,7 +34,9 @@ def seconds_to_save(checkout: Path) -> float:
         with subprocess.Popen(command, cwd=project, env=variables, stdout=subprocess.PIPE, text=True) as server:
             try:
                 address = next(line.split()[0] for line in server.stdout or () if line.startswith("http")).rstrip("/")
-                state_when(address, lambda state: state["revision"] and not state["unfinished"] and not state["activities"])
+                state_when(
+                    address, lambda state: state["revision"] and not state["unfinished"] and not state["activities"]
+                )
                 start = perf_counter()
                 urlopen(f"{address}/runs/report", data=b"{}")
                 run = state_when(address, lambda state: state["run"] and state["run"]["state"] != "running")["run"]

@@ -21,7 +21,9 @@ def seconds(checkout: Path, video: Path, option: str, path: Path) -> float:
     with TemporaryDirectory() as project:
         start = perf_counter()
         for command in (new, ["run", "shot"]):
-            subprocess.run([sys.executable, "-m", "pipeline", *command], cwd=project, env=variables, check=True, stdout=sys.stderr)
+            subprocess.run(
+                [sys.executable, "-m", "pipeline", *command], cwd=project, env=variables, check=True, stdout=sys.stderr
+            )
         return perf_counter() - start
 
 
@@ -30,12 +32,19 @@ def main() -> None:
     parser.add_argument("video", type=Path)
     parser.add_argument("keyframes", type=Path)
     parser.add_argument("other", type=Path, help="the other checkout")
-    parser.add_argument("--remove", type=Path, metavar="MASK", help="this checkout removes a thing, and does not use the keyframes")
+    parser.add_argument(
+        "--remove", type=Path, metavar="MASK", help="this checkout removes a thing, and does not use the keyframes"
+    )
     arguments = parser.parse_args()
     with_keyframes = "--edited", arguments.keyframes
-    own = seconds(paths.CHECKOUT, arguments.video, *(("--remove", arguments.remove) if arguments.remove else with_keyframes))
+    own = seconds(
+        paths.CHECKOUT, arguments.video, *(("--remove", arguments.remove) if arguments.remove else with_keyframes)
+    )
     other = seconds(arguments.other, arguments.video, *with_keyframes)
-    print_table(["checkout", "seconds", "ratio"], [["this one", f"{own:.0f}", f"{own / other:.2f}"], ["the other", f"{other:.0f}", "1"]])
+    print_table(
+        ["checkout", "seconds", "ratio"],
+        [["this one", f"{own:.0f}", f"{own / other:.2f}"], ["the other", f"{other:.0f}", "1"]],
+    )
 
 
 if __name__ == "__main__":

@@ -1,7 +1,9 @@
-"""How well an edit colours a grey copy of a video from three keyframes, beside the network alone and the optical flow alone.
+"""How well an edit colours a grey copy of a video from three keyframes, beside the network alone and the optical flow
+alone.
 
 Takes the first 100 frames at 960x540, with frames 0, 50 and 99 as keyframes, and trains as `--quick` does.
-The PSNR is that of frames more than 3 from a keyframe. Flicker is that of the added colours, divided by that of the true ones.
+The PSNR is that of frames more than 3 from a keyframe.
+Flicker is that of the added colours, divided by that of the true ones.
 Times are divided by that of the optical flow alone.
 """
 
@@ -76,7 +78,9 @@ def compared(grey: list[np.ndarray], true: list[np.ndarray], network: LookNetwor
         seconds.append(process_time() - start)
         far = [t for t in range(FRAMES) if min(abs(t - keyframe) for keyframe in KEYFRAMES) > NEAR_KEYFRAME]
         psnr = cv2.PSNR(np.concatenate([made[t] for t in far]), np.concatenate([true[t] for t in far]))
-        rows.append([name, f"{psnr:.1f} dB", f"{relative_flicker(made, grey, true):.2f}", f"{seconds[-1] / seconds[0]:.2f}"])
+        rows.append(
+            [name, f"{psnr:.1f} dB", f"{relative_flicker(made, grey, true):.2f}", f"{seconds[-1] / seconds[0]:.2f}"]
+        )
     return rows
 
 

@@ -4,8 +4,8 @@ edges          68 landmarks found by `face_sketch`, compared with those that peo
 optical_flow   mean end-point error in pixels, compared with assuming no motion
 segmentation   mean IoU of the default segmentation model, trained on CamVid and on the built-in street
 
-FOLDER holds photos and videos with their true landmarks, optical flow and labels (`frames`, `flow_gt`, `seg_gt`), and the weights of
-small networks (`weights`).
+FOLDER holds photos and videos with their true landmarks, optical flow and labels (`frames`, `flow_gt`, `seg_gt`), and
+the weights of small networks (`weights`).
 """
 
 import argparse
@@ -93,7 +93,11 @@ def optical_flow(data: Path) -> Iterator[list[str]]:
         *(street(stride) for stride in STRIDES),
     ]
     raft = torchvision_raft.build("raft_small", "cpu", str(data / "weights/raft-small.pth"))
-    backends = {"opencv_dis fast": opencv_dis.build("fast"), "opencv_dis medium": opencv_dis.build("medium"), "raft_small": raft}
+    backends = {
+        "opencv_dis fast": opencv_dis.build("fast"),
+        "opencv_dis medium": opencv_dis.build("medium"),
+        "raft_small": raft,
+    }
     yield ["no motion", *errors(scenes, None, 1.0), ""]
     for name, measure in backends.items():
         for scale in (1.0, 2.0):
@@ -104,7 +108,10 @@ def optical_flow(data: Path) -> Iterator[list[str]]:
 
 
 def errors(scenes: list[list[Pair]], measure: Measure | None, scale: float) -> list[str]:
-    """The mean error in each scene, as cells of the table. `measure` is a back-end; None = no motion. `scale`: enlarges the frames."""
+    """The mean error in each scene, as cells of the table.
+
+    `measure` is a back-end; None = no motion. `scale`: enlarges the frames.
+    """
 
     def error(pair: Pair) -> float:
         found = at_scale(measure, scale)(pair.source[None], pair.target[None])[0] if measure else 0
@@ -117,7 +124,8 @@ def errors(scenes: list[list[Pair]], measure: Measure | None, scale: float) -> l
 def filmed(first: Path, second: Path, truth: Path) -> Pair:
     source, target = read_frames([first, second])
     flow = cv2.readOpticalFlow(str(truth))
-    return Pair(source, target, flow, known=np.abs(flow).max(axis=-1) < 1e9)  # the files mark unknown pixels with larger values
+    # the files mark unknown pixels with larger values
+    return Pair(source, target, flow, known=np.abs(flow).max(axis=-1) < 1e9)
 
 
 def street(stride: int) -> list[Pair]:
@@ -137,15 +145,23 @@ def segmentation(data: Path) -> Iterator[list[str]]:
 
 
 def iou_after_training(name: str, source: Path | None) -> float:
-    """Works in a temporary folder, with its own params.yaml and store. `source` has the raw files; None for the built-in street."""
-    with tempfile.TemporaryDirectory() as folder, chdir(folder), mock.patch.dict(os.environ, {"V2V_STORE": f"{folder}/store"}):
+    """Works in a temporary folder, with its own params.yaml and store.
+
+    `source` has the raw files; None for the built-in street.
+    """
+    with (
+        tempfile.TemporaryDirectory() as folder,
+        chdir(folder),
+        mock.patch.dict(os.environ, {"V2V_STORE": f"{folder}/store"}),
+    ):
         shutil.copy(PARAMS, paths.PARAMS)
         if source:
             new_dataset.run(name, source, like=name)
         yaml = YAML()
         values = yaml.load(paths.PARAMS)
         values["datasets"][name]["segmentation"] = {"weights_from": name}
-        values["datasets"][name]["segmentation_model"].pop("architecture", None)  # null for the street, whose labels are known
+        # null for the street, whose labels are known
+        values["datasets"][name]["segmentation_model"].pop("architecture", None)
         yaml.dump(values, paths.PARAMS)
         raw_files.run(name, source)
         for stage in ("clips", "segmentation_model", "segmentation", "segmentation_scores"):

@@ -1,8 +1,8 @@
 """How closely generated faces and people follow their sketches and poses.
 
-Finds the points of the face or body again in the generated test videos of a data set, and compares them with the points that the videos
-were made from. The error is the mean distance, divided by the height of the face or person. For comparison: the error if the first real
-frame is shown all the time.
+Finds the points of the face or body again in the generated test videos of a data set, and compares them with the points
+that the videos were made from. The error is the mean distance, divided by the height of the face or person. For
+comparison: the error if the first real frame is shown all the time.
 """
 
 import argparse
@@ -47,7 +47,8 @@ def errors(dataset: str, clip: str, entry: params.Entry) -> tuple[float, float]:
         find_maps(Path(folder), preprocessing, model.labeller, "cpu")
         found = points(Path(folder), stage)
     begins, first = (
-        arrays.reading(paths.stage(dataset, name) / clip / "frames.zip").attributes["first_frame"] for name in ("synthesize", "clips")
+        arrays.reading(paths.stage(dataset, name) / clip / "frames.zip").attributes["first_frame"]
+        for name in ("synthesize", "clips")
     )
     given = points(paths.stage(dataset, stage) / clip, stage)[begins - first :][: len(found)]
     height = float(np.nanmean(np.nanmax(given[..., 1], axis=1) - np.nanmin(given[..., 1], axis=1)))
@@ -61,7 +62,9 @@ def write_frames(generated: Path, clip: Path, out: Path) -> None:
         return out.symlink_to((generated / "frames.zip").resolve())
     first = made.attributes["first_frame"] - arrays.reading(clip / "frames.zip").attributes["first_frame"]
     whole, (length, height, width, _) = replace(scene, bars=()).made(generated, first), made["rgb"].shape
-    arrays.write(out, made.attributes, rgb=(boxes.cut(whole(t), scene.boxes[first + t], width, height) for t in range(length)))
+    arrays.write(
+        out, made.attributes, rgb=(boxes.cut(whole(t), scene.boxes[first + t], width, height) for t in range(length))
+    )
 
 
 def mean_distance(some: Float[np.ndarray, "_ n 2"], others: Float[np.ndarray, "t n 2"]) -> float:

@@ -1,9 +1,10 @@
 """How good trained street models are on streets that they have not seen: the table of pretrained/street/README.md.
 
-The table also has the rendered video, and a video in which each label has its mean colour. Distance is the mean difference of ResNet-50's
-features from the rendered video. If it is larger in the last ten frames than in the first ten, the video gets worse with time.
-Each MODEL is a folder of a trained generator, such as data/NAME/train/networks, or of an exported one. `vid2vid play` keeps its
-own, with 8-bit integers, in ~/.cache/vid2vid/weights/played/NAME.
+The table also has the rendered video, and a video in which each label has its mean colour.
+Distance is the mean difference of ResNet-50's features from the rendered video.
+If it is larger in the last ten frames than in the first ten, the video gets worse with time.
+Each MODEL is a folder of a trained generator, such as data/NAME/train/networks, or of an exported one.
+`vid2vid play` keeps its own, with 8-bit integers, in ~/.cache/vid2vid/weights/played/NAME.
 """
 
 import argparse
@@ -39,31 +40,48 @@ def main() -> None:
     rows = []
     for seed in arguments.seeds:
         frames = street(seed, arguments.frames)
-        labels, instances, real = (np.stack([getattr(frame, name) for frame in frames]) for name in ("label", "instance", "rgb"))
+        labels, instances, real = (
+            np.stack([getattr(frame, name) for frame in frames]) for name in ("label", "instance", "rgb")
+        )
         videos = {str(model): generated(model, labels, instances) for model in arguments.models}
         videos |= {"mean colour per label": colours[labels], "rendered video": real}
         rows += [{"video": name, **scores(video, real, frames, network)} for name, video in videos.items()]
     table = pd.DataFrame(rows).groupby("video", sort=False).mean()
-    print_table(["video", *table.columns], ([str(name), *(f"{value:.3f}" for value in row)] for name, row in table.iterrows()))
+    print_table(
+        ["video", *table.columns], ([str(name), *(f"{value:.3f}" for value in row)] for name, row in table.iterrows())
+    )
 
 
 def generated(model: Path, labels: np.ndarray, instances: np.ndarray) -> np.ndarray:
     if not (model / "model.json").is_file():
         return synthesize(model, list(labels), list(instances))
     exported = Model(model)
-    return np.stack([exported.frame(label=label, instance=ids) for label, ids in zip(labels, instances.astype(np.int32), strict=True)])
+    return np.stack(
+        [
+            exported.frame(label=label, instance=ids)
+            for label, ids in zip(labels, instances.astype(np.int32), strict=True)
+        ]
+    )
 
 
 def street(seed: int, num_frames: int) -> list[RenderedFrame]:
     return list(sample_world.render(city=CITY, seed=seed, num_frames=num_frames, width=256, height=128, strides=[1]))
 
 
-def scores(video: np.ndarray, real: np.ndarray, frames: list[RenderedFrame], network: FrameFeatures) -> dict[str, float]:
-    """Compares `video` with the rendered video `real`. Sharpness is the ratio of their gradients: 1 = as sharp as the rendered video."""
+def scores(
+    video: np.ndarray, real: np.ndarray, frames: list[RenderedFrame], network: FrameFeatures
+) -> dict[str, float]:
+    """Compares `video` with the rendered video `real`.
+
+    Sharpness is the ratio of their gradients: 1 = as sharp as the rendered video.
+    """
     first, last = (  # negative indices count from the end
         distance(differences(network(video[shown]), network(real[shown]))) for shown in (COMPARED, COMPARED - 10)
     )
-    sharpness = [sum(map(gradient_energy, video[part])) / sum(map(gradient_energy, real[part])) for part in (slice(10), slice(-10, None))]
+    sharpness = [
+        sum(map(gradient_energy, video[part])) / sum(map(gradient_energy, real[part]))
+        for part in (slice(10), slice(-10, None))
+    ]
     return {
         "distance": (first + last) / 2,
         "first frames": first,
@@ -77,7 +95,10 @@ def scores(video: np.ndarray, real: np.ndarray, frames: list[RenderedFrame], net
 def warping_errors(video: np.ndarray, frames: list[RenderedFrame]) -> Iterator[float]:
     """How much each frame differs from the previous one, warped by the true optical flow."""
     for t in range(1, len(frames)):
-        optical_flow, confidence = frames[t].optical_flow[1].astype(np.float16), frames[t].visible[1].astype(np.uint8) * 255
+        optical_flow, confidence = (
+            frames[t].optical_flow[1].astype(np.float16),
+            frames[t].visible[1].astype(np.uint8) * 255,
+        )
         error = warping_error(video[t], video[t - 1], optical_flow=optical_flow, confidence=confidence)
         if error is not None:
             yield error

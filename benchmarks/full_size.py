@@ -1,6 +1,8 @@
-"""What Cityscapes costs at 2048x1024: disk space and CPU time of a frame, and a run with nothing to do. Compares with another checkout.
+"""What Cityscapes costs at 2048x1024: disk space and CPU time of a frame, and a run with nothing to do.
+Compares with another checkout.
 
-The frames are those of CamVid, enlarged. Each checkout uses the flow settings of its own entry `cityscapes`, with DIS as the network.
+The frames are those of CamVid, enlarged.
+Each checkout uses the flow settings of its own entry `cityscapes`, with DIS as the network.
 """
 
 import argparse
@@ -35,9 +37,13 @@ STAGES = Path(__file__).with_name("full_size_stages.py")
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.full_size", description=__doc__)
     parser.add_argument("checkout", type=Path, help="another checkout of this repository")
-    parser.add_argument("--camvid", type=Path, required=True, help="folder with images/ and labels/: successive frames of CamVid")
+    parser.add_argument(
+        "--camvid", type=Path, required=True, help="folder with images/ and labels/: successive frames of CamVid"
+    )
     parser.add_argument("--first", type=int, default=0, help="the first of the 30 frames")
-    parser.add_argument("--folder", type=Path, default=paths.RUNS / "full_size", help="keeps the snippets for the next time")
+    parser.add_argument(
+        "--folder", type=Path, default=paths.RUNS / "full_size", help="keeps the snippets for the next time"
+    )
     asked = parser.parse_args()
     folder = asked.folder.resolve()
     checkouts = {"other": asked.checkout.resolve(), "this": paths.CHECKOUT}
@@ -54,13 +60,18 @@ def main() -> None:
 def write_clip(camvid: Path, first: int, file: Path) -> None:
     images = sorted((camvid / "images").glob("*.png"))[first : first + SNIPPET]
     rgb = (cv2.resize(np.asarray(Image.open(image)), SIZE, interpolation=cv2.INTER_CUBIC) for image in images)
-    label = (cv2.resize(read_label(camvid / "labels" / image.name), SIZE, interpolation=cv2.INTER_NEAREST) for image in images)
+    label = (
+        cv2.resize(read_label(camvid / "labels" / image.name), SIZE, interpolation=cv2.INTER_NEAREST)
+        for image in images
+    )
     file.parent.mkdir(parents=True, exist_ok=True)
     arrays.write(file, {}, rgb=rgb, label=label)
 
 
 def python(checkout: Path, folder: Path, *arguments: str) -> str:
-    variables = environment.variables(PYTHONPATH=str(checkout), PYTHONSAFEPATH="1", OMP_NUM_THREADS="1", PREFECT_API_URL="")
+    variables = environment.variables(
+        PYTHONPATH=str(checkout), PYTHONSAFEPATH="1", OMP_NUM_THREADS="1", PREFECT_API_URL=""
+    )
     return subprocess.check_output([sys.executable, *arguments], cwd=folder, env=variables, text=True)
 
 
@@ -76,7 +87,8 @@ def compare(*folders: Path) -> None:
     pairs = [(a[name], b[name]) for a, b in zip(other, this, strict=True) for name in a if isinstance(a[name], float)]
     difference = max(abs(a - b) / (max(abs(a), abs(b)) or 1) for a, b in pairs)
     print(
-        f"Instances are {'equal' if np.array_equal(old, new) else 'NOT equal'}. Scores differ by at most {difference:.1e} of their value."
+        f"Instances are {'equal' if np.array_equal(old, new) else 'NOT equal'}. "
+        f"Scores differ by at most {difference:.1e} of their value."
     )
 
 
@@ -95,7 +107,8 @@ def tiny_snippets(project: Path) -> Path:
     python(paths.CHECKOUT, project, "-m", "pipeline", "new", "raw", "--like", "edges", "--name", "tiny")
     with chdir(project):
         settings = YAML().load(paths.PARAMS)
-        settings["machine"] = {"device": "cpu", "threads": 1, "devices": 1, "workers": 2, "task_runner": "local"}  # as all releases have
+        # as all releases have
+        settings["machine"] = {"device": "cpu", "threads": 1, "devices": 1, "workers": 2, "task_runner": "local"}
         settings["datasets"]["tiny"].update(
             source={"kind": "cityscapes", "path": "raw"},
             clips={"width": 32, "height": 16, "frames": 3, "stride": SNIPPET},

@@ -1,4 +1,6 @@
-"""Runs stages on one large clip in the current folder, and prints their costs as JSON. full_size.py runs it with each checkout's code."""
+"""Runs stages on one large clip in the current folder, and prints their costs as JSON. full_size.py runs it with each
+checkout's code.
+"""
 
 import json
 import sys
@@ -25,7 +27,9 @@ from pipeline.training.windows import Windows
 
 STEP_SECONDS = 0.4
 """Assumed for a training step on a GPU."""
-FOLDERS = CLIPS, LABELS, FLOW, INSTANCES, FAKE = [Path(name) for name in ("clips", "labels", "flow", "instances", "fake")]
+FOLDERS = CLIPS, LABELS, FLOW, INSTANCES, FAKE = [
+    Path(name) for name in ("clips", "labels", "flow", "instances", "fake")
+]
 
 
 class Stopwatch:
@@ -56,10 +60,14 @@ def write_inputs(clip: arrays.Clip) -> pd.DataFrame:
     for folder in FOLDERS:
         (folder / "clip").mkdir(parents=True)
     arrays.write(CLIPS / "clip/frames.zip", {}, rgb=clip["rgb"])
-    arrays.write(LABELS / "clip/segmentation.zip", {"palette": asdict(palettes.load("cityscapes"))}, label=clip["label"])
+    arrays.write(
+        LABELS / "clip/segmentation.zip", {"palette": asdict(palettes.load("cityscapes"))}, label=clip["label"]
+    )
     arrays.write(FAKE / "clip/frames.zip", {"given_frames": 0}, rgb=(cv2.blur(rgb, (9, 9)) for rgb in clip["rgb"]))
     num_frames, height, width = clip["label"].shape
-    index = pd.DataFrame([{"clip": "clip", "sequence": "clip", "start": 0, "num_frames": num_frames, "height": height, "width": width}])
+    index = pd.DataFrame(
+        [{"clip": "clip", "sequence": "clip", "start": 0, "num_frames": num_frames, "height": height, "width": width}]
+    )
     for split in ("train", "test"):
         index.to_parquet(f"{split}.parquet")
     return index
@@ -74,7 +82,9 @@ def main() -> None:
     watch = Stopwatch()
 
     with mock.patch.object(backends, "load", return_value=watch.network(opencv_dis.build("medium"))):
-        of_flow = watch.seconds(partial(optical_flow.run_clip, CLIPS / "clip", FLOW / "clip", entry.optical_flow, {}, "cpu"))
+        of_flow = watch.seconds(
+            partial(optical_flow.run_clip, CLIPS / "clip", FLOW / "clip", entry.optical_flow, {}, "cpu")
+        )
     passes = sum(watch.batch_sizes[-len(entry.optical_flow.strides) :])
 
     p = params.Instances(backend="components", options={}, min_pixels=entry.instances.min_pixels, batch_size=1)
@@ -85,14 +95,18 @@ def main() -> None:
     FrameFeatures("cpu")  # loads the weights
     scores = entry.evaluate.model_copy(update={"video_network": None})
     with mock.patch.object(FrameFeatures, "__call__", watch.network(FrameFeatures.__call__)):
-        of_scores = watch.seconds(partial(evaluate.run, CLIPS, LABELS, FLOW, Path(), Path(), FAKE, Path(), scores, "cpu"))
+        of_scores = watch.seconds(
+            partial(evaluate.run, CLIPS, LABELS, FLOW, Path(), Path(), FAKE, Path(), scores, "cpu")
+        )
 
     windows = Windows(CLIPS, FLOW, Maps(segmentation=LABELS, instances=INSTANCES), index, entry.train, past_frames=2)
     last_steps = range(windows.schedule.steps - 14, windows.schedule.steps)  # two sequences
     of_window = watch.seconds(lambda: [len(windows[step]) for step in last_steps]) / len(last_steps)
 
     found = {
-        "stored flow and confidence, strides 1, 3, 9 (MB)": (FLOW / "clip/optical_flow.zip").stat().st_size / num_frames / 1e6,
+        "stored flow and confidence, strides 1, 3, 9 (MB)": (FLOW / "clip/optical_flow.zip").stat().st_size
+        / num_frames
+        / 1e6,
         "stored frames (MB)": (CLIPS / "clip/frames.zip").stat().st_size / num_frames / 1e6,
         "passes of the flow network": passes,
         "`optical_flow` without its network (CPU s)": of_flow / num_frames,

@@ -1,6 +1,8 @@
-"""Time and GPU memory per frame at the paper's sizes, for training and for synthesis, in float32 compared with bfloat16.
+"""Time and GPU memory per frame at the paper's sizes, for training and for synthesis, in float32 compared with
+bfloat16.
 
-Networks and training steps are those of `cityscapes` in the catalog. Each step is a late one, which needs the most memory.
+Networks and training steps are those of `cityscapes` in the catalog.
+Each step is a late one, which needs the most memory.
 Frames are blank, and weights random.
 """
 
@@ -30,7 +32,11 @@ MAPS = MapKind(Labels(palettes.load("cityscapes")), Instances())
 
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.gpu_check", description=__doc__)
-    parser.add_argument("--small", action="store_true", help="try it on the CPU: the smallest size, with sides and networks divided by 16")
+    parser.add_argument(
+        "--small",
+        action="store_true",
+        help="try it on the CPU: the smallest size, with sides and networks divided by 16",
+    )
     small = parser.parse_args().small
     if not small:
         try:
@@ -42,7 +48,10 @@ def main() -> None:
 
 
 def measured(device: str, divisor: int) -> Iterator[list[str]]:
-    """Rows of the table, for each phase that trains all scales in use. Sides of frames and widths of networks are divided by `divisor`."""
+    """Rows of the table, for each phase that trains all scales in use.
+
+    Sides of frames and widths of networks are divided by `divisor`.
+    """
     section, size = cityscapes(divisor), (2048 // divisor, 1024 // divisor)
     for number, phase in enumerate(section.phases()):
         if not phase.only_finest:
@@ -51,7 +60,12 @@ def measured(device: str, divisor: int) -> Iterator[list[str]]:
             for precision in ("float32", "bfloat16"):
                 p = section.model_copy(update={"precision": precision})
                 training = cells(partial(training_step, p, MAPS, size, device, number), phase.window_frames)
-                yield [f"{width}x{height}", precision, *training, *cells(partial(synthesis, p, phase.scales, width, height, device), 1)]
+                yield [
+                    f"{width}x{height}",
+                    precision,
+                    *training,
+                    *cells(partial(synthesis, p, phase.scales, width, height, device), 1),
+                ]
 
 
 def cityscapes(divisor: int) -> params.Train:
@@ -70,7 +84,8 @@ def synthesis(p: params.Train, scales: int, width: int, height: int, device: str
     generator.to(device, memory_format=torch.channels_last)  # type: ignore[call-overload]
     past = p.generator.past_frames
     maps, foreground, before = (
-        torch.rand(1, t, c, height, width, device=device) for t, c in ((past + 1, MAPS.channels), (past + 1, 1), (past, 3))
+        torch.rand(1, t, c, height, width, device=device)
+        for t, c in ((past + 1, MAPS.channels), (past + 1, 1), (past, 3))
     )
 
     @torch.inference_mode()
@@ -82,7 +97,10 @@ def synthesis(p: params.Train, scales: int, width: int, height: int, device: str
 
 
 def cells(build: Callable[[], Callable[[], object]], frames: int) -> tuple[str, str]:
-    """Time per frame and peak GPU memory, as cells of the table. `build` returns the function to time, which makes `frames` frames."""
+    """Time per frame and peak GPU memory, as cells of the table.
+
+    `build` returns the function to time, which makes `frames` frames.
+    """
     try:
         if torch.cuda.is_available():
             torch.cuda.reset_peak_memory_stats()

@@ -1,6 +1,7 @@
 """Frames per second on the page of `vid2vid play`. Chromium runs on the same cores, without a GPU.
 
-Start `vid2vid play --no-browser` for each model or release to compare, and name the addresses that they print. The pages take turns.
+Start `vid2vid play --no-browser` for each model or release to compare, and name the addresses that they print.
+The pages take turns.
 Playwright is not used, because it copies every request, which slows the page down.
 """
 
@@ -31,7 +32,8 @@ DRAW = """(async () => {
   let frames = 0;
   Film.prototype.show = function (rgb) { frames++; show.call(this, rgb); };
   const point = (type, time) => $('map').dispatchEvent(new PointerEvent(type, {
-    pointerId: 1, clientX: box.x + box.width * (0.5 + 0.3 * Math.sin(time)), clientY: box.y + box.height * (0.5 + 0.05 * time),
+    pointerId: 1, clientX: box.x + box.width * (0.5 + 0.3 * Math.sin(time)),
+    clientY: box.y + box.height * (0.5 + 0.05 * time),
   }));
   const draw = async pause => {
     const start = performance.now(), seconds = () => (performance.now() - start) / 1000;
@@ -54,8 +56,13 @@ def main() -> None:
         for address in arguments.addresses * arguments.rounds:
             ask(tab, "Page.navigate", url=address)
             time.sleep(1)
-            speeds[address].append(ask(tab, "Runtime.evaluate", expression=DRAW, awaitPromise=True, returnByValue=True)["result"]["value"])
-    rows = ([address, *(f"{statistics.median(one):.1f}" for one in zip(*found, strict=True))] for address, found in speeds.items())
+            speeds[address].append(
+                ask(tab, "Runtime.evaluate", expression=DRAW, awaitPromise=True, returnByValue=True)["result"]["value"]
+            )
+    rows = (
+        [address, *(f"{statistics.median(one):.1f}" for one in zip(*found, strict=True))]
+        for address, found in speeds.items()
+    )
     print_table(["frames per second", "drawing continuously", "two changes a second"], rows)
 
 
@@ -64,10 +71,16 @@ def chromium() -> Iterator[Connection]:
     """Yields a connection to a tab, for the DevTools protocol."""
     program = shutil.which("chromium") or shutil.which("google-chrome") or sys.exit("error: install Chromium first")
     flags = ["--headless", "--disable-gpu", "--window-size=1280,900", "--remote-debugging-port=0", "--no-first-run"]
-    flags += ["--disable-background-networking", "--disable-component-update", *(["--no-sandbox"] if os.geteuid() == 0 else [])]
+    flags += [
+        "--disable-background-networking",
+        "--disable-component-update",
+        *(["--no-sandbox"] if os.geteuid() == 0 else []),
+    ]
     with (
         TemporaryDirectory(ignore_cleanup_errors=True) as profile,
-        subprocess.Popen([program, *flags, f"--user-data-dir={profile}", "about:blank"], stderr=subprocess.PIPE, text=True) as browser,
+        subprocess.Popen(
+            [program, *flags, f"--user-data-dir={profile}", "about:blank"], stderr=subprocess.PIPE, text=True
+        ) as browser,
     ):
         try:
             address = next(line.split()[-1] for line in browser.stderr or () if line.startswith("DevTools listening"))

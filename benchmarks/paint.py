@@ -1,9 +1,12 @@
 """How well paint sticks, in made-up shots whose right result is known in each frame.
 
-FOLDER has shots of DAVIS 2016, each with video.mp4 and the true masks of one thing in masks.npz. A word is written on the first frame of
-one shot. That picture then moves and waves like cloth under a changing light, and the thing of another shot passes before it.
-In further cases, a shadow or a reflection moves over the word. A frame is wrong if it has less than 15 dB near the word.
-A second table follows small logos on real car doors. There, wrong is 8 pixels from the track of the whole side of the car.
+FOLDER has shots of DAVIS 2016, each with video.mp4 and the true masks of one thing in masks.npz.
+A word is written on the first frame of one shot.
+That picture then moves and waves like cloth under a changing light, and the thing of another shot passes before it.
+In further cases, a shadow or a reflection moves over the word.
+A frame is wrong if it has less than 15 dB near the word.
+A second table follows small logos on real car doors.
+There, wrong is 8 pixels from the track of the whole side of the car.
 The PSNR leaves out the keyframes. The time is that of taking the keyframes apart, following and drawing,
 in CPU seconds for each frame and region.
 """
@@ -88,25 +91,35 @@ def passing_thing(shot: Path) -> Iterator[tuple[np.ndarray, np.ndarray]]:
         target = np.array([(0.1 + 0.8 * t / FRAMES) * width, 0.55 * height])
         placement = np.column_stack([0.55 * np.eye(2), target - 0.55 * centre])
         matte = cv2.GaussianBlur(masks[t].astype(np.float32), (0, 0), 0.8)
-        yield cv2.warpAffine(rgb, placement, (width, height)), cv2.warpAffine(matte, placement, (width, height))[..., None]
+        yield (
+            cv2.warpAffine(rgb, placement, (width, height)),
+            cv2.warpAffine(matte, placement, (width, height))[..., None],
+        )
 
 
 def cloth_coordinates(height: int, width: int, t: int, pan: float) -> np.ndarray:
     """Returns the point of the picture that each pixel of frame t shows."""
     x, y = np.moveaxis(pixel_grid(height, width), -1, 0)
     waved = np.stack([x + pan + 2 * np.sin(y / 50 + t / 5), y + 2 * np.sin(x / 70 + t / 4)], axis=-1)
-    return cv2.transform(waved, cv2.getRotationMatrix2D((width / 2, height / 2), 14 * t / FRAMES, 0.9 - 0.25 * t / FRAMES))
+    return cv2.transform(
+        waved, cv2.getRotationMatrix2D((width / 2, height / 2), 14 * t / FRAMES, 0.9 - 0.25 * t / FRAMES)
+    )
 
 
 def cast_shadow(thing: Path, degrees: float, softness: float) -> Iterator[np.ndarray]:
-    """Yields the matte of the thing's shadow, which crosses the word in this direction. `softness` is its blur in pixels."""
+    """Yields the matte of the thing's shadow, which crosses the word in this direction.
+
+    `softness` is its blur in pixels.
+    """
     direction = np.array([np.cos(np.radians(degrees)), np.sin(np.radians(degrees))])
     for t, mask in enumerate(np.load(thing / "masks.npz")["masks"][:FRAMES]):
         height, width = mask.shape
         target = np.array([0.5 * width, 0.55 * height]) + 640 * (t / FRAMES - 0.55) * direction
         slant = np.array([[0.9, 0.4], [0, 0.8]])
         placement = np.column_stack([slant, target - slant @ np.argwhere(mask).mean(axis=0)[::-1]])
-        yield cv2.GaussianBlur(cv2.warpAffine(mask.astype(np.float32), placement, (width, height)), (0, 0), softness)[..., None]
+        yield cv2.GaussianBlur(cv2.warpAffine(mask.astype(np.float32), placement, (width, height)), (0, 0), softness)[
+            ..., None
+        ]
 
 
 def word_on_cloth(background: Path, thing: Path | None, pan: Callable[[float], float] = sway) -> Case:
@@ -138,7 +151,10 @@ def on_a_grade(case: Case) -> Case:
 
 
 def lost(case: Case, other: Path) -> Case:
-    """The picture dissolves into another one in frames 4 to 9. No paint is right from then on, and coverage should be 0."""
+    """The picture dissolves into another one in frames 4 to 9.
+
+    No paint is right from then on, and coverage should be 0.
+    """
     picture, shares = first_frame(other), np.clip((np.arange(FRAMES) - 3) / 6, 0, 1)
     filmed, right = (
         np.stack([levels(rgb + share * (picture - rgb)) for rgb, share in zip(frames, shares, strict=True)])
@@ -157,9 +173,14 @@ def under_a_shadow(case: Case, mattes: Iterator[np.ndarray]) -> Case:
 
 
 def glossy(case: Case, other: Path, share: float) -> Case:
-    """This share of the picture is the reflection of another one, which moves by 4 pixels in each frame. The word is matt."""
+    """This share of the picture is the reflection of another one, which moves by 4 pixels in each frame.
+
+    The word is matt.
+    """
     picture = cv2.GaussianBlur(first_frame(other), (0, 0), 1.5)
-    filmed = np.stack([levels(rgb + share * (np.roll(picture, 4 * t, axis=1) - rgb)) for t, rgb in enumerate(case.filmed)])
+    filmed = np.stack(
+        [levels(rgb + share * (np.roll(picture, 4 * t, axis=1) - rgb)) for t, rgb in enumerate(case.filmed)]
+    )
     layers = zip(filmed, case.right, case.word[..., None], strict=True)
     right = np.stack([levels((1 - alpha) * rgb + alpha * painted) for rgb, painted, alpha in layers])
     return replace(case, filmed=filmed, below=filmed, right=right)
@@ -174,10 +195,17 @@ def cases(folder: Path) -> Iterator[tuple[str, Case]]:
     yield "... on a grade", on_a_grade(case)
     yield "... lost after frame 9", lost(case, folder / "libby")
     yield "... leaves and returns", word_on_cloth(folder / "camel", folder / "blackswan", pan_away_and_back)
-    for background, thing, degrees in (("camel", "dog", 0), ("car-shadow", "horsejump-high", 90), ("blackswan", "camel", 215)):
+    for background, thing, degrees in (
+        ("camel", "dog", 0),
+        ("car-shadow", "horsejump-high", 90),
+        ("blackswan", "camel", 215),
+    ):
         case = word_on_cloth(folder / background, None)
         for edge, softness in (("hard", 0.8), ("soft", 6.0)):
-            yield f"{background}, {edge} shadow at {degrees}°", under_a_shadow(case, cast_shadow(folder / thing, degrees, softness))
+            yield (
+                f"{background}, {edge} shadow at {degrees}°",
+                under_a_shadow(case, cast_shadow(folder / thing, degrees, softness)),
+            )
     for background in ("camel", "car-shadow"):
         case = word_on_cloth(folder / background, None)
         for share in (0.3, 0.6):
@@ -208,7 +236,9 @@ def look_alone(case: Case) -> list[str]:
 
 def psnr(result: list[np.ndarray], case: Case, where: np.ndarray) -> str:
     frames = [t for t in range(FRAMES) if t not in case.keyframes]
-    error = sum(cv2.norm(result[t], case.right[t], cv2.NORM_L2SQR, where[t].astype(np.uint8)) for t in frames) / (3 * where[frames].sum())
+    error = sum(cv2.norm(result[t], case.right[t], cv2.NORM_L2SQR, where[t].astype(np.uint8)) for t in frames) / (
+        3 * where[frames].sum()
+    )
     return f"{10 * np.log10(255**2 / error):.1f} dB" if error else "exact"
 
 
@@ -250,16 +280,29 @@ def door_scores(folder: Path, name: str) -> list[str]:
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.paint", description=__doc__)
     parser.add_argument("folder", type=Path)
-    parser.add_argument("--look", type=int, default=0, metavar="N", help="also train a look for each of the first N cases, in minutes")
+    parser.add_argument(
+        "--look", type=int, default=0, metavar="N", help="also train a look for each of the first N cases, in minutes"
+    )
     arguments = parser.parse_args()
     cv2.setNumThreads(1)
     rows = [
         [name, *scores(case), *(look_alone(case) if number < arguments.look else ["", ""])]
         for number, (name, case) in enumerate(cases(arguments.folder))
     ]
-    titles = ["case", "unedited, near", "near the word", "elsewhere", "in shadow", "coverage", "wrong but sure", "seconds"]
+    titles = [
+        "case",
+        "unedited, near",
+        "near the word",
+        "elsewhere",
+        "in shadow",
+        "coverage",
+        "wrong but sure",
+        "seconds",
+    ]
     print_table([*titles, "look, near", "look, elsewhere"], rows)
-    print_table(["logos on", "frames", "wrong but sure", "unsure"], [door_scores(arguments.folder, name) for name in DOORS])
+    print_table(
+        ["logos on", "frames", "wrong but sure", "unsure"], [door_scores(arguments.folder, name) for name in DOORS]
+    )
 
 
 if __name__ == "__main__":

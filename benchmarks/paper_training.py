@@ -1,4 +1,5 @@
-"""Trains the five phases of the entry `cityscapes` on CamVid with its true labels, narrow and small, and scores the end of each.
+"""Trains the five phases of the entry `cityscapes` on CamVid with its true labels, narrow and small, and scores the end
+of each.
 
 Networks, weights of the losses, learning rates and windows are the entry's. The last 21 frames are for testing.
 Run it again with other --steps, and unchanged phases are not trained again.
@@ -49,7 +50,9 @@ def main() -> None:
     asked.project.mkdir(parents=True, exist_ok=True)
     with chdir(asked.project):
         if not paths.PARAMS.exists():
-            subprocess.run([sys.executable, "-m", "pipeline", "new", str(camvid), "--like", "camvid", "--name", NAME], check=True)
+            subprocess.run(
+                [sys.executable, "-m", "pipeline", "new", str(camvid), "--like", "camvid", "--name", NAME], check=True
+            )
         write_settings(asked.steps, asked.threads)
         subprocess.run([sys.executable, "-m", "pipeline", "run", NAME, "--stage", "train"], check=True)
         print_scores()
@@ -57,7 +60,9 @@ def main() -> None:
 
 def write_settings(steps: list[int], threads: int) -> None:
     train = load(paths.PARAMS).example("cityscapes").train.model_dump()
-    train.update(vgg_weights=None, precision="float32", checkpointing=False, log_every=20, preview_every=100, save_every=100)
+    train.update(
+        vgg_weights=None, precision="float32", checkpointing=False, log_every=20, preview_every=100, save_every=100
+    )
     train["generator"]["width"] = 24
     train["image_discriminator"]["width"] = train["video_discriminator"]["width"] = 12
     for phase, number in zip((*train["earlier_phases"], train), steps, strict=True):
@@ -91,7 +96,10 @@ def print_scores() -> None:
         of_mask = (f"{float(value):.2f}" for value in diagnostics.blending(generated[-1]).values())
         blending[name] = [distance(as_frames(generated[-1].raw), real[-1]), *of_mask]
     rows = ([name, *map(distance, made, real), *blending[name]] for name, made in videos.items())
-    print_table(["", "distance, training", "distance, test", "before blending", "mask decided", "sharpness after blending"], rows)
+    print_table(
+        ["", "distance, training", "distance, test", "before blending", "mask decided", "sharpness after blending"],
+        rows,
+    )
     columns = [np.concatenate([video[FRAMES // 2] for video in made]) for made in (*videos.values(), real)]
     visualize.save(Path("phases.png"), visualize.side_by_side(columns))
 

@@ -1,6 +1,7 @@
 """Scores models of a person at the size of their footage, in the whole frame and in the person's box.
 
-Small frames are enlarged. A cut-out person is compared with the steadied footage. Give data sets of one video, after `synthesize`.
+Small frames are enlarged. A cut-out person is compared with the steadied footage.
+Give data sets of one video, after `synthesize`.
 """
 
 import argparse
@@ -40,7 +41,9 @@ def main() -> None:
     for name in parser.parse_args().datasets:
         made, real, around = frames_of(name)
         size = round(boxes.ASPECT * np.median(around[:, 2])), round(np.median(around[:, 2]))
-        in_box = [[boxes.cut(rgb, box, *size) for rgb, box in zip(frames, around, strict=True)] for frames in (made, real)]
+        in_box = [
+            [boxes.cut(rgb, box, *size) for rgb, box in zip(frames, around, strict=True)] for frames in (made, real)
+        ]
         rows += [[name, "whole frame", *scores(name, made, real)], [name, "box", *scores(name, *in_box)]]
     print_table(["data set", "part", "distance", "sharpness", "PSNR", "flicker, relative to the real video"], rows)
 

@@ -1,8 +1,9 @@
 """How good the full-size films of places are, beside the enlarged frames of their generators.
 
-DATASET is trained, and has `clips.full_size`. The last frames of a training show the place of the test, so the references come from its
-first half alone, unless `--all-references` is given.
-`--long SECONDS` instead makes a film of 2048x1024 from the maps of the data set, played again and again, and shows its memory.
+DATASET is trained, and has `clips.full_size`. The last frames of a training show the place of the test, so the
+references come from its first half alone, unless `--all-references` is given.
+`--long SECONDS` instead makes a film of 2048x1024 from the maps of the data set, played again and again, and shows its
+memory.
 """
 
 import argparse
@@ -50,7 +51,9 @@ def main() -> None:
     launch.make_reproducible("cpu", 1)
     cv2.setNumThreads(1)
     if arguments.long:
-        return print_table(["second", "peak memory, GB", "sharpness", "Fréchet"], long_film(arguments.datasets[0], arguments.long))
+        return print_table(
+            ["second", "peak memory, GB", "sharpness", "Fréchet"], long_film(arguments.datasets[0], arguments.long)
+        )
     header = ["footage", "from", "video", "distance", "Fréchet", "sharpness", "motion", "flicker", "CPU s a frame"]
     print_table(header, (row for name in arguments.datasets for row in rows(name, arguments.all_references)))
 
@@ -89,7 +92,10 @@ def scores(made: Video, real: Video) -> list[str]:
     """Flicker and sharpness are relative to the real video. The motion distance compares successive frames."""
     network, some = FrameFeatures("cpu"), range(2, len(real), 5)
     features = [[network(video[t][None]) for t in some] for video in (made, real)]
-    flows = [[warping.optical_flow(*map(warping.small_grey, (video[t], video[t - 1]))) for t in some] for video in (made, real)]
+    flows = [
+        [warping.optical_flow(*map(warping.small_grey, (video[t], video[t - 1]))) for t in some]
+        for video in (made, real)
+    ]
     flicker = [sum(map(own_flicker, video[1:], video)) for video in (made, real)]
     values = [
         distance(np.sum([*map(differences, *features)], axis=0)),
@@ -109,22 +115,39 @@ def cloud_of(features: Sequence[Features]) -> FeatureCloud:
 
 
 def long_film(name: str, seconds: int) -> Iterator[list[str]]:
-    """Yields a row for the first, the third and the last second. The references are enlarged to the size of the paper."""
+    """Yields a row for the first, the third and the last second.
+
+    The references are enlarged to the size of the paper.
+    """
     references, inputs, real = of_dataset(name)
     references = replace(
-        references, pictures=[enlarged(picture, PAPER_SIZE) for picture in 2 * references.pictures], frames=2 * references.frames
+        references,
+        pictures=[enlarged(picture, PAPER_SIZE) for picture in 2 * references.pictures],
+        frames=2 * references.frames,
     )
-    rate = round(Fraction(arrays.reading(next(paths.stage(name, "clips").glob("*/frames.zip"))).attributes["frames_per_second"]))
+    rate = round(
+        Fraction(arrays.reading(next(paths.stage(name, "clips").glob("*/frames.zip"))).attributes["frames_per_second"])
+    )
     network, truth = FrameFeatures("cpu"), [enlarged(rgb, PAPER_SIZE) for rgb in real[:rate:5]]
     real_cloud = cloud_of([network(rgb[None]) for rgb in truth])
-    there_and_back = inputs["labels alone"][: rate + 1] + inputs["labels alone"][rate - 1 : 0 : -1]  # no cut renews the picture
+    # no cut renews the picture
+    there_and_back = inputs["labels alone"][: rate + 1] + inputs["labels alone"][rate - 1 : 0 : -1]
     frames = film(references, cycle(there_and_back))
     for second in range(1, seconds + 1):
         some = [rgb for t, rgb in enumerate(islice(frames, rate)) if t % 5 == 0]
-        frechet = cloud_of([network(rgb[None]) for rgb in some]).distance_to(real_cloud) if second in (1, 3, seconds) else None
+        frechet = (
+            cloud_of([network(rgb[None]) for rgb in some]).distance_to(real_cloud)
+            if second in (1, 3, seconds)
+            else None
+        )
         if frechet is not None:
             sharpness = sum(map(gradient_energy, some)) / sum(map(gradient_energy, truth))
-            yield [str(second), f"{resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1e6:.2f}", f"{sharpness:.2f}", f"{frechet:.3f}"]
+            yield [
+                str(second),
+                f"{resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1e6:.2f}",
+                f"{sharpness:.2f}",
+                f"{frechet:.3f}",
+            ]
 
 
 if __name__ == "__main__":

@@ -1,4 +1,5 @@
-"""How fast trained models of faces make frames from maps that are already found, for example a portrait beside a model of sketches.
+"""How fast trained models of faces make frames from maps that are already found, for example a portrait beside a model
+of sketches.
 
 Each model makes its first test clip. The times of all are measured in turn, in one run.
 """
@@ -24,13 +25,20 @@ def main() -> None:
     seconds = median_seconds({name: generating(name, clip["clip"]) for name, clip in clips.items()}, 3)
     rates = {name: clip["num_frames"] / seconds[name] for name, clip in clips.items()}
     first = next(iter(rates.values()))
-    rows = [[name, f"{clip['width']}x{clip['height']}", f"{rates[name]:.0f}", f"{rates[name] / first:.2f}"] for name, clip in clips.items()]
+    rows = [
+        [name, f"{clip['width']}x{clip['height']}", f"{rates[name]:.0f}", f"{rates[name] / first:.2f}"]
+        for name, clip in clips.items()
+    ]
     print_table(["data set", "size", "frames per second", "relative to the first"], rows)
 
 
 def generating(dataset: str, clip: str) -> Callable[[], object]:
     model, maps = load(dataset), Maps.of_clip(dataset, clip)
-    given = maps.files()["edges"]["landmarks"][:] if isinstance(model, PortraitModel) else list(maps.one_by_one(range(len(maps))))
+    given = (
+        maps.files()["edges"]["landmarks"][:]
+        if isinstance(model, PortraitModel)
+        else list(maps.one_by_one(range(len(maps))))
+    )
     return lambda: list(model.generate(given))
 
 

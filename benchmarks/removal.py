@@ -1,8 +1,9 @@
 """How well a thing is removed, in made-up shots whose background is known in each frame.
 
-FOLDER has shots of DAVIS 2016, each with video.mp4 and the true masks of one thing in masks.npz. The thing of one shot crosses another
-shot, with or without a shadow. The PSNR counts the pixels under the thing, except those of the other shot's own thing; then those under
-its shadow; then those of the other thing that it hides; then whole frames. The time is in CPU seconds for each frame, with the masks.
+FOLDER has shots of DAVIS 2016, each with video.mp4 and the true masks of one thing in masks.npz. The thing of one shot
+crosses another shot, with or without a shadow. The PSNR counts the pixels under the thing, except those of the other
+shot's own thing; then those under its shadow; then those of the other thing that it hides; then whole frames. The time
+is in CPU seconds for each frame, with the masks.
 """
 
 import argparse
@@ -44,7 +45,9 @@ class Sun:
 
     def shadow(self, matte: np.ndarray) -> np.ndarray:
         feet, (x, y) = np.flatnonzero((matte > 0.5).any(axis=1))[-1], self.lean
-        cast = cv2.warpAffine(matte, np.array([[1, -x, x * feet], [0, -y, feet + y * feet + self.gap]]), matte.shape[::-1])
+        cast = cv2.warpAffine(
+            matte, np.array([[1, -x, x * feet], [0, -y, feet + y * feet + self.gap]]), matte.shape[::-1]
+        )
         return cv2.GaussianBlur(cast, (0, 0), self.blur)
 
 
@@ -72,7 +75,9 @@ class Case:
 
 
 def read_shot(folder: Path) -> tuple[np.ndarray, np.ndarray]:
-    return np.stack(list(Video(folder / "video.mp4").read(range(FRAMES)))), np.load(folder / "masks.npz")["masks"][:FRAMES] > 0
+    return np.stack(list(Video(folder / "video.mp4").read(range(FRAMES)))), np.load(folder / "masks.npz")["masks"][
+        :FRAMES
+    ] > 0
 
 
 def crossing(background: Path, thing: Path, sun: Sun | None = None, row: float = ROW) -> Case:
@@ -83,26 +88,41 @@ def crossing(background: Path, thing: Path, sun: Sun | None = None, row: float =
         centre = np.argwhere(mask).mean(axis=0)[::-1]
         target = np.array([(0.1 + 0.8 * t / FRAMES) * width, row * height])
         placement = np.column_stack([SIZE * np.eye(2), target - SIZE * centre])
-        matte = cv2.warpAffine(cv2.GaussianBlur(mask.astype(np.float32), (0, 0), 0.8), placement, (width, height))[..., None]
+        matte = cv2.warpAffine(cv2.GaussianBlur(mask.astype(np.float32), (0, 0), 0.8), placement, (width, height))[
+            ..., None
+        ]
         shadow = sun.shadow(matte[..., 0])[..., None] if sun else 0 * matte
         shaded.append(shadow[..., 0] > 0.5)
         filmed.append(
-            as_levels((1 - matte) * right[t] * (1 - shadow * (1 - SHADE)) + matte * cv2.warpAffine(rgb, placement, (width, height)))
+            as_levels(
+                (1 - matte) * right[t] * (1 - shadow * (1 - SHADE))
+                + matte * cv2.warpAffine(rgb, placement, (width, height))
+            )
         )
         covered.append(matte[..., 0] > 0.5)
     masks = np.stack(covered)
     return Case(
-        np.stack(filmed), right, masks * np.uint8(255), masks & ~own_masks, np.stack(shaded) & ~masks & ~own_masks, masks & own_masks
+        np.stack(filmed),
+        right,
+        masks * np.uint8(255),
+        masks & ~own_masks,
+        np.stack(shaded) & ~masks & ~own_masks,
+        masks & own_masks,
     )
 
 
 def cases(folder: Path) -> Iterator[tuple[str, Callable[[], Case]]]:
     for background, thing in (("horsejump-high", "camel"), ("car-shadow", "dog"), ("camel", "horsejump-high")):
         yield f"{background}, {thing}", partial(crossing, folder / background, folder / thing)
-    for (name, sun), (background, thing) in zip(SUNS.items(), [("horsejump-high", "camel"), ("car-shadow", "dog")] * 2, strict=True):
+    for (name, sun), (background, thing) in zip(
+        SUNS.items(), [("horsejump-high", "camel"), ("car-shadow", "dog")] * 2, strict=True
+    ):
         yield f"{background}, {thing}, shadow {name}", partial(crossing, folder / background, folder / thing, sun)
     for background, thing in (("car-shadow", "dog"), ("scooter-black", "camel")):
-        yield f"{background}, {thing}, before the vehicle", partial(crossing, folder / background, folder / thing, row=0.55)
+        yield (
+            f"{background}, {thing}, before the vehicle",
+            partial(crossing, folder / background, folder / thing, row=0.55),
+        )
 
 
 def true_masks(case: Case) -> np.ndarray:
@@ -123,7 +143,11 @@ def followed_masks(case: Case) -> np.ndarray:
     return np.stack([outlines.mask(t) for t in sorted(outlines.follow())])
 
 
-MASKS: dict[str, Callable[[Case], np.ndarray]] = {"followed": followed_masks, "true": true_masks, "disturbed": disturbed_masks}
+MASKS: dict[str, Callable[[Case], np.ndarray]] = {
+    "followed": followed_masks,
+    "true": true_masks,
+    "disturbed": disturbed_masks,
+}
 
 
 def removed(case: Case, masks: np.ndarray, *, shadow: bool = False) -> list[tuple[np.ndarray, float]]:
@@ -159,7 +183,9 @@ def main() -> None:
     arguments = parser.parse_args()
     cv2.setNumThreads(1)
     chosen = ((name, make()) for name, make in cases(arguments.folder) if arguments.only in name)
-    rows = [[name, kind, *row] for name, case in chosen for kind in arguments.masks for row in scores(case, MASKS[kind])]
+    rows = [
+        [name, kind, *row] for name, case in chosen for kind in arguments.masks for row in scores(case, MASKS[kind])
+    ]
     print_table(["case", "masks", "result", "thing", "shadow", "other thing", "frame", "invented", "seconds"], rows)
 
 

@@ -1,8 +1,9 @@
 """How well and how fast a thing is followed from one mask.
 
-FOLDER has shots of DAVIS 2016, each with video.mp4 and the true masks of one thing in masks.npz. Made-up shots add what these lack:
-a thing that is hidden, and one that leaves the picture and comes back elsewhere. J is the IoU with the true mask, and F the F-measure
-of the boundary (Perazzi et al. 2016). Both leave out the marked frame. A frame is missed if J is below 0.5 although it counts as sure.
+FOLDER has shots of DAVIS 2016, each with video.mp4 and the true masks of one thing in masks.npz.
+Made-up shots add what these lack: a thing that is hidden, and one that leaves the picture and comes back elsewhere.
+J is the IoU with the true mask, and F the F-measure of the boundary (Perazzi et al. 2016).
+Both leave out the marked frame. A frame is missed if J is below 0.5 although it counts as sure.
 Times are CPU seconds for each frame.
 """
 
@@ -52,7 +53,9 @@ def soft(mask: np.ndarray) -> np.ndarray:
     return cv2.GaussianBlur(mask.astype(np.float32), (0, 0), 0.8)[..., None]
 
 
-def pasted(background: Case, thing: Case, path: Callable[[int], tuple[float, float]], *, scale: float, size: tuple[int, int]) -> Case:
+def pasted(
+    background: Case, thing: Case, path: Callable[[int], tuple[float, float]], *, scale: float, size: tuple[int, int]
+) -> Case:
     """`path` gives the thing's centre in each frame, in fractions of the width and height."""
     frames, masks = [], []
     for t in range(MADE_FRAMES):
@@ -69,7 +72,9 @@ def behind_a_wall(case: Case, wall: np.ndarray) -> Case:
     """The wall hides the middle of each frame."""
     width = wall.shape[1]
     is_wall = np.abs(np.arange(width) / width - 0.5) < 0.24
-    return Case([np.where(is_wall[:, None], wall, rgb) for rgb in case.frames], [mask & ~is_wall for mask in case.masks])
+    return Case(
+        [np.where(is_wall[:, None], wall, rgb) for rgb in case.frames], [mask & ~is_wall for mask in case.masks]
+    )
 
 
 def across(t: int) -> tuple[float, float]:
@@ -82,14 +87,20 @@ def out_and_back(t: int) -> tuple[float, float]:
 
 
 def cases(folder: Path) -> dict[str, Callable[[], Case]]:
-    def made(background: str, thing: str, path: Callable[[int], tuple[float, float]], scale: float, size: tuple[int, int]) -> Case:
+    def made(
+        background: str, thing: str, path: Callable[[int], tuple[float, float]], scale: float, size: tuple[int, int]
+    ) -> Case:
         return pasted(filmed(folder / background), filmed(folder / thing), path, scale=scale, size=size)
 
     small, large = (854, 480), (1920, 1080)
-    shots: dict[str, Callable[[], Case]] = {shot.name: lambda shot=shot: filmed(shot) for shot in sorted(folder.iterdir())}  # type: ignore[misc]
+    shots: dict[str, Callable[[], Case]] = {
+        shot.name: lambda shot=shot: filmed(shot) for shot in sorted(folder.iterdir())
+    }  # type: ignore[misc]
     return shots | {
         "middle": lambda: replace(filmed(folder / "car-shadow"), marked=20),
-        "hidden": lambda: behind_a_wall(made("car-shadow", "dog", across, 0.4, small), filmed(folder / "blackswan").frames[0][::-1]),
+        "hidden": lambda: behind_a_wall(
+            made("car-shadow", "dog", across, 0.4, small), filmed(folder / "blackswan").frames[0][::-1]
+        ),
         "returns": lambda: made("horsejump-high", "camel", out_and_back, 0.45, small),
         "small-returns": lambda: made("car-shadow", "blackswan", out_and_back, 0.16, large),
     }
@@ -104,7 +115,10 @@ def boundary_score(found: np.ndarray, true: np.ndarray) -> float:
     if not (found.any() and true.any()):
         return float(found.any() == true.any())
     edges = [mask & (cv2.erode(mask.astype(np.uint8), np.ones((3, 3))) == 0) for mask in (found, true)]
-    near = [cv2.distanceTransform((~edge).astype(np.uint8), cv2.DIST_L2, 5) <= np.ceil(TOLERANCE * np.hypot(*true.shape)) for edge in edges]
+    near = [
+        cv2.distanceTransform((~edge).astype(np.uint8), cv2.DIST_L2, 5) <= np.ceil(TOLERANCE * np.hypot(*true.shape))
+        for edge in edges
+    ]
     precision, recall = near[1][edges[0]].mean(), near[0][edges[1]].mean()
     return float(2 * precision * recall / max(precision + recall, 1e-9))
 
@@ -119,13 +133,18 @@ def followed(case: Case) -> tuple[MaskTrack, float]:
 
 
 def recoloured(case: Case, mattes: list[np.ndarray]) -> list[str]:
-    """The thing gets another colour: a linear map, fitted in the marked frame. Returns the PSNR near the thing and elsewhere."""
+    """The thing gets another colour: a linear map, fitted in the marked frame.
+
+    Returns the PSNR near the thing and elsewhere.
+    """
     key, inside = case.frames[case.marked], case.masks[case.marked]
     colours = np.linalg.lstsq(key[inside].astype(np.float32), (key * soft(inside) * TINT)[inside])[0].astype(np.float32)
     errors, counts = np.zeros(2), np.zeros(2)
     for t, (rgb, true, alpha) in enumerate(zip(case.frames, case.masks, mattes, strict=True)):
         if t != case.marked:
-            error = np.square(rgb @ colours * (alpha[..., None] / np.float32(255)) - rgb * soft(true) * TINT).mean(axis=2)
+            error = np.square(rgb @ colours * (alpha[..., None] / np.float32(255)) - rgb * soft(true) * TINT).mean(
+                axis=2
+            )
             near = cv2.dilate(true.astype(np.uint8), np.ones((2 * NEAR + 1, 2 * NEAR + 1))) > 0
             errors += error[near].sum(), error[~near].sum()
             counts += near.sum(), (~near).sum()
@@ -148,7 +167,10 @@ def scores(case: Case, outlines: MaskTrack, seconds: float) -> list[str]:
 
 @torch.inference_mode()
 def published(case: Case) -> tuple[list[np.ndarray], float]:
-    """SAM 2 as transformers has it: whole frames at 1024x1024, and 7 memories. Returns the masks and the seconds for each frame."""
+    """SAM 2 as transformers has it: whole frames at 1024x1024, and 7 memories.
+
+    Returns the masks and the seconds for each frame.
+    """
     from transformers import Sam2VideoConfig, Sam2VideoInferenceSession, Sam2VideoModel
 
     state = load_file(weights.path_of("sam2.1-hiera-tiny"))
@@ -178,7 +200,9 @@ def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.things", description=__doc__)
     parser.add_argument("folder", type=Path)
     parser.add_argument("names", nargs="*", help="the cases to run; by default all")
-    parser.add_argument("--published", action="store_true", help="compare the first frames with SAM 2 as published, in minutes")
+    parser.add_argument(
+        "--published", action="store_true", help="compare the first frames with SAM 2 as published, in minutes"
+    )
     arguments = parser.parse_args()
     cv2.setNumThreads(1)
     memory_bank.load()
@@ -188,7 +212,18 @@ def main() -> None:
         rows = ([name, *comparison(case.first(PUBLISHED_FRAMES))] for name, case in chosen if case.marked == 0)
         print_table(["case", "J", "seconds", "published, J", "published, seconds"], rows)
     else:
-        header = ["case", "J", "F", "matte, J", "unsure", "missed", "recoloured, near", "elsewhere", "seconds", "matte, seconds"]
+        header = [
+            "case",
+            "J",
+            "F",
+            "matte, J",
+            "unsure",
+            "missed",
+            "recoloured, near",
+            "elsewhere",
+            "seconds",
+            "matte, seconds",
+        ]
         print_table(header, ([name, *scores(case, *followed(case))] for name, case in chosen))
 
 

@@ -1,9 +1,12 @@
-"""A training step with the settings in params.yaml, compared with the same step as NVIDIA's code takes it. Frames are blank.
+"""A training step with the settings in params.yaml, compared with the same step as NVIDIA's code takes it.
+Frames are blank.
 
-There, each discriminator sees every real frame twice and every generated frame twice: once for its own loss, once for the generator's.
+There, each discriminator sees every real frame twice and every generated frame twice: once for its own loss, once for
+the generator's.
 Here, one pass serves both losses.
 
-The column `speed` compares the operations per second of a step with those of a large matrix product, which keeps the processor busy.
+The column `speed` compares the operations per second of a step with those of a large matrix product, which keeps the
+processor busy.
 """
 
 import argparse
@@ -44,7 +47,9 @@ def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.training_step", description=__doc__)
     parser.add_argument("--size", default="256x128", help="WIDTHxHEIGHT")
     parser.add_argument("--rounds", type=int, default=9)
-    parser.add_argument("--bfloat16", action="store_true", help="also measure it; without instructions for it, a step takes a minute")
+    parser.add_argument(
+        "--bfloat16", action="store_true", help="also measure it; without instructions for it, a step takes a minute"
+    )
     arguments = parser.parse_args()
     launch.make_reproducible("cpu", torch.get_num_threads())  # as in a stage
     width, height = map(int, arguments.size.split("x"))
@@ -86,10 +91,14 @@ class CountOperations(TorchDispatchMode):  # type: ignore[no-untyped-call]
         return result
 
 
-def training_step(p: params.Train, maps: MapKind, size: tuple[int, int], device: str, phase: int = -1) -> Callable[[], None]:
+def training_step(
+    p: params.Train, maps: MapKind, size: tuple[int, int], device: str, phase: int = -1
+) -> Callable[[], None]:
     """A function that takes a late step of the phase with this number. All networks have random weights."""
     with mock.patch.multiple(setup, path_of=mock.DEFAULT, load_weights=mock.DEFAULT):
-        return memory_probe.repeated_step(p.model_copy(update={"initial_weights": None}), maps, size, device, phase=phase)
+        return memory_probe.repeated_step(
+            p.model_copy(update={"initial_weights": None}), maps, size, device, phase=phase
+        )
 
 
 def as_in_the_reference(take: Callable[[], None]) -> Callable[[], None]:
@@ -100,7 +109,9 @@ def as_in_the_reference(take: Callable[[], None]) -> Callable[[], None]:
     return patched
 
 
-def reference_step(trainer: Trainer, step_input: StepInput, p: params.Train, _devices: Devices) -> tuple[Generated, None]:
+def reference_step(
+    trainer: Trainer, step_input: StepInput, p: params.Train, _devices: Devices
+) -> tuple[Generated, None]:
     fake, weights, gan = generate(trainer.generator, step_input, p), p.weights.model_dump(), GAN_LOSSES[p.gan]
     for_generator = [total(colours_and_motion(step_input, fake, p).generator, weights)]
     for_discriminators = list[Tensor]()
@@ -111,7 +122,10 @@ def reference_step(trainer: Trainer, step_input: StepInput, p: params.Train, _de
         images = patch_input(name, step_input, fake, p)
         for image in images.fakes:
             real = network(images.real)
-            own, of_generator = discriminator_terms([network(image.detach())], real, gan), generator_terms([network(image)], real, gan)
+            own, of_generator = (
+                discriminator_terms([network(image.detach())], real, gan),
+                generator_terms([network(image)], real, gan),
+            )
             for losses, terms in ((for_discriminators, own), (for_generator, of_generator)):
                 losses.append(total({f"{kind}_{term}": value for term, value in terms.items()}, weights))
     real = frames_of(step_input.batch.real)

@@ -1,7 +1,9 @@
 """Loading training windows from clip files, compared with loading the same frames from folders of PNG files by OpenCV.
 
-A window is 6 frames with labels, instances, optical flow and its confidence. The PNG files of optical flow have 16 bits, as in KITTI.
-With --dataset, it compares `vid2vid.open_dataset` with the PNG files of `vid2vid export-dataset`, which have no optical flow.
+A window is 6 frames with labels, instances, optical flow and its confidence.
+The PNG files of optical flow have 16 bits, as in KITTI.
+With --dataset, it compares `vid2vid.open_dataset` with the PNG files of `vid2vid export-dataset`, which have no optical
+flow.
 """
 
 import argparse
@@ -38,7 +40,9 @@ def main() -> None:
     cv2.setNumThreads(1)
     if arguments.dataset:
         header = ["data set", "open_dataset", "PNG, Pillow", "times as fast", "PNG, OpenCV", "times as fast"]
-        return print_table(header, (of_dataset(name, arguments.windows, arguments.rounds) for name in arguments.dataset))
+        return print_table(
+            header, (of_dataset(name, arguments.windows, arguments.rounds) for name in arguments.dataset)
+        )
     rows = (measured(size, arguments.windows, arguments.rounds) for size in arguments.sizes)
     print_table(["size", "clip files", "PNG files", "times as fast"], rows)
 
@@ -51,14 +55,20 @@ def measured(size: str, windows: int, rounds: int) -> list[str]:
         for ours, theirs in zip(from_clip(folder, 3), from_png(folder, 3), strict=True):
             np.testing.assert_array_equal(ours, theirs)
         starts = np.random.default_rng(0).integers(num_frames - FRAMES, size=windows).tolist()
-        sides = {read.__name__: lambda read=read: [read(folder, start) for start in starts] for read in (from_clip, from_png)}
+        sides = {
+            read.__name__: lambda read=read: [read(folder, start) for start in starts] for read in (from_clip, from_png)
+        }
         seconds = median_seconds(sides, rounds)
     rates = [f"{windows / value:.0f} per second" for value in seconds.values()]
     return [size, *rates, f"{seconds['from_png'] / seconds['from_clip']:.1f}"]
 
 
 def of_dataset(name: str, count: int, rounds: int) -> list[str]:
-    parts = {array: FILES[array][0] for array in vid2vid.open_dataset(name).maps if array in ("rgb", "label", "instance", "edge")}
+    parts = {
+        array: FILES[array][0]
+        for array in vid2vid.open_dataset(name).maps
+        if array in ("rgb", "label", "instance", "edge")
+    }
     windows = vid2vid.open_dataset(name, frames=8, maps=[*parts])
     chosen = np.random.default_rng(0).integers(len(windows), size=count).tolist()
     with tempfile.TemporaryDirectory() as temporary:
@@ -70,16 +80,28 @@ def of_dataset(name: str, count: int, rounds: int) -> list[str]:
         def from_files(read: Callable[[str], Any], index: int) -> list[np.ndarray]:
             row, first = windows.locate(index)
             clip, times = windows.clips["clip"][row], range(first, first + 8)
-            return [np.stack([read(f"{folder}/train_{part}/{clip}/{t:06d}.png") for t in times]) for part in parts.values()]
+            return [
+                np.stack([read(f"{folder}/train_{part}/{clip}/{t:06d}.png") for t in times]) for part in parts.values()
+            ]
 
         for ours, theirs in zip(windows[chosen[0]].values(), from_files(Image.open, chosen[0]), strict=True):
             np.testing.assert_array_equal(ours.squeeze(-1), theirs)
         opencv = partial(cv2.imread, flags=cv2.IMREAD_UNCHANGED)
-        readers: list[Callable[[int], Any]] = [windows.__getitem__, partial(from_files, Image.open), partial(from_files, opencv)]
-        sides = {str(n): partial(lambda read: [len(read(index)) for index in chosen], read) for n, read in enumerate(readers)}
+        readers: list[Callable[[int], Any]] = [
+            windows.__getitem__,
+            partial(from_files, Image.open),
+            partial(from_files, opencv),
+        ]
+        sides = {
+            str(n): partial(lambda read: [len(read(index)) for index in chosen], read) for n, read in enumerate(readers)
+        }
         own, *others = median_seconds(sides, rounds).values()
     about = f"{name}, {windows.clips['width'][0]}x{windows.clips['height'][0]}: {', '.join(parts)}"
-    return [about, f"{count / own:.1f} per second", *(f"{value:.1f}" for other in others for value in (count / other, other / own))]
+    return [
+        about,
+        f"{count / own:.1f} per second",
+        *(f"{value:.1f}" for other in others for value in (count / other, other / own)),
+    ]
 
 
 def write(folder: Path, width: int, height: int, *, num_frames: int) -> None:
@@ -88,7 +110,9 @@ def write(folder: Path, width: int, height: int, *, num_frames: int) -> None:
     with arrays.writing(folder / "clip.zip", {}) as writer:
         for t, frame in enumerate(frames):
             # KITTI's format has steps of 1/64 pixel. Rounded to them, both files hold the same values.
-            optical_flow = (np.rint(frame.optical_flow[1].clip(-500, 500) * 64) / 64).astype(np.float16).astype(np.float32)
+            optical_flow = (
+                (np.rint(frame.optical_flow[1].clip(-500, 500) * 64) / 64).astype(np.float16).astype(np.float32)
+            )
             confidence = frame.visible[1].astype(np.uint8) * 255
             for name, array in (("rgb", frame.rgb), ("label", frame.label), ("instance", frame.instance)):
                 writer.append(name, array)
@@ -106,12 +130,20 @@ def from_clip(folder: Path, start: int) -> list[np.ndarray]:
 
 def from_png(folder: Path, start: int) -> list[np.ndarray]:
     def read(name: str) -> np.ndarray:
-        images = [cv2.imread(str(folder / f"{name}-{t}.png"), cv2.IMREAD_UNCHANGED) for t in range(start, start + FRAMES)]
+        images = [
+            cv2.imread(str(folder / f"{name}-{t}.png"), cv2.IMREAD_UNCHANGED) for t in range(start, start + FRAMES)
+        ]
         return np.stack([image for image in images if image is not None])
 
     kitti = read("optical_flow")
     optical_flow = (kitti[..., :0:-1].astype(np.float32) - 2**15) / 64  # channels: confidence, dy, dx
-    return [read("rgb")[..., ::-1], read("label"), read("instance"), optical_flow.astype(np.float16), kitti[..., 0].astype(np.uint8)]
+    return [
+        read("rgb")[..., ::-1],
+        read("label"),
+        read("instance"),
+        optical_flow.astype(np.float16),
+        kitti[..., 0].astype(np.uint8),
+    ]
 
 
 if __name__ == "__main__":

@@ -1,4 +1,6 @@
-"""`python -m docs.page_picture` records edit-page.webp from the page of `vid2vid edit`, with the video of `make demo-remove`."""
+"""`python -m docs.page_picture` records edit-page.webp from the page of `vid2vid edit`, with the video of
+`make demo-remove`.
+"""
 
 import shutil
 from io import BytesIO
@@ -96,5 +98,10 @@ if __name__ == "__main__":
             record(film := Film(editor))
     first, *others = film.frames
     first.save(
-        Path(__file__).parent / "images/edit-page.webp", save_all=True, append_images=others, duration=film.durations, loop=0, quality=55
+        Path(__file__).parent / "images/edit-page.webp",
+        save_all=True,
+        append_images=others,
+        duration=film.durations,
+        loop=0,
+        quality=55,
     )

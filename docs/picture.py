@@ -1,6 +1,7 @@
 """Makes the README's pictures.
 
-`python -m docs.picture street` uses the included model, and `python -m docs.picture NAME [--video]` the test clips of a finished data set.
+`python -m docs.picture street` uses the included model, and `python -m docs.picture NAME [--video]` the test clips of a
+finished data set.
 `python -m docs.picture demo-street`, `demo-edit` and `demo-portrait` use the results of these demos.
 `python -m docs.picture maps` uses a data set named maps, which has all five.
 """
@@ -57,7 +58,10 @@ def highway() -> None:
         size = np.round(box.size * nearness).astype(int)
         bottom_middle = np.array(VANISHING_POINT) + nearness * np.array(CAR_POSITION)
         place = Box(*np.round(bottom_middle - size * (0.5, 1)).astype(int), *size).slices
-        added = {name: cv2.resize(values[box.slices], size, interpolation=cv2.INTER_NEAREST_EXACT) for name, values in car.items()}
+        added = {
+            name: cv2.resize(values[box.slices], size, interpolation=cv2.INTER_NEAREST_EXACT)
+            for name, values in car.items()
+        }
         inside = added["instance"] > 0
         added |= {"instance": inside * 20_000, "edge": added["edge"][..., None]}
         for name, values in maps.items():
@@ -66,7 +70,9 @@ def highway() -> None:
     for label, rgb in zip(maps["label"], model.generate(maps, full_size=True), strict=True):
         drawn = cv2.resize(model.kind.draw({"label": label}), rgb.shape[1::-1], interpolation=cv2.INTER_NEAREST_EXACT)
         frames.append(grid([[drawn], [rgb]]))
-    frames[0].save(FOLDER / "demo-street.webp", save_all=True, append_images=frames[1:], duration=60, loop=0, quality=70)
+    frames[0].save(
+        FOLDER / "demo-street.webp", save_all=True, append_images=frames[1:], duration=60, loop=0, quality=70
+    )
 
 
 def edit() -> None:
@@ -83,15 +89,25 @@ def edit() -> None:
 def portrait() -> None:
     """Every second frame of the first test clip, generated and real, at their full size."""
     name = read_index(paths.stage("demo-portrait", "dataset"), "test").iloc[0]["clip"]
-    made, real = (arrays.reading(paths.stage("demo-portrait", stage) / name / "frames.zip")["rgb"] for stage in ("synthesize", "clips"))
+    made, real = (
+        arrays.reading(paths.stage("demo-portrait", stage) / name / "frames.zip")["rgb"]
+        for stage in ("synthesize", "clips")
+    )
     frames = [grid([[made[t]], [real[t]]]) for t in range(0, len(made), 2)]
-    frames[0].save(FOLDER / "demo-portrait.webp", save_all=True, append_images=frames[1:], duration=67, loop=0, quality=80)
+    frames[0].save(
+        FOLDER / "demo-portrait.webp", save_all=True, append_images=frames[1:], duration=67, loop=0, quality=80
+    )
 
 
 def test_clip(dataset: str, *, as_video: bool) -> None:
-    """The first test clip: maps, generated frames, real frames. As four frames below each other, or as videos side by side."""
+    """The first test clip: maps, generated frames, real frames.
+
+    As four frames below each other, or as videos side by side.
+    """
     name, start = read_index(paths.stage(dataset, "dataset"), "test").iloc[0][["clip", "start"]]
-    made, real = (arrays.reading(paths.stage(dataset, stage) / name / "frames.zip")["rgb"] for stage in ("synthesize", "clips"))
+    made, real = (
+        arrays.reading(paths.stage(dataset, stage) / name / "frames.zip")["rgb"] for stage in ("synthesize", "clips")
+    )
     maps = Maps.of_clip(dataset, name)
     if as_video:
         pictures = [maps.picture(start + t) for t in range(len(made))]
@@ -124,10 +140,19 @@ def five_maps() -> None:
     grid([tiles[column::3] for column in range(3)]).save(FOLDER / "maps.webp", quality=80)
 
 
-def animate(name: str, columns: Sequence[Sequence[Sequence[np.ndarray]]], *, num_frames: int, frames_per_second: int) -> None:
+def animate(
+    name: str, columns: Sequence[Sequence[Sequence[np.ndarray]]], *, num_frames: int, frames_per_second: int
+) -> None:
     frames = [grid([[video[t] for video in column] for column in columns]) for t in range(num_frames)]
     larger = [frame.resize((2 * frame.width, 2 * frame.height), Image.Resampling.BICUBIC) for frame in frames]
-    larger[0].save(FOLDER / f"{name}.webp", save_all=True, append_images=larger[1:], duration=1000 // frames_per_second, loop=0, quality=60)
+    larger[0].save(
+        FOLDER / f"{name}.webp",
+        save_all=True,
+        append_images=larger[1:],
+        duration=1000 // frames_per_second,
+        loop=0,
+        quality=60,
+    )
 
 
 def grid(columns: list[list[np.ndarray]]) -> Image.Image:
@@ -137,9 +162,13 @@ def grid(columns: list[list[np.ndarray]]) -> Image.Image:
 
 
 if __name__ == "__main__":
-    if special := {"maps": five_maps, "street": street, "demo-street": highway, "demo-edit": edit, "demo-portrait": portrait}.get(
-        sys.argv[1]
-    ):
+    if special := {
+        "maps": five_maps,
+        "street": street,
+        "demo-street": highway,
+        "demo-edit": edit,
+        "demo-portrait": portrait,
+    }.get(sys.argv[1]):
         special()
     else:
         test_clip(sys.argv[1], as_video="--video" in sys.argv)

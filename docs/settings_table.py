@@ -1,4 +1,6 @@
-"""`python -m docs.settings_table` writes reference/all-settings.md from the classes in pipeline/params/ and the defaults in params.yaml."""
+"""`python -m docs.settings_table` writes reference/all-settings.md from the classes in pipeline/params/ and the
+defaults in params.yaml.
+"""
 
 import ast
 import inspect
@@ -23,7 +25,14 @@ INTRODUCTION = """\
 `vid2vid new` writes other values that suit your footage. Related settings, such as `width` and
 `height`, share the meaning in the last of their rows.
 """
-TYPES = {"integer": "integer", "number": "number", "string": "text", "boolean": "`true`, `false`", "null": "`null`", "object": "dictionary"}
+TYPES = {
+    "integer": "integer",
+    "number": "number",
+    "string": "text",
+    "boolean": "`true`, `false`",
+    "null": "`null`",
+    "object": "dictionary",
+}
 BOUNDS = {"minimum": "≥", "exclusiveMinimum": ">", "maximum": "≤", "exclusiveMaximum": "<"}
 UNLIMITED = 1_000_000_000
 
@@ -41,7 +50,15 @@ def page() -> str:
 def _table(title: str, section: type[params.Section], defaults: dict[str, Any]) -> str:
     about = [textwrap.fill(_about(section), 100), ""] if section.__doc__ else []
     return "\n".join(
-        [f"## {title}", "", *about, "| setting | default | values | meaning |", "|---|---|---|---|", *_rows(section, defaults), ""]
+        [
+            f"## {title}",
+            "",
+            *about,
+            "| setting | default | values | meaning |",
+            "|---|---|---|---|",
+            *_rows(section, defaults),
+            "",
+        ]
     )
 
 
@@ -55,9 +72,14 @@ def _rows(section: type[params.Section], defaults: dict[str, Any], prefix: str =
         default = "" if value is ... or is_nested else _code(value)
         meaning = " ".join(filter(None, [inner and _about(inner), _meanings(section).get(name)]))
         yield f"| `{prefix}{name}` | {default} | {_values(schemas[name])} | {meaning} |"
-        if inner and schemas[name].get("type") == "array":  # an earlier phase: the other settings have their rows already
+        # an earlier phase: the other settings have their rows already
+        if inner and schemas[name].get("type") == "array":
             repeated = tuple(f"| `{name}[].{other}`" for other in section.model_fields)
-            yield from (row for row in _rows(inner, {"scales": ..., "only_finest": False}, f"{name}[].") if not row.startswith(repeated))
+            yield from (
+                row
+                for row in _rows(inner, {"scales": ..., "only_finest": False}, f"{name}[].")
+                if not row.startswith(repeated)
+            )
         elif inner and schemas[name].get("type") == "object":
             yield from _rows(inner, {}, f"{name}.NAME.")
         elif inner:

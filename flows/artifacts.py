@@ -35,14 +35,23 @@ class Artifacts:
         """Shows the IoU of the predicted labels, if test frames have true ones."""
         scores = json.loads((paths.stage(dataset, "segmentation_scores") / "metrics.json").read_text())
         if scores.get("iou"):
-            rows: list[dict[str, object]] = [{"class": name, "IoU": round(iou, 3)} for name, iou in scores["iou"].items()]
-            self.show_table("labels", dataset, rows=rows, description=f"Predicted labels of the test frames: mIoU {scores['miou']:.3f}")
+            rows: list[dict[str, object]] = [
+                {"class": name, "IoU": round(iou, 3)} for name, iou in scores["iou"].items()
+            ]
+            self.show_table(
+                "labels",
+                dataset,
+                rows=rows,
+                description=f"Predicted labels of the test frames: mIoU {scores['miou']:.3f}",
+            )
 
     def show_page(self, stage: str, dataset: str) -> None:
         """Links to the page on the reports server, or to the file if there is no such server."""
         page = paths.stage(dataset, stage) / "index.html"
         server = os.environ.get(environment.REPORTS_URL)
-        link = f"{server.rstrip('/')}/{page.relative_to(paths.REPORTS).as_posix()}" if server else page.absolute().as_uri()
+        link = (
+            f"{server.rstrip('/')}/{page.relative_to(paths.REPORTS).as_posix()}" if server else page.absolute().as_uri()
+        )
         self._create("markdown", (stage, dataset), f"[{PAGES[stage]}: {dataset}]({link})")
 
     def show_preview(self, name: str, training: Path) -> None:
@@ -63,5 +72,10 @@ class Artifacts:
     def _create(self, kind: str, name: tuple[str, ...], data: str, description: str | None = None) -> UUID:
         key = re.sub("[^a-z0-9]+", "-", "-".join(name).lower())  # Prefect allows only these characters
         artifact = ArtifactCreate(type=kind, key=key, data=data, description=description, flow_run_id=self._flow_run)
-        # The client's own methods for artifacts start a thread, for which the process would wait at its end if the server has stopped.
-        return UUID(self._client.request("POST", "/artifacts/", json=artifact.model_dump(mode="json", exclude_unset=True)).json()["id"])
+        # The client's own methods for artifacts start a thread, for which the process would wait at its end if the
+        # server has stopped.
+        return UUID(
+            self._client.request(
+                "POST", "/artifacts/", json=artifact.model_dump(mode="json", exclude_unset=True)
+            ).json()["id"]
+        )

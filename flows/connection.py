@@ -37,17 +37,24 @@ def problem(url: str, error: BaseException) -> str:
     if not isinstance(error, httpx.HTTPStatusError):
         return f"the Prefect server at {url} cannot be used ({one_line(error)})"
     if error.response.status_code in (httpx.codes.UNAUTHORIZED, httpx.codes.FORBIDDEN):
-        return f"the Prefect server at {url} refuses the password (set PREFECT_API_AUTH_STRING to USER:PASSWORD, or PREFECT_API_KEY)"
+        return (
+            f"the Prefect server at {url} refuses the password (set PREFECT_API_AUTH_STRING to USER:PASSWORD, "
+            "or PREFECT_API_KEY)"
+        )
     hint = "" if "/api" in url else " (its address must end in /api)"
     return f"the Prefect server at {url} answers with the status {error.response.status_code}{hint}"
 
 
 def is_busy(error: BaseException) -> bool:
     """A server with SQLite answers 503 while another request writes."""
-    is_locked = isinstance(error, httpx.HTTPStatusError) and error.response.status_code == httpx.codes.SERVICE_UNAVAILABLE
+    is_locked = (
+        isinstance(error, httpx.HTTPStatusError) and error.response.status_code == httpx.codes.SERVICE_UNAVAILABLE
+    )
     return is_locked or isinstance(error, httpx.ReadTimeout)
 
 
 def may_pass(error: BaseException) -> bool:
     """Returns whether the same request may succeed later."""
-    return isinstance(error, httpx.TransportError) or (isinstance(error, httpx.HTTPStatusError) and error.response.is_server_error)
+    return isinstance(error, httpx.TransportError) or (
+        isinstance(error, httpx.HTTPStatusError) and error.response.is_server_error
+    )

@@ -1,4 +1,5 @@
-"""The Prefect flows preprocess, train and evaluate. Each runs all DVC stages up to a target, independent ones in parallel.
+"""The Prefect flows preprocess, train and evaluate.
+Each runs all DVC stages up to a target, independent ones in parallel.
 
 DVC decides which stages there are and which are out of date, so the results are the same as those of `dvc repro`.
 """
@@ -81,27 +82,39 @@ def evaluate(dataset: str) -> State[Any]:
 
 
 def run_up_to(targets: list[str], dataset: str) -> State[Any]:
-    """Scans the raw files, then runs the stages `targets` and all that they depend on. Returns a failed state if any stage fails."""
+    """Scans the raw files, then runs the stages `targets` and all that they depend on.
+
+    Returns a failed state if any stage fails.
+    """
     try:
         load(paths.PARAMS).require(dataset)
         stages: dict[str, set[str]] = {}
         for target in targets:
             stages |= dvc_commands.upstream_stages(f"{target}@{dataset}")
-        datasets = sorted({stage.split("@")[1] for stage in stages})  # the segmentation model may come from another data set
+        # the segmentation model may come from another data set
+        datasets = sorted({stage.split("@")[1] for stage in stages})
         for name in datasets:
             get_run_logger().info("%s: %d raw files", name, len(store_admin.scan(name)))
     except InputError as error:
         return Failed(message=str(error))
     states = _run_all(stages, " ".join(f"{target}@{dataset}" for target in targets))
     rows = [_row(stage, state) for stage, state in states.items()]
-    _artifacts().show_table(targets[0], dataset, "stages", rows=rows, description=f"Stages up to {targets[0]}@{dataset}")
+    _artifacts().show_table(
+        targets[0], dataset, "stages", rows=rows, description=f"Stages up to {targets[0]}@{dataset}"
+    )
     for stage in PAGES:
-        if (state := states.get(f"{stage}@{dataset}")) and state.is_completed() and (paths.stage(dataset, stage) / "index.html").is_file():
+        if (
+            (state := states.get(f"{stage}@{dataset}"))
+            and state.is_completed()
+            and (paths.stage(dataset, stage) / "index.html").is_file()
+        ):
             _artifacts().show_page(stage, dataset)
     if failed := [f"{row['stage']}: {row['why']}" for row in rows if row["result"] == "failed"]:
         return Failed(message="\n".join(failed))
     ran, unchanged = (sum(row["result"] == result for row in rows) for result in ("ran", "unchanged"))
-    return Completed(message=f"{ran} stage{'s' * (ran != 1)} ran, {unchanged} {'was' if unchanged == 1 else 'were'} up to date")
+    return Completed(
+        message=f"{ran} stage{'s' * (ran != 1)} ran, {unchanged} {'was' if unchanged == 1 else 'were'} up to date"
+    )
 
 
 def _artifacts() -> Artifacts:
@@ -109,14 +122,20 @@ def _artifacts() -> Artifacts:
 
 
 def _end_at_once(*_: object) -> None:
-    """Handles SIGTERM, for example when the run is cancelled. The stages end with DVC. Prefect's own handler would wait for them."""
+    """Handles SIGTERM, for example when the run is cancelled.
+
+    The stages end with DVC. Prefect's own handler would wait for them.
+    """
     for dvc in psutil.Process().children():
         dvc.terminate()
     os._exit(0)
 
 
 def _run_all(stages: dict[str, set[str]], targets: str) -> dict[str, State[Any]]:
-    """Runs each stage as a task, after the stages that it depends on: `stages` maps to these. Returns the final state of each."""
+    """Runs each stage as a task, after the stages that it depends on: `stages` maps to these.
+
+    Returns the final state of each.
+    """
     signal.signal(signal.SIGTERM, _end_at_once)
     futures: dict[str, PrefectFuture[Any]] = {}
     for stage in TopologicalSorter(stages).static_order():

@@ -39,7 +39,10 @@ class Repro:
 
 
 def allow_drives_without_locks() -> None:
-    """Changes DVC's local settings on a drive without file locks, such as some network drives. DVC would wait for a lock forever."""
+    """Changes DVC's local settings on a drive without file locks, such as some network drives.
+
+    DVC would wait for a lock forever.
+    """
     settings = Path(".dvc/config.local")
     if _has_locks(paths.PARAMS) or (settings.is_file() and "hardlink_lock" in settings.read_text()):
         return
@@ -60,11 +63,18 @@ def _has_locks(path: Path) -> bool:
 
 
 def options_to_heal(datasets: Collection[str], stages: Collection[str] = STAGES) -> list[str]:
-    """Returns `--force` if DVC may take a wrong output for finished: it is incomplete, or the user has edited its back-end.
+    """Returns `--force` if DVC may take a wrong output for finished: it is incomplete, or the user has edited its
+    back-end.
 
-    Valid results are then reused from the store. DVC's run cache could bring back those of an older back-end, so it is not used for these.
+    Valid results are then reused from the store.
+    DVC's run cache could bring back those of an older back-end, so it is not used for these.
     """
-    are_edited = [is_edited for dataset in datasets for stage, is_edited in store_admin.own_backends(dataset).items() if stage in stages]
+    are_edited = [
+        is_edited
+        for dataset in datasets
+        for stage, is_edited in store_admin.own_backends(dataset).items()
+        if stage in stages
+    ]
     folders = [folder for dataset in datasets for folder in store_admin.incomplete(dataset, stages)]
     for folder in folders:
         notice(f"{folder} is incomplete, so its stage runs again")
@@ -78,7 +88,9 @@ def upstream_stages(target: str) -> dict[str, set[str]]:
     done = subprocess.run([*DVC, "dag", "--dot", target], env=environment.variables(), capture_output=True, text=True)
     if done.returncode:
         raise InputError(f"dvc dag {target}: {one_line(done.stderr or 'no answer')}")
-    upstream: dict[str, set[str]] = {name: set() for name in re.findall(r'"([^"]+)"', done.stdout) if not name.endswith(".dvc")}
+    upstream: dict[str, set[str]] = {
+        name: set() for name in re.findall(r'"([^"]+)"', done.stdout) if not name.endswith(".dvc")
+    }
     for name, follower in re.findall(r'"([^"]+)" -> "([^"]+)"', done.stdout):
         if name in upstream:  # otherwise it is a file that is tracked with `dvc add`
             upstream[follower].add(name)
@@ -108,7 +120,8 @@ def repro(stage: str, *, variables: dict[str, str], log: Callable[[str], None], 
         told = json.loads(result.read() or '{"counts": "", "errors": ""}')
     if process.returncode:
         locked = any(message in line for message in LOCKED for line in lines)
-        errors = told["errors"].splitlines()[-MAX_ERROR_LINES:] or lines[-2:]  # the stage has crashed, or DVC has not started it
+        # the stage has crashed, or DVC has not started it
+        errors = told["errors"].splitlines()[-MAX_ERROR_LINES:] or lines[-2:]
         return Repro("busy" if locked else "failed", told["counts"], "\n".join(errors))
     has_run = any(line.startswith("Running stage") for line in lines)
     return Repro("ran" if has_run else "unchanged", told["counts"])

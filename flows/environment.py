@@ -52,16 +52,21 @@ def keep_quiet() -> None:
 
 
 def variables(**more: str) -> dict[str, str]:
-    """Variables for a subprocess: the current ones, with this Python first on PATH, without those of the current flow run."""
-    inherited = {name: value for name, value in os.environ.items() if not name.startswith("PREFECT__")}  # these describe the flow run
+    """Variables for a subprocess: the current ones, with this Python first on PATH, without those of the current flow
+    run.
+    """
+    # these describe the flow run
+    inherited = {name: value for name, value in os.environ.items() if not name.startswith("PREFECT__")}
     path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ.get('PATH', os.defpath)}"
-    # Otherwise `python -m` would find a folder `models` or `pipeline` of the user's project instead of the installed packages.
+    # Otherwise `python -m` would find a folder `models` or `pipeline` of the user's project instead of the installed
+    # packages.
     safe_path = {} if Path.cwd() == paths.CHECKOUT else {"PYTHONSAFEPATH": "1"}
     return {**QUIET, **inherited, "PATH": path, **safe_path, **more}
 
 
 def api_urls() -> list[str]:
-    """Returns the addresses in Prefect's settings, in its order: environment, .env, prefect.toml, pyproject.toml, active profile.
+    """Returns the addresses in Prefect's settings, in its order: environment, .env, prefect.toml, pyproject.toml,
+    active profile.
 
     Prefect uses the first. It is not asked itself, because importing it would add seconds to every stage.
     """
@@ -80,7 +85,10 @@ def _toml(path: Path) -> dict[str, Any]:
 
 
 def url_for_display() -> str:
-    """Returns the address of the server that is to show this run, or an empty string. The default one is used only if it is running."""
+    """Returns the address of the server that is to show this run, or an empty string.
+
+    The default one is used only if it is running.
+    """
     url = api_urls()[0]
     is_expected = url != DEFAULT_API_URL or API_URL in os.environ
     return url if is_expected or server_answers(url) else ""

@@ -44,10 +44,15 @@ def run(repository: str, dataset: str, rev: str, out: Path | None, remote: str |
         with _explained(f"{shown}: the files of {dataset} cannot be fetched: {advice}"):
             _download(project, dataset, new)
         counts = [f"{len(Finished(new).clips(split))} {split}" for split in SPLITS]
-        (new / ORIGIN).write_text(json.dumps({"repository": shown, "dataset": dataset, "rev": rev, "commit": commit}, indent=1) + "\n")
+        (new / ORIGIN).write_text(
+            json.dumps({"repository": shown, "dataset": dataset, "rev": rev, "commit": commit}, indent=1) + "\n"
+        )
         (new / ".gitignore").write_text("".join(f"/{stage}/\n" for stage in STAGES))
         _require_replaceable(out)
-    print(f"{out} has {dataset} at {rev} ({commit[:8]}): {' and '.join(counts)} clips. {out / ORIGIN} records this version.")
+    print(
+        f"{out} has {dataset} at {rev} ({commit[:8]}): {' and '.join(counts)} clips. "
+        f"{out / ORIGIN} records this version."
+    )
     print(f"In Python: vid2vid.open_dataset({str(out)!r})")
 
 
@@ -62,7 +67,9 @@ def _remote(remote: str | None) -> dict[str, Any]:
 def _require_replaceable(out: Path) -> None:
     if out.exists() and not (out / ORIGIN).is_file():
         raise InputError(f"{out} exists already, and get-dataset did not create it: choose a new folder with --out")
-    if own := sorted(entry for entry in out.glob("*") if entry.name not in (*STAGES, ORIGIN, ".gitignore", ".DS_Store")):
+    if own := sorted(
+        entry for entry in out.glob("*") if entry.name not in (*STAGES, ORIGIN, ".gitignore", ".DS_Store")
+    ):
         raise InputError(f"{own[0]} would be lost: move it away, or choose a new folder with --out")
 
 

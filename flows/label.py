@@ -16,7 +16,11 @@ def run(dataset: str, port: int | None, browser: bool) -> int:
     """Finds the labels first, if that has not been done. Returns the exit status."""
     all_params = load(paths.PARAMS)
     _require_found_labels(dataset, all_params)
-    clips, model, own = paths.stage(dataset, "clips"), paths.stage(dataset, "segmentation_model"), paths.own_labels(dataset)
+    clips, model, own = (
+        paths.stage(dataset, "clips"),
+        paths.stage(dataset, "segmentation_model"),
+        paths.own_labels(dataset),
+    )
     if not paths.manifest(model).is_file() and (status := run_stages(dataset, "segmentation_model")):
         return status
 
@@ -42,15 +46,22 @@ def _require_found_labels(dataset: str, all_params: Params) -> None:
     entry = all_params.entry(dataset)
     labeller = entry.segmentation.weights_from
     if entry.segmentation.backend is None:
-        raise InputError(f"{dataset} learns without labels: `vid2vid new PATH --task street --name NAME` adds the same footage with labels")
+        raise InputError(
+            f"{dataset} learns without labels: "
+            "`vid2vid new PATH --task street --name NAME` adds the same footage with labels"
+        )
     if file := entry.segmentation.own_file:
         raise InputError(f"the labels of {dataset} come from {file}: change them there")
     if labeller != dataset:
-        raise InputError(f"the labels of {dataset} come from the segmentation model of {labeller}: run `vid2vid label {labeller}`")
+        raise InputError(
+            f"the labels of {dataset} come from the segmentation model of {labeller}: run `vid2vid label {labeller}`"
+        )
     if params.has_labels(entry.source):
         raise InputError(f"the labels of {dataset} come from its label images: change them there")
     if entry.segmentation_model.needs_labels:
-        raise InputError(f"datasets.{dataset}.segmentation_model.architecture must be dinov2, which learns from a few pictures")
+        raise InputError(
+            f"datasets.{dataset}.segmentation_model.architecture must be dinov2, which learns from a few pictures"
+        )
     stages = yaml_file.read(paths.DVC_YAML)["stages"]
     if not any("files.csv" in str(dependency) for dependency in stages["segmentation_model"]["do"]["deps"]):
         raise InputError("the stages of this project are those of an older release: run `vid2vid update` first")

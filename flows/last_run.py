@@ -48,7 +48,10 @@ def _state(watched: Iterable[str]) -> str:
 
 
 def _versions(entry: Path | os.DirEntry[str]) -> Iterator[tuple[str, int, int, int]]:
-    """No program can set back the time of a file's last change. It also changes if the store or DVC's cache loses its hard link."""
+    """No program can set back the time of a file's last change.
+
+    It also changes if the store or DVC's cache loses its hard link.
+    """
     if not entry.is_dir():
         state = entry.stat()
         yield os.fspath(entry), state.st_ino, state.st_size, state.st_ctime_ns

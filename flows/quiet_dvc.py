@@ -30,11 +30,15 @@ def is_news(record: logging.LogRecord) -> bool:
     while error and not isinstance(error, StageCmdFailedError | KeyboardInterrupt):
         error = error.__cause__
     status = re.search(r"exited with (-?\d+)$", str(error))
-    return error is None or (status is not None and not 1 <= int(status[1]) <= 130)  # -9, or 137 from a shell: killed by signal 9
+    # -9, or 137 from a shell: killed by signal 9
+    return error is None or (status is not None and not 1 <= int(status[1]) <= 130)
 
 
 def skip_unused_stages() -> None:
-    """Lets this process write the empty outputs of unused stages. A data set has up to nine, and starting each takes half a second."""
+    """Lets this process write the empty outputs of unused stages.
+
+    A data set has up to nine, and starting each takes half a second.
+    """
     run_command = getattr(dvc.stage.run, "cmd_run", None)
     if run_command is None:  # DVC promises nothing about this function. Without it, the stages only take longer.
         return
@@ -64,7 +68,8 @@ if __name__ == "__main__":
         logging.getLogger(name).setLevel(logging.ERROR)  # `--quiet` changes the level of the logger `dvc`
     for handler in logging.getLogger("dvc").handlers:
         handler.addFilter(is_news)
-    gc.set_threshold(50_000)  # DVC parses dvc.lock after each stage, and collecting garbage would take much of that time
+    # DVC parses dvc.lock after each stage, and collecting garbage would take much of that time
+    gc.set_threshold(50_000)
     skip_unused_stages()
     parent = os.getppid()
     signal.signal(signal.SIGTERM, stop)

@@ -48,7 +48,8 @@ def run(dataset: str, stage: str = "report", path: Path | None = None) -> int:
 def _repro(stage: str, dataset: str, datasets: set[str]) -> int:
     """`datasets`: all whose stages may run."""
     target, file = f"{stage}@{dataset}", ""
-    if stage in ("methods", "tables"):  # they compare methods, which a plain `dvc repro` should not do, so they have their own file
+    # they compare methods, which a plain `dvc repro` should not do, so they have their own file
+    if stage in ("methods", "tables"):
         file = f"{paths.TABLES_DVC_YAML}:"
         if not paths.TABLES_DVC_YAML.exists():
             write_stages(paths.TABLES_DVC_YAML)
@@ -72,13 +73,17 @@ def _repro(stage: str, dataset: str, datasets: set[str]) -> int:
     status = run_to_end(command, **{preflight.TARGETS: target}, **_without_unusable_server())
     earlier = preflight.upstream(STAGES[stage]) - {"segmentation_model"}  # that may belong to another data set
     has_outputs = all(paths.manifest(paths.stage(dataset, name)).is_file() for name in earlier)
-    if status == 0 and not is_edited and has_outputs and not store_admin.incomplete(dataset):  # somebody may have deleted some meanwhile
+    # somebody may have deleted some meanwhile
+    if status == 0 and not is_edited and has_outputs and not store_admin.incomplete(dataset):
         last_run.remember()
     return status
 
 
 def _without_unusable_server() -> dict[str, str]:
-    """Returns variables that keep the stages from a Prefect server that cannot be used. Otherwise, each of them would say so."""
+    """Returns variables that keep the stages from a Prefect server that cannot be used.
+
+    Otherwise, each of them would say so.
+    """
     if url := environment.url_for_display():
         environment.keep_quiet()
         from flows import connection  # imports Prefect
@@ -90,12 +95,16 @@ def _without_unusable_server() -> dict[str, str]:
 
 
 def run_to_end(command: list[str], **variables: str) -> int:
-    """Returns the exit status. After Ctrl-C or SIGTERM, waits until the stage has saved its work and DVC has released its locks."""
+    """Returns the exit status.
+
+    After Ctrl-C or SIGTERM, waits until the stage has saved its work and DVC has released its locks.
+    """
     with outputs.cleaning_up(), subprocess.Popen(command, env=environment.variables(**variables)) as dvc:
         try:
             return dvc.wait()
         except (KeyboardInterrupt, SystemExit) as stopped:
-            if isinstance(stopped, SystemExit):  # Ctrl-C reaches all processes of the terminal, but SIGTERM only this one
+            # Ctrl-C reaches all processes of the terminal, but SIGTERM only this one
+            if isinstance(stopped, SystemExit):
                 dvc.terminate()
             dvc.wait()
             print("To continue, run the same command again.", file=progress.STDERR)

@@ -42,13 +42,16 @@ CRASH_DETECTION = AutomationCore(
         after={HEARTBEAT},
         expect={HEARTBEAT, *(f"prefect.flow-run.{state}" for state in ("Completed", "Failed", "Cancelled", "Crashed"))},
         match={"prefect.resource.id": "prefect.flow-run.*"},
-        match_related={"prefect.resource.id": f"prefect.tag.{environment.TAG}"},  # other flows may send fewer heartbeats
+        # other flows may send fewer heartbeats
+        match_related={"prefect.resource.id": f"prefect.tag.{environment.TAG}"},
         for_each={"prefect.resource.id"},
         posture=Posture.Proactive,
         threshold=1,
         within=timedelta(seconds=90),
     ),
-    actions=[ChangeFlowRunState(state=StateType.CRASHED, name="Crashed", message="No heartbeat: process killed", force=False)],
+    actions=[
+        ChangeFlowRunState(state=StateType.CRASHED, name="Crashed", message="No heartbeat: process killed", force=False)
+    ],
 )
 
 
@@ -62,7 +65,10 @@ class Names:
 
 
 async def serve(names: Names, command: str) -> None:
-    """Creates the deployments and runs them until Ctrl-C or SIGTERM. `command` is how the user calls Prefect for this server."""
+    """Creates the deployments and runs them until Ctrl-C or SIGTERM.
+
+    `command` is how the user calls Prefect for this server.
+    """
     async with get_client() as client:
         if not await client.read_automations_by_name(CRASH_DETECTION.name):
             await client.create_automation(CRASH_DETECTION)
@@ -71,7 +77,10 @@ async def serve(names: Names, command: str) -> None:
     runner.handle_sigterm = lambda *_: signal.raise_signal(signal.SIGINT)  # type: ignore[method-assign]
     deployed: list[str] = []  # names of data sets
     await deploy_new(runner, deployed, names)
-    print(f"Ready. In another terminal: {command} deployment run preprocess/{names.prefix}{deployed[0]} --watch", flush=True)
+    print(
+        f"Ready. In another terminal: {command} deployment run preprocess/{names.prefix}{deployed[0]} --watch",
+        flush=True,
+    )
     watching = asyncio.create_task(watch_params(runner, deployed, names))
     running = asyncio.create_task(runner.start())
     try:
@@ -85,7 +94,9 @@ async def serve(names: Names, command: str) -> None:
 async def deploy_new(runner: Runner, deployed: list[str], names: Names) -> None:
     """Creates deployments for the data sets that are not in `deployed` yet, and adds them there."""
     all_params = load(paths.PARAMS)
-    new = [dataset for dataset in dict.fromkeys([*all_params.datasets(), *all_params.catalog()]) if dataset not in deployed]
+    new = [
+        dataset for dataset in dict.fromkeys([*all_params.datasets(), *all_params.catalog()]) if dataset not in deployed
+    ]
     if new and names.is_shared:
         await _require_own([names.prefix + dataset for dataset in new])
     for dataset in new:
@@ -95,13 +106,21 @@ async def deploy_new(runner: Runner, deployed: list[str], names: Names) -> None:
 
 
 async def _require_own(names: list[str]) -> None:
-    """Raises InputError if another project has a deployment with one of these names. Either project would get its runs."""
+    """Raises InputError if another project has a deployment with one of these names.
+
+    Either project would get its runs.
+    """
     flows = FlowFilter(name=FlowFilterName(any_=[flow.name for flow in FLOWS]))
     async with get_client() as client:
-        found = await client.read_deployments(flow_filter=flows, deployment_filter=DeploymentFilter(name=DeploymentFilterName(any_=names)))
+        found = await client.read_deployments(
+            flow_filter=flows, deployment_filter=DeploymentFilter(name=DeploymentFilterName(any_=names))
+        )
     for deployment in found:
         if _owner() not in (deployment.description or ""):
-            raise InputError(f"another project has deployments named {deployment.name} on this server: add an option such as --prefix my-")
+            raise InputError(
+                f"another project has deployments named {deployment.name} on this server: "
+                "add an option such as --prefix my-"
+            )
 
 
 def _owner() -> str:

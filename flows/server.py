@@ -1,6 +1,7 @@
 """`vid2vid server`: runs a Prefect server, the project's deployments, and a web server for the reports, until Ctrl-C.
 
-Prefect's data and log are in PREFECT_HOME, by default `.prefect/` in the project. With `--existing`, no Prefect server is started.
+Prefect's data and log are in PREFECT_HOME, by default `.prefect/` in the project.
+With `--existing`, no Prefect server is started.
 """
 
 import asyncio
@@ -35,7 +36,9 @@ MAX_START_SECONDS = 300.0
 
 
 def serve(port: int, host: str, existing: bool = False, prefix: str = "") -> None:
-    """Runs Prefect on `port`, unless an `existing` server is used, and the web server for the reports on the next port."""
+    """Runs Prefect on `port`, unless an `existing` server is used, and the web server for the reports on
+    the next port.
+    """
     if not re.fullmatch(r"[\w.-]*", prefix):
         raise InputError(f"--prefix {prefix}: use only letters, digits, dots, dashes and underscores")
     load(paths.PARAMS)  # before the server takes a minute to start
@@ -56,7 +59,12 @@ def serve(port: int, host: str, existing: bool = False, prefix: str = "") -> Non
 
         if problem := connection.check(url):
             raise InputError(problem)
-        Thread(target=uvicorn.run, args=[_reports()], kwargs={"host": host, "port": port + 1, "log_level": "error"}, daemon=True).start()
+        Thread(
+            target=uvicorn.run,
+            args=[_reports()],
+            kwargs={"host": host, "port": port + 1, "log_level": "error"},
+            daemon=True,
+        ).start()
         command = "prefect" if is_in_files else f"{environment.API_URL}={url} prefect"
         asyncio.run(run_deployments.serve(run_deployments.Names(prefix, is_shared=existing), command))
 
@@ -79,7 +87,8 @@ def _prefect_server(port: int, host: str) -> Iterator[None]:
     home.mkdir(parents=True, exist_ok=True)
     command = [sys.executable, "-m", "prefect", "server", "start", "--host", host, "--port", str(port)]
     with (home / "server.log").open("a") as log:
-        # In its own session, Ctrl-C does not reach the server. It must run until the deployments have reported their end.
+        # In its own session, Ctrl-C does not reach the server.
+        # It must run until the deployments have reported their end.
         server = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
     try:
         deadline = time.monotonic() + MAX_START_SECONDS
@@ -94,7 +103,9 @@ def _prefect_server(port: int, host: str) -> Iterator[None]:
 
 
 def _reports() -> Starlette:
-    """Serves reports/. Starlette supports range requests, which browsers need to seek in videos; http.server does not."""
+    """Serves reports/. Starlette supports range requests, which browsers need to seek in videos;
+    http.server does not.
+    """
     # There may be no reports yet, and their files may be links into DVC's cache.
     files = StaticFiles(directory=paths.REPORTS, html=True, check_dir=False, follow_symlink=True)
     return Starlette(routes=[Route("/", _list_of_reports), Mount("/", files)])
@@ -103,7 +114,9 @@ def _reports() -> Starlette:
 def _list_of_reports(_request: Request) -> HTMLResponse:
     names = sorted(page.parent.name for page in paths.REPORTS.glob("*/index.html"))
     items = "".join(f'<li><a href="{html.escape(name)}/">{html.escape(name)}</a></li>' for name in names)
-    return HTMLResponse(f"<!DOCTYPE html><html lang=en><title>Reports</title><h1>Reports</h1><ul>{items or '<li>none yet'}</ul></html>")
+    return HTMLResponse(
+        f"<!DOCTYPE html><html lang=en><title>Reports</title><h1>Reports</h1><ul>{items or '<li>none yet'}</ul></html>"
+    )
 
 
 if __name__ == "__main__":

@@ -1,6 +1,7 @@
 """Shows a stage as a flow run in the Prefect UI. Each clip is a task run, unless its result is already in the store.
 
-The stage never waits for the server. It queues its updates, and a thread sends them. If the server stops, they wait until it is back.
+The stage never waits for the server. It queues its updates, and a thread sends them.
+If the server stops, they wait until it is back.
 """
 
 import logging
@@ -44,12 +45,16 @@ LAST_UPDATES_SECONDS = 60.0
 
 
 def run(stage: str, dataset: str, url: str, abandoned: Callable[[], bool]) -> Summary:
-    """Like `pipeline.engine.runner.run`. SIGTERM ends this process if the run is cancelled or if `abandoned()` is true."""
+    """Like `pipeline.engine.runner.run`.
+
+    SIGTERM ends this process if the run is cancelled or if `abandoned()` is true.
+    """
     display = Display(stage, dataset, url)
 
     def has_ended() -> bool:
         if abandoned():
-            display.cancelled.wait(2 * POLL_SECONDS)  # if the parent was cancelled, the UI should say so of this run, too
+            # if the parent was cancelled, the UI should say so of this run, too
+            display.cancelled.wait(2 * POLL_SECONDS)
             return True
         return display.cancelled.is_set()
 
@@ -148,7 +153,9 @@ class Display(Observer):
         task_run = None
         if self._parent:  # as in any subflow, the parent has a task run that stands for the child
             child = Task(runner.run, name=self._name)
-            task_run = self._client.create_task_run(child, self._parent, uuid4().hex, name=self._name, state=Pending()).id
+            task_run = self._client.create_task_run(
+                child, self._parent, uuid4().hex, name=self._name, state=Pending()
+            ).id
         parameters = {"stage": self._stage, "dataset": self._dataset}
         tags = [environment.TAG, *(f"{key}:{value}" for key, value in parameters.items())]
         self._id = self._client.create_flow_run(flow, self._name, parameters, tags=tags, parent_task_run_id=task_run).id
@@ -167,15 +174,22 @@ class Display(Observer):
         if states[0].is_crashed():  # the server has missed heartbeats
             self._set_state(Running())
         if time.monotonic() > self._next_heartbeat:
-            resource = events.Resource({"prefect.resource.id": f"prefect.flow-run.{self._id}", "prefect.resource.name": self._name})
-            event = events.Event(event=HEARTBEAT, resource=resource, related=tags_as_related_resources([environment.TAG]))
+            resource = events.Resource(
+                {"prefect.resource.id": f"prefect.flow-run.{self._id}", "prefect.resource.name": self._name}
+            )
+            event = events.Event(
+                event=HEARTBEAT, resource=resource, related=tags_as_related_resources([environment.TAG])
+            )
             self._client.request("POST", "/events", json=[event.model_dump(mode="json")])
             self._next_heartbeat = time.monotonic() + HEARTBEAT_SECONDS
         if self._training:
             self._artifacts.show_preview(self._name, self._training.store.root / "work" / self._training.key)
 
     def _task_run(self, batch: Batch) -> UUID:
-        """Creates the task run at the first call. It is named after its clip, or after the first and the last of several."""
+        """Creates the task run at the first call.
+
+        It is named after its clip, or after the first and the last of several.
+        """
         if batch.task_run is None:
             name = " .. ".join(dict.fromkeys([batch.names[0], batch.names[-1]])).replace(WHOLE, self._stage)
             task = Task(worker.compute, name="compute_clips")
@@ -200,7 +214,9 @@ class Display(Observer):
 
     def _log(self, level: int, message: str, task_run: UUID | None = None) -> None:
         now: Any = datetime.now(UTC)
-        log = LogCreate(name="vid2vid", level=level, message=message, timestamp=now, flow_run_id=self._id, task_run_id=task_run)
+        log = LogCreate(
+            name="vid2vid", level=level, message=message, timestamp=now, flow_run_id=self._id, task_run_id=task_run
+        )
         self._client.create_logs([log])
 
     def _show_summary(self, summary: Summary) -> None:
@@ -215,7 +231,12 @@ class Display(Observer):
 def _rows(summary: Summary) -> list[dict[str, object]]:
     """The table in the UI: first the number of clips with each result, then those that failed or were left out."""
     left_out = summary.left_out + len(summary.bad_footage)
-    counts = {"computed": summary.computed, "reused": summary.reused, "failed": len(summary.failed), "left out": left_out}
+    counts = {
+        "computed": summary.computed,
+        "reused": summary.reused,
+        "failed": len(summary.failed),
+        "left out": left_out,
+    }
     rows: list[dict[str, object]] = [{"result": result, "clips": count, "why": ""} for result, count in counts.items()]
     for result, outcomes in {"failed": summary.failed, "left out": summary.bad_footage}.items():
         rows += [{"result": result, "clips": outcome.name, "why": outcome.problem} for outcome in outcomes]

@@ -40,7 +40,9 @@ def run() -> int:
             if why := _outdated(stage, dataset, all_params, outdated):
                 outdated[dataset, stage] = raised.get(stage, why)
             else:
-                kept.append(f"{paths.TABLES_DVC_YAML}:{stage}@{dataset}" if stage in IN_TABLES else f"{stage}@{dataset}")
+                kept.append(
+                    f"{paths.TABLES_DVC_YAML}:{stage}@{dataset}" if stage in IN_TABLES else f"{stage}@{dataset}"
+                )
     print(f"{len(kept)} results are up to date")
     for (dataset, stage), why in outdated.items():
         print(f"{stage}@{dataset} would run again: {why}")
@@ -69,4 +71,8 @@ def _outdated(name: str, dataset: str, all_params: Params, outdated: dict[tuple[
         planned = {job.key for job in plan(stage, dataset, all_params, Store(paths.store()))}
     except InputError as error:
         return str(error)
-    return "" if planned == set(store_admin.keys_in(paths.stage(dataset, name))) else "its settings, inputs or code have changed"
+    return (
+        ""
+        if planned == set(store_admin.keys_in(paths.stage(dataset, name)))
+        else "its settings, inputs or code have changed"
+    )

@@ -32,7 +32,9 @@ class PatchDiscriminator(nn.Module):
         super().__init__()
         widths = [min(width * 2**layer, MAX_WIDTH) for layer in range(layers + 1)]
         strides = [2] * (layers - 1) + [1]
-        self.layers = nn.ModuleList([nn.Sequential(_convolution4(channels, width, stride=2), nn.LeakyReLU(0.2, inplace=True))])
+        self.layers = nn.ModuleList(
+            [nn.Sequential(_convolution4(channels, width, stride=2), nn.LeakyReLU(0.2, inplace=True))]
+        )
         for (inner, outer), stride in zip(pairwise(widths), strides, strict=True):
             convolution = _convolution4(inner, outer, stride=stride)
             self.layers.append(nn.Sequential(convolution, norm_layer(norm, outer), nn.LeakyReLU(0.2, inplace=True)))
@@ -47,10 +49,20 @@ class PatchDiscriminator(nn.Module):
 
 
 class Discriminator(nn.Module):
-    """One PatchGAN for each scale. The finest starts with `width` channels, each coarser one with twice as many, up to 64."""
+    """One PatchGAN for each scale.
+
+    The finest starts with `width` channels, each coarser one with twice as many, up to 64.
+    """
 
     def __init__(
-        self, *, channels: int, scales: int, width: int = 64, layers: int = 3, norm: Norm = "instance", checkpointing: bool = False
+        self,
+        *,
+        channels: int,
+        scales: int,
+        width: int = 64,
+        layers: int = 3,
+        norm: Norm = "instance",
+        checkpointing: bool = False,
     ) -> None:
         super().__init__()
         self.checkpointing = checkpointing
@@ -89,7 +101,9 @@ class ImagePoint:
     y: int
 
 
-def square_crops(images: Float[Tensor, "b c h w"], centers: Sequence[ImagePoint], side: int) -> Float[Tensor, "n c side side"]:
+def square_crops(
+    images: Float[Tensor, "b c h w"], centers: Sequence[ImagePoint], side: int
+) -> Float[Tensor, "n c side side"]:
     """Crops a square around each center. At the border of the image, the square is moved inside."""
     height, width = images.shape[-2:]
     separate = images.unbind()  # the gradient of images[i] would have the size of the whole batch
@@ -109,12 +123,17 @@ def temporal_groups(num_frames: int, stride: int) -> list[tuple[int, ...]]:
 
 
 def video_input(
-    frames: Float[Tensor, "b t 3 h w"], groups: Sequence[Sequence[int]], optical_flow: Float[Tensor, "b groups two 2 h w"]
+    frames: Float[Tensor, "b t 3 h w"],
+    groups: Sequence[Sequence[int]],
+    optical_flow: Float[Tensor, "b groups two 2 h w"],
 ) -> Float[Tensor, "b_and_groups channels h w"]:
     """Makes one batch of all groups of three frames. Their frames and optical flow are joined as channels.
 
-    `groups` has the indices of the frames. `optical_flow` leads from the second and the third frame of a group to the one before.
+    `groups` has the indices of the frames.
+    `optical_flow` leads from the second and the third frame of a group to the one before.
     """
     separate = frames.unbind(dim=1)  # the gradient of frames[:, t] would have the size of all frames
     grouped = torch.stack([torch.stack([separate[t] for t in group], dim=1) for group in groups], dim=1)
-    return torch.cat([rearrange(x, "b g k c h w -> (b g) (k c) h w") for x in (grouped, optical_flow / FLOW_UNIT)], dim=1)
+    return torch.cat(
+        [rearrange(x, "b g k c h w -> (b g) (k c) h w") for x in (grouped, optical_flow / FLOW_UNIT)], dim=1
+    )

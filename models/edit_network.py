@@ -1,4 +1,7 @@
-"""The network of edits: it predicts how each pixel of a frame changes. It has the interface of VideoGenerator, and sees single frames."""
+"""The network of edits: it predicts how each pixel of a frame changes.
+
+It has the interface of VideoGenerator, and sees single frames.
+"""
 
 from typing import Any
 
@@ -37,4 +40,6 @@ class EditNetwork(UNet):
         """`maps` are frames with colours in [0, 1]."""
         image = 2 * maps.flatten(0, 1) - 1
         frames = (image + self.change(image)).reshape(maps.shape)
-        return Generated(frames, frames, torch.zeros_like(frames[:, :, :2]), torch.ones_like(frames[:, :, :1]), State(None))
+        return Generated(
+            frames, frames, torch.zeros_like(frames[:, :, :2]), torch.ones_like(frames[:, :, :1]), State(None)
+        )

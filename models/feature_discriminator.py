@@ -54,8 +54,8 @@ class MotionDiscriminator(nn.Module):
         optical_flow: Float[Tensor, "videos changes 2 h w"],
         confidence: Float[Tensor, "videos changes 1 h w"],
     ) -> DiscriminatorFeatures:
-        """`layers` describe all frames, in the batch axis. `optical_flow` is that of the real video, from each frame but the first
-        to the one before.
+        """`layers` describe all frames, in the batch axis.
+        `optical_flow` is that of the real video, from each frame but the first to the one before.
         """
         flow, seen = optical_flow.flatten(0, 1), confidence.flatten(0, 1)
         scores = [[self.colours(torch.cat([_change(frames, flow) * seen, seen], dim=1))]]
@@ -64,11 +64,21 @@ class MotionDiscriminator(nn.Module):
             small_flow = F.interpolate(flow, (height, width), mode="area") * (width / flow.shape[-1])
             small_seen = F.interpolate(seen, (height, width), mode="area")
             video = rearrange(layer, "(b t) c h w -> b t c h w", b=len(frames))
-            scores.append([head(torch.cat([video[:, 1:].flatten(0, 1), _change(video, small_flow) * small_seen, small_seen], dim=1))])
+            scores.append(
+                [
+                    head(
+                        torch.cat(
+                            [video[:, 1:].flatten(0, 1), _change(video, small_flow) * small_seen, small_seen], dim=1
+                        )
+                    )
+                ]
+            )
         return scores
 
 
-def _change(video: Float[Tensor, "b t c h w"], flow: Float[Tensor, "b_changes 2 h w"]) -> Float[Tensor, "b_changes c h w"]:
+def _change(
+    video: Float[Tensor, "b t c h w"], flow: Float[Tensor, "b_changes 2 h w"]
+) -> Float[Tensor, "b_changes c h w"]:
     """The difference between each frame and the one before, warped by the optical flow."""
     return video[:, 1:].flatten(0, 1) - warp(video[:, :-1].flatten(0, 1), flow)
 

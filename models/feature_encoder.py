@@ -22,14 +22,18 @@ class FeatureEncoder(nn.Module):
         )
         initialize(self)
 
-    def forward(self, frames: Float[Tensor, "b t 3 h w"], instance: Integer[Tensor, "b t h w"]) -> Float[Tensor, "b t features h w"]:
+    def forward(
+        self, frames: Float[Tensor, "b t 3 h w"], instance: Integer[Tensor, "b t h w"]
+    ) -> Float[Tensor, "b t features h w"]:
         """Returns the mean features of each instance, at all of its pixels in all frames of a video."""
         height, width = frames.shape[-2:]
         features = self.layers(padded(frames, 2**self.downsamplings).flatten(0, 1))[..., :height, :width].float()
         return instance_means(features.unflatten(0, frames.shape[:2]), instance)
 
 
-def instance_means(features: Float[Tensor, "b t c h w"], instance: Integer[Tensor, "b t h w"]) -> Float[Tensor, "b t c h w"]:
+def instance_means(
+    features: Float[Tensor, "b t c h w"], instance: Integer[Tensor, "b t h w"]
+) -> Float[Tensor, "b t c h w"]:
     """Replaces each pixel by the mean over its instance, in all frames of a video."""
     # An offset for each video makes the ids unique in the whole batch.
     offsets = torch.arange(len(instance), device=instance.device) * (instance.max().long() + 1)

@@ -1,4 +1,5 @@
-"""I3D (Carreira and Zisserman 2017), an Inception network with 3D convolutions that recognizes actions. The video FID uses its features.
+"""I3D (Carreira and Zisserman 2017), an Inception network with 3D convolutions that recognizes actions.
+The video FID uses its features.
 
 The layers have the names of the public weights `rgb_imagenet.pt`, which were trained on Kinetics-400.
 """
@@ -26,7 +27,10 @@ BLOCKS = {
 
 
 def i3d() -> nn.Sequential:
-    """Takes RGB videos in [-1, 1] with 224x224 pixels, `b 3 t h w`. Returns the scores of 400 classes. `logits` is the last layer."""
+    """Takes RGB videos in [-1, 1] with 224x224 pixels, `b 3 t h w`.
+
+    Returns the scores of 400 classes. `logits` is the last layer.
+    """
     layers: dict[str, nn.Module] = {
         "Conv3d_1a_7x7": Convolution(3, 64, kernel=7, stride=2),
         "MaxPool3d_2a_3x3": MaxPool((1, 3, 3), (1, 2, 2)),
@@ -80,8 +84,13 @@ class MaxPool(nn.Module):
         return F.max_pool3d(pad(x, self.kernel, self.stride), self.kernel, self.stride)
 
 
-def pad(x: Float[Tensor, "b c t h w"], kernel: tuple[int, ...], stride: tuple[int, ...]) -> Float[Tensor, "b c t2 h2 w2"]:
-    """Pads with zeros like TensorFlow, so that a layer returns ceil(size / stride) values on each axis. The end gets the odd zero."""
+def pad(
+    x: Float[Tensor, "b c t h w"], kernel: tuple[int, ...], stride: tuple[int, ...]
+) -> Float[Tensor, "b c t2 h2 w2"]:
+    """Pads with zeros like TensorFlow, so that a layer returns ceil(size / stride) values on each axis.
+
+    The end gets the odd zero.
+    """
     padding: list[int] = []
     for size, width, step in zip(x.shape[2:], kernel, stride, strict=True):
         total = max((ceil(size / step) - 1) * step + width - size, 0)

@@ -15,7 +15,9 @@ from models.video_generator import Generated, State
 class GlobalImageGenerator(nn.Module):
     """Height and width must be multiples of `2**downsamplings`."""
 
-    def __init__(self, *, map_channels: int, width: int, downsamplings: int, blocks: int, norm: Norm = "instance") -> None:
+    def __init__(
+        self, *, map_channels: int, width: int, downsamplings: int, blocks: int, norm: Norm = "instance"
+    ) -> None:
         super().__init__()
         trunk = _trunk(map_channels, width=width, downsamplings=downsamplings, blocks=blocks, norm=norm)
         self.layers = nn.Sequential(*trunk, *head(width, 3, nn.Tanh()))
@@ -27,18 +29,28 @@ class GlobalImageGenerator(nn.Module):
 
 
 class LocalImageGenerator(nn.Module):
-    """Runs a global generator on maps of half the size, then refines its features at full size (pix2pixHD's local enhancer).
+    """Runs a global generator on maps of half the size, then refines its features at full size (pix2pixHD's local
+    enhancer).
 
     Height and width must be multiples of `2**(downsamplings + 1)`.
     """
 
     def __init__(
-        self, *, map_channels: int, width: int, downsamplings: int, blocks: int, local_blocks: int, norm: Norm = "instance"
+        self,
+        *,
+        map_channels: int,
+        width: int,
+        downsamplings: int,
+        blocks: int,
+        local_blocks: int,
+        norm: Norm = "instance",
     ) -> None:
         super().__init__()
         self.trunk = _trunk(map_channels, width=2 * width, downsamplings=downsamplings, blocks=blocks, norm=norm)
         self.stem = encoder(map_channels, width=width, downsamplings=1, blocks=0, norm=norm)
-        self.layers = nn.Sequential(*decoder(width=width, upsamplings=1, blocks=local_blocks, norm=norm), *head(width, 3, nn.Tanh()))
+        self.layers = nn.Sequential(
+            *decoder(width=width, upsamplings=1, blocks=local_blocks, norm=norm), *head(width, 3, nn.Tanh())
+        )
         initialize(self)
 
     def forward(self, maps: Float[Tensor, "b c h w"]) -> Float[Tensor, "b 3 h w"]:
@@ -81,7 +93,12 @@ class FrameByFrame(nn.Module):
         self.checkpointing = checkpointing
         self.multiple = 2 ** (downsamplings + (1 if local_blocks else 0))
         """Frames are padded so that height and width are multiples of this number."""
-        shared: dict[str, Any] = {"map_channels": map_channels, "downsamplings": downsamplings, "blocks": blocks, "norm": norm}
+        shared: dict[str, Any] = {
+            "map_channels": map_channels,
+            "downsamplings": downsamplings,
+            "blocks": blocks,
+            "norm": norm,
+        }
         if local_blocks:
             # LocalImageGenerator doubles this number for its global part.
             self.network: nn.Module = LocalImageGenerator(width=width // 2, local_blocks=local_blocks, **shared)
@@ -100,4 +117,6 @@ class FrameByFrame(nn.Module):
         batch = padded(maps, self.multiple).flatten(0, 1)  # b*t c h w
         image = checkpointed(self.network, batch) if self.checkpointing else self.network(batch)
         frames = rearrange(image[..., :height, :width], "(b t) c h w -> b t c h w", t=maps.shape[1])
-        return Generated(frames, frames, torch.zeros_like(frames[:, :, :2]), torch.ones_like(frames[:, :, :1]), State(None))
+        return Generated(
+            frames, frames, torch.zeros_like(frames[:, :, :2]), torch.ones_like(frames[:, :, :1]), State(None)
+        )

@@ -1,6 +1,7 @@
 """The loss terms, before `total` multiplies them by their weights. Docstrings name the weights that the reference uses.
 
-The sum is the objective of equation 5, with further terms. Least squares or a hinge replace the logarithms of equations 6 and 7.
+The sum is the objective of equation 5, with further terms.
+Least squares or a hinge replace the logarithms of equations 6 and 7.
 
 All frames of a video are in the batch axis. `confidence` is 1 where the stored optical flow is reliable, otherwise 0.
 """
@@ -32,7 +33,10 @@ def masked_l1(x: Float[Tensor, "b c h w"], target: Float[Tensor, "b c h w"], con
 
 
 def temporal_warp_term(fake: Image, fake_previous: Image, reference: Flow, confidence: Mask) -> Scalar:
-    """Compares each generated frame with the previous one, warped by the real optical flow. Weight 10; not in the paper."""
+    """Compares each generated frame with the previous one, warped by the real optical flow.
+
+    Weight 10; not in the paper.
+    """
     return masked_l1(fake, warp(fake_previous, reference).detach(), confidence)
 
 
@@ -41,10 +45,10 @@ def warping_terms(
 ) -> dict[str, Scalar]:
     """Terms for generators that warp. Weights 10, 10 and 1; the first two are L_W of equation 8.
 
-    `optical_flow` compares the `predicted` flow with the stored one (`reference`). Each finer scale doubles the image size
-    and so the flow in pixels, therefore the term is halved for each. `flow_warp` compares the real frame with the previous
-    real one, warped by the predicted flow. `mask` is small if all pixels that can be warped are warped; the reference uses
-    it only for models that also generate the first frame.
+    `optical_flow` compares the `predicted` flow with the stored one (`reference`). Each finer scale doubles the image
+    size and so the flow in pixels, therefore the term is halved for each. `flow_warp` compares the real frame with the
+    previous real one, warped by the predicted flow. `mask` is small if all pixels that can be warped are warped; the
+    reference uses it only for models that also generate the first frame.
     """
     return {
         "optical_flow": masked_l1(predicted, reference, confidence) * 0.5 ** (scales - 1),
@@ -54,7 +58,10 @@ def warping_terms(
 
 
 def reconstruction_term(fakes: Sequence[Float[Tensor, "b c h w"]], real: Float[Tensor, "b c h w"]) -> Scalar:
-    """L1 distance of colours, summed over `fakes`. Not in the paper, but without VGG no other term keeps the colours right."""
+    """L1 distance of colours, summed over `fakes`.
+
+    Not in the paper, but without VGG no other term keeps the colours right.
+    """
     return torch.stack([F.l1_loss(fake, real) for fake in fakes]).sum()
 
 
@@ -93,16 +100,26 @@ GAN_LOSSES = {
 }
 
 
-def discriminator_terms(fakes: Sequence[DiscriminatorFeatures], real: DiscriminatorFeatures, gan: GanLoss) -> dict[str, Scalar]:
-    """Weight 1/2 each. The term of the real images is multiplied by the number of `fakes`, so that both count the same."""
+def discriminator_terms(
+    fakes: Sequence[DiscriminatorFeatures], real: DiscriminatorFeatures, gan: GanLoss
+) -> dict[str, Scalar]:
+    """Weight 1/2 each.
+
+    The term of the real images is multiplied by the number of `fakes`, so that both count the same.
+    """
     return {
         "real": _over_scales(gan.real, real) * len(fakes),
         "fake": torch.stack([_over_scales(gan.fake, fake) for fake in fakes]).sum(),
     }
 
 
-def generator_terms(fakes: Sequence[DiscriminatorFeatures], real: DiscriminatorFeatures, gan: GanLoss) -> dict[str, Scalar]:
-    """`gan` has weight 1, `feature_matching` weight 10. Both are summed over `fakes`. Networks of one layer have no features to match."""
+def generator_terms(
+    fakes: Sequence[DiscriminatorFeatures], real: DiscriminatorFeatures, gan: GanLoss
+) -> dict[str, Scalar]:
+    """`gan` has weight 1, `feature_matching` weight 10.
+
+    Both are summed over `fakes`. Networks of one layer have no features to match.
+    """
     terms = {"gan": torch.stack([_over_scales(gan.generator, fake) for fake in fakes]).sum()}
     if len(real[0]) > 1:
         terms["feature_matching"] = torch.stack([feature_matching(fake, real) for fake in fakes]).sum()
@@ -110,9 +127,13 @@ def generator_terms(fakes: Sequence[DiscriminatorFeatures], real: DiscriminatorF
 
 
 def feature_matching(fake: DiscriminatorFeatures, real: DiscriminatorFeatures) -> Scalar:
-    """4 times the mean L1 distance of all layers except the scores. The factor makes it equal to the reference's term."""
+    """4 times the mean L1 distance of all layers except the scores.
+
+    The factor makes it equal to the reference's term.
+    """
     layers = [
-        (fake_layer - real_layer.detach()).abs().mean(dtype=torch.float32)  # F.l1_loss would keep both layers in float32
+        # F.l1_loss would keep both layers in float32
+        (fake_layer - real_layer.detach()).abs().mean(dtype=torch.float32)
         for fake_scale, real_scale in zip(fake, real, strict=True)
         for fake_layer, real_layer in zip(fake_scale[:-1], real_scale[:-1], strict=True)
     ]

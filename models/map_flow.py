@@ -41,13 +41,19 @@ def _found(maps: Float[Tensor, "b c h w"], before: Float[Tensor, "b c h w"]) -> 
     return _resized(flow, *maps.shape[-2:])
 
 
-def _error_of(flow: Float[Tensor, "b 2 _ _"], now: Float[Tensor, "b c h w"], earlier: Float[Tensor, "b c h w"]) -> Float[Tensor, "b 2 _ _"]:
-    """How far the flow of each cell is off, at most one pixel: the least-squares solution of gradient * error = difference."""
+def _error_of(
+    flow: Float[Tensor, "b 2 _ _"], now: Float[Tensor, "b c h w"], earlier: Float[Tensor, "b c h w"]
+) -> Float[Tensor, "b 2 _ _"]:
+    """How far the flow of each cell is off, at most one pixel: the least-squares solution of gradient * error =
+    difference.
+    """
     warped = warp(earlier, _resized(flow, *now.shape[-2:]))
     dx = F.pad(warped[..., 2:] - warped[..., :-2], (1, 1)) / 2
     dy = F.pad(warped[..., 2:, :] - warped[..., :-2, :], (0, 0, 1, 1)) / 2
     difference = warped - now
-    products = torch.stack([(a * b).sum(dim=1) for a, b in ((dx, dx), (dx, dy), (dy, dy), (dx, difference), (dy, difference))], dim=1)
+    products = torch.stack(
+        [(a * b).sum(dim=1) for a, b in ((dx, dx), (dx, dy), (dy, dy), (dx, difference), (dy, difference))], dim=1
+    )
     xx, xy, yy, xd, yd = _smooth(F.avg_pool2d(products, CELL, ceil_mode=True, count_include_pad=False)).unbind(dim=1)
     xx, yy = xx + 1e-3, yy + 1e-3  # cells without edges do not move by themselves
     return (torch.stack([yy * xd - xy * yd, xx * yd - xy * xd], dim=1) / (xx * yy - xy * xy)[:, None]).clamp(-1, 1)

@@ -22,9 +22,15 @@ def instance_edges(instance: Integer[Tensor, "*batch h w"]) -> Bool[Tensor, "*ba
     return edge.unsqueeze(-3)
 
 
-def foreground_mask(maps: Float[Tensor, "*batch c h w"], foreground_labels: Sequence[int]) -> Float[Tensor, "*batch 1 h w"]:
+def foreground_mask(
+    maps: Float[Tensor, "*batch c h w"], foreground_labels: Sequence[int]
+) -> Float[Tensor, "*batch 1 h w"]:
     """M of the paper: 1 on pixels with one of these labels. The first channels of `maps` are the one-hot labels."""
-    return torch.stack([maps[..., label, :, :] for label in foreground_labels], dim=-3).sum(dim=-3, keepdim=True).clamp(0, 1)
+    return (
+        torch.stack([maps[..., label, :, :] for label in foreground_labels], dim=-3)
+        .sum(dim=-3, keepdim=True)
+        .clamp(0, 1)
+    )
 
 
 def dilate(mask: Float[Tensor, "*batch 1 h w"], pixels: int) -> Float[Tensor, "*batch 1 h w"]:
@@ -52,7 +58,9 @@ def padded(x: Float[Tensor, "b t c h w"], multiple: int) -> Float[Tensor, "b t c
     """Pads the bottom and the right by reflection, so that height and width are multiples of `multiple`."""
     height, width = x.shape[-2:]
     if min(height, width) <= multiple:  # the network's own reflection padding needs two pixels or more
-        raise ValueError(f"frames of {height} x {width} are too small: this generator needs more than {multiple} pixels on each side")
+        raise ValueError(
+            f"frames of {height} x {width} are too small: this generator needs more than {multiple} pixels on each side"
+        )
     padding = (0, -width % multiple, 0, -height % multiple)
     if not any(padding):
         return x

@@ -57,6 +57,13 @@ def _length(published: Weights, part: str) -> int:
 
 
 def without_unused_statistics(published: Weights) -> Weights:
-    """Leaves out the running statistics of instance norms, which the published code does not use. Only batch norms have a `weight`."""
+    """Leaves out the running statistics of instance norms, which the published code does not use.
+
+    Only batch norms have a `weight`.
+    """
     unused = re.compile(r"\.(running_mean|running_var|num_batches_tracked)$")
-    return {name: tensor for name, tensor in published.items() if not unused.search(name) or unused.sub(".weight", name) in published}
+    return {
+        name: tensor
+        for name, tensor in published.items()
+        if not unused.search(name) or unused.sub(".weight", name) in published
+    }

@@ -31,12 +31,19 @@ class PerceptualNetwork(nn.Module):
     weights: Tensor | None
 
     def __init__(
-        self, features: nn.Sequential, *, layers: Sequence[int], weights: Sequence[float] | None, imagenet_norm: bool, checkpointing: bool
+        self,
+        features: nn.Sequential,
+        *,
+        layers: Sequence[int],
+        weights: Sequence[float] | None,
+        imagenet_norm: bool,
+        checkpointing: bool,
     ) -> None:
         """`layers` are indices in `features`.
 
-        `weights`: the distance is the weighted sum over the layers. None = divide each layer's distance by the mean magnitude of the
-        target's features, then average the layers. `imagenet_norm`: normalise images as in the network's own training.
+        `weights`: the distance is the weighted sum over the layers.
+        None = divide each layer's distance by the mean magnitude of the target's features, then average the layers.
+        `imagenet_norm`: normalise images as in the network's own training.
         """
         super().__init__()
         self.imagenet_norm, self.checkpointing = imagenet_norm, checkpointing
@@ -63,7 +70,9 @@ class PerceptualNetwork(nn.Module):
     def distance(self, layers: Sequence[Tensor], targets: Sequence[Tensor]) -> Float[Tensor, ""]:
         pairs = zip(layers, targets, strict=True)
         if self.weights is None:
-            return torch.stack([(_mean_magnitude(layer - target) / _mean_magnitude(target)).mean() for layer, target in pairs]).mean()
+            return torch.stack(
+                [(_mean_magnitude(layer - target) / _mean_magnitude(target)).mean() for layer, target in pairs]
+            ).mean()
         return (torch.stack([_mean_magnitude(layer - target).mean() for layer, target in pairs]) * self.weights).sum()
 
 
@@ -74,13 +83,17 @@ def _mean_magnitude(features: Float[Tensor, "b _ _ _"]) -> Float[Tensor, " b"]:
 
 def vgg19(features: nn.Sequential, *, imagenet_norm: bool = False, checkpointing: bool = False) -> PerceptualNetwork:
     """`imagenet_norm`: normalise images as in VGG19's own training. The reference does not."""
-    return PerceptualNetwork(features, layers=VGG19_LAYERS, weights=VGG19_WEIGHTS, imagenet_norm=imagenet_norm, checkpointing=checkpointing)
+    return PerceptualNetwork(
+        features, layers=VGG19_LAYERS, weights=VGG19_WEIGHTS, imagenet_norm=imagenet_norm, checkpointing=checkpointing
+    )
 
 
 def mobilenet_v2(features: nn.Sequential, *, checkpointing: bool = False) -> PerceptualNetwork:
     """Uses MobileNetV2, which is much faster than VGG19. Changes the layers of `features`, but not their output."""
     _fold_norms(features)
-    return PerceptualNetwork(features, layers=MOBILENET_V2_LAYERS, weights=None, imagenet_norm=True, checkpointing=checkpointing)
+    return PerceptualNetwork(
+        features, layers=MOBILENET_V2_LAYERS, weights=None, imagenet_norm=True, checkpointing=checkpointing
+    )
 
 
 def _fold_norms(network: nn.Module) -> None:

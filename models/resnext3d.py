@@ -16,7 +16,8 @@ BLOCKS = {"layer1": 3, "layer2": 4, "layer3": 23, "layer4": 3}
 
 
 def resnext101() -> nn.Sequential:
-    """Takes RGB videos with 112x112 pixels, `b 3 t h w`: colours of 0..255 minus their mean. Returns the scores of 400 classes.
+    """Takes RGB videos with 112x112 pixels, `b 3 t h w`: colours of 0..255 minus their mean.
+    Returns the scores of 400 classes.
 
     `fc` is the last layer.
     """
@@ -31,7 +32,9 @@ def resnext101() -> nn.Sequential:
         first = Bottleneck(channels, width, stride=1 if name == "layer1" else 2)
         layers[name] = nn.Sequential(first, *(Bottleneck(2 * width, width) for _ in range(number - 1)))
         channels, width = 2 * width, 2 * width
-    return nn.Sequential(OrderedDict(layers, mean=nn.AdaptiveAvgPool3d(1), flat=nn.Flatten(), fc=nn.Linear(channels, 400)))
+    return nn.Sequential(
+        OrderedDict(layers, mean=nn.AdaptiveAvgPool3d(1), flat=nn.Flatten(), fc=nn.Linear(channels, 400))
+    )
 
 
 class Bottleneck(nn.Module):

@@ -1,4 +1,6 @@
-"""Turns the weights of a trained `unet` generator into those of a `slim` one, which a short training makes nearly as good."""
+"""Turns the weights of a trained `unet` generator into those of a `slim` one, which a short training makes nearly as
+good.
+"""
 
 from collections.abc import Iterator, Mapping
 
@@ -9,9 +11,14 @@ from torch import Tensor
 
 
 def slim_weights(unet: Mapping[str, Tensor], slim: Mapping[str, Tensor]) -> dict[str, Tensor]:
-    """`slim` are the weights of a new generator. The result keeps those that predict motion, at the scales that `unet` has."""
+    """`slim` are the weights of a new generator.
+
+    The result keeps those that predict motion, at the scales that `unet` has.
+    """
     scales = {tuple(name.split(".")[:2]) for name in unet}  # names begin with `scales.NUMBER`
-    motion = {name: weight for name, weight in slim.items() if ".motion." in name and tuple(name.split(".")[:2]) in scales}
+    motion = {
+        name: weight for name, weight in slim.items() if ".motion." in name and tuple(name.split(".")[:2]) in scales
+    }
     return {**motion, **dict(_converted(unet, slim))}
 
 
@@ -39,7 +46,9 @@ def _converted(unet: Mapping[str, Tensor], slim: Mapping[str, Tensor]) -> Iterat
 def factors(
     weight: Float[Tensor, "out inputs h w"], channels: int
 ) -> tuple[Float[Tensor, "{channels} inputs 1 1"], Float[Tensor, "out {channels} h w"]]:
-    """Returns two convolutions that together do nearly the same as `weight`, with only `channels` channels between them."""
+    """Returns two convolutions that together do nearly the same as `weight`, with only `channels` channels between
+    them.
+    """
     u, sizes, v = torch.linalg.svd(rearrange(weight.float(), "out inputs h w -> (out h w) inputs"), full_matrices=False)
     root = sizes[:channels].sqrt()
     second = rearrange(u[:, :channels] * root, "(out h w) c -> out c h w", out=len(weight), h=weight.shape[2])

@@ -58,7 +58,11 @@ class Generated:
 
     def backward(self, collected: "Generated", parameters: Sequence[Tensor]) -> None:
         """Adds to the gradients of `parameters`. `collected` is the result of `cut`."""
-        pairs = [(getattr(self, name), part.grad) for name, part in collected.with_gradients().items() if part.grad is not None]
+        pairs = [
+            (getattr(self, name), part.grad)
+            for name, part in collected.with_gradients().items()
+            if part.grad is not None
+        ]
         outputs, gradients = zip(*pairs, strict=True)
         torch.autograd.backward(outputs, gradients, inputs=parameters)
 
@@ -141,16 +145,18 @@ class VideoGenerator(nn.Module):
     ) -> Generated:
         """Generates a video. The first `past_frames` of `maps` and `foreground` belong to the frames before it.
 
-        `foreground` is 1 - m_B of equation 9: 1 on pixels of the foreground. `past` is either the frames before the video, the
-        state of an earlier call, or None.
+        `foreground` is 1 - m_B of equation 9: 1 on pixels of the foreground.
+        `past` is either the frames before the video, the state of an earlier call, or None.
 
-        `gradient_frames`: backpropagate through this many frames. `scales`: use only this many of the coarsest scales, for smaller
-        frames. `only_finest`: train only the finest scale in use.
+        `gradient_frames`: backpropagate through this many frames. `scales`: use only this many of the coarsest scales,
+        for smaller frames. `only_finest`: train only the finest scale in use.
         """
         self._check_foreground(foreground)
         scales = scales or len(self.scales)
         if self.each_alone:
-            return self._each_alone(maps[:, self.past_frames :], None if foreground is None else foreground[:, self.past_frames :], scales)
+            return self._each_alone(
+                maps[:, self.past_frames :], None if foreground is None else foreground[:, self.past_frames :], scales
+            )
         state = past if isinstance(past, State) else self.start(past, scales)
         map_levels, foreground_levels = self._levels(maps, scales), self._levels(foreground, scales)
         frames: list[Frame] = []
@@ -159,7 +165,9 @@ class VideoGenerator(nn.Module):
                 state = state.detached()
             last = first + self.past_frames
             window = [level[:, first : last + 1] for level in map_levels]
-            frame, state = self._next(window, [level[:, last] for level in foreground_levels], state=state, only_finest=only_finest)
+            frame, state = self._next(
+                window, [level[:, last] for level in foreground_levels], state=state, only_finest=only_finest
+            )
             frames.append(_cropped(frame, maps.shape[-2:]))
         return Generated.of(frames, state)
 
@@ -187,15 +195,24 @@ class VideoGenerator(nn.Module):
         frame, state = self._next(self._levels(maps, scales), masks, state=state)
         return _cropped(frame, maps.shape[-2:]), self.start(None) if self.each_alone else state
 
-    def _each_alone(self, maps: Float[Tensor, "b t c h w"], foreground: Float[Tensor, "b t 1 h w"] | None, scales: int) -> Generated:
+    def _each_alone(
+        self, maps: Float[Tensor, "b t c h w"], foreground: Float[Tensor, "b t 1 h w"] | None, scales: int
+    ) -> Generated:
         """Generates all frames as one batch. The maps of each frame stand in for those of the frames before it."""
         windows = repeat(maps, "b t c h w -> (b t) window c h w", window=self.past_frames + 1)
-        frame, state = self.step(windows, None if foreground is None else foreground.flatten(0, 1), self.start(None), scales=scales)
+        frame, state = self.step(
+            windows, None if foreground is None else foreground.flatten(0, 1), self.start(None), scales=scales
+        )
         parts = {name: rearrange(part, "(b t) c h w -> b t c h w", b=len(maps)) for name, part in vars(frame).items()}
         return Generated(**parts, state=state)
 
-    def _next(self, maps: list[Tensor], foreground: list[Tensor], *, state: State, only_finest: bool = False) -> tuple[Frame, State]:
-        """Generates one frame, from coarse to fine. `maps` (b window c h w) and `foreground` (b 1 h w) are lists, see `_levels`."""
+    def _next(
+        self, maps: list[Tensor], foreground: list[Tensor], *, state: State, only_finest: bool = False
+    ) -> tuple[Frame, State]:
+        """Generates one frame, from coarse to fine.
+
+        `maps` (b window c h w) and `foreground` (b 1 h w) are lists, see `_levels`.
+        """
         past = state.past or [level.new_zeros(level.shape[0], self.past_frames, 3, *level.shape[-2:]) for level in maps]
         features = None
         images: list[Tensor] = []

@@ -1,6 +1,8 @@
-"""What the applications in pipeline/apps/ do in place of the pipeline's own way. The pipeline reaches them only through this table.
+"""What the applications in pipeline/apps/ do in place of the pipeline's own way.
+The pipeline reaches them only through this table.
 
-A row with the name of a stage replaces the function of that stage. Its parameters say what it needs: see engine/stages.py.
+A row with the name of a stage replaces the function of that stage.
+Its parameters say what it needs: see engine/stages.py.
 With `**others`, it also gets all arguments of the pipeline's function, to pass them on. The other rows:
 
 new           `vid2vid new`
@@ -74,7 +76,8 @@ class Needs:
     weights: Sequence[str] = ()
     """Names in weights.csv; * stands for any text."""
     networks: Mapping[str, str] = field(default_factory=dict)
-    """Stage -> a module that it imports by name. So the device and the threads only count in the keys of data sets that use it."""
+    """Stage -> a module that it imports by name.
+    So the device and the threads only count in the keys of data sets that use it."""
 
 
 def name_of(application: str | None, row: str) -> str | None:

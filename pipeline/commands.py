@@ -67,24 +67,40 @@ def new(
     """`masks`: the files of --remove, --cut-out and --blur."""
     person_masks = masks.pop("cut_out", []) if task == "person" else []
     if any(masks.values()) and task != "edit":
-        raise InputError("--remove, --cut-out and --blur only work with --task edit, and --cut-out also with --task person")
+        raise InputError(
+            "--remove, --cut-out and --blur only work with --task edit, and --cut-out also with --task person"
+        )
     if len(person_masks) > 1 or not all(file.is_file() for file in person_masks):
-        raise InputError(f"--cut-out {person_masks[-1]}: --task person takes one file, with a mask of the person in one frame")
+        raise InputError(
+            f"--cut-out {person_masks[-1]}: --task person takes one file, with a mask of the person in one frame"
+        )
     if (edited and task != "edit") or (weights_from and task in ("edit", "portrait")):
         raise InputError("--edited only works with --task edit, and --weights-from only with --task street or --like")
     if (frames or labels or packing or (palette and not like)) and task in (None, "edit", "portrait"):
-        raise InputError("--frames, --labels and --packing only work with --task street, person or edges, and --palette also with --like")
+        raise InputError(
+            "--frames, --labels and --packing only work with --task street, person or edges, "
+            "and --palette also with --like"
+        )
     if like and quick:
         raise InputError("--quick only works with --task: the steps of --like are those of the copied entry")
     choices = Choices(
-        frames, labels, palette, parse_packing(packing), size=parse_size(size), clip_frames=clip_frames, frames_per_second=frames_per_second
+        frames,
+        labels,
+        palette,
+        parse_packing(packing),
+        size=parse_size(size),
+        clip_frames=clip_frames,
+        frames_per_second=frames_per_second,
     )
     if choices.keeps_all and (task in (None, "edit", "portrait") or person_masks):
         raise InputError(
-            "--size, --clip-frames and --frames-per-second only work with --task street, person, face or edges, without a mask"
+            "--size, --clip-frames and --frames-per-second only work with --task street, person, face or edges, "
+            "without a mask"
         )
     if frames.isdecimal() and path and not (path / frames).is_dir():
-        raise InputError(f"--frames names the folder of the frames: for the length of a clip, use --clip-frames {frames}")
+        raise InputError(
+            f"--frames names the folder of the frames: for the length of a clip, use --clip-frames {frames}"
+        )
     create_if_missing()
     if like:
         gpus = machine.count_gpus() if like in OF_THE_PAPER else 0
@@ -97,7 +113,9 @@ def new(
     elif path and task:
         given: dict[str, Any] = {"edited": edited, "weights_from": weights_from, "mask": next(iter(person_masks), None)}
         given |= {"choices": choices} if choices != Choices() else {}
-        options = {option: value for option, value in given.items() if value} | ({"masks": masks} if any(masks.values()) else {})
+        options = {option: value for option, value in given.items() if value} | (
+            {"masks": masks} if any(masks.values()) else {}
+        )
         add = partial(new_from_footage.run, task=task) if choices.keeps_all else new_from_footage.of_task(task)
         add(name, path, quick=quick, **options)
         if task == "face" and not choices.keeps_all:
@@ -109,7 +127,8 @@ def new(
 
 def _say_what_is_next(name: str, *, only_dataset: bool) -> None:
     all_params, command = load(paths.PARAMS), f"vid2vid run {name}" + " --stage dataset" * only_dataset
-    for dataset in {name, all_params.entry(name).segmentation.weights_from}:  # the segmentation model may be that of another data set
+    # the segmentation model may be that of another data set
+    for dataset in {name, all_params.entry(name).segmentation.weights_from}:
         store_admin.scan(dataset)
     source, hashes = all_params.entry(name).source, raw_files.read(paths.files_table(name))
     if all_params.entry(name).has_maps:

@@ -41,7 +41,10 @@ def unreadable(problem: str, if_damaged: type[InputError] = InputError) -> Itera
 
 
 def is_system_error(error: BaseException) -> bool:
-    """Returns whether the operating system has failed to give a file or memory. That says nothing about the file's content."""
+    """Returns whether the operating system has failed to give a file or memory.
+
+    That says nothing about the file's content.
+    """
     return is_out_of_memory(error) or (isinstance(error, OSError) and error.errno is not None)
 
 
@@ -75,7 +78,10 @@ STORAGE = {
 
 
 def storage_problem(error: BaseException | None, place: object = "") -> str | None:
-    """Returns a message if the error, or one of its causes, is in STORAGE. `place` is used if the error does not name a file."""
+    """Returns a message if the error, or one of its causes, is in STORAGE.
+
+    `place` is used if the error does not name a file.
+    """
     while error is not None:
         if isinstance(error, OSError) and error.errno in STORAGE:
             return f"{error.filename or place}: {os.strerror(error.errno)}; finished work is kept".removeprefix(": ")
@@ -91,7 +97,11 @@ def is_machine_fault(error: BaseException) -> bool:
 def is_out_of_memory(error: BaseException) -> bool:
     """Covers Python and torch. On a CPU, and in some libraries of CUDA, torch raises RuntimeError."""
     named = ("allocate memory", "out of memory", "ALLOC_FAILED")
-    return isinstance(error, MemoryError) or type(error).__name__ == "OutOfMemoryError" or any(words in str(error) for words in named)
+    return (
+        isinstance(error, MemoryError)
+        or type(error).__name__ == "OutOfMemoryError"
+        or any(words in str(error) for words in named)
+    )
 
 
 def some_names(names: Sequence[str], most: int = 5) -> str:

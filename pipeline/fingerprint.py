@@ -1,8 +1,9 @@
 """Hashes for the keys of results, and which code a stage runs.
 
-Released code does not count in a key: each stage has a version, which rises when its results change (see engine/stages.py). But if
-somebody has edited a module that the stage reaches, the hash of that module counts. released.csv has the hashes of all modules that give
-the results of these versions; `make release-hashes` writes it. Comments, docstrings and formatting do not matter.
+Released code does not count in a key: each stage has a version, which rises when its results change (see
+engine/stages.py). But if somebody has edited a module that the stage reaches, the hash of that module counts.
+released.csv has the hashes of all modules that give the results of these versions; `make release-hashes` writes it.
+Comments, docstrings and formatting do not matter.
 """
 
 import ast
@@ -33,7 +34,9 @@ RELEASED = Path(__file__).with_name("released.csv")
 SETTINGS_READERS = {"pipeline.params", "pipeline.params.entry", "pipeline.params.file"}
 """They read the settings, whose values are in the key. The modules that define the settings of a stage do count."""
 
-COMPUTING = {name: name for name in ("av", "numpy", "torch", "torchvision", "scipy", "ptlflow", "detectron2", "pyopenpose")}
+COMPUTING = {
+    name: name for name in ("av", "numpy", "torch", "torchvision", "scipy", "ptlflow", "detectron2", "pyopenpose")
+}
 COMPUTING |= {"cv2": "opencv-python-headless", "dlib": "dlib-bin", "skimage": "scikit-image", "PIL": "pillow"}
 COMPUTING |= {"densepose": "detectron2-densepose", "ai_edge_litert": "ai-edge-litert", "timm": "timm"}
 COMPUTING |= {"scenedetect": "scenedetect-headless", "transformers": "transformers"}
@@ -82,7 +85,9 @@ def reached_modules(*roots: str) -> list[str]:
 
     Modules that are imported by name, such as back-ends, must be among `roots`.
     """
-    return sorted(reached(roots, lambda module: [name for name in _summary(module).imports if name.split(".")[0] in OWN_PACKAGES]))
+    return sorted(
+        reached(roots, lambda module: [name for name in _summary(module).imports if name.split(".")[0] in OWN_PACKAGES])
+    )
 
 
 def edited(modules: Iterable[str]) -> dict[str, str]:
@@ -104,7 +109,9 @@ class _Summary:
 
 @cache
 def _summary(module: str) -> _Summary:
-    """Parsing a hundred modules would take a second in each stage, so the summary is kept in __pycache__, if that can be written."""
+    """Parsing a hundred modules would take a second in each stage, so the summary is kept in __pycache__, if that can
+    be written.
+    """
     data = {file.name: file_sha256(file) for file in data_files(module)}
     key = key_of({"source": _source(module), "data": data, "context": _context()})
     kept = Path(cache_from_source(str(module_file(module)))).with_suffix(".json")
@@ -120,7 +127,9 @@ def _summary(module: str) -> _Summary:
 
 @cache
 def _context() -> str:
-    """Returns a hash of what a summary depends on besides its module: this file, which modules there are, and the settings."""
+    """Returns a hash of what a summary depends on besides its module: this file, which modules there are, and the
+    settings.
+    """
     modules = all_modules()
     settings = [_source(module) for module in modules if module.startswith("pipeline.params.")]
     return key_of({"fingerprint": file_sha256(Path(__file__)), "modules": modules, "settings": settings})
@@ -181,8 +190,15 @@ def syntax_tree(module: str) -> ast.Module:
 
 
 def constant(module: str, name: str, default: T) -> T:
-    """Returns the value of a line `NAME = ...`. The module is not imported, because its libraries may be slow or missing."""
-    lines = (node for node in syntax_tree(module).body if isinstance(node, ast.Assign) and ast.unparse(node.targets[0]) == name)
+    """Returns the value of a line `NAME = ...`.
+
+    The module is not imported, because its libraries may be slow or missing.
+    """
+    lines = (
+        node
+        for node in syntax_tree(module).body
+        if isinstance(node, ast.Assign) and ast.unparse(node.targets[0]) == name
+    )
     return next((ast.literal_eval(line.value) for line in lines), default)
 
 
@@ -203,7 +219,9 @@ def _imports(module: str) -> frozenset[str]:
 
 @cache
 def _settings() -> dict[str, str]:
-    """Maps each name in `pipeline.params` to its module, so that an edited setting of one stage does not count in others."""
+    """Maps each name in `pipeline.params` to its module, so that an edited setting of one stage does not count in
+    others.
+    """
     found: dict[str, str] = {}
     for file in (ROOT / "pipeline" / "params").glob("[!_]*.py"):
         module = f"pipeline.params.{file.stem}"
@@ -225,11 +243,17 @@ def _imported_from(module: str, names: list[str]) -> set[str]:
 
 
 def _without_comments(node: object) -> object:
-    """Converts a syntax tree to lists, without docstrings and empty fields: newer versions of Python add such fields."""
+    """Converts a syntax tree to lists, without docstrings and empty fields: newer versions of Python add
+    such fields.
+    """
     if isinstance(node, list):
         return [_without_comments(child) for child in node if not _is_docstring(child)]
     if isinstance(node, ast.AST):
-        fields = [[name, _without_comments(value)] for name, value in ast.iter_fields(node) if value is not None and value != []]
+        fields = [
+            [name, _without_comments(value)]
+            for name, value in ast.iter_fields(node)
+            if value is not None and value != []
+        ]
         return [type(node).__name__, *fields]
     return node if isinstance(node, str | int) else repr(node)
 

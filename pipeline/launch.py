@@ -1,4 +1,7 @@
-"""Which processes train together, when a process ends, and how torch computes. Imports torch only when needed: that takes seconds."""
+"""Which processes train together, when a process ends, and how torch computes.
+
+Imports torch only when needed: that takes seconds.
+"""
 
 import atexit
 import ctypes
@@ -37,7 +40,11 @@ class Process:
 def this_process() -> Process:
     """Reads the variables that torchrun sets. Without them, this process trains alone."""
     names = ("RANK", "WORLD_SIZE", "LOCAL_WORLD_SIZE")
-    return Process(*(int(os.environ[name]) for name in names)) if all(name in os.environ for name in names) else Process(0, 1, 1)
+    return (
+        Process(*(int(os.environ[name]) for name in names))
+        if all(name in os.environ for name in names)
+        else Process(0, 1, 1)
+    )
 
 
 def terminate_when(ended: Callable[[], bool]) -> None:
@@ -52,7 +59,10 @@ def terminate_when(ended: Callable[[], bool]) -> None:
 
 
 def keep_memory() -> None:
-    """Keeps freed memory for the next arrays. Otherwise, Linux hands out the same pages again in each step, and fills them with zeros."""
+    """Keeps freed memory for the next arrays.
+
+    Otherwise, Linux hands out the same pages again in each step, and fills them with zeros.
+    """
     with suppress(AttributeError):  # only glibc has `mallopt`
         for option in (-1, -3):  # M_TRIM_THRESHOLD and M_MMAP_THRESHOLD
             ctypes.CDLL(None).mallopt(option, 2**30)
@@ -60,7 +70,10 @@ def keep_memory() -> None:
 
 @contextmanager
 def fast_imports() -> Iterator[None]:
-    """Keeps the garbage collector away from the objects of imported modules. It would search them again and again: a second for torch."""
+    """Keeps the garbage collector away from the objects of imported modules.
+
+    It would search them again and again: a second for torch.
+    """
     num_modules, was_enabled = len(sys.modules), gc.isenabled()
     gc.disable()
     try:
@@ -98,7 +111,10 @@ def _why_unusable(gpu: int, error: str) -> str:
         advice = "no supported version of torch has any, so"
     elif (major, minor) < (7, 5):  # CUDA 13 has dropped these
         index = "https://download.pytorch.org/whl/cu126"
-        advice = f"install its build for CUDA 12.6 (pip install --force-reinstall 'torch<2.16' torchvision --index-url {index}), or"
+        advice = (
+            "install its build for CUDA 12.6 (pip install --force-reinstall 'torch<2.16' torchvision "
+            f"--index-url {index}), or"
+        )
     else:
         advice = "install a build for a newer CUDA (https://pytorch.org/get-started/locally), or"
     card = f"{torch.cuda.get_device_name(gpu)} (compute capability {major}.{minor})"
@@ -114,12 +130,16 @@ def make_reproducible(device: str, threads: int) -> None:
     # use_deterministic_algorithms does the same, but imports torch's compiler, which takes three seconds.
     # On a GPU, some operations have no deterministic version.
     torch.set_deterministic_debug_mode("error" if device == "cpu" else "default")
-    torch.utils.deterministic.fill_uninitialized_memory = False  # type: ignore[attr-defined]  # it would take a tenth of a training's time
+    # it would take a tenth of a training's time
+    torch.utils.deterministic.fill_uninitialized_memory = False  # type: ignore[attr-defined]
 
 
 @contextmanager
 def reproducible_torch(device: str, threads: int) -> Iterator[None]:
-    """Like `make_reproducible`, but does not import torch. If the block imports it, it is set up as a part of that import."""
+    """Like `make_reproducible`, but does not import torch.
+
+    If the block imports it, it is set up as a part of that import.
+    """
     hook = _AfterImport("torch", partial(make_reproducible, device, threads))
     if "torch" in sys.modules:
         hook.set_up()
@@ -132,7 +152,10 @@ def reproducible_torch(device: str, threads: int) -> Iterator[None]:
 
 @dataclass(eq=False)
 class _AfterImport:
-    """An entry of `sys.meta_path`. It calls `set_up` when Python has loaded the module, before the import statement returns."""
+    """An entry of `sys.meta_path`.
+
+    It calls `set_up` when Python has loaded the module, before the import statement returns.
+    """
 
     module: str
     set_up: Callable[[], None]

@@ -54,13 +54,17 @@ def store() -> Path:
 
 
 def raw(setting: str) -> Path:
-    """Returns the file or folder that a setting names. The copy of `dvc exp run --temp` lacks raw files, so it uses the project's."""
+    """Returns the file or folder that a setting names.
+
+    The copy of `dvc exp run --temp` lacks raw files, so it uses the project's.
+    """
     path = Path(setting).expanduser()
     return path if path.exists() or "DVC_ROOT" not in os.environ else Path(os.environ["DVC_ROOT"]) / path
 
 
 def as_setting(path: Path) -> Path:
-    """Returns a path as params.yaml should have it: relative inside the project, so that it holds in a clone, and else absolute.
+    """Returns a path as params.yaml should have it: relative inside the project, so that it holds in a clone, and else
+    absolute.
 
     A file keeps its name. It may be a link into a cache, where it has another.
     """

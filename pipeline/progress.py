@@ -43,7 +43,10 @@ heartbeats = c_uint64()
 
 
 def heartbeat() -> None:
-    """Tells the engine that this process makes progress. Bars call it, and so does all code that reads or stores frames."""
+    """Tells the engine that this process makes progress.
+
+    Bars call it, and so does all code that reads or stores frames.
+    """
     heartbeats.value += 1
 
 
@@ -74,20 +77,39 @@ class Bar(tqdm):  # type: ignore[misc]  # tqdm has no types
     """Set it if later items take longer than earlier ones. Otherwise, it is computed from the speed."""
 
     def __init__(self, name: str, total: int | None, done: int = 0, unit: str = "it") -> None:
-        """`done` items were finished by an earlier run; they do not count for the speed. The unit B, for bytes, is shown as kB or MB."""
+        """`done` items were finished by an earlier run; they do not count for the speed.
+
+        The unit B, for bytes, is shown as kB or MB.
+        """
         seconds = float(os.environ.get(LOG_INTERVAL, 10))
-        in_log = {"mininterval": seconds, "bar_format": LINE, "position": 0}  # at other positions, tqdm writes codes that move the cursor
+        # at other positions, tqdm writes codes that move the cursor
+        in_log = {"mininterval": seconds, "bar_format": LINE, "position": 0}
         style = {"mininterval": 0.1, "bar_format": BAR} if sys.stderr.isatty() else in_log
         if total is None:
             style["bar_format"] = "{desc}: {n}, {rate_fmt}"
-        super().__init__(desc=name, total=total, initial=done, disable=total == 0, file=STDERR, unit=unit, unit_scale=unit == "B", **style)
+        super().__init__(
+            desc=name,
+            total=total,
+            initial=done,
+            disable=total == 0,
+            file=STDERR,
+            unit=unit,
+            unit_scale=unit == "B",
+            **style,
+        )
 
     @property
     def format_dict(self) -> dict[str, Any]:
         """What BAR and LINE show."""
         shown: dict[str, Any] = super().format_dict
         speed = shown["rate"] or (self.n - self.initial) / (shown["elapsed"] or 1)
-        seconds = self.seconds_left if self.seconds_left is not None else (self.total - self.n) / speed if speed and self.total else None
+        seconds = (
+            self.seconds_left
+            if self.seconds_left is not None
+            else (self.total - self.n) / speed
+            if speed and self.total
+            else None
+        )
         return {**shown, "left": "?" if seconds is None else tqdm.format_interval(seconds)}
 
     @staticmethod
@@ -119,7 +141,10 @@ tqdm.set_lock(RLock())  # its own lock is a semaphore, and Python warns about ea
 
 
 def track(items: Iterable[T], name: str, total: int | None, step: int = 1) -> Iterator[T]:
-    """Yields the items and shows how many are done, unless `name` is empty. Each counts as `step`, such as the frames of a batch."""
+    """Yields the items and shows how many are done, unless `name` is empty.
+
+    Each counts as `step`, such as the frames of a batch.
+    """
     with Bar(name, total if name else 0) as bar:
         for item in items:
             yield item

@@ -19,7 +19,10 @@ def save(path: Path, picture: UInt8[np.ndarray, "h w *c"]) -> None:
 
 def side_by_side(frames: Sequence[UInt8[np.ndarray, "h w 3"]], gap: int = 4) -> UInt8[np.ndarray, "h width 4"]:
     """Puts frames in a row, with `gap` transparent columns between them."""
-    opaque = [np.pad(np.dstack([frame, np.full(frame.shape[:2], 255, np.uint8)]), ((0, 0), (0, gap), (0, 0))) for frame in frames]
+    opaque = [
+        np.pad(np.dstack([frame, np.full(frame.shape[:2], 255, np.uint8)]), ((0, 0), (0, gap), (0, 0)))
+        for frame in frames
+    ]
     row: np.ndarray = np.concatenate(opaque, axis=1)
     return row[:, : row.shape[1] - gap]
 
@@ -37,15 +40,22 @@ def objects_over(rgb: UInt8[np.ndarray, "h w 3"], instance: UInt16[np.ndarray, "
 
 
 def optical_flow_colours(optical_flow: Float[np.ndarray, "h w 2"], full: int) -> UInt8[np.ndarray, "h w 3"]:
-    """Shows the direction as hue and the length as saturation. Vectors of `full` or more pixels have full saturation."""
+    """Shows the direction as hue and the length as saturation.
+
+    Vectors of `full` or more pixels have full saturation.
+    """
     dx, dy = optical_flow[..., 0].astype(np.float64), optical_flow[..., 1].astype(np.float64)
     hue = np.arctan2(dy, dx) / (2 * np.pi) % 1.0
     return _colours(hue, np.minimum(np.hypot(dx, dy) / full, 1))
 
 
 def full_length(optical_flow: Float[np.ndarray, "h w 2"], confidence: UInt8[np.ndarray, "h w"]) -> int:
-    """Returns a value for `full` in `optical_flow_colours`: the 98th percentile of the lengths where the flow is reliable."""
-    lengths = np.hypot(optical_flow[..., 0].astype(np.float64), optical_flow[..., 1].astype(np.float64))[confidence >= CONFIDENT]
+    """Returns a value for `full` in `optical_flow_colours`: the 98th percentile of the lengths where the flow is
+    reliable.
+    """
+    lengths = np.hypot(optical_flow[..., 0].astype(np.float64), optical_flow[..., 1].astype(np.float64))[
+        confidence >= CONFIDENT
+    ]
     return max(1, int(np.ceil(np.quantile(lengths, 0.98)))) if lengths.size else 1
 
 

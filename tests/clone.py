@@ -24,7 +24,13 @@ class Clone:
     def run(self, *command: str, succeeds: bool = True) -> str:
         """Returns what the command prints."""
         done = subprocess.run(
-            command, cwd=self.root, env=self.variables, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=1500
+            command,
+            cwd=self.root,
+            env=self.variables,
+            text=True,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            timeout=1500,
         )
         assert (done.returncode == 0) is succeeds, done.stdout
         return done.stdout

@@ -24,7 +24,8 @@ REPOSITORY = Path(__file__).parents[1]
 SHARED = Path(os.environ.get("SHARED_DIR", REPOSITORY.parent / "shared"))
 
 PARAMS_TEXT = (REPOSITORY / "params.yaml").read_text().replace("  threads: 2\n", "  threads: 1\n")
-"""With one thread, because parallel tests share the cores. Two threads that wait for each other can take 20 times as long."""
+"""With one thread, because parallel tests share the cores.
+Two threads that wait for each other can take 20 times as long."""
 
 IN_PROCESS = {"workers": 1, "threads": 1, "stall_seconds": None}
 """With this section `machine`, stages compute in the process of the test."""
@@ -41,7 +42,10 @@ def change_params(path: Path, changes: dict[str, Any]) -> None:
     def merged(old: Any, new: Any) -> Any:
         if not (isinstance(old, dict) and isinstance(new, dict)):
             return new
-        return {**old, **{key: value if key == "options" else merged(old.get(key), value) for key, value in new.items()}}
+        return {
+            **old,
+            **{key: value if key == "options" else merged(old.get(key), value) for key, value in new.items()},
+        }
 
     yaml = YAML(typ="safe")
     yaml.Representer = WithoutAliases

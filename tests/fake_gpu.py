@@ -1,4 +1,5 @@
-"""Runs code for the device `cuda` on a machine without a GPU. Both classes raise an error if an operation mixes devices.
+"""Runs code for the device `cuda` on a machine without a GPU.
+Both classes raise an error if an operation mixes devices.
 
 The tensors of FakeGpu have a shape, a type and a device, but no values. So it can measure large networks.
 
@@ -11,7 +12,8 @@ Code whose shapes depend on values cannot run on it: `nonzero`, `unique`, and ch
 
 CpuAsGpu computes real values on the CPU, and tracks which tensors would be on the GPU. So it can run whole stages.
 
-Use them in a process of their own: this file registers a device type for good, and replaces private functions of PyTorch.
+Use them in a process of their own: this file registers a device type for good, and replaces private functions of
+PyTorch.
 """
 
 import threading
@@ -65,13 +67,19 @@ class FakeGpu(TorchDispatchMode):
             mock.patch("torch.cuda.is_bf16_supported", return_value=True),
             mock.patch("torch.cuda.synchronize"),
             mock.patch("torch.cuda.Event"),
-            mock.patch("torch.utils.weakref.getweakrefs", return_value=[]),  # Module.to swaps tensors only if nothing refers to them
-            mock.patch.object(FakeTensorMode, "__deepcopy__", lambda mode, _: mode, create=True),  # copies of a network share it
+            # Module.to swaps tensors only if nothing refers to them
+            mock.patch("torch.utils.weakref.getweakrefs", return_value=[]),
+            # copies of a network share it
+            mock.patch.object(FakeTensorMode, "__deepcopy__", lambda mode, _: mode, create=True),
             mock.patch("torch.autograd.backward", self._during(torch.autograd.backward, backward=True)),
             mock.patch("torch.autograd.grad", self._during(torch.autograd.grad, backward=True)),
             # Within the backward pass, checkpointing computes a part of the forward pass again.
-            mock.patch.object(_recomputation_hook, "__enter__", self._from_now(_recomputation_hook.__enter__, backward=False)),
-            mock.patch.object(_recomputation_hook, "__exit__", self._from_now(_recomputation_hook.__exit__, backward=True)),
+            mock.patch.object(
+                _recomputation_hook, "__enter__", self._from_now(_recomputation_hook.__enter__, backward=False)
+            ),
+            mock.patch.object(
+                _recomputation_hook, "__exit__", self._from_now(_recomputation_hook.__exit__, backward=True)
+            ),
         ):
             self._patches.enter_context(patch)
         return super().__enter__()
@@ -129,12 +137,19 @@ class FakeGpu(TorchDispatchMode):
 
 def _line() -> str:
     """The line of the project that runs."""
-    own = [frame for frame in traceback.extract_stack() if frame.filename.startswith(REPOSITORY) and frame.filename != __file__]
+    own = [
+        frame
+        for frame in traceback.extract_stack()
+        if frame.filename.startswith(REPOSITORY) and frame.filename != __file__
+    ]
     return f"{Path(own[-1].filename).relative_to(REPOSITORY)}:{own[-1].lineno}" if own else "PyTorch"
 
 
 class CpuAsGpu(TorchFunctionMode):
-    """Marks the storage of each tensor that would be on the GPU, so its views are there, too. Backward passes are not checked."""
+    """Marks the storage of each tensor that would be on the GPU, so its views are there, too.
+
+    Backward passes are not checked.
+    """
 
     MAY_MIX = frozenset({"copy_", "data", "_has_compatible_shallow_copy_type", "expand_as", "view_as", "reshape_as"})
     operations = 0
@@ -142,18 +157,30 @@ class CpuAsGpu(TorchFunctionMode):
 
     @contextmanager
     def installed(self) -> Iterator[Self]:
-        """Also applies to threads that start from now on. Autocast uses the CPU's rules, so that bfloat16 reaches the code."""
+        """Also applies to threads that start from now on.
+
+        Autocast uses the CPU's rules, so that bfloat16 reaches the code.
+        """
         autocast, in_thread = torch.autocast.__init__, threading.Thread.run
 
         def run(thread: threading.Thread) -> None:
             with self:
                 in_thread(thread)
 
-        answers = {"is_available": True, "device_count": 1, "is_bf16_supported": True, "is_current_stream_capturing": False}
+        answers = {
+            "is_available": True,
+            "device_count": 1,
+            "is_bf16_supported": True,
+            "is_current_stream_capturing": False,
+        }
         cuda = {name: lambda *_, answer=answer, **__: answer for name, answer in answers.items()}
         with (
             mock.patch.multiple(torch.cuda, **cuda, synchronize=mock.DEFAULT, Event=mock.DEFAULT, device=mock.DEFAULT),
-            mock.patch.object(torch.autocast, "__init__", lambda own, device_type, *more, **named: autocast(own, "cpu", *more, **named)),
+            mock.patch.object(
+                torch.autocast,
+                "__init__",
+                lambda own, device_type, *more, **named: autocast(own, "cpu", *more, **named),
+            ),
             mock.patch.object(threading.Thread, "run", run),
             self,
         ):
@@ -200,7 +227,9 @@ class CpuAsGpu(TorchFunctionMode):
         if name in ("__getitem__", "__setitem__"):  # indices may be on the CPU, and assigning to a slice is a copy
             target, index, *value = arguments
             wrong = not _is_on_gpu(target) and any(_is_on_gpu(one) and one.dim() for one in _tensors([index]))
-            wrong |= bool(_tensors([index])) and any(one.dim() and _is_on_gpu(one) != _is_on_gpu(target) for one in _tensors(value))
+            wrong |= bool(_tensors([index])) and any(
+                one.dim() and _is_on_gpu(one) != _is_on_gpu(target) for one in _tensors(value)
+            )
         else:  # a single number may be on the CPU, unless it is changed or joined
             changed = name.endswith("_") and not name.endswith("__") and not _is_on_gpu(tensors[0])
             wrong = changed or name in ("cat", "stack") or any(tensor.dim() for tensor in on_cpu)
@@ -223,7 +252,9 @@ def _moved(name: str, tensor: torch.Tensor, *arguments: Any, **keywords: Any) ->
 
     result = tensor
     if name in ("to", "type_as"):
-        result = getattr(tensor, name)(*map(on_cpu, arguments), **{key: on_cpu(value) for key, value in keywords.items()})
+        result = getattr(tensor, name)(
+            *map(on_cpu, arguments), **{key: on_cpu(value) for key, value in keywords.items()}
+        )
     if result is tensor and to_gpu != _is_on_gpu(tensor):
         result = tensor.clone()
     result.untyped_storage().on_gpu = to_gpu

@@ -88,7 +88,12 @@ TWO_FRAMES = {
     "source": {"train_clips": 1, "train_frames": 2, "test_frames": 2},
     "clips": {"frames": 2},
     "dataset": {"min_frames": 2},
-    "train": {"window_frames": 1, "sequence_frames": 1, "generator": {"past_frames": 1}, "video_discriminator": {"strides": []}},
+    "train": {
+        "window_frames": 1,
+        "sequence_frames": 1,
+        "generator": {"past_frames": 1},
+        "video_discriminator": {"strides": []},
+    },
 }
 FOOTAGE = {
     **TWO_FRAMES,
@@ -125,20 +130,33 @@ CASES = {
                 "precision": "bfloat16",
                 **SHORT,
             },
-            "train_image_generator": {"enabled": True, "generator": {"width": 4, "downsamplings": 2, "blocks": 1}, "scales": 1, "steps": 2},
+            "train_image_generator": {
+                "enabled": True,
+                "generator": {"width": 4, "downsamplings": 2, "blocks": 1},
+                "scales": 1,
+                "steps": 2,
+            },
             "synthesize": {"first_frame": "image_generator"},
         },
         ["synthesize --model looks --clip test-0000_000000 --looks 2 --out looks.mp4"],
     ),
     "segformer": Case(
-        ["segmentation_model", "segmentation"], {**FOOTAGE, "segmentation_model": {"pretrained_weights": "./segformer"}}, prepare=segformer
+        ["segmentation_model", "segmentation"],
+        {**FOOTAGE, "segmentation_model": {"pretrained_weights": "./segformer"}},
+        prepare=segformer,
     ),
     "dinov2": Case(
         ["segmentation_model", "segmentation"],
-        {**TWO_FRAMES, "source": {**TWO_FRAMES["source"], "test_frames": 3}, "segmentation_model": {"architecture": "dinov2"}},
+        {
+            **TWO_FRAMES,
+            "source": {**TWO_FRAMES["source"], "test_frames": 3},
+            "segmentation_model": {"architecture": "dinov2"},
+        },
     ),
     "unlabelled": Case(
-        ["segmentation_model"], {**FOOTAGE, "segmentation_model": {"architecture": "dinov2", "parts": 2}}, prepare=street_video
+        ["segmentation_model"],
+        {**FOOTAGE, "segmentation_model": {"architecture": "dinov2", "parts": 2}},
+        prepare=street_video,
     ),
     "edit": Case(
         ["train", "synthesize"],
@@ -154,7 +172,13 @@ CASES = {
     "things": Case(
         ["synthesize"],
         {
-            "source": {"kind": "edit", "path": "street.mp4", "keys": "marked.keys", "truth": None, "things": {"car": "blur"}}
+            "source": {
+                "kind": "edit",
+                "path": "street.mp4",
+                "keys": "marked.keys",
+                "truth": None,
+                "things": {"car": "blur"},
+            }
             | {"truth_keys": 1, "frames_per_second": 25, "scene_threshold": None},
             **{stage: {"backend": None} for stage in ("segmentation", "instances", "optical_flow")},
             "train": recipes.QUICK_EDIT.train,
@@ -164,7 +188,14 @@ CASES = {
     "portrait": Case(
         ["train", "synthesize"],
         {
-            "source": {"kind": "faceforensics", "path": "face.mp4", "folders": ["."], "test_share": 0, "test_frames": 3, "one_crop": True}
+            "source": {
+                "kind": "faceforensics",
+                "path": "face.mp4",
+                "folders": ["."],
+                "test_share": 0,
+                "test_frames": 3,
+                "one_crop": True,
+            }
             | {"face_every": 1, "face_lost": 0, "face_enlarge": 2.5}
             | dict.fromkeys(["frames_per_second", "scene_threshold", "splits", "face_follow"]),
             "clips": {"width": 128, "height": 128, "frames": 3},
@@ -174,7 +205,9 @@ CASES = {
             "train": {**PORTRAIT_TRAINING, "steps": 1},
         },
         ["synthesize --model portrait --video face.mp4 --out portrait.mp4"],
-        prepare=lambda: video.write_mp4(Path("face.mp4"), video.Video(weights.path_of("demo-face")).read(range(280, 286)), "25/1", 18),
+        prepare=lambda: video.write_mp4(
+            Path("face.mp4"), video.Video(weights.path_of("demo-face")).read(range(280, 286)), "25/1", 18
+        ),
     ),
     "person": Case(
         ["clips"],
@@ -195,7 +228,10 @@ CASES = {
         ["optical_flow"],
         {
             **TWO_FRAMES,
-            "optical_flow": {"backend": "torchvision_raft", "options": {"model": "raft_small", "weights": "raft.pth", "updates": 1}},
+            "optical_flow": {
+                "backend": "torchvision_raft",
+                "options": {"model": "raft_small", "weights": "raft.pth", "updates": 1},
+            },
         },
         prepare=untrained("raft.pth", models.optical_flow.raft_small),
     ),
@@ -206,7 +242,12 @@ CASES = {
             **GIVEN,
             "instances": {
                 "backend": "torchvision_maskrcnn",
-                "options": {"weights": "masks.pth", "architecture": "maskrcnn_resnet50_fpn", "shortest_side": 32, "longest_side": 64}
+                "options": {
+                    "weights": "masks.pth",
+                    "architecture": "maskrcnn_resnet50_fpn",
+                    "shortest_side": 32,
+                    "longest_side": 64,
+                }
                 | {"score": 0.05, "margin": 2, "rest": "none"},
             },
         },
@@ -216,7 +257,10 @@ CASES = {
         ["pose"],
         {
             **TWO_FRAMES,
-            "pose": {"backend": "torchvision_keypoints", "options": {"weights": "keypoints.pth", "shortest_side": 32, "min_score": 0.6}},
+            "pose": {
+                "backend": "torchvision_keypoints",
+                "options": {"weights": "keypoints.pth", "shortest_side": 32, "min_score": 0.6},
+            },
         },
         prepare=untrained("keypoints.pth", models.detection.keypointrcnn_resnet50_fpn, weights_backbone=None),
     ),
@@ -237,7 +281,9 @@ def write_params(cases: dict[str, Case] = CASES) -> None:
     smoke, values["datasets"] = values["datasets"]["smoke"], {}
     values["machine"] |= {"device": "cuda", "threads": 1, "workers": 1, "stall_seconds": None}
     for name, case in cases.items():
-        values["datasets"][name] = {section: {**old, **case.settings.get(section, {})} for section, old in smoke.items()}
+        values["datasets"][name] = {
+            section: {**old, **case.settings.get(section, {})} for section, old in smoke.items()
+        }
         if "kind" in case.settings.get("source", {}):
             values["datasets"][name]["source"] = case.settings["source"]
         values["datasets"][name]["segmentation"]["weights_from"] = name

@@ -105,7 +105,14 @@ def step_of(train: params.Train, kind: MapKind, size: tuple[int, int]) -> dict[s
 def small() -> Iterator[dict[str, Any]]:
     """One step of each kind of training. Three frames and two residual blocks use every operation."""
     all_params, seen = load(PARAMS), []
-    short = {"window_frames": 3, "sequence_frames": 3, "double_every": None, "steps": 1, "batch_size": 1, "earlier_phases": []}
+    short = {
+        "window_frames": 3,
+        "sequence_frames": 3,
+        "double_every": None,
+        "steps": 1,
+        "batch_size": 1,
+        "earlier_phases": [],
+    }
     for name in [name for name in all_params.catalog() if name not in all_params.datasets()]:
         entry = all_params.example(name)
         kind = kind_of(entry)
@@ -122,8 +129,15 @@ def others() -> Iterator[dict[str, Any]]:
     entry = load(PARAMS).example("cityscapes")
     kind, rgb = kind_of(entry), np.zeros((2, 64, 64, 3), np.uint8)
     with FakeGpu() as gpu, mock.patch.multiple(setup, path_of=mock.DEFAULT, load_weights=mock.DEFAULT):
-        network, window, state = setup.vid2vid(entry.train, kind, Devices("cuda")).generator.requires_grad_(False), None, State(None)
-        maps = {"label": torch.zeros(SMALL, dtype=torch.uint8).to("cuda"), "instance": torch.zeros(SMALL, dtype=torch.int32).to("cuda")}
+        network, window, state = (
+            setup.vid2vid(entry.train, kind, Devices("cuda")).generator.requires_grad_(False),
+            None,
+            State(None),
+        )
+        maps = {
+            "label": torch.zeros(SMALL, dtype=torch.uint8).to("cuda"),
+            "instance": torch.zeros(SMALL, dtype=torch.int32).to("cuda"),
+        }
         for _ in range(3):
             window = next_window(network, maps, window)
             _, state = step(network, kind, window, state)
@@ -140,5 +154,7 @@ def large() -> Iterator[dict[str, Any]]:
 
 
 if __name__ == "__main__":
-    for line in {"stages": stages, "mistakes": mistakes, "small": small, "others": others, "large": large}[sys.argv[1]](*sys.argv[2:]):
+    for line in {"stages": stages, "mistakes": mistakes, "small": small, "others": others, "large": large}[sys.argv[1]](
+        *sys.argv[2:]
+    ):
         print(json.dumps(line), flush=True)

@@ -20,7 +20,12 @@ from tests.conftest import IN_PROCESS, PARAMS_TEXT, REPOSITORY, change_params
 FOUR_FRAMES = {
     "source": {"test_frames": 4},
     "clips": {"width": 32, "height": 24, "frames": 4, "max_left_out": 0.0},
-    "train": {"window_frames": 3, "sequence_frames": 3, "generator": {"past_frames": 1}, "video_discriminator": {"strides": [1]}},
+    "train": {
+        "window_frames": 3,
+        "sequence_frames": 3,
+        "generator": {"past_frames": 1},
+        "video_discriminator": {"strides": [1]},
+    },
 }
 """Settings for clips of four frames."""
 
@@ -69,7 +74,9 @@ def test_a_reader_may_stop_reading():
     reader, writer = os.pipe()
     os.close(reader)
     command = [sys.executable, "-m", "pipeline", "catalog"]
-    done = subprocess.run(command, stdout=writer, stderr=subprocess.PIPE, env={**os.environ, "PYTHONPATH": str(REPOSITORY)})
+    done = subprocess.run(
+        command, stdout=writer, stderr=subprocess.PIPE, env={**os.environ, "PYTHONPATH": str(REPOSITORY)}
+    )
     assert (done.returncode, done.stderr) == (1, b"")
 
 

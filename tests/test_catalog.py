@@ -9,7 +9,8 @@ CATALOG = changed({})
 
 
 def test_the_catalog_has_an_entry_for_every_kind_of_source():
-    assert {CATALOG.entry(name).source.kind for name in CATALOG.catalog()} == SOURCE_KINDS - {"edit"}  # only `new` can size an edit
+    # only `new` can size an edit
+    assert {CATALOG.entry(name).source.kind for name in CATALOG.catalog()} == SOURCE_KINDS - {"edit"}
 
 
 @pytest.mark.parametrize(
@@ -30,7 +31,14 @@ def test_networks_and_losses_are_those_of_the_paper(name, size, strides, scales,
     assert (train.generator.scales, train.generator.width, train.generator.past_frames) == (scales, 128, 2)
     assert (train.image_discriminator.scales, train.image_discriminator.width) == (image_scales, 64)
     assert (train.video_discriminator.strides, train.video_discriminator.width) == ([1, 3, 9], 64)
-    terms = ("image_feature_matching", "video_feature_matching", "perceptual", "optical_flow", "flow_warp", "temporal_warp")
+    terms = (
+        "image_feature_matching",
+        "video_feature_matching",
+        "perceptual",
+        "optical_flow",
+        "flow_warp",
+        "temporal_warp",
+    )
     assert [getattr(train.weights, term) for term in terms] == [10] * 6
     assert (train.weights.reconstruction, train.vgg_weights) == (0, "torchvision-vgg19-imagenet1k_v1")
 
@@ -41,7 +49,11 @@ def test_cityscapes_is_trained_from_coarse_to_fine_for_the_epochs_of_the_referen
     clips = 2975
     assert steps == {1: 20 * clips, 2: 20 * clips, 3: 10 * clips}
     assert {phase.scales: phase.learning_rate for phase in train.phases()} == {1: 2e-4, 2: 1e-4, 3: 5e-5}
-    assert (train.generator.architecture, train.generator.foreground, train.generator.norm) == ("paper", True, "instance")
+    assert (train.generator.architecture, train.generator.foreground, train.generator.norm) == (
+        "paper",
+        True,
+        "instance",
+    )
 
 
 def test_the_face_discriminator_for_dancers_has_twice_the_weight():

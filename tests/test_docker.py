@@ -18,7 +18,11 @@ from tests.conftest import REPOSITORY
 
 
 def command_with(word: str) -> str:
-    [line] = [line for line in (REPOSITORY / "docker/cpu.Dockerfile").read_text().splitlines() if line.startswith("RUN ") and word in line]
+    [line] = [
+        line
+        for line in (REPOSITORY / "docker/cpu.Dockerfile").read_text().splitlines()
+        if line.startswith("RUN ") and word in line
+    ]
     return line.removeprefix("RUN ")
 
 
@@ -39,7 +43,9 @@ def test_pip_accepts_the_requirements(tmp_path):
     for package in distributions():
         if package.read_text("METADATA"):
             line = rf"(?m)^({canonicalize_name(package.name)}==.*)\\$"
-            requirements = re.sub(line, rf"\1--hash=sha256:{file_sha256(empty_wheel(package, tmp_path))} \\", requirements)
+            requirements = re.sub(
+                line, rf"\1--hash=sha256:{file_sha256(empty_wheel(package, tmp_path))} \\", requirements
+            )
     (tmp_path / "requirements.txt").write_text(requirements)
     install = shlex.split(command_with("requirements.txt").partition("&&")[0].replace("/tmp/", ""))
     dry_run = ["--isolated", "--dry-run", "--ignore-installed", "--no-index", "--find-links", "."]
@@ -48,7 +54,9 @@ def test_pip_accepts_the_requirements(tmp_path):
     assert " ptlflow-" in done.stdout.partition("Would install")[2]
 
 
-@pytest.mark.parametrize(("wheel", "needs_more"), [("detectron2-0.6-py3-none-any.whl", True), ("other-1.0-py3-none-any.whl", False)])
+@pytest.mark.parametrize(
+    ("wheel", "needs_more"), [("detectron2-0.6-py3-none-any.whl", True), ("other-1.0-py3-none-any.whl", False)]
+)
 def test_a_wheel_of_detectron2_comes_with_the_packages_that_it_imports(tmp_path, wheel, needs_more):
     (tmp_path / "docker/wheels").mkdir(parents=True)
     (tmp_path / "docker/wheels" / wheel).touch()
@@ -64,5 +72,7 @@ def test_a_wheel_of_detectron2_comes_with_the_packages_that_it_imports(tmp_path,
 @pytest.mark.parametrize(("service", "keeps_triton"), [("vid2vid", False), ("gpu", True)])
 def test_only_the_image_for_gpus_keeps_triton(service, keeps_triton):
     arguments = YAML(typ="safe").load(REPOSITORY / "docker/compose.yaml")["services"][service]["build"]["args"]
-    printed = subprocess.check_output(f'pip() {{ echo "$@"; }}; {command_with("triton")}', shell=True, env=arguments, text=True)
+    printed = subprocess.check_output(
+        f'pip() {{ echo "$@"; }}; {command_with("triton")}', shell=True, env=arguments, text=True
+    )
     assert ("uninstall" not in printed) == keeps_triton

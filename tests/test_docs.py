@@ -1,4 +1,6 @@
-"""Links, commands and examples in the documentation work. docs/reference/python.md promises that its examples keep working."""
+"""Links, commands and examples in the documentation work. docs/reference/python.md promises that its examples keep
+working.
+"""
 
 import re
 import shlex
@@ -116,7 +118,9 @@ def test_python_examples(project):
 def test_the_example_of_a_back_end_measures_a_known_motion():
     names = {}
     exec(examples("CONTRIBUTING.md", "python")[0], names)
-    options = yaml_file.values(examples("CONTRIBUTING.md", "yaml")[0], Path())["datasets"]["smoke"]["optical_flow"]["options"]
+    options = yaml_file.values(examples("CONTRIBUTING.md", "yaml")[0], Path())["datasets"]["smoke"]["optical_flow"][
+        "options"
+    ]
     still = cv2.GaussianBlur(np.random.default_rng(0).integers(0, 256, (64, 96, 3)).astype(np.float32), (0, 0), 3)
     still = cv2.normalize(still, None, 0, 255, cv2.NORM_MINMAX).astype(np.uint8)
     optical_flow = names["build"](**options)(still[None], np.roll(still, 3, axis=1)[None])

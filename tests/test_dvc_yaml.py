@@ -1,4 +1,6 @@
-"""Compares the dependencies in dvc.yaml with the signatures and imports of the stages' functions, and its plot with a training."""
+"""Compares the dependencies in dvc.yaml with the signatures and imports of the stages' functions, and its plot with a
+training.
+"""
 
 import subprocess
 from pathlib import Path
@@ -20,7 +22,10 @@ from tests.conftest import REPOSITORY
 from tests.pipeline.params.settings import SOURCE_KINDS
 from tests.pipeline.training.tiny_trainings import Folder
 
-MAIN, TABLES = (YAML(typ="safe", pure=True).load((REPOSITORY / file).read_text())["stages"] for file in ("dvc.yaml", "tables/dvc.yaml"))
+MAIN, TABLES = (
+    YAML(typ="safe", pure=True).load((REPOSITORY / file).read_text())["stages"]
+    for file in ("dvc.yaml", "tables/dvc.yaml")
+)
 DVC_YAML = {**MAIN, **TABLES}
 KEY = "${key}"
 MODEL_FOLDER = "data/${item.segmentation.weights_from}/segmentation_model"
@@ -53,15 +58,21 @@ def test_a_plain_dvc_repro_does_not_train_other_methods():
 @for_each_stage
 def test_deps_are_the_manifests_of_the_stages_that_are_read(stage):
     """A manifest has the keys of all clips, which change with their content."""
-    deps = {dep for dep in DVC_YAML[stage.name]["do"]["deps"] if dep.startswith(OUTPUTS) and not dep.endswith(".files.csv")}
-    folders = {MODEL_FOLDER if name == "segmentation_model" else paths.stage(KEY, name).as_posix() for name in stage.reads()}
+    deps = {
+        dep for dep in DVC_YAML[stage.name]["do"]["deps"] if dep.startswith(OUTPUTS) and not dep.endswith(".files.csv")
+    }
+    folders = {
+        MODEL_FOLDER if name == "segmentation_model" else paths.stage(KEY, name).as_posix() for name in stage.reads()
+    }
     assert deps == {f"{folder}/manifest.csv" for folder in folders}
 
 
 @for_each_stage
 def test_deps_are_the_code_that_is_imported(stage):
     deps = {Path(dep) for dep in DVC_YAML[stage.name]["do"]["deps"] if not dep.startswith(OUTPUTS)}
-    files = {path.relative_to(REPOSITORY) for module in modules(stage) for path in (module_file(module), *data_files(module))}
+    files = {
+        path.relative_to(REPOSITORY) for module in modules(stage) for path in (module_file(module), *data_files(module))
+    }
     files = {file for file in files if file.parent != Path("pipeline")}  # names of files, errors and progress bars
     assert {file for file in files if not any(file.is_relative_to(dep) for dep in deps)} == set()
     assert {dep for dep in deps if not any(file.is_relative_to(dep) for file in files)} == set()
@@ -84,7 +95,9 @@ def test_params_are_the_sections_that_are_read(stage):
 def test_the_plot_has_a_point_for_each_row_of_the_losses(tmp_path, see):
     """For a column that is missing, `dvc plots show` writes an empty page. The first phase has no discriminators."""
     first = {"steps": 1, "window_frames": 1, "sequence_frames": 1, "discriminators": False}
-    out = Folder(tmp_path).train("plotted", discriminators_see=see, earlier_phases=[first], steps=1, sequence_frames=2, log_every=1)
+    out = Folder(tmp_path).train(
+        "plotted", discriminators_see=see, earlier_phases=[first], steps=1, sequence_frames=2, log_every=1
+    )
     (plots,) = MAIN["train"]["do"]["plots"]
     plot = plots[paths.losses(paths.stage(KEY, "train")).as_posix()]
     assert len(pd.read_csv(paths.losses(out))[[plot["x"], plot["y"]]].dropna()) == 2

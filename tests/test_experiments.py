@@ -15,11 +15,17 @@ STEPS, METRIC = "datasets.smoke.train.steps", "vid2vid.psnr"
 def experiments(clone: Clone) -> dict[str, dict[str, str]]:
     """Returns the rows of `dvc exp show` by name."""
     printed = clone.run("dvc", "exp", "show", "--csv")
-    return {row["Experiment"] or row["rev"]: row for row in csv.DictReader(printed[printed.index("Experiment,") :].splitlines())}
+    return {
+        row["Experiment"] or row["rev"]: row
+        for row in csv.DictReader(printed[printed.index("Experiment,") :].splitlines())
+    }
 
 
 def check_typos(clone: Clone) -> None:
-    """DVC deletes the outputs of a stage before it runs the stage, except trained networks. `dvc checkout` restores them."""
+    """DVC deletes the outputs of a stage before it runs the stage, except trained networks.
+
+    `dvc checkout` restores them.
+    """
     params = clone.root / "params.yaml"
     correct = params.read_text()
     for section in ("train", "synthesize"):

@@ -1,4 +1,7 @@
-"""Compares results of a GPU with those of the CPU, and runs all stages on it: `make gpu-check`. Skipped without a GPU."""
+"""Compares results of a GPU with those of the CPU, and runs all stages on it: `make gpu-check`.
+
+Skipped without a GPU.
+"""
 
 import shutil
 from contextlib import chdir

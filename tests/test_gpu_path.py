@@ -1,4 +1,7 @@
-"""Checks on any machine that the code for GPUs can run there: see gpu_path.py. Without `fake_gpu`, only a GPU would show these mistakes."""
+"""Checks on any machine that the code for GPUs can run there: see gpu_path.py.
+
+Without `fake_gpu`, only a GPU would show these mistakes.
+"""
 
 import ast
 import json
@@ -20,7 +23,9 @@ LARGEST = 24
 
 
 def results(what: str) -> list[dict[str, Any]]:
-    done = subprocess.run([sys.executable, "-m", "tests.gpu_path", what], cwd=REPOSITORY, text=True, capture_output=True)
+    done = subprocess.run(
+        [sys.executable, "-m", "tests.gpu_path", what], cwd=REPOSITORY, text=True, capture_output=True
+    )
     assert done.returncode == 0, done.stderr  # an operation got tensors of two devices
     return [json.loads(line) for line in done.stdout.splitlines()]
 
@@ -30,7 +35,12 @@ def test_each_stage_and_backend_that_takes_a_device_has_a_case_or_a_reason():
     for file in backends.FOLDER.glob("*/[!_]*.py"):
         if any(isinstance(node, ast.arg) and node.arg == "device" for node in ast.walk(ast.parse(file.read_text()))):
             needed.add(file.stem)
-    covered = {name for case in CASES.values() for stage in case.stages for name in (stage, case.settings.get(stage, {}).get("backend"))}
+    covered = {
+        name
+        for case in CASES.values()
+        for stage in case.stages
+        for name in (stage, case.settings.get(stage, {}).get("backend"))
+    }
     assert needed - covered == set(NOT_COVERED), "add an entry to CASES or NOT_COVERED in tests/gpu_cases.py"
 
 

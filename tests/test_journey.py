@@ -23,7 +23,10 @@ pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
 
 @pytest.fixture(scope="module")
 def finished(tmp_path_factory: pytest.TempPathFactory) -> Clone:
-    """A clone in which all stages have run: first those of `preprocess/smoke`, on a real Prefect server. Its path has a space."""
+    """A clone in which all stages have run: first those of `preprocess/smoke`, on a real Prefect server.
+
+    Its path has a space.
+    """
     clone = Clone(tmp_path_factory.mktemp("journey") / "a project")
     with chdir(clone.root), mock.patch.dict(os.environ, {**clone.variables, "PYTHONPATH": str(clone.root)}, clear=True):
         with prefect_server() as api_url:
@@ -37,7 +40,11 @@ def project(finished: Clone, tmp_path: Path) -> Clone:
     """A copy of it for each test. Results are hard links."""
 
     def copy(source: str, destination: str) -> None:
-        is_result = Path(source).parts[len(finished.root.parts)] in ("data", ".store", "reports") and not source.endswith(".csv")
+        is_result = Path(source).parts[len(finished.root.parts)] in (
+            "data",
+            ".store",
+            "reports",
+        ) and not source.endswith(".csv")
         (os.link if is_result else shutil.copy2)(source, destination)
 
     return Clone(shutil.copytree(finished.root, tmp_path / "a project", copy_function=copy))
@@ -75,7 +82,9 @@ def test_a_new_test_clip_is_the_only_clip_that_is_computed(project):
 def test_a_killed_training_continues(project):
     change_params(project.root / "params.yaml", {"datasets": {"smoke": {"train": {"steps": 60}}}})
     work = project.root / ".store" / "work"
-    command = subprocess.Popen(["dvc", "repro", "train@smoke"], cwd=project.root, env=project.variables, start_new_session=True)
+    command = subprocess.Popen(
+        ["dvc", "repro", "train@smoke"], cwd=project.root, env=project.variables, start_new_session=True
+    )
     deadline = time.monotonic() + 300
     while not (states := list(work.glob("*/state.pt"))):
         assert time.monotonic() < deadline

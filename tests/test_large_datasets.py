@@ -29,7 +29,9 @@ def change(**sections):
 def smoke(project):
     paths.PARAMS.write_text(PARAMS_TEXT)
     change_params(paths.PARAMS, {"machine": IN_PROCESS})
-    change(segmentation_model={"architecture": None}, segmentation={"backend": "given"}, optical_flow={"strides": [1, 2]})
+    change(
+        segmentation_model={"architecture": None}, segmentation={"backend": "given"}, optical_flow={"strides": [1, 2]}
+    )
 
 
 def test_compact_flow_has_what_is_read_and_plain_zarr_opens_it():
@@ -39,7 +41,9 @@ def test_compact_flow_has_what_is_read_and_plain_zarr_opens_it():
     change(optical_flow=COMPACT)
     run("smoke", "optical_flow")
     compact = zarr.open_group(zarr.storage.ZipStore(file), mode="r")
-    assert sorted(compact) == ["coarse_flow_2", "confidence_1", "optical_flow_1"] and compact["coarse_flow_2"].shape[1:] == (8, 16, 2)
+    assert sorted(compact) == ["coarse_flow_2", "confidence_1", "optical_flow_1"] and compact["coarse_flow_2"].shape[
+        1:
+    ] == (8, 16, 2)
     assert np.array_equal(compact["optical_flow_1"][:], whole["optical_flow_1"][:])
     assert np.array_equal(compact["confidence_1"][:], 255 * (whole["confidence_1"][:] >= 128))
     enlarged, expected = (stored_flow.read(one, 2, [2, 3]).astype(float) for one in (arrays.reading(file), whole))
@@ -49,14 +53,19 @@ def test_compact_flow_has_what_is_read_and_plain_zarr_opens_it():
 @pytest.mark.parametrize("needs_it", [{"evaluate": {"stride": 2}}, {"train": {"augmentation": {"spacing": [1, 2]}}}])
 def test_a_setting_that_needs_a_coarse_stride_is_refused(needs_it):
     change(optical_flow=COMPACT, **needs_it)
-    with pytest.raises(InputError, match="needs the whole optical flow of stride 2: remove it from optical_flow.coarse_strides"):
+    with pytest.raises(
+        InputError, match="needs the whole optical flow of stride 2: remove it from optical_flow.coarse_strides"
+    ):
         load(paths.PARAMS).require("smoke")
 
 
 def test_a_stage_that_will_not_fit_stops_after_its_first_clips(monkeypatch):
     change(source={"train_clips": 4})
     monkeypatch.setattr(disk_space, "FIRST_CLIPS", 2)
-    with monkeypatch.context() as patched, pytest.raises(InputError, match=r"clips@smoke needs about \d+ kB more, but .* has 1.00 kB free"):
+    with (
+        monkeypatch.context() as patched,
+        pytest.raises(InputError, match=r"clips@smoke needs about \d+ kB more, but .* has 1.00 kB free"),
+    ):
         patched.setattr(disk_space, "free_bytes", lambda folder: 1000)
         runner.run("clips", "smoke")
     assert runner.run("clips", "smoke").reused == 2
@@ -84,7 +93,11 @@ def test_one_more_test_clip_scores_one_clip_and_workers_give_the_same_scores(mon
 
 @pytest.mark.slow
 def test_methods_train_on_all_devices_and_the_tables_follow_them():
-    change(train={"earlier_phases": [], "steps": 1, "batch_size": 2}, tables={"methods": ["vid2vid", "pix2pix_hd"]}, evaluate={"pairs": 1})
+    change(
+        train={"earlier_phases": [], "steps": 1, "batch_size": 2},
+        tables={"methods": ["vid2vid", "pix2pix_hd"]},
+        evaluate={"pairs": 1},
+    )
     run("smoke", *in_order(["tables"]))
     change(train={"steps": 2})
     change_params(paths.PARAMS, {"machine": {"devices": 2, "workers": 2}})

@@ -76,7 +76,10 @@ def test_videos_can_be_labelled_by_the_model_of_another_data_set():
     new_dataset.run("drive", Path("videos").resolve(), like="videos", weights_from="labelled")
     clips = {"clips": {**SIZE, "frames": 6}, "train": TINY_TRAINING}
     labelled = {"source": {"palette": "camvid", "test_frames": 0}, "segmentation_model": {"steps": 4}}
-    change_params(paths.PARAMS, {"datasets": {"labelled": {**clips, **labelled}, "drive": {**clips, "source": {"test_frames": 6}}}})
+    change_params(
+        paths.PARAMS,
+        {"datasets": {"labelled": {**clips, **labelled}, "drive": {**clips, "source": {"test_frames": 6}}}},
+    )
     run("labelled", "clips", "segmentation_model")
     run("drive", "clips", "segmentation")
     labels = read("segmentation", "drive", "drive_000014")
@@ -111,7 +114,10 @@ def write_snippet(part: str, city: str, first: int) -> None:
             instances = ids.astype(np.uint16)
             instances[18:24, 8:20], instances[18:24, 30:42] = 26000, 26001
             for kind, image in (("labelIds", ids), ("instanceIds", instances)):
-                save(Path("raw", part.replace("leftImg8bit_sequence", "gtFine"), city, f"{name}_gtFine_{kind}.png"), image)
+                save(
+                    Path("raw", part.replace("leftImg8bit_sequence", "gtFine"), city, f"{name}_gtFine_{kind}.png"),
+                    image,
+                )
 
 
 def test_cityscapes_has_labels_for_one_frame_of_each_snippet():
@@ -119,15 +125,27 @@ def test_cityscapes_has_labels_for_one_frame_of_each_snippet():
         write_snippet(part, city, first)
     new_dataset.run("city", Path("raw").resolve(), like="cityscapes")
     change_params(paths.PARAMS, {"datasets": {"city": {"evaluate": {"video_network": None}}}})
-    model = {"architecture": "deeplabv3_mobilenet_v3_large", "backbone_weights": None, "crop": None, "steps": 4, "batch_size": 2}
+    model = {
+        "architecture": "deeplabv3_mobilenet_v3_large",
+        "backbone_weights": None,
+        "crop": None,
+        "steps": 4,
+        "batch_size": 2,
+    }
     training = {**TINY_TRAINING, "weights": {"perceptual": 0.0, "reconstruction": 20.0}, "vgg_weights": None}
     training["generator"] = {**TINY_TRAINING["generator"], "scales": 1}
-    training |= {"image_discriminator": {"width": 4, "scales": 2}, "video_discriminator": {"width": 4, "scales": 2, "strides": [1]}}
+    training |= {
+        "image_discriminator": {"width": 4, "scales": 2},
+        "video_discriminator": {"width": 4, "scales": 2, "strides": [1]},
+    }
     backends = {
         "instances": {"backend": "components", "options": {}},
         "optical_flow": {"backend": "opencv_dis", "options": {"preset": "fast"}},
     }
-    change_params(paths.PARAMS, {"datasets": {"city": {"clips": SIZE, "segmentation_model": model, "train": training, **backends}}})
+    change_params(
+        paths.PARAMS,
+        {"datasets": {"city": {"clips": SIZE, "segmentation_model": model, "train": training, **backends}}},
+    )
     run("city")
 
     clips = {clip["clip"]: clip["split"] for clip in manifest.clips(paths.stage("city", "clips"))}

@@ -1,6 +1,7 @@
 """Opens small projects that earlier releases made, and computes their stages again.
 
-tests/releases/ has a folder for each. 0.1.0 (commit 95e30d4) has rendered streets, without the segmentation model of 12 MB.
+tests/releases/ has a folder for each.
+0.1.0 (commit 95e30d4) has rendered streets, without the segmentation model of 12 MB.
 The others have a README.
 """
 
@@ -30,13 +31,16 @@ from pipeline.params.tasks import Application
 from tests.conftest import REPOSITORY
 
 PIXELS = 0.1
-"""The largest mean difference of stored pictures, in levels of 255. Other processors only round single pixels differently."""
+"""The largest mean difference of stored pictures, in levels of 255.
+Other processors only round single pixels differently."""
 ENCODED = 2.0
 """The same for video files, in which one different pixel changes the noise of the compression everywhere."""
 TINY_NETWORKS = 5.0
-"""The trainings from 0.2.0 on may differ this many times as much: their networks of 4 channels amplify rounding errors."""
+"""The trainings from 0.2.0 on may differ this many times as much: their networks of 4 channels amplify rounding
+errors."""
 FOLLOWED_OUTLINE = 20.0
-"""The same for the clips of the person of 0.4.0. Without AVX-512, their background differs by 0.6 levels, and their frames by 0.2."""
+"""The same for the clips of the person of 0.4.0.
+Without AVX-512, their background differs by 0.6 levels, and their frames by 0.2."""
 ATTRIBUTES = ("first_frame", "box", "keys", "stays", "coverage")
 """Attributes of array files that are results. Most others say how the file was made."""
 
@@ -96,7 +100,9 @@ STORED = [
 
 @pytest.fixture(autouse=True)
 def as_released(monkeypatch: pytest.MonkeyPatch) -> None:
-    """`make release-hashes` runs these tests before it writes the hashes of edited code, which are part of the keys until then."""
+    """`make release-hashes` runs these tests before it writes the hashes of edited code, which are part of the keys
+    until then.
+    """
     monkeypatch.setattr("pipeline.fingerprint.edited", lambda modules: {})
 
 
@@ -112,7 +118,10 @@ def jobs(stage: str, stored: Stored, all_params: Params) -> list[Job]:
 
 @pytest.mark.parametrize("stored", STORED, ids=str)
 def test_an_update_computes_nothing_again(project, stored):
-    """If this fails, people's trainings would start anew. Raise the version of a stage only if its results have changed."""
+    """If this fails, people's trainings would start anew.
+
+    Raise the version of a stage only if its results have changed.
+    """
     assert {"clips", "dataset", "train", "synthesize", "evaluate", "report"} <= set(stored.stages())
     all_params = open_copy(stored)
     for stage in stored.unchanged_stages():
@@ -121,14 +130,17 @@ def test_an_update_computes_nothing_again(project, stored):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("stored", "stage"), [(stored, stage) for stored in STORED for stage in stored.comparable_stages()], ids=str)
+@pytest.mark.parametrize(
+    ("stored", "stage"), [(stored, stage) for stored in STORED for stage in stored.comparable_stages()], ids=str
+)
 def test_results_are_those_of_the_same_version(project, stored, stage):
     """If this fails, raise the version of the stage, or keep its results as they were.
 
     Each stage reads the stored results of earlier ones, so rounding errors do not add up.
     """
     all_params, folder = open_copy(stored), paths.stage(stored.name, stage)
-    if stage == "segmentation" and stored == STREETS:  # its model is too large to be stored, so the labels that it predicts are compared
+    # its model is too large to be stored, so the labels that it predicts are compared
+    if stage == "segmentation" and stored == STREETS:
         (training,) = jobs("segmentation_model", stored, all_params)
         worker.call(training, paths.stage(stored.name, "segmentation_model"))
     computed = {}
@@ -149,7 +161,9 @@ def test_results_are_those_of_the_same_version(project, stored, stage):
 
 @pytest.mark.slow
 def test_an_exported_edit_recognizes_its_keys():
-    """At a key, the result is the footage plus the change of the key, although the release read the footage too dark."""
+    """At a key, the result is the footage plus the change of the key, although the release read the footage
+    too dark.
+    """
     footage = np.array(list(vid2vid.read_video(EDIT.folder / "footage/edit.mp4")))
     made = np.array(list(vid2vid.load(EDIT.folder / "exported_edit").translate(footage)))
     for t in (2, 8):
@@ -190,7 +204,8 @@ def read_references(path: Path) -> dict[str, np.ndarray]:
 
 
 def read_weights(path: Path) -> dict[str, np.ndarray]:
-    """Each layer, and all together. The flow head is only compared in the latter: it began with zeros, where rounding errors count most.
+    """Each layer, and all together.
+    The flow head is only compared in the latter: it began with zeros, where rounding errors count most.
 
     Leaves out biases: before a normalization, they have no effect, and follow rounding errors alone.
     """
@@ -235,5 +250,6 @@ def tolerance(old: np.ndarray, name: str) -> float:
     values = old.astype(float)
     single = np.isfinite(values).sum() == 1  # in a column of losses.csv
     scale = (0.1 * np.nanmean(np.abs(values)) if single else np.nanstd(values)) + 1e-6
-    # The gradient of the last step amplifies rounding errors: with ATEN_CPU_CAPABILITY=default, released code is off by 0.033.
+    # The gradient of the last step amplifies rounding errors: with ATEN_CPU_CAPABILITY=default, released code is off by
+    # 0.033.
     return (0.05 if name.endswith("generator_gradient") else 0.02) * scale

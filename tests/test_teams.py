@@ -49,8 +49,17 @@ def first(tmp_path_factory):
 
 def clone(first: Path, folder: Path, links: str) -> Path:
     sh(folder, f"git clone -q {first} second")
-    settings = [f"remote modify --local lab url {first.parent}/remote", "cache dir --local ../cache", f"config --local cache.type {links}"]
-    sh(folder / "second", *(f"dvc {setting}" for setting in settings), "dvc pull -q --with-deps report@m", "dvc pull -q raw.dvc")
+    settings = [
+        f"remote modify --local lab url {first.parent}/remote",
+        "cache dir --local ../cache",
+        f"config --local cache.type {links}",
+    ]
+    sh(
+        folder / "second",
+        *(f"dvc {setting}" for setting in settings),
+        "dvc pull -q --with-deps report@m",
+        "dvc pull -q raw.dvc",
+    )
     return folder / "second"
 
 
@@ -87,7 +96,12 @@ def test_a_project_that_an_older_release_has_broken_heals(first, tmp_path):
 
 def test_an_experiment_finds_footage_that_its_copy_lacks(first, tmp_path):
     second = clone(first, tmp_path, "copy")
-    sh(second, "git rm -q --cached raw.dvc", "rm raw.dvc", "git -c user.name=a -c user.email=a@localhost commit -qm untrack")
+    sh(
+        second,
+        "git rm -q --cached raw.dvc",
+        "rm raw.dvc",
+        "git -c user.name=a -c user.email=a@localhost commit -qm untrack",
+    )
     sh(second, "git config user.name a", "git config user.email a@localhost")
     assert "clips@m: 2 computed" in sh(second, "dvc exp run --temp -S datasets.m.clips.width=48 clips@m")
 

@@ -26,7 +26,9 @@ def test_a_new_project_gets_its_report_and_notices_an_edit_of_its_back_end(proje
         shutil.rmtree(code / "pipeline/apps" / name)
 
     def vid2vid(*arguments):
-        subprocess.run([sys.executable, "-m", "pipeline", *arguments], env=environment.variables(PYTHONPATH=str(code)), check=True)
+        subprocess.run(
+            [sys.executable, "-m", "pipeline", *arguments], env=environment.variables(PYTHONPATH=str(code)), check=True
+        )
 
     vid2vid("new", "--like", "smoke", "--name", "smoke")
     change_params(paths.PARAMS, {"machine": IN_PROCESS, "datasets": {"smoke": {"edges": {"backend": "mine.py"}}}})

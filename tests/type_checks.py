@@ -1,6 +1,7 @@
 """Checks the types and shapes of arguments and results in all functions of `models` and `pipeline`, while tests run.
 
-jaxtyping's decorator prepares two checks for each function when it is defined, and checks the arguments twice in each call.
+jaxtyping's decorator prepares two checks for each function when it is defined, and checks the arguments twice in each
+call.
 Most functions get a faster decorator here. It prepares one check, at the first call.
 """
 
@@ -17,7 +18,8 @@ BEARTYPE = "beartype.beartype(conf=beartype.BeartypeConf(is_pep484_tower=True))"
 
 def install() -> None:
     """Applies to the modules that are imported afterwards."""
-    jaxtyping.jaxtyped = lambda typechecker: partial(_checked, typechecker=typechecker)  # the hook decorates with this name
+    # the hook decorates with this name
+    jaxtyping.jaxtyped = lambda typechecker: partial(_checked, typechecker=typechecker)
     install_import_hook(["models", "pipeline"], BEARTYPE)
 
 
@@ -38,8 +40,14 @@ def _checked(function: Any, typechecker: Callable) -> Any:
 
 
 def _simple_hints(function: Any) -> dict[str, Any] | None:
-    """Returns None for what needs jaxtyping's decorator: classes, generators, undefined names, and axes such as {channels}."""
-    if not inspect.isfunction(function) or inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+    """Returns None for what needs jaxtyping's decorator: classes, generators, undefined names, and axes such as
+    {channels}.
+    """
+    if (
+        not inspect.isfunction(function)
+        or inspect.isgeneratorfunction(function)
+        or inspect.isasyncgenfunction(function)
+    ):
         return None
     try:
         hints = get_type_hints(function, include_extras=True)

@@ -1,4 +1,7 @@
-"""Methods that vid2vid is compared with. Each has the interface of VideoGenerator, so the same training loop trains them."""
+"""Methods that vid2vid is compared with.
+
+Each has the interface of VideoGenerator, so the same training loop trains them.
+"""
 
 from models.baselines.covst import Covst
 from models.baselines.map_predictor import MapPredictor

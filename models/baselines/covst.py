@@ -1,4 +1,5 @@
-"""COVST: Coherent Online Video Style Transfer (Chen et al., ICCV 2017), with vid2vid's layers in place of its style network.
+"""COVST: Coherent Online Video Style Transfer (Chen et al., ICCV 2017), with vid2vid's layers in place of its style
+network.
 
 It warps the previous frame's features by the real optical flow, which vid2vid has to predict.
 """
@@ -24,14 +25,26 @@ class Covst(nn.Module):
     each_alone = False
 
     def __init__(
-        self, *, map_channels: int, width: int, downsamplings: int, blocks: int, architecture: Architecture, norm: Norm, **_unused: Any
+        self,
+        *,
+        map_channels: int,
+        width: int,
+        downsamplings: int,
+        blocks: int,
+        architecture: Architecture,
+        norm: Norm,
+        **_unused: Any,
     ) -> None:
         """Takes the arguments of VideoGenerator. Those that are not listed have no meaning here."""
         super().__init__()
         self.multiple = 2**downsamplings
         before = blocks - blocks // 2
-        self.encoder = generator_encoder(architecture, map_channels, width=width, downsamplings=downsamplings, blocks=before, norm=norm)
-        self.decoder = generator_decoder(architecture, width=width, upsamplings=downsamplings, blocks=blocks - before, norm=norm)
+        self.encoder = generator_encoder(
+            architecture, map_channels, width=width, downsamplings=downsamplings, blocks=before, norm=norm
+        )
+        self.decoder = generator_decoder(
+            architecture, width=width, upsamplings=downsamplings, blocks=blocks - before, norm=norm
+        )
         self.head = head(width, 3, nn.Tanh(), architecture=architecture)
         deep = width * self.multiple
         self.mask = nn.Sequential(
@@ -66,9 +79,13 @@ class Covst(nn.Module):
         if state.past:
             features = self._blend(features, state.past, padded(optical_flow[:, None], self.multiple)[:, 0])
         image = self.head(self.decoder(features[0], features[1:])).float()[..., :height, :width]
-        return Frame(image, image, torch.zeros_like(image[:, :2]), torch.ones_like(image[:, :1])), State(tuple(features))
+        return Frame(image, image, torch.zeros_like(image[:, :2]), torch.ones_like(image[:, :1])), State(
+            tuple(features)
+        )
 
-    def _blend(self, features: list[Tensor], past: tuple[Tensor, ...], optical_flow: Float[Tensor, "b 2 h w"]) -> list[Tensor]:
+    def _blend(
+        self, features: list[Tensor], past: tuple[Tensor, ...], optical_flow: Float[Tensor, "b 2 h w"]
+    ) -> list[Tensor]:
         """Keeps the warped features of the previous frame where `kept` is 1."""
         warped = [warp(earlier, _resized(optical_flow, earlier)) for earlier in past]
         kept = self.mask((features[0] - warped[0]).abs())
@@ -78,4 +95,6 @@ class Covst(nn.Module):
 
 def _resized(optical_flow: Float[Tensor, "b 2 h w"], features: Float[Tensor, "b _ _ _"]) -> Float[Tensor, "b 2 _ _"]:
     """The optical flow at the size of the features, in their pixels."""
-    return F.interpolate(optical_flow, size=features.shape[-2:], mode="area") * (features.shape[-1] / optical_flow.shape[-1])
+    return F.interpolate(optical_flow, size=features.shape[-2:], mode="area") * (
+        features.shape[-1] / optical_flow.shape[-1]
+    )

@@ -28,12 +28,20 @@ class FramePredictor(ABC, nn.Module):
         """Predicts the next `num_frames` frames. From the second one on, the network sees its own predictions."""
 
     def forward(
-        self, maps: Float[Tensor, "b past_and_t c h w"], foreground: None, past: Float[Tensor, "b past 3 h w"], **_unused: Any
+        self,
+        maps: Float[Tensor, "b past_and_t c h w"],
+        foreground: None,
+        past: Float[Tensor, "b past 3 h w"],
+        **_unused: Any,
     ) -> Generated:
         """Predicts the frames after `past`. `maps` only tells how many."""
         height, width = past.shape[-2:]
-        frames = self.predict(padded(past, self.multiple), maps.shape[1] - self.past_frames)[..., :height, :width].float()
-        return Generated(frames, frames, torch.zeros_like(frames[:, :, :2]), torch.ones_like(frames[:, :, :1]), State(None))
+        frames = self.predict(padded(past, self.multiple), maps.shape[1] - self.past_frames)[
+            ..., :height, :width
+        ].float()
+        return Generated(
+            frames, frames, torch.zeros_like(frames[:, :, :2]), torch.ones_like(frames[:, :, :1]), State(None)
+        )
 
 
 class ConvLSTM(nn.Module):

@@ -1,7 +1,7 @@
 """Predicts the next maps of a video from the last ones. vid2vid can then turn them into frames.
 
-The paper predicts label maps in this way, but does not describe the network. This one works like vid2vid's generator: it warps the last
-maps by a predicted optical flow, and replaces what cannot be warped.
+The paper predicts label maps in this way, but does not describe the network. This one works like vid2vid's generator:
+it warps the last maps by a predicted optical flow, and replaces what cannot be warped.
 """
 
 from typing import Any
@@ -32,11 +32,16 @@ class MapPredictor(nn.Module):
         self.motion = MotionBranch(decoder, width=width, pixels=FLOW_PIXELS, mask="soft", architecture="unet")
         self.new_maps = head(width, map_channels, nn.Sigmoid(), architecture="unet")
         initialize(self)
-        nn.init.zeros_(self.motion.flow_head.get_parameter("0.weight"))  # so that the first predictions are nearly copies
+        # so that the first predictions are nearly copies
+        nn.init.zeros_(self.motion.flow_head.get_parameter("0.weight"))
         nn.init.constant_(self.motion.mask_head.get_parameter("0.bias"), -3)
 
     def forward(
-        self, maps: Float[Tensor, "b past_and_t c h w"], foreground: None, past: Float[Tensor, "b past 3 h w"], **_unused: Any
+        self,
+        maps: Float[Tensor, "b past_and_t c h w"],
+        foreground: None,
+        past: Float[Tensor, "b past 3 h w"],
+        **_unused: Any,
     ) -> Generated:
         """Predicts the maps after the first `past_frames` ones, and sees no others.
 

@@ -1,4 +1,6 @@
-"""MCNet (Villegas et al., ICLR 2017): predicts the next frame from the last one ("content") and the changes before it ("motion")."""
+"""MCNet (Villegas et al., ICLR 2017): predicts the next frame from the last one ("content") and the changes before it
+("motion").
+"""
 
 from itertools import pairwise
 from typing import Any
@@ -14,8 +16,9 @@ GRAY = (0.299, 0.587, 0.114)
 
 
 class MCNet(FramePredictor):
-    """Differences to the paper: the loss compares colours and a pretrained network's features, without a discriminator. The first weights
-    copy the last frame, and the last layer clips colours instead of using tanh, so that errors do not grow from frame to frame.
+    """Differences to the paper: the loss compares colours and a pretrained network's features, without a discriminator.
+    The first weights copy the last frame, and the last layer clips colours instead of using tanh, so that errors do not
+    grow from frame to frame.
     """
 
     def __init__(self, *, past_frames: int, width: int = 64, **_unused: Any) -> None:
@@ -23,7 +26,9 @@ class MCNet(FramePredictor):
         super().__init__(past_frames=past_frames)
         self.width = width
         a, b, c = width, 2 * width, 4 * width
-        self.motion = nn.ModuleList([_convolutions(1, a, size=5), _convolutions(a, b, size=5), _convolutions(b, c, size=7)])
+        self.motion = nn.ModuleList(
+            [_convolutions(1, a, size=5), _convolutions(a, b, size=5), _convolutions(b, c, size=7)]
+        )
         self.lstm = ConvLSTM(c, c, nn.Sigmoid())
         self.content = nn.ModuleList([_convolutions(3, a, a), _convolutions(a, b, b), _convolutions(b, c, c, c)])
         self.combine = _convolutions(2 * c, c, b, c)
@@ -42,7 +47,9 @@ class MCNet(FramePredictor):
                 frames.append(self._next(frames[t], hidden, motion_skips))
         return torch.stack(frames[past.shape[1] :], dim=1)
 
-    def _next(self, last: Float[Tensor, "b 3 h w"], motion: Float[Tensor, "b c _ _"], motion_skips: list[Tensor]) -> Tensor:
+    def _next(
+        self, last: Float[Tensor, "b 3 h w"], motion: Float[Tensor, "b c _ _"], motion_skips: list[Tensor]
+    ) -> Tensor:
         """Returns the frame after `last`. `motion_skips` are the features of the change to `last`, at three sizes."""
         content, content_skips = _encode(self.content, last)
         x = self.combine(torch.cat([motion, content], dim=1))
@@ -66,7 +73,11 @@ class MCNet(FramePredictor):
 def _convolutions(*channels: int, size: int = 3) -> nn.Sequential:
     """Convolutions that keep the image size, each followed by ReLU."""
     return nn.Sequential(
-        *(layer for inner, outer in pairwise(channels) for layer in (nn.Conv2d(inner, outer, size, padding=size // 2), nn.ReLU()))
+        *(
+            layer
+            for inner, outer in pairwise(channels)
+            for layer in (nn.Conv2d(inner, outer, size, padding=size // 2), nn.ReLU())
+        )
     )
 
 

@@ -1,4 +1,6 @@
-"""PredNet (Lotter et al., ICLR 2017): each layer predicts its input, and passes only its errors on to the next layer."""
+"""PredNet (Lotter et al., ICLR 2017): each layer predicts its input, and passes only its errors on to the
+next layer.
+"""
 
 from itertools import pairwise
 from typing import Any
@@ -13,23 +15,32 @@ from models.baselines.frame_predictor import ConvLSTM, FramePredictor
 
 
 class PredNet(FramePredictor):
-    """The names are those of the paper: layer l predicts its input A as Ahat, from its representation R. E are the errors.
+    """The names are those of the paper: layer l predicts its input A as Ahat, from its representation R.
+    E are the errors.
 
-    Differences to the paper: the loss only counts predictions that follow the seen frames, and the first weights copy the last frame.
+    Differences to the paper: the loss only counts predictions that follow the seen frames, and the first weights copy
+    the last frame.
     """
 
     def __init__(self, *, past_frames: int, width: int = 48, **_unused: Any) -> None:
-        """`width`: channels of the second layer. The first one has 3, each later one twice as many as the one before."""
+        """`width`: channels of the second layer.
+
+        The first one has 3, each later one twice as many as the one before.
+        """
         super().__init__(past_frames=past_frames)
         self.channels = (3, width, 2 * width, 4 * width)
         # R sees the errors of its layer (2 * c channels), and R of the layer above.
-        self.r = nn.ModuleList(ConvLSTM(2 * c + above, c, nn.Hardsigmoid()) for c, above in pairwise((*self.channels, 0)))
+        self.r = nn.ModuleList(
+            ConvLSTM(2 * c + above, c, nn.Hardsigmoid()) for c, above in pairwise((*self.channels, 0))
+        )
         self.ahat = nn.ModuleList(nn.Conv2d(c, c, 3, padding=1) for c in self.channels)
         self.a = nn.ModuleList(nn.Conv2d(2 * c, above, 3, padding=1) for c, above in pairwise(self.channels))
         self._start_with_copies()
 
     def predict(self, past: Float[Tensor, "b past 3 h w"], num_frames: int) -> Float[Tensor, "b t 3 h w"]:
-        levels = [past.new_zeros(len(past), c, past.shape[-2] >> n, past.shape[-1] >> n) for n, c in enumerate(self.channels)]
+        levels = [
+            past.new_zeros(len(past), c, past.shape[-2] >> n, past.shape[-1] >> n) for n, c in enumerate(self.channels)
+        ]
         states = [(level, level) for level in levels]
         errors = [torch.cat([level, level], dim=1) for level in levels]
         predicted = []

@@ -1,1 +1,4 @@
-"""What is built on the pipeline. No application imports another, and the pipeline imports none: see pipeline/applications.py."""
+"""What is built on the pipeline.
+
+No application imports another, and the pipeline imports none: see pipeline/applications.py.
+"""

@@ -17,7 +17,25 @@ MIN_SCORE = 0.5
 """People and hands with a lower score are ignored, and points with a lower probability of being inside the frame."""
 GUESSED = 0.05
 
-BODY_25 = {0: 0, 2: 16, 5: 15, 7: 18, 8: 17, 11: 5, 12: 2, 13: 6, 14: 3, 15: 7, 16: 4, 23: 12, 24: 9, 25: 13, 26: 10, 27: 14, 28: 11}
+BODY_25 = {
+    0: 0,
+    2: 16,
+    5: 15,
+    7: 18,
+    8: 17,
+    11: 5,
+    12: 2,
+    13: 6,
+    14: 3,
+    15: 7,
+    16: 4,
+    23: 12,
+    24: 9,
+    25: 13,
+    26: 10,
+    27: 14,
+    28: 11,
+}
 BODY_25 |= {29: 21, 30: 24, 31: 19, 32: 22}
 """MediaPipe's number of a point -> its number in BODY_25. MediaPipe has no small toes."""
 
@@ -52,7 +70,8 @@ class People:
 
 
 def _regions(rgb: UInt8[np.ndarray, "h w 3"], last: list[Square]) -> list[Square]:
-    """Finds a square around each person. People whom the detector misses are searched where they were in the frame before (`last`).
+    """Finds a square around each person.
+    People whom the detector misses are searched where they were in the frame before (`last`).
 
     Searches wide frames in overlapping parts, because the detector misses people who are small.
     """
@@ -72,8 +91,13 @@ def _regions(rgb: UInt8[np.ndarray, "h w 3"], last: list[Square]) -> list[Square
     return regions
 
 
-def _keypoints(rgb: UInt8[np.ndarray, "h w 3"], points: Float32[np.ndarray, "39 5"], outside: float) -> Float32[np.ndarray, "137 3"]:
-    """`points` have x, y, depth, and logits of being visible and of being inside the frame. `outside`: the score if they are not."""
+def _keypoints(
+    rgb: UInt8[np.ndarray, "h w 3"], points: Float32[np.ndarray, "39 5"], outside: float
+) -> Float32[np.ndarray, "137 3"]:
+    """`points` have x, y, depth, and logits of being visible and of being inside the frame.
+
+    `outside`: the score if they are not.
+    """
     inside = 1 / (1 + np.exp(-points[:, 4].clip(-50, 50)))
     body = np.column_stack([points[:, :2], np.where(inside >= MIN_SCORE, inside, outside)])
     keypoints = person(body[list(BODY_25)], tuple(BODY_25.values()))
@@ -85,13 +109,17 @@ def _keypoints(rgb: UInt8[np.ndarray, "h w 3"], points: Float32[np.ndarray, "39 
     right, bottom = body[HEAD, :2].max(axis=0).tolist()
     face = face_mesh.landmarks(rgb, Face(left, top, right, bottom, atan2(y, x)))
     if face is not None:
-        pupils = face[36:42].mean(axis=0), face[42:48].mean(axis=0)  # the middle of each eye, because the mesh has no pupils
+        # the middle of each eye, because the mesh has no pupils
+        pupils = face[36:42].mean(axis=0), face[42:48].mean(axis=0)
         keypoints[FACE] = np.column_stack([np.stack([*face, *pupils]), np.ones(70)])
     return keypoints
 
 
 def _hand(
-    rgb: UInt8[np.ndarray, "h w 3"], wrist: Float32[np.ndarray, "2"], little: Float32[np.ndarray, "2"], index: Float32[np.ndarray, "2"]
+    rgb: UInt8[np.ndarray, "h w 3"],
+    wrist: Float32[np.ndarray, "2"],
+    little: Float32[np.ndarray, "2"],
+    index: Float32[np.ndarray, "2"],
 ) -> Float32[np.ndarray, "21 3"]:
     """Returns zeros if no hand is visible."""
     middle = (2 * index + little) / 3  # the base of the middle finger

@@ -1,4 +1,5 @@
-"""Tells cuts from other sudden changes: a flash, or the next picture of an animation that holds each for several frames.
+"""Tells cuts from other sudden changes: a flash, or the next picture of an animation that holds each for several
+frames.
 
 After such a change, the frame shows the same things as before, although they have moved or are lit differently.
 """
@@ -32,7 +33,8 @@ EMPTY = 3.0
 NOISE = 1.0
 """Detail below this many grey levels does not count."""
 UNRELATED = 0.6
-"""From this `mismatch` on, two frames show other things. Different videos have 0.7 or more, successive frames mostly below 0.1."""
+"""From this `mismatch` on, two frames show other things.
+Different videos have 0.7 or more, successive frames mostly below 0.1."""
 WORSE = 1.5
 """Among at least MANY other sudden changes, a cut must have this many times their usual mismatch."""
 MANY = 3
@@ -67,8 +69,12 @@ class SuddenChanges:
         """Returns the real ones among the `suspected` cuts, and those that a flash beside them has hidden."""
         differences = self._differences
         sudden = [t for t, difference in enumerate(differences) if difference >= SUDDEN]
-        hidden = {t for t in sudden if differences[t] >= threshold * np.quantile(_around(differences, t, LONGEST), CALM)}
-        return {t for t in suspected if self._is_alone(t)} | {t for t in {*suspected, *hidden} if self._shows_other_things(t)}
+        hidden = {
+            t for t in sudden if differences[t] >= threshold * np.quantile(_around(differences, t, LONGEST), CALM)
+        }
+        return {t for t in suspected if self._is_alone(t)} | {
+            t for t in {*suspected, *hidden} if self._shows_other_things(t)
+        }
 
     def _mismatch_with_recent(self, grey: Grey) -> float:
         """Skips the frames of a white or black flash, which could hide a cut."""
@@ -78,21 +84,29 @@ class SuddenChanges:
         return mismatch((clear or self._recent)[-1], grey)
 
     def _is_alone(self, t: int) -> bool:
-        """Such a change is a cut even if both frames show the same place. The brightness of a flash may go back in small steps."""
+        """Such a change is a cut even if both frames show the same place.
+
+        The brightness of a flash may go back in small steps.
+        """
         step = abs(self._brightness[t] - self._brightness[t - 1])
         all_steps = np.abs(np.diff(self._brightness[max(0, t - LONGEST) : t + LONGEST])).sum()
         goes_back = step >= FLASH and step < STANDS_OUT * (all_steps - step)
         return not goes_back and self._differences[t] >= STANDS_OUT * max(_around(self._differences, t, LONGEST))
 
     def _shows_other_things(self, t: int) -> bool:
-        """In a very fast animation, no picture matches the one before. There, a cut must match worse than the others."""
+        """In a very fast animation, no picture matches the one before.
+
+        There, a cut must match worse than the others.
+        """
         others = [one for one in _around(self._mismatches, t, 3 * LONGEST) if one]
         usual = np.median(others) if len(others) >= MANY else 0.0
         return bool(self._mismatches[t] >= max(UNRELATED, WORSE * usual))
 
 
 def mismatch(one: Grey, other: Grey) -> float:
-    """Returns the share of the detail that neither movement nor lighting explains: 0 for the same picture, about 1 for unrelated ones."""
+    """Returns the share of the detail that neither movement nor lighting explains: 0 for the same picture, about 1 for
+    unrelated ones.
+    """
     dull, clear = sorted((one, other), key=np.std)
     lit_alike = np.sort(dull, axis=None)[np.searchsorted(np.sort(clear, axis=None), clear)]  # histogram matching
     moved = warped(lit_alike, optical_flow(dull, lit_alike))

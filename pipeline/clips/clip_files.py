@@ -1,4 +1,6 @@
-"""Writes the files of a clip: frames.zip, and files for the ground truth that the source has, such as segmentation.zip."""
+"""Writes the files of a clip: frames.zip, and files for the ground truth that the source has, such as
+segmentation.zip.
+"""
 
 from collections.abc import Iterable
 from contextlib import ExitStack
@@ -31,7 +33,10 @@ def write(frames: Iterable[SourceFrame], folder: Path, footage: Footage, made_by
     files = {"frames", *(FILES.get(name, name) for name in footage.truth)}
     people = []
     with ExitStack() as stack:
-        writers = {name: stack.enter_context(arrays.writing(folder / f"{name}.zip", {**made_by, **own.get(name, {})})) for name in files}
+        writers = {
+            name: stack.enter_context(arrays.writing(folder / f"{name}.zip", {**made_by, **own.get(name, {})}))
+            for name in files
+        }
         for t, frame in enumerate(frames):
             writers["frames"].append("rgb", frame.rgb)
             for name in (name for name in FILES if name in footage.truth):
@@ -48,9 +53,14 @@ def write(frames: Iterable[SourceFrame], folder: Path, footage: Footage, made_by
                     writers[FILES[name]].append(name, values)
             for stride, optical_flow in frame.optical_flow.items():
                 has_earlier = t >= stride  # the first frames of a clip have no earlier frame
-                writers["optical_flow"].append(f"optical_flow_{stride}", (optical_flow * has_earlier).astype(np.float16))
-                writers["optical_flow"].append(f"confidence_{stride}", (frame.visible[stride] * (255 * has_earlier)).astype(np.uint8))
-        # The frames of an array must have the same shape, so keypoints are written when the largest number of people is known.
+                writers["optical_flow"].append(
+                    f"optical_flow_{stride}", (optical_flow * has_earlier).astype(np.float16)
+                )
+                writers["optical_flow"].append(
+                    f"confidence_{stride}", (frame.visible[stride] * (255 * has_earlier)).astype(np.uint8)
+                )
+        # The frames of an array must have the same shape, so keypoints are written when the largest number of people is
+        # known.
         slots = max([1, *map(len, people)])
         for found in people:  # empty slots have score 0
             writers["pose"].append("keypoints", np.pad(found, ((0, slots - len(found)), (0, 0), (0, 0))))

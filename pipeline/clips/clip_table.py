@@ -11,7 +11,18 @@ from pipeline.io import manifest
 if TYPE_CHECKING:
     import pandas as pd  # slow, and `write` does without it
 
-COLUMNS = ["clip", "split", "sequence", "first_frame", "num_frames", "seconds", "frames_per_second", "width", "height", "labelled"]
+COLUMNS = [
+    "clip",
+    "split",
+    "sequence",
+    "first_frame",
+    "num_frames",
+    "seconds",
+    "frames_per_second",
+    "width",
+    "height",
+    "labelled",
+]
 
 
 def write(dataset: str) -> None:
@@ -43,12 +54,19 @@ def described(dataset: str) -> str:
 
     if not paths.clip_list(dataset).is_file():
         raise InputError(f"{paths.clip_list(dataset)} is missing: `dvc repro clips@{dataset}` makes it")
-    parts = [f"{dataset}, from {paths.clip_list(dataset)}:", per_split(manifest.table(paths.clip_list(dataset))).to_string()]
+    parts = [
+        f"{dataset}, from {paths.clip_list(dataset)}:",
+        per_split(manifest.table(paths.clip_list(dataset))).to_string(),
+    ]
     class_tables = {split: paths.stage(dataset, "dataset") / f"{split}_classes.csv" for split in ("train", "test")}
     if class_tables["train"].is_file():
         shares = pd.DataFrame({split: _shares(table) for split, table in class_tables.items() if table.is_file()})
         shares = shares[shares.max(axis="columns") > 0].sort_values("train", ascending=False)
-        parts += ["", "Share of each class in the pixels of the data set:", shares.to_string(na_rep="", float_format="%.4f")]
+        parts += [
+            "",
+            "Share of each class in the pixels of the data set:",
+            shares.to_string(na_rep="", float_format="%.4f"),
+        ]
     quality = paths.stage(dataset, "quality_page") / "index.html"
     if quality.is_file():
         parts += ["", f"Quality of the maps, clip by clip: {quality}"]

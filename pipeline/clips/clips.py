@@ -17,8 +17,8 @@ from pipeline.progress import notice
 from pipeline.vision.boxes import Box
 
 COLUMNS = ["clip", "split", "sequence", "first_frame", "frames_per_second", "num_frames", "labelled", "height", "width"]
-"""`sequence` is the name of the source item, and `first_frame` the number of the clip's first frame in it. `labelled` is the number of
-frames with labels."""
+"""`sequence` is the name of the source item, and `first_frame` the number of the clip's first frame in it.
+`labelled` is the number of frames with labels."""
 
 MOST_ENLARGED = 1.25
 """If frames are enlarged by more than this factor, a message says so: it takes time and memory, and adds no detail."""
@@ -85,9 +85,15 @@ def write_clips(
         if tap:
             clip = tap(number, clip, out / about["clip"])
         fitted = (fit_to_clip(frame, p, item.name, boxes[t] if boxes else None) for t, frame in enumerate(clip))
-        labelled = clip_files.write(fitted, out / about["clip"], footage, {**made_by, **about, "source_kind": item.kind})
+        labelled = clip_files.write(
+            fitted, out / about["clip"], footage, {**made_by, **about, "source_kind": item.kind}
+        )
         if footage.box:
-            arrays.write(out / about["clip"] / "whole.zip", about | ({"bars": footage.bars} if footage.bars else {}), rgb=[whole.rgb])
+            arrays.write(
+                out / about["clip"] / "whole.zip",
+                about | ({"bars": footage.bars} if footage.bars else {}),
+                rgb=[whole.rgb],
+            )
         if footage.write_more:
             footage.write_more(out / about["clip"], frames, split == "test")
         rows.append({**about, "labelled": labelled, "height": p.height, "width": p.width})
@@ -100,24 +106,32 @@ def fit_to_clip(frame: SourceFrame, p: params.Clips, name: str, box: Box | None 
     """Crops the frame to `box`, or to its centre, and scales it to the size of the clips."""
     box = box or centre_crop(frame.rgb.shape[1], frame.rgb.shape[0], p.crop, name)
     if max(p.width / box.width, p.height / box.height) > MOST_ENLARGED:
-        notice(f"frames are enlarged to {p.width}x{p.height}, because the footage, or the face in it, is smaller: see clips.width")
+        notice(
+            f"frames are enlarged to {p.width}x{p.height}, because the footage, or the face in it, is smaller: "
+            "see clips.width"
+        )
     return fit(frame, box, p.width, p.height, p.full_size)
 
 
 def plan_cuts(footage: Footage, test_frames: TestFrames, p: params.Clips, name: str) -> list[tuple[str, range]]:
     """Returns the split and frames of each clip. A shot is the part between two cuts, and clips never cross a cut.
 
-    Training clips have `clips.frames` frames. Each test clip is a whole shot. If the video has several shots, those shorter than
-    `clips.frames` are not used.
+    Training clips have `clips.frames` frames. Each test clip is a whole shot.
+    If the video has several shots, those shorter than `clips.frames` are not used.
     """
     first_test = 0 if test_frames == "all" else footage.num_frames - test_frames
     if first_test < 0:
         most = max(0, footage.num_frames - p.frames)  # leaves room for a training clip
         advice = f": set it to {most} or less" if most else ""
         raise BadFootage(f"{name}: has {footage.num_frames} frames, but source.test_frames is {test_frames}{advice}")
-    shots = {"train": _shots(footage, range(first_test)), "test": _shots(footage, range(first_test, footage.num_frames))}
+    shots = {
+        "train": _shots(footage, range(first_test)),
+        "test": _shots(footage, range(first_test, footage.num_frames)),
+    }
     step = p.stride or p.frames
-    train = [range(t, t + p.frames) for shot in shots["train"] for t in range(shot.start, shot.stop - p.frames + 1, step)]
+    train = [
+        range(t, t + p.frames) for shot in shots["train"] for t in range(shot.start, shot.stop - p.frames + 1, step)
+    ]
     if p.keep_rest:
         ends = [shot[-p.frames :] for shot in shots["train"] if len(shot) > p.frames]
         train = sorted({*train, *ends}, key=lambda clip: clip.start)
@@ -149,7 +163,10 @@ def _shots(footage: Footage, frames: range) -> list[range]:
 
 
 def centre_crop(width: int, height: int, size: list[int] | None, name: str) -> Box:
-    """Returns the centre of a frame of `width` x `height` pixels. `size` is width and height of the result; None = the whole frame."""
+    """Returns the centre of a frame of `width` x `height` pixels.
+
+    `size` is width and height of the result; None = the whole frame.
+    """
     if size is None:
         return Box(0, 0, width, height)
     if size[0] > width or size[1] > height:

@@ -46,7 +46,9 @@ Track = dict[int, Face]
 
 def detect_faces(frames: Iterable[UInt8[np.ndarray, "h w 3"]], every: int) -> Faces:
     """Runs the detector on frames 0, every, 2 * every, ..."""
-    return {t: [_face(points) for points in DETECTOR.detect(rgb)] for t, rgb in islice(enumerate(frames), 0, None, every)}
+    return {
+        t: [_face(points) for points in DETECTOR.detect(rgb)] for t, rgb in islice(enumerate(frames), 0, None, every)
+    }
 
 
 def _face(points: Float32[np.ndarray, "n 2"]) -> Face:
@@ -58,12 +60,16 @@ def _face(points: Float32[np.ndarray, "n 2"]) -> Face:
 
 
 def track_in_clip(faces: Faces, clip: range, max_missing: int) -> Track:
-    """Returns the main face of a clip. Raises InputError if it is missing in more than `max_missing` of the searched frames."""
+    """Returns the main face of a clip.
+
+    Raises InputError if it is missing in more than `max_missing` of the searched frames.
+    """
     searched = {t: found for t, found in faces.items() if t in clip}
     track = main_track(searched)
     if len(track) < max(1, len(searched) - max_missing):
         raise InputError(
-            f"frames {clip.start} to {clip.stop - 1}: a face was found in {len(track)} of {len(searched)} searched frames, "
+            f"frames {clip.start} to {clip.stop - 1}: "
+            f"a face was found in {len(track)} of {len(searched)} searched frames, "
             f"but source.face_lost is {max_missing}"
         )
     return track
@@ -88,7 +94,10 @@ def smooth_track(track: Track, frames: range, max_gap: int, deviation: float) ->
 
 
 def follower(enlarge: float) -> Callable[[UInt8[np.ndarray, "h w 3"]], tuple[Float[np.ndarray, "2 2"], Box]]:
-    """For a camera. The function returns the corners of the largest face, and a calm square around it that is `enlarge` times as wide."""
+    """For a camera.
+
+    The function returns the corners of the largest face, and a calm square around it that is `enlarge` times as wide.
+    """
     last: list[np.ndarray] = []
 
     def follow(rgb: UInt8[np.ndarray, "h w 3"]) -> tuple[Float[np.ndarray, "2 2"], Box]:
@@ -100,7 +109,9 @@ def follower(enlarge: float) -> Callable[[UInt8[np.ndarray, "h w 3"]], tuple[Flo
         last[:] = [STEADY * last[0] + (1 - STEADY) * square if last else square]
         x, y, side = last[0]
         side = min(round(side), *rgb.shape[:2])
-        left, top = np.clip((x - side / 2, y - side / 2), 0, (rgb.shape[1] - side, rgb.shape[0] - side)).astype(int).tolist()
+        left, top = (
+            np.clip((x - side / 2, y - side / 2), 0, (rgb.shape[1] - side, rgb.shape[0] - side)).astype(int).tolist()
+        )
         return corners, Box(left, top, side, side)
 
     return follow

@@ -42,7 +42,9 @@ def fit(frame: SourceFrame, box: Box, width: int, height: int, full_size: Sequen
         label=None if frame.label is None else image(frame.label),
         instance=None if frame.instance is None else image(frame.instance),
         optical_flow=optical_flow,
-        visible={k: image(v.astype(np.uint8)).astype(bool) & _leads_inside(optical_flow[k]) for k, v in frame.visible.items()},
+        visible={
+            k: image(v.astype(np.uint8)).astype(bool) & _leads_inside(optical_flow[k]) for k, v in frame.visible.items()
+        },
         landmarks=None if frame.landmarks is None else points(frame.landmarks),
         keypoints=None if frame.keypoints is None else _moved(frame.keypoints, points(frame.keypoints[..., :2])),
         iuv=None if frame.iuv is None else image(frame.iuv),
@@ -63,7 +65,9 @@ def with_bars(rgb: UInt8[np.ndarray, "h w 3"], bars: Bars) -> UInt8[np.ndarray, 
     return np.pad(rgb, ((top, bottom), (left, right), (0, 0)))
 
 
-def _moved(keypoints: Float32[np.ndarray, "person 137 3"], to: Float[np.ndarray, "person 137 2"]) -> Float32[np.ndarray, "person 137 3"]:
+def _moved(
+    keypoints: Float32[np.ndarray, "person 137 3"], to: Float[np.ndarray, "person 137 2"]
+) -> Float32[np.ndarray, "person 137 3"]:
     """Replaces the coordinates of points that were found. Others stay 0."""
     score = keypoints[..., 2:]
     return np.concatenate([np.where(score > 0, to, 0), score], axis=-1).astype(np.float32)

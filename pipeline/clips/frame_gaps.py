@@ -17,7 +17,8 @@ def refuse_gaps(missing: list[int], clip: str, p: params.Gaps) -> None:
     if missing and p.missing == "refuse":
         section = params.section_name(type(p))
         raise InputError(
-            f"{clip}: no face or person was found in frames {format_frames(missing, most=10)}, and {section}.missing is refuse: "
+            f"{clip}: no face or person was found in frames {format_frames(missing, most=10)}, "
+            f"and {section}.missing is refuse: "
             f"set it to cut, or raise {section}.carry, now {p.carry}, to fill longer gaps"
         )
 
@@ -34,7 +35,10 @@ def fill_gaps(points: Float32[np.ndarray, "t n c"], max_gap: int) -> Float32[np.
 
 
 def smoothed(points: Float32[np.ndarray, "t n c"], deviation: float) -> Float32[np.ndarray, "t n c"]:
-    """Applies a Gaussian over time, with a standard deviation in frames. Frames on different sides of a gap are not mixed."""
+    """Applies a Gaussian over time, with a standard deviation in frames.
+
+    Frames on different sides of a gap are not mixed.
+    """
     result = points.copy()
     for run in runs(np.flatnonzero(present(points)).tolist()) if deviation else ():
         result[run] = scipy.ndimage.gaussian_filter1d(points[run], deviation, axis=0, mode="nearest")

@@ -1,7 +1,8 @@
-"""Lists the raw files of a data set with size and sha256 in data/<dataset>.files.csv. DVC tracks this table, not the folder.
+"""Lists the raw files of a data set with size and sha256 in data/<dataset>.files.csv.
+DVC tracks this table, not the folder.
 
-Files are hashed again only if their size or one of their times has changed. Some programs keep the modification time of a file that they
-edit, but no program can set the time of the last change (ctime).
+Files are hashed again only if their size or one of their times has changed. Some programs keep the modification time of
+a file that they edit, but no program can set the time of the last change (ctime).
 """
 
 import csv
@@ -28,7 +29,10 @@ OWN_LABELS = "/labels/"
 
 
 def run(
-    dataset: str, path: Path | None, others: Mapping[str, Path] | None = None, unused: Callable[[list[str]], set[str]] | None = None
+    dataset: str,
+    path: Path | None,
+    others: Mapping[str, Path] | None = None,
+    unused: Callable[[list[str]], set[str]] | None = None,
 ) -> list[dict[str, Any]]:
     """Writes the table and returns its rows. `path` is that of the source, or None if it has no files.
 
@@ -38,7 +42,10 @@ def run(
     if path == Path() or (path and not path.exists()):
         has_clips = paths.manifest(paths.stage(dataset, "clips")).is_file()
         advice = f": get it with `dvc pull {path}.dvc`" if Path(f"{path}.dvc").is_file() else ""
-        advice += f"; to continue with the clips that are there, run `dvc repro STAGE@{dataset}`, as in report@{dataset}" * has_clips
+        advice += (
+            f"; to continue with the clips that are there, run `dvc repro STAGE@{dataset}`, as in report@{dataset}"
+            * has_clips
+        )
         raise InputError(f"datasets.{dataset}.source.path: {path} is not a folder or file with footage{advice}")
     cache = paths.store() / "scans" / f"{dataset}.json"
     known: dict[str, list[Any]] = {}
@@ -80,10 +87,18 @@ def _paths(path: Path) -> dict[str, str]:
 
 
 def names(path: Path) -> list[str]:
-    """Returns the sorted names of all files of a source, except hidden ones and results of this project. Its path may be missing."""
+    """Returns the sorted names of all files of a source, except hidden ones and results of this project.
+
+    Its path may be missing.
+    """
     if path.is_dir():
-        results = [file.parent.resolve() for file in (*paths.DATA.glob("*/*/manifest.csv"), *paths.REPORTS.glob("*/manifest.csv"))]
-        inside = tuple(f"{folder.relative_to(path.resolve())}/" for folder in results if folder.is_relative_to(path.resolve()))
+        results = [
+            file.parent.resolve()
+            for file in (*paths.DATA.glob("*/*/manifest.csv"), *paths.REPORTS.glob("*/manifest.csv"))
+        ]
+        inside = tuple(
+            f"{folder.relative_to(path.resolve())}/" for folder in results if folder.is_relative_to(path.resolve())
+        )
         return [name for name in folders.files(path) if not name.startswith(inside)]
     return [path.name] if path.exists() else []
 
@@ -92,7 +107,9 @@ def _own_labels(dataset: str) -> list[dict[str, Any]]:
     """Returns rows for the files in data/NAME.labels. Their paths begin with OWN_LABELS, unlike those of raw files."""
     folder = paths.own_labels(dataset)
     files = [(name, folder / name) for name in folders.files(folder)] if folder.is_dir() else []
-    return [{"path": OWN_LABELS + name, "bytes": file.stat().st_size, "sha256": file_sha256(file)} for name, file in files]
+    return [
+        {"path": OWN_LABELS + name, "bytes": file.stat().st_size, "sha256": file_sha256(file)} for name, file in files
+    ]
 
 
 def read(path: Path) -> dict[str, str]:
@@ -103,7 +120,11 @@ def read(path: Path) -> dict[str, str]:
 def read_own_labels(dataset: str) -> dict[str, str]:
     """Returns the sha256 of each file in data/NAME.labels, as the table has it."""
     table = paths.files_table(dataset)
-    return {name: sha256 for name, sha256 in _read(table).items() if name.startswith(OWN_LABELS)} if table.is_file() else {}
+    return (
+        {name: sha256 for name, sha256 in _read(table).items() if name.startswith(OWN_LABELS)}
+        if table.is_file()
+        else {}
+    )
 
 
 def _read(path: Path) -> dict[str, str]:

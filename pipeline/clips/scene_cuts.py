@@ -26,12 +26,14 @@ NEIGHBOURS = 2
 """Each frame is compared with this many before and after it."""
 
 
-def shots(frames: Iterable[UInt8[np.ndarray, "h w 3"]], threshold: float, *, ignore_flashes: bool = True) -> tuple[int, ...]:
+def shots(
+    frames: Iterable[UInt8[np.ndarray, "h w 3"]], threshold: float, *, ignore_flashes: bool = True
+) -> tuple[int, ...]:
     """Returns the first frame of each shot, except the first shot.
 
-    At a cut, the difference to the previous frame is at least `threshold` times as large as in the neighbouring frames. A fast
-    camera movement changes all frames alike, so it is not a cut. With `ignore_flashes`, neither is a flash of up to three frames,
-    nor the next picture of an animation that holds each for up to four.
+    At a cut, the difference to the previous frame is at least `threshold` times as large as in the neighbouring frames.
+    A fast camera movement changes all frames alike, so it is not a cut. With `ignore_flashes`, neither is a flash of up
+    to three frames, nor the next picture of an animation that holds each for up to four.
     """
     from scenedetect import FrameTimecode  # type: ignore[import-untyped]
     from scenedetect.detectors import AdaptiveDetector  # type: ignore[import-untyped]

@@ -1,4 +1,6 @@
-"""Splits sequences into training and testing with the table `source.splits` or `source.sequences`, or with other settings."""
+"""Splits sequences into training and testing with the table `source.splits` or `source.sequences`, or with other
+settings.
+"""
 
 from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
@@ -19,9 +21,13 @@ SPLITS: dict[str, TestFrames | None] = {"train": 0, "test": "all", "none": None}
 
 
 def test_frames(
-    source: Source, default: dict[str, TestFrames], files: Sequence[str] = (), of_sequence: Mapping[str, Sequence[str]] | None = None
+    source: Source,
+    default: dict[str, TestFrames],
+    files: Sequence[str] = (),
+    of_sequence: Mapping[str, Sequence[str]] | None = None,
 ) -> dict[str, TestFrames]:
-    """Returns how many frames of each sequence are for testing, as a table says. Sequences with the split `none` are left out.
+    """Returns how many frames of each sequence are for testing, as a table says.
+    Sequences with the split `none` are left out.
 
     If there is no table, returns `default`, which has all sequences.
     `files`: all raw files. `of_sequence`: the files of each sequence, unless it is a video.
@@ -31,27 +37,37 @@ def test_frames(
     path = paths.raw(source.path) / source.splits
     split_of = _read(path, default)
     if missing := [sequence for sequence in default if sequence not in split_of]:
-        raise InputError(f"{path}: has no row for {', '.join(missing[:10])}: add one with the split train, test or none")
+        raise InputError(
+            f"{path}: has no row for {', '.join(missing[:10])}: add one with the split train, test or none"
+        )
     if unknown := [sequence for sequence in split_of if sequence not in default]:
-        raise InputError(f"{path}: there is no {unknown[0]} in {source.path}; there are {', '.join([*default][:10]) or 'none'}")
+        raise InputError(
+            f"{path}: there is no {unknown[0]} in {source.path}; there are {', '.join([*default][:10]) or 'none'}"
+        )
     chosen = {sequence: SPLITS[split_of[sequence]] for sequence in default}
     return {sequence: frames for sequence, frames in chosen.items() if frames is not None}
 
 
 def _of_project(
-    source: Source, default: dict[str, TestFrames], files: Sequence[str], of_sequence: Mapping[str, Sequence[str]] | None
+    source: Source,
+    default: dict[str, TestFrames],
+    files: Sequence[str],
+    of_sequence: Mapping[str, Sequence[str]] | None,
 ) -> dict[str, TestFrames]:
     """Reads `source.sequences`. Files may have been added or removed since it was written."""
     path = paths.raw(str(source.sequences))
     split_of = _read(path, default, "sequences")
     if not default.keys() <= split_of.keys():
-        tested = {row.get("published") for row in tables.read(path, ("sequence", "split")) if row["split"].lower() == "test"}
+        tested = {
+            row.get("published") for row in tables.read(path, ("sequence", "split")) if row["split"].lower() == "test"
+        }
         tested = tested & {*HELD_OUT} or {*HELD_OUT}
         own_files = of_sequence or {name: [name] for name in default}
         for name, published in of_sequences(folders.root(paths.raw(source.path)), files, own_files).items():
             if published in HELD_OUT:
                 split_of.setdefault(name, "test" if published in tested else "none")
-    used = {name: frames for name, frames in default.items() if split_of.get(name) != "none" or frames == "all"}  # see test_videos
+    # see test_videos
+    used = {name: frames for name, frames in default.items() if split_of.get(name) != "none" or frames == "all"}
     return {name: "all" if split_of.get(name) == "test" else frames for name, frames in used.items()}
 
 
@@ -63,8 +79,12 @@ def leaves_out_most(source: params.Frames | params.VideoFiles) -> bool:
 def _read(path: Path, sequences: Collection[str], setting: str = "splits") -> dict[str, str]:
     """Returns the split of each sequence in the table."""
     if not path.is_file():
-        raise InputError(f"source.{setting}: there is no {path}; it must be a table with the columns sequence and split")
-    known = {tables.comparable(sequence): sequence for sequence in sequences} | {sequence: sequence for sequence in sequences}
+        raise InputError(
+            f"source.{setting}: there is no {path}; it must be a table with the columns sequence and split"
+        )
+    known = {tables.comparable(sequence): sequence for sequence in sequences} | {
+        sequence: sequence for sequence in sequences
+    }
     found: dict[str, str] = {}
     for row in tables.read(path, ("sequence", "split")):
         name, split = row["sequence"], row["split"].lower()

@@ -1,8 +1,8 @@
 """Tracks faces or people through a video.
 
-The next position is predicted from the speed. The similarity of a track and a detection is exp(-(d / r)^2 / 2), averaged over the
-points that both have. d is the distance of a point from its predicted position. r is a quarter of the square root of the bounding box's
-area, times the number of frames since the last detection.
+The next position is predicted from the speed. The similarity of a track and a detection is exp(-(d / r)^2 / 2),
+averaged over the points that both have. d is the distance of a point from its predicted position. r is a quarter of the
+square root of the bounding box's area, times the number of frames since the last detection.
 
 The Hungarian algorithm assigns detections to tracks: first to those that were seen last, then to older ones.
 """
@@ -27,7 +27,9 @@ MAX_EXTRAPOLATION = 5
 class Detection(Protocol):
     @property
     def points(self) -> Float[np.ndarray, "n 2"]:
-        """(x, y) in pixels: the upper left and lower right corner of the bounding box, then any other points; NaN = not found."""
+        """(x, y) in pixels: the upper left and lower right corner of the bounding box, then any other points; NaN = not
+        found.
+        """
         ...
 
 
@@ -35,11 +37,15 @@ D = TypeVar("D", bound=Detection)
 
 
 def track(frames: Mapping[int, Sequence[D]]) -> list[dict[int, D]]:
-    """Takes the detections in each frame, by its number. Returns the tracks, the one with the largest total area first."""
+    """Takes the detections in each frame, by its number.
+
+    Returns the tracks, the one with the largest total area first.
+    """
     tracks: list[_Track[D]] = []
     for t, detections in frames.items():
         remaining = list(detections)
-        for last in sorted({one.last for one in tracks}, reverse=True):  # with time, a lost track would fit any detection
+        # with time, a lost track would fit any detection
+        for last in sorted({one.last for one in tracks}, reverse=True):
             candidates = [one for one in tracks if one.last == last]
             similarity = np.zeros((len(candidates), len(remaining)))
             for row, column in np.ndindex(similarity.shape):

@@ -30,7 +30,8 @@ SMALLER_PICTURE = 0.9
 """An excerpt has bars of its own if they leave less than this share of the picture's area."""
 
 EVEN_PERCENTILES, EVEN_LEVELS = (5, 75), 3
-"""In the outermost row of a bar, these percentiles differ by at most so many grey levels. The brightest pixels may be a logo."""
+"""In the outermost row of a bar, these percentiles differ by at most so many grey levels.
+The brightest pixels may be a logo."""
 TEXT_LINES, SMALLEST_TEXT = 12, 3
 """A subtitle is lower than the height of the frame divided by TEXT_LINES, or than SMALLEST_TEXT pixels."""
 LIT_ROW = 0.3
@@ -44,15 +45,18 @@ SHARP = 0.85
 ROWS_PER_BLUR, LEAST_BLUR = 200, 2
 """Scaling blurs an edge by one row for each ROWS_PER_BLUR rows of the frame, and by at least LEAST_BLUR."""
 TRACE = 0.6
-"""If the brightness behind the blur is below this share of that further in, the edge is the trace of something that moves."""
+"""If the brightness behind the blur is below this share of that further in, the edge is the trace of something that
+moves."""
 
 THUMBNAIL = 32
 EMPTY = 8
 """In the thumbnail of an empty frame, grey values differ by at most this much."""
 CARD = 0.8
-"""In a title card, this share of the pixels is pure black or white. In the median frame, it must be less than half of that."""
+"""In a title card, this share of the pixels is pure black or white.
+In the median frame, it must be less than half of that."""
 DEEPEST, SLOWEST = 0.25, 0.3
-"""A fade takes the contrast below the share DEEPEST. It ends where the contrast rises by less than SLOWEST of its pace so far."""
+"""A fade takes the contrast below the share DEEPEST.
+It ends where the contrast rises by less than SLOWEST of its pace so far."""
 EARLY_SPREAD = 0.7
 """After a third of a fade, the range of grey values is below this share of that at its end."""
 PURE_BLACK, PURE_WHITE = 4, 251
@@ -93,9 +97,15 @@ def find(frames: Iterable[UInt8[np.ndarray, "h w 3"]]) -> Trim:
     grey_bars = _all_bars(mean, 255)
     are_black = (np.abs(np.reshape(of_excerpts, (-1, 4)) - grey_bars) <= SAME_BAR).any(axis=0)
     picture = _between(np.where(are_black, grey_bars, _all_bars(mean, BLACK)), whole)
-    rows, columns = _inside(picture.top, picture.height, whole.height), _inside(picture.left, picture.width, whole.width)
-    boxes = [_between(np.minimum(bars, bars[[1, 0, 3, 2]]), whole) for bars in of_excerpts]  # in few frames, only pairs are sure
-    smaller = [n for n, box in enumerate(boxes) if box.width * box.height < SMALLER_PICTURE * picture.width * picture.height]
+    rows, columns = (
+        _inside(picture.top, picture.height, whole.height),
+        _inside(picture.left, picture.width, whole.width),
+    )
+    # in few frames, only pairs are sure
+    boxes = [_between(np.minimum(bars, bars[[1, 0, 3, 2]]), whole) for bars in of_excerpts]
+    smaller = [
+        n for n, box in enumerate(boxes) if box.width * box.height < SMALLER_PICTURE * picture.width * picture.height
+    ]
     other_bars = [t for n in smaller for t in range(n * EXCERPT, (n + 1) * EXCERPT)]
     return Trim(whole, picture, _without_fades([one[rows, columns] for one in thumbnails]), other_bars)
 
@@ -112,20 +122,33 @@ def _between(bars: Integer[np.ndarray, " 4"], whole: Box) -> Box:
 
 
 def _all_bars(grey: Float[np.ndarray, "h w"], lightest: int) -> Integer[np.ndarray, " 4"]:
-    """Takes the mean of some frames, and the highest grey value of a bar. Returns the thickness at the top, bottom, left and right."""
+    """Takes the mean of some frames, and the highest grey value of a bar.
+
+    Returns the thickness at the top, bottom, left and right.
+    """
     return np.array([*_bars(grey, lightest), *_bars(grey.T, lightest)])
 
 
 def _bars(grey: Float[np.ndarray, "h w"], lightest: int) -> tuple[int, int]:
-    """Returns the heights of both bars. Where the picture is black, a bar has no edge, and is taken to be like the other one."""
+    """Returns the heights of both bars.
+
+    Where the picture is black, a bar has no edge, and is taken to be like the other one.
+    """
     top, bottom = _bar(grey, lightest), _bar(grey[::-1], lightest)
-    if min(top, bottom) == 0 and (height := top + bottom) and np.ptp([grey[: height - 1], grey[::-1][: height - 1]]) <= LIT:
+    if (
+        min(top, bottom) == 0
+        and (height := top + bottom)
+        and np.ptp([grey[: height - 1], grey[::-1][: height - 1]]) <= LIT
+    ):
         return height, height
     return top, bottom
 
 
 def _bar(grey: Float[np.ndarray, "h w"], lightest: int) -> int:
-    """Returns the height of the bar at the top. Unlike a night sky or a black backdrop, it ends at a straight, sharp edge."""
+    """Returns the height of the bar at the top.
+
+    Unlike a night sky or a black backdrop, it ends at a straight, sharp edge.
+    """
     black = np.median(grey[0])
     lit = (grey > black + LIT).mean(axis=1)
     is_even = np.ptp(np.percentile(grey[0], EVEN_PERCENTILES)) <= EVEN_LEVELS
@@ -143,7 +166,10 @@ def _bar(grey: Float[np.ndarray, "h w"], lightest: int) -> int:
 
 
 def _sharp_edge(lit: Float[np.ndarray, " h"]) -> int:
-    """Returns the first row of the picture, or 0 if it has no sharp edge. `lit`: the lit pixels of each row, relative to the most."""
+    """Returns the first row of the picture, or 0 if it has no sharp edge.
+
+    `lit`: the lit pixels of each row, relative to the most.
+    """
     height = len(lit)
     taller_than_text = max(SMALLEST_TEXT, height // TEXT_LINES)
     edge = next((y for y in range(height) if lit[y : y + taller_than_text].min() > LIT_ROW), 0)
@@ -163,7 +189,10 @@ def _without_fades(thumbnails: list[np.ndarray]) -> Bool[np.ndarray, " t"]:
 
 
 def _fading_in(contrast: Float[np.ndarray, " t"], spread: Float[np.ndarray, " t"]) -> Bool[np.ndarray, " t"]:
-    """`spread` is the range of grey values. In a fade, both rise. If a ball comes nearer before a plain wall, only the contrast does."""
+    """`spread` is the range of grey values.
+
+    In a fade, both rise. If a ball comes nearer before a plain wall, only the contrast does.
+    """
     found = np.zeros(len(contrast), bool)
     for t in range(len(contrast) - 1):
         if spread[t + 1] > EMPTY and (spread[t] <= EMPTY or t == 0 or contrast[t] <= contrast[t - 1]):
@@ -175,7 +204,10 @@ def _fading_in(contrast: Float[np.ndarray, " t"], spread: Float[np.ndarray, " t"
 
 
 def _end_of_rise(contrast: Float[np.ndarray, " t"], start: int) -> int:
-    """Returns the first frame with the full contrast. Looks two frames ahead, because videos may show each frame twice."""
+    """Returns the first frame with the full contrast.
+
+    Looks two frames ahead, because videos may show each frame twice.
+    """
     end = start + 1
     while (pace := (contrast[end] - contrast[start]) / (end - start)) > 0 and end + 1 < len(contrast):
         if contrast[end + 1 : end + 3].max() - contrast[end] < SLOWEST * pace:
@@ -204,7 +236,10 @@ def trimmed(footage: Footage, item: Item) -> Footage:
         notice(f"{item.name}: black bars are cut off, which leaves {sizes} pixels; source.cut_bars: false keeps them")
     if not kept.all():
         frames = format_frames(np.flatnonzero(~kept).tolist(), most=10)
-        notice(f"{item.name}: frames {frames} are empty, fade or show a title, and are left out; source.skip_fades: false keeps them")
+        notice(
+            f"{item.name}: frames {frames} are empty, fade or show a title, and are left out; source.skip_fades: "
+            "false keeps them"
+        )
     whole = selected(footage, kept)
     return replace(
         whole,
@@ -223,7 +258,10 @@ def within(footage: Footage, frame_range: Sequence[int] | None) -> Footage:
     numbers = np.array(footage.numbers or range(footage.num_frames))
     kept = (first <= numbers) & (numbers <= last)
     if not kept.any():
-        raise InputError(f"source.frame_range is [{first}, {last}], but the frames are {numbers[0]} to {numbers[-1]}: choose some of these")
+        raise InputError(
+            f"source.frame_range is [{first}, {last}], but the frames are {numbers[0]} to {numbers[-1]}: "
+            "choose some of these"
+        )
     return selected(footage, kept)
 
 

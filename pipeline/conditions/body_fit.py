@@ -1,7 +1,7 @@
 """Fits the person of another video to the one in the training.
 
-In each shot, they get the height and the position of the feet that this one had, in the median over all frames, as in "Everybody Dance
-Now" (arXiv:1808.07371).
+In each shot, they get the height and the position of the feet that this one had, in the median over all frames, as in
+"Everybody Dance Now" (arXiv:1808.07371).
 """
 
 from dataclasses import dataclass, replace
@@ -13,7 +13,8 @@ from jaxtyping import Float, Float32
 from pipeline.io.keypoints import BODY
 
 SEEN = 0.7
-"""Only points that are found in this share of the frames of both videos are compared. For example, the legs may be outside the picture."""
+"""Only points that are found in this share of the frames of both videos are compared.
+For example, the legs may be outside the picture."""
 LOWER_BODY = (1, 8), (8, 9), (9, 10), (10, 11), (11, 22), (11, 24), (8, 12), (12, 13), (13, 14), (14, 19), (14, 21)
 """Limbs from the neck down to the toes and heels."""
 
@@ -33,7 +34,9 @@ class Fit:
     def apply(self, keypoints: Float32[np.ndarray, "*people 137 3"]) -> Float32[np.ndarray, "*people 137 3"]:
         """Points that were not found stay 0."""
         places, score = keypoints[..., :2], keypoints[..., 2:]
-        return np.concatenate([np.where(score > 0, places * self.scale + (self.right, self.down), 0), score], axis=-1).astype(np.float32)
+        return np.concatenate(
+            [np.where(score > 0, places * self.scale + (self.right, self.down), 0), score], axis=-1
+        ).astype(np.float32)
 
 
 def body_points(keypoints: Float32[np.ndarray, "*t 137 3"]) -> Float[np.ndarray, "*t 25 2"]:
@@ -46,7 +49,9 @@ def find_fit(person: Float[np.ndarray, "t1 25 2"], trained: Float[np.ndarray, "t
     person, trained = _with_somebody(person), _with_somebody(trained)
     if not (len(person) and len(trained)):
         return None
-    both = (np.isfinite(person).all(axis=2).mean(axis=0) > SEEN) & (np.isfinite(trained).all(axis=2).mean(axis=0) > SEEN)
+    both = (np.isfinite(person).all(axis=2).mean(axis=0) > SEEN) & (
+        np.isfinite(trained).all(axis=2).mean(axis=0) > SEEN
+    )
     whole = [points[:, both][np.isfinite(points[:, both]).all(axis=(1, 2))] for points in (person, trained)]
     if both.sum() < 2 or not all(map(len, whole)):
         return None
@@ -65,7 +70,9 @@ def _measures(points: Float[np.ndarray, "t n 2"]) -> tuple[float, float, float]:
     return float(np.median(np.ptp(y, axis=1))), float(np.median(x.mean(axis=1))), float(np.median(y.max(axis=1)))
 
 
-def fit_shots(person: Float[np.ndarray, "t1 25 2"], cuts: list[int], trained: Float[np.ndarray, "t2 25 2"], width: int) -> list[Fit] | None:
+def fit_shots(
+    person: Float[np.ndarray, "t1 25 2"], cuts: list[int], trained: Float[np.ndarray, "t2 25 2"], width: int
+) -> list[Fit] | None:
     """Returns a fit for each frame. A shot without enough points has that of another one."""
     shots = np.split(person, cuts)
     found = [find_fit(shot, trained) for shot in shots]
@@ -87,7 +94,9 @@ def _kept_inside(person: Float[np.ndarray, "t 25 2"], fit: Fit, width: int) -> l
     return [replace(fit, right=fit.right + shift) for shift in shifts.tolist()]
 
 
-def with_legs(keypoints: Float32[np.ndarray, "*t 137 3"], trained: Float[np.ndarray, "t2 25 2"]) -> Float32[np.ndarray, "*t 137 3"]:
+def with_legs(
+    keypoints: Float32[np.ndarray, "*t 137 3"], trained: Float[np.ndarray, "t2 25 2"]
+) -> Float32[np.ndarray, "*t 137 3"]:
     """Adds missing hips and legs, as they usually stand in the training. The keypoints must have its size."""
     keypoints, trained = keypoints.copy(), _with_somebody(trained)
     for upper, lower in LOWER_BODY:

@@ -29,7 +29,8 @@ class Condition:
     title: ClassVar[str]
     """For captions and messages. Empty if the maps only add to others."""
     encoding: ClassVar[Literal["levels", "classes", "borders"]] = "levels"
-    """How tensors.py makes channels: values divided by 255, one channel for each id, or one with the borders between ids."""
+    """How tensors.py makes channels: values divided by 255, one channel for each id, or one with the borders between
+    ids."""
     finder: ClassVar[str]
     """The back-end that finds the maps in a new video, if the data set read them from its raw data."""
     shows_person: ClassVar[bool] = False
@@ -85,7 +86,9 @@ class Condition:
         return {self.stage: for_new_video(getattr(entry, self.stage), self.finder)}
 
     def frame_size(self, aspect_ratio: float, preprocessing: Preprocessing) -> tuple[int, int]:
-        """Returns width and height at which the maps of a video are found: its own shape, with the shorter side of the training."""
+        """Returns width and height at which the maps of a video are found: its own shape, with the shorter side of the
+        training.
+        """
         short = min(preprocessing.width, preprocessing.height)
         long = 2 * round(short * max(aspect_ratio, 1 / aspect_ratio) / 2)
         return (long, short) if aspect_ratio > 1 else (short, long)
@@ -94,14 +97,19 @@ class Condition:
         """Returns what `fit` and `in_picture` need to know of the training."""
         return {}
 
-    def fit(self, found: arrays.Clip, preprocessing: Preprocessing, statistics: TrainingStatistics, out: Path) -> str | None:
-        """May write the maps of a new video to the file `out`, adapted to the training. Then returns a sentence that says how.
+    def fit(
+        self, found: arrays.Clip, preprocessing: Preprocessing, statistics: TrainingStatistics, out: Path
+    ) -> str | None:
+        """May write the maps of a new video to the file `out`, adapted to the training.
+        Then returns a sentence that says how.
 
         frames.zip in the same folder has the frames, and the attribute `cuts`.
         """
         return None
 
-    def in_picture(self, preprocessing: Preprocessing, statistics: TrainingStatistics) -> Callable[[Picture], np.ndarray] | None:
+    def in_picture(
+        self, preprocessing: Preprocessing, statistics: TrainingStatistics
+    ) -> Callable[[Picture], np.ndarray] | None:
         """Returns a function that finds the map of a camera's next picture, or None if that needs whole clips."""
         return None
 

@@ -21,6 +21,8 @@ class Edges(Condition):
     def stored_in(cls, file: arrays.Clip) -> Condition | None:
         return None if "landmarks" in file else cls()
 
-    def in_picture(self, preprocessing: Preprocessing, statistics: TrainingStatistics) -> Callable[[Picture], np.ndarray]:
+    def in_picture(
+        self, preprocessing: Preprocessing, statistics: TrainingStatistics
+    ) -> Callable[[Picture], np.ndarray]:
         draw = backends.load(preprocessing.section(self.stage), device="cpu")
         return lambda rgb: draw(scaled(rgb, preprocessing.width, preprocessing.height))

@@ -1,7 +1,9 @@
-"""Face sketches, as uint8 `h w 15`: the lines of a face with the edges around it, and the distance to each of its 14 lines.
+"""Face sketches, as uint8 `h w 15`: the lines of a face with the edges around it, and the distance to each of its 14
+lines.
 
-In a new video, each landmark moves from its usual place in the training as it moves from its usual place there. Hair, clothes and
-background are edges of the training frame in which the head is held most alike, because the model knows no others.
+In a new video, each landmark moves from its usual place in the training as it moves from its usual place there. Hair,
+clothes and background are edges of the training frame in which the head is held most alike, because the model knows no
+others.
 """
 
 import math
@@ -35,8 +37,8 @@ MOST_FRAMES = 1000
 """From longer trainings, this many frames are used, evenly spread."""
 
 JUMP = 0.5
-"""Cost of a movement of the head between two chosen frames, relative to the difference from the new face. With less than 1, they follow
-each movement, but do not jump to and fro."""
+"""Cost of a movement of the head between two chosen frames, relative to the difference from the new face.
+With less than 1, they follow each movement, but do not jump to and fro."""
 
 
 @dataclass(frozen=True)
@@ -69,14 +71,20 @@ class Face(Condition):
         if not isinstance(source, params.FaceForensics) or source.test_share:
             return {}
         clips = [row["clip"] for row in manifest.clips(paths.stage(dataset, "clips"), "train")]
-        landmarks = {clip: arrays.reading(paths.stage(dataset, "edges") / clip / "edges.zip")["landmarks"][:] for clip in clips}
-        frames = [(clip, t) for clip, points in landmarks.items() for t in range(len(points)) if np.isfinite(points[t]).all()]
+        landmarks = {
+            clip: arrays.reading(paths.stage(dataset, "edges") / clip / "edges.zip")["landmarks"][:] for clip in clips
+        }
+        frames = [
+            (clip, t) for clip, points in landmarks.items() for t in range(len(points)) if np.isfinite(points[t]).all()
+        ]
         frames = frames[:: 1 + len(frames) // MOST_FRAMES]
         pictures = (arrays.reading(paths.stage(dataset, "clips") / clip / "frames.zip")["rgb"][t] for clip, t in frames)
         edges = [np.packbits(face_sketch.edges(rgb), axis=-1) for rgb in pictures]
         return {"face_landmarks": np.stack([landmarks[clip][t] for clip, t in frames]), "face_edges": np.stack(edges)}
 
-    def fit(self, found: arrays.Clip, preprocessing: Preprocessing, statistics: TrainingStatistics, out: Path) -> str | None:
+    def fit(
+        self, found: arrays.Clip, preprocessing: Preprocessing, statistics: TrainingStatistics, out: Path
+    ) -> str | None:
         if not statistics:
             return None
         trained = statistics["face_landmarks"]
@@ -91,7 +99,9 @@ class Face(Condition):
                 writer.append("landmarks", under_the_hair)
         return "the movements of the face are given to the person in the training"
 
-    def in_picture(self, preprocessing: Preprocessing, statistics: TrainingStatistics) -> Callable[[Picture], np.ndarray]:
+    def in_picture(
+        self, preprocessing: Preprocessing, statistics: TrainingStatistics
+    ) -> Callable[[Picture], np.ndarray]:
         from pipeline.clips import (
             face_mesh,
             face_tracking,  # slow to import
@@ -102,7 +112,10 @@ class Face(Condition):
         def find(rgb: Picture) -> np.ndarray:
             corners, box = follow(rgb)
             cropped = fit(SourceFrame(rgb), box, preprocessing.width, preprocessing.height).rgb
-            face = (corners - (box.left, box.top)) * (preprocessing.width / box.width, preprocessing.height / box.height)
+            face = (corners - (box.left, box.top)) * (
+                preprocessing.width / box.width,
+                preprocessing.height / box.height,
+            )
             points = face_mesh.landmarks(cropped, face_tracking.Face(*face.ravel().tolist()))
             if points is None:
                 raise InputError("The face cannot be seen well enough.")
@@ -111,8 +124,13 @@ class Face(Condition):
         return find
 
 
-def moved_to(landmarks: Float32[np.ndarray, "t 68 2"], trained: Float32[np.ndarray, "n 68 2"]) -> Float32[np.ndarray, "t 68 2"]:
-    """Returns the movements of the landmarks around their median places in the training. Frames without a face stay NaN."""
+def moved_to(
+    landmarks: Float32[np.ndarray, "t 68 2"], trained: Float32[np.ndarray, "n 68 2"]
+) -> Float32[np.ndarray, "t 68 2"]:
+    """Returns the movements of the landmarks around their median places in the training.
+
+    Frames without a face stay NaN.
+    """
     if np.isnan(landmarks).all():
         return landmarks
     median, trained_median = np.nanmedian(landmarks, axis=0), np.median(trained, axis=0)
@@ -121,7 +139,10 @@ def moved_to(landmarks: Float32[np.ndarray, "t 68 2"], trained: Float32[np.ndarr
 
 
 def most_alike(heads: Float[np.ndarray, "t p 2"], trained: Float[np.ndarray, "n p 2"]) -> list[int]:
-    """Returns the index of a training frame for each head. The sequence has the smallest sum of differences and jumps (Viterbi)."""
+    """Returns the index of a training frame for each head.
+
+    The sequence has the smallest sum of differences and jumps (Viterbi).
+    """
     places = trained.mean(axis=1)
     jumps = JUMP * np.linalg.norm(places[:, None] - places, axis=-1)
     total, earlier = np.zeros(len(trained)), []

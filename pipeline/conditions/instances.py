@@ -1,4 +1,7 @@
-"""Instances: an id for each object, as uint16 `h w`. A model only sees their borders, which tell touching cars apart."""
+"""Instances: an id for each object, as uint16 `h w`.
+
+A model only sees their borders, which tell touching cars apart.
+"""
 
 from dataclasses import dataclass
 from typing import Any
@@ -30,5 +33,7 @@ class Instances(Condition):
 
     def stages(self, entry: params.Entry) -> dict[str, params.Backend]:
         """Objects are tracked by optical flow."""
-        optical_flow = for_new_video(entry.optical_flow, "opencv_dis", preset="medium").model_copy(update={"strides": [1]})
+        optical_flow = for_new_video(entry.optical_flow, "opencv_dis", preset="medium").model_copy(
+            update={"strides": [1]}
+        )
         return {"optical_flow": optical_flow, **super().stages(entry)}

@@ -1,4 +1,7 @@
-"""The landmarks of a face alone, which a portrait sees as masks of its parts: uint8 `h w 6`. See pipeline/apps/portrait/."""
+"""The landmarks of a face alone, which a portrait sees as masks of its parts: uint8 `h w 6`.
+
+See pipeline/apps/portrait/.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -38,7 +41,9 @@ class Landmarks(Condition):
 
     def read(self, file: arrays.Clip, frames: Sequence[int], dropped: Dropped) -> np.ndarray:
         side = file.attributes["width"]
-        return np.stack([face_shape.masks(face_shape.from_pixels(points, side), side) for points in file[self.name].take(frames)])
+        return np.stack(
+            [face_shape.masks(face_shape.from_pixels(points, side), side) for points in file[self.name].take(frames)]
+        )
 
     def description(self) -> dict[str, Any]:
         return {"landmarks": True}

@@ -82,8 +82,13 @@ class MapKind:
         return {one.name: one.blank(height, width) for one in self}
 
     def draw(self, maps: dict[str, np.ndarray]) -> Picture:
-        """Draws the maps of one frame. Those with fewer channels, such as edges, are on top, but labels are the background."""
-        ordered = sorted((one for one in self if one.name in maps), key=lambda one: (one.encoding != "classes", -one.channels))
+        """Draws the maps of one frame.
+
+        Those with fewer channels, such as edges, are on top, but labels are the background.
+        """
+        ordered = sorted(
+            (one for one in self if one.name in maps), key=lambda one: (one.encoding != "classes", -one.channels)
+        )
         picture, *layers = (layer for one in ordered for layer in one.draw(maps[one.name]))
         for layer in layers:
             picture = np.where(layer.any(axis=-1, keepdims=True), layer, picture)
@@ -135,7 +140,10 @@ class Maps:
         return {one.name: one.read(files[one.stage], frames, dropped) for one in self.kind}
 
     def one_by_one(self, frames: range) -> Iterator[dict[str, np.ndarray]]:
-        """Yields the maps of each frame. A missing face or person is taken from the last frame that has it, or else from the first."""
+        """Yields the maps of each frame.
+
+        A missing face or person is taken from the last frame that has it, or else from the first.
+        """
         files, kind = self.files(), self.kind
         missing = {stage: set(file.attributes.get("missing", [])) for stage, file in files.items()}
         shown = {stage: next(t for t in frames if t not in missing[stage]) for stage in files}
@@ -151,6 +159,8 @@ class Maps:
         return sorted({t for file in self.files().values() for t in file.attributes.get("missing", [])})
 
     def usable_frames(self, num_frames: int) -> range:
-        """Returns the longest run of frames without a missing face or person; the first one if several are equally long."""
+        """Returns the longest run of frames without a missing face or person; the first one if several are equally
+        long.
+        """
         borders = [-1, *self.missing(), num_frames]  # each usable part lies between two of these frames
         return max((range(before + 1, after) for before, after in pairwise(borders)), key=len)

@@ -1,4 +1,7 @@
-"""Cars, people and other objects of the training, which somebody can add to the map with a click. Trainings add them, too."""
+"""Cars, people and other objects of the training, which somebody can add to the map with a click.
+
+Trainings add them, too.
+"""
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from pathlib import Path
@@ -21,18 +24,27 @@ EACH = 3
 """Maximum number of objects of a class. A short training learns few objects better than many."""
 
 Choice = Literal["largest", "whole", "whole_among_largest"]
-"""`largest` also takes scraps, as trainings without `whole_things` do. `whole_among_largest` then leaves the scraps out."""
+"""`largest` also takes scraps, as trainings without `whole_things` do.
+`whole_among_largest` then leaves the scraps out."""
 
 
-def of_clips(clips: Path, names: Sequence[str], maps_of: Callable[[str], Maps], palette: Palette, choice: Choice) -> dict[str, np.ndarray]:
+def of_clips(
+    clips: Path, names: Sequence[str], maps_of: Callable[[str], Maps], palette: Palette, choice: Choice
+) -> dict[str, np.ndarray]:
     """Searches the clips with these names: see `choose`. The result also has their colours, `rgb`."""
     used = [names[n] for n in _spread(len(names), CLIPS)]
     excerpts = -(-LEAST_EXCERPTS // max(1, len(used)))  # rounded up
     length = MORE_FRAMES // max(1, excerpts * len(used)) if choice == "whole" else FRAMES
-    return choose((part for name in used for part in _excerpts(clips / name, maps_of(name), excerpts, length)), palette, choice=choice)
+    return choose(
+        (part for name in used for part in _excerpts(clips / name, maps_of(name), excerpts, length)),
+        palette,
+        choice=choice,
+    )
 
 
-def choose(clips: Iterable[dict[str, np.ndarray]], palette: Palette, each: int = EACH, choice: Choice = "largest") -> dict[str, np.ndarray]:
+def choose(
+    clips: Iterable[dict[str, np.ndarray]], palette: Palette, each: int = EACH, choice: Choice = "largest"
+) -> dict[str, np.ndarray]:
     """Takes maps of some frames of each clip. Returns maps with one object in each frame.
 
     To choose whole objects, the maps need `rgb`. The largest whole object comes first.
@@ -43,7 +55,11 @@ def choose(clips: Iterable[dict[str, np.ndarray]], palette: Palette, each: int =
         same = [obj for obj in seen if obj.label == label]
         single = sorted((obj for obj in same if obj.is_single), key=lambda obj: -obj.area * (1 - obj.touched))
         best = _one_of_each_excerpt(single)[:each]
-        chosen += best if choice == "largest" else different([one for one in surely_whole(same) if choice == "whole" or one in best], each)
+        chosen += (
+            best
+            if choice == "largest"
+            else different([one for one in surely_whole(same) if choice == "whole" or one in best], each)
+        )
     maps = [obj.alone() for obj in (chosen if choice == "largest" else sorted(chosen, key=lambda obj: -obj.area))]
     return {name: np.stack([one[name] for one in maps]) for name in maps[0]} if maps else {}
 

@@ -1,4 +1,7 @@
-"""Pictures: the frames of ordinary video, as uint8 `h w 3`. A model that sees them learns an edit: see pipeline/apps/edit/."""
+"""Pictures: the frames of ordinary video, as uint8 `h w 3`.
+
+A model that sees them learns an edit: see pipeline/apps/edit/.
+"""
 
 from dataclasses import dataclass
 

@@ -1,4 +1,6 @@
-"""Poses, as uint8 `h w c`: a body surface, a drawing of keypoints or both, and channels with the position (extraction/pose_map.py)."""
+"""Poses, as uint8 `h w c`: a body surface, a drawing of keypoints or both, and channels with the position
+(extraction/pose_map.py).
+"""
 
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
@@ -47,7 +49,8 @@ class Pose(Condition):
         return cls(("iuv" in file) + ("keypoints" in file))
 
     def read(self, file: arrays.Clip, frames: Sequence[int], dropped: pose_map.Dropped) -> np.ndarray:
-        drawn = {t: pose_map.pose_map(file, t, dropped) for t in sorted(set(frames))}  # a repeated frame is drawn only once
+        # a repeated frame is drawn only once
+        drawn = {t: pose_map.pose_map(file, t, dropped) for t in sorted(set(frames))}
         return np.stack([drawn[t] for t in frames])
 
     @classmethod
@@ -55,7 +58,9 @@ class Pose(Condition):
         return cls((description["pose"] - pose_map.POSITION_CHANNELS) // 3) if description["pose"] else None
 
     def blank(self, height: int, width: int) -> np.ndarray:
-        return np.concatenate([np.zeros((height, width, self.body_channels), np.uint8), pose_map.position(height, width)], axis=-1)
+        return np.concatenate(
+            [np.zeros((height, width, self.body_channels), np.uint8), pose_map.position(height, width)], axis=-1
+        )
 
     def draw(self, one: np.ndarray) -> list[Picture]:
         return pose_map.pictures(one)
@@ -74,14 +79,21 @@ class Pose(Condition):
     def fit(self, found: arrays.Clip, preprocessing: Preprocessing, statistics: TrainingStatistics, out: Path) -> str:
         trained = statistics.get("body_points")
         cuts = [] if trained is None else arrays.reading(out.with_name("frames.zip")).attributes["cuts"]
-        fitted = fit_poses(found, trained, cuts=cuts, size=(preprocessing.width, preprocessing.height), width=preprocessing.width)
+        fitted = fit_poses(
+            found, trained, cuts=cuts, size=(preprocessing.width, preprocessing.height), width=preprocessing.width
+        )
         arrays.write(out, fitted.attributes, **fitted.arrays)
         return fitted.description
 
-    def in_picture(self, preprocessing: Preprocessing, statistics: TrainingStatistics) -> Callable[[Picture], np.ndarray] | None:
+    def in_picture(
+        self, preprocessing: Preprocessing, statistics: TrainingStatistics
+    ) -> Callable[[Picture], np.ndarray] | None:
         if self.layers > 1:
             return None
-        poses, seen = backends.load(preprocessing.section(self.stage), device="cpu"), deque[np.ndarray](maxlen=REMEMBERED)
+        poses, seen = (
+            backends.load(preprocessing.section(self.stage), device="cpu"),
+            deque[np.ndarray](maxlen=REMEMBERED),
+        )
 
         def find(rgb: Picture) -> np.ndarray:
             (people,) = poses.find(scaled(rgb, preprocessing.width, preprocessing.height)[None])
@@ -106,8 +118,11 @@ class FittedPoses:
     """A sentence that says how the person was moved."""
 
 
-def fit_poses(found: arrays.Clip, trained: np.ndarray | None, *, cuts: list[int], size: tuple[int, int], width: int) -> FittedPoses:
-    """Scales and moves the poses of each shot to the body points of the training, `trained`. Without these, only centres them.
+def fit_poses(
+    found: arrays.Clip, trained: np.ndarray | None, *, cuts: list[int], size: tuple[int, int], width: int
+) -> FittedPoses:
+    """Scales and moves the poses of each shot to the body points of the training, `trained`.
+    Without these, only centres them.
 
     `size`: width and height of the maps. `width`: of the frame that `trained` is from.
     """

@@ -41,8 +41,14 @@ class Preprocessing(Section):
         return params.SECTIONS[stage].model_validate(self.stages[stage])
 
     def without_code(self) -> "Preprocessing":
-        """Sets back-ends to null that are files of a project. The folder of a model may come from anybody, so it must not run code."""
-        stages = {stage: values | {"backend": None} if self.section(stage).own_file else values for stage, values in self.stages.items()}
+        """Sets back-ends to null that are files of a project.
+
+        The folder of a model may come from anybody, so it must not run code.
+        """
+        stages = {
+            stage: values | {"backend": None} if self.section(stage).own_file else values
+            for stage, values in self.stages.items()
+        }
         return self.model_copy(update={"stages": stages})
 
     @property
@@ -52,7 +58,9 @@ class Preprocessing(Section):
 
     @model_validator(mode="after")
     def _stages_have_back_ends(self) -> "Preprocessing":
-        if not all(stage in params.SECTIONS and isinstance(self.section(stage), params.Backend) for stage in self.stages):
+        if not all(
+            stage in params.SECTIONS and isinstance(self.section(stage), params.Backend) for stage in self.stages
+        ):
             raise ValueError("one of the stages finds no maps")
         return self
 

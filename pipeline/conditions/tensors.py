@@ -22,16 +22,28 @@ def frames_to_tensor(rgb: UInt8[np.ndarray, "*t h w 3"]) -> Float[Tensor, "*t 3 
 
 def tensor_to_frames(image: Float[Tensor, "*t 3 h w"]) -> UInt8[np.ndarray, "*t h w 3"]:
     """Scales colours from -1..1 to 0..255. Values outside are clamped."""
-    return ((image.detach().float().cpu() + 1) * 127.5).round().clamp(0, 255).to(torch.uint8).movedim(-3, -1).contiguous().numpy()
+    return (
+        ((image.detach().float().cpu() + 1) * 127.5)
+        .round()
+        .clamp(0, 255)
+        .to(torch.uint8)
+        .movedim(-3, -1)
+        .contiguous()
+        .numpy()
+    )
 
 
 def maps_as_tensors(maps: Mapping[str, np.ndarray]) -> dict[str, Tensor]:
     """Converts what `Maps.read` returns. torch has few operations for uint16, so such ids become int32."""
-    return {name: torch.from_numpy(values.astype(np.int32) if values.dtype == np.uint16 else values) for name, values in maps.items()}
+    return {
+        name: torch.from_numpy(values.astype(np.int32) if values.dtype == np.uint16 else values)
+        for name, values in maps.items()
+    }
 
 
 def network_input(maps: Mapping[str, Tensor], kind: MapKind) -> Float[Tensor, "*t c h w"]:
-    """Returns the networks' input, from 0 to 1. `maps` are those of `maps_as_tensors`. They are much smaller, so copy them to the device.
+    """Returns the networks' input, from 0 to 1. `maps` are those of `maps_as_tensors`.
+    They are much smaller, so copy them to the device.
 
     Generators with an encoder also need `appearance`: the features of the instance at each pixel (t features h w).
     """
@@ -43,13 +55,24 @@ def network_input(maps: Mapping[str, Tensor], kind: MapKind) -> Float[Tensor, "*
 
 
 def window_input(maps: Mapping[str, Tensor], kind: MapKind) -> Float[Tensor, "b t c h w"]:
-    """Returns the values of `network_input`, stored in the order b h w t c. The generator can then join frames without transposing them."""
+    """Returns the values of `network_input`, stored in the order b h w t c.
+
+    The generator can then join frames without transposing them.
+    """
     marked, drawn = _channels(maps, kind)
-    joined = torch.cat([*(part.to(torch.uint8) * 255 for part in marked), *drawn], dim=2)  # bytes are reordered faster than numbers
-    return joined.flatten(1, 2).to(torch.get_default_dtype(), memory_format=torch.channels_last).div_(255).view(joined.shape)
+    # bytes are reordered faster than numbers
+    joined = torch.cat([*(part.to(torch.uint8) * 255 for part in marked), *drawn], dim=2)
+    return (
+        joined.flatten(1, 2)
+        .to(torch.get_default_dtype(), memory_format=torch.channels_last)
+        .div_(255)
+        .view(joined.shape)
+    )
 
 
-def _channels(maps: Mapping[str, Tensor], kind: MapKind) -> tuple[list[Bool[Tensor, "*t _ h w"]], list[UInt8[Tensor, "*t _ h w"]]]:
+def _channels(
+    maps: Mapping[str, Tensor], kind: MapKind
+) -> tuple[list[Bool[Tensor, "*t _ h w"]], list[UInt8[Tensor, "*t _ h w"]]]:
     """Returns the channels that mark classes and borders, and those with levels from 0 to 255, which follow them."""
     marked = [one_hot(maps[one.name], one.channels) for one in kind if one.encoding == "classes"]
     marked += [instance_edges(maps[one.name]) for one in kind if one.encoding == "borders"]
@@ -62,7 +85,10 @@ def maps_to_tensor(maps: Maps, frames: Sequence[int]) -> Float[Tensor, "t c h w"
 
 
 def foreground_of(maps: Float[Tensor, "*t c h w"], kind: MapKind) -> Float[Tensor, "*t 1 h w"] | None:
-    """Returns 1 on the palette's foreground classes, or near the people of poses, and 0 elsewhere. None if there are neither."""
+    """Returns 1 on the palette's foreground classes, or near the people of poses, and 0 elsewhere.
+
+    None if there are neither.
+    """
     if kind.palette and kind.palette.foreground:
         return foreground_mask(maps, kind.palette.foreground)
     if not kind.body_channels:

@@ -35,7 +35,10 @@ class Transform:
     def confidence(
         self, confidence: UInt8[np.ndarray, "t h w"], changed_flow: Float[np.ndarray, "t height width 2"]
     ) -> UInt8[np.ndarray, "t height width"]:
-        """Also sets the confidence to 0 where the flow points outside the crop. `changed_flow` is the result of `optical_flow`."""
+        """Also sets the confidence to 0 where the flow points outside the crop.
+
+        `changed_flow` is the result of `optical_flow`.
+        """
         changed = self._apply(confidence, cv2.INTER_NEAREST_EXACT)
         nothing_cropped = confidence[:, self.rows, self.columns].shape == confidence.shape
         if nothing_cropped:

@@ -24,8 +24,8 @@ LEAST_SHARE, LEAST_SIZE = 0.004, 0.4
 LEAST_SEEN = 5
 """A class must be seen this often, or its usual shape is unknown."""
 MOST_TOUCHED, MOST_HIDDEN = 0.05, 0.002
-"""Other objects may touch this share of the outline of a whole object. If they touch more, as the table behind a cup does, only a little
-of them may lie within its convex hull, relative to its area."""
+"""Other objects may touch this share of the outline of a whole object. If they touch more, as the table behind a cup
+does, only a little of them may lie within its convex hull, relative to its area."""
 LEAST_TYPICAL, LESS_TYPICAL = 0.6, 0.04
 """IoU of a whole object with the usual shape of its class, and how far below the median it may be."""
 SHAPE = 24
@@ -62,7 +62,10 @@ class ObjectView:
 
 
 def surely_whole(objects: list[ObjectView]) -> list[ObjectView]:
-    """Takes all objects of a class. What a hand covers, or a wrong label adds, differs from frame to frame. A whole shape comes again."""
+    """Takes all objects of a class. What a hand covers, or a wrong label adds, differs from frame to frame.
+
+    A whole shape comes again.
+    """
     largest = {id(obj.frame): obj.area for obj in sorted(objects, key=lambda obj: obj.area)}
     least_area = max(LEAST_SHARE * objects[0].frame["instance"].size, LEAST_SIZE * np.median([*largest.values()]))
     if len(large := [obj for obj in objects if obj.is_single and obj.area >= least_area]) < LEAST_SEEN:
@@ -88,7 +91,8 @@ def different(objects: list[ObjectView], most: int) -> list[ObjectView]:
 
 def objects_in(maps: dict[str, np.ndarray], excerpt: int, palette: Palette) -> Iterator[ObjectView]:
     """Takes the maps of some frames."""
-    names = {c.id: c.name for c in palette.classes if c.thing and c.name != "building"}  # those of the built-in street count as objects
+    # those of the built-in street count as objects
+    names = {c.id: c.name for c in palette.classes if c.thing and c.name != "building"}
     for t, instance in enumerate(maps.get("instance", ())):
         frame, boxes = {name: values[t] for name, values in maps.items()}, scipy.ndimage.find_objects(instance)
         is_object = np.isin(frame["label"], [*names])  # without the windows of a car
@@ -98,9 +102,12 @@ def objects_in(maps: dict[str, np.ndarray], excerpt: int, palette: Palette) -> I
             inside, others = instance[near] == number, is_object[near] & (instance[near] != number)
             label, area = int(np.bincount(frame["label"][near][inside & is_object[near]]).argmax()), int(inside.sum())
             at_border = columns.start == 0 or columns.stop == instance.shape[1] or rows.stop == instance.shape[0]
-            is_single = not at_border and _is_single(inside, widest=WIDEST if {*names[label].split(" or ")} & PEOPLE else LONGEST)
+            is_single = not at_border and _is_single(
+                inside, widest=WIDEST if {*names[label].split(" or ")} & PEOPLE else LONGEST
+            )
             touched = others[scipy.ndimage.binary_dilation(inside) & ~inside].mean() if is_single else 1.0
-            hidden = (scipy.ndimage.binary_erosion(_hull(inside)) & others).sum() / area  # without the steps of slanted outlines
+            # without the steps of slanted outlines
+            hidden = (scipy.ndimage.binary_erosion(_hull(inside)) & others).sum() / area
             is_free = bool(rows.start > 0 and (touched <= MOST_TOUCHED or hidden <= MOST_HIDDEN))
             yield ObjectView(label, excerpt, frame, number, area, is_single, float(touched), is_free, _shape(inside))
 

@@ -1,7 +1,7 @@
 """Check that the files of a split's clips fit together. Write two tables: the clips, and the share of each class.
 
-If a face or person is missing in some frames of a clip, the longest part without a gap is used. Clips whose longest part is too short
-are left out.
+If a face or person is missing in some frames of a clip, the longest part without a gap is used.
+Clips whose longest part is too short are left out.
 """
 
 from pathlib import Path
@@ -21,15 +21,21 @@ POINTS = ("keypoints", "landmarks")
 
 
 def run_split(split: str, clips: Path, maps: Maps, optical_flow: Path | None, out: Path, p: params.Dataset) -> None:
-    """Writes `SPLIT.parquet` with the clips to use, `SPLIT_classes.csv` with the share of each class, and a table of the clips left out."""
+    """Writes `SPLIT.parquet` with the clips to use, `SPLIT_classes.csv` with the share of each class, and a table of
+    the clips left out.
+    """
     if split == "test" and not manifest.clips(clips, split):  # only scores need any
-        pd.DataFrame(included_clips(clips, "train", [])).assign(start=0).head(0).to_parquet(out / "test.parquet", index=False)
+        pd.DataFrame(included_clips(clips, "train", [])).assign(start=0).head(0).to_parquet(
+            out / "test.parquet", index=False
+        )
         return
     rows, left_out = _select_frames(included_clips(clips, split, p.exclude), maps, p.min_frames)
     if left_out:
         pd.DataFrame(left_out).to_csv(paths.clips_left_out(out), index=False, lineterminator="\n")
     if not rows:
-        raise InputError(f"dataset: all {split} clips are left out; the first is {left_out[0]['clip']}: {left_out[0]['reason']}")
+        raise InputError(
+            f"dataset: all {split} clips are left out; the first is {left_out[0]['clip']}: {left_out[0]['reason']}"
+        )
     kind = maps.of(rows[0]["clip"]).kind
     pixels = np.zeros(256, np.int64)  # number of pixels of each label id
     for row in rows:
@@ -44,7 +50,9 @@ def run_split(split: str, clips: Path, maps: Maps, optical_flow: Path | None, ou
     pd.DataFrame(rows).to_parquet(out / f"{split}.parquet", index=False)
     if kind.palette:
         names = {**kind.palette.names(), palettes.VOID: "void"}
-        shares = pd.DataFrame({"id": list(names), "class": list(names.values()), "share": pixels[list(names)] / pixels.sum()})
+        shares = pd.DataFrame(
+            {"id": list(names), "class": list(names.values()), "share": pixels[list(names)] / pixels.sum()}
+        )
         shares.to_csv(out / f"{split}_classes.csv", index=False, float_format="%.6f", lineterminator="\n")
 
 
@@ -55,11 +63,15 @@ def included_clips(clips: Path, split: str, exclude: list[str]) -> list[dict[str
         raise InputError(f"dataset.exclude: there is no clip {unknown[0]}")
     rows = [row for row in manifest.clips(clips, split) if row["clip"] not in exclude]
     if not rows:
-        raise InputError(f"dataset: there are no {split} clips; check the source's test_... settings and dataset.exclude")
+        raise InputError(
+            f"dataset: there are no {split} clips; check the source's test_... settings and dataset.exclude"
+        )
     return [{name: value for name, value in row.items() if name not in ("key", "item_key")} for row in rows]
 
 
-def _select_frames(clips: list[dict[str, Any]], maps: Maps, min_frames: int) -> tuple[list[dict[str, Any]], list[dict[str, Any]]]:
+def _select_frames(
+    clips: list[dict[str, Any]], maps: Maps, min_frames: int
+) -> tuple[list[dict[str, Any]], list[dict[str, Any]]]:
     """Returns the clips with their usable part (`start`, `num_frames`), and the clips that are left out.
 
     Clips without gaps may be shorter than `min_frames`.
@@ -76,7 +88,10 @@ def _select_frames(clips: list[dict[str, Any]], maps: Maps, min_frames: int) -> 
 
 
 def _check_shapes(clip: str, shape: tuple[int, ...], files: dict[str, arrays.Clip]) -> None:
-    """Raises InputError if a map has another size or length than the frames. `shape`: number, height and width of the frames."""
+    """Raises InputError if a map has another size or length than the frames.
+
+    `shape`: number, height and width of the frames.
+    """
     for stage, file in files.items():
         for name in file.names():
             axes = 1 if name in POINTS or name.startswith("coarse_flow_") else 3

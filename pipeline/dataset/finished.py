@@ -31,7 +31,9 @@ class Finished:
         for folder in places if isinstance(name, str) else places[::-1]:
             if (folder / "clips").is_dir() or (folder / "dataset").is_dir():
                 return cls(folder.absolute())
-        advice = "make it with `vid2vid run NAME --stage dataset`, fetch it with `vid2vid get-dataset`, or give its folder"
+        advice = (
+            "make it with `vid2vid run NAME --stage dataset`, fetch it with `vid2vid get-dataset`, or give its folder"
+        )
         raise InputError(f"there is no data set {name} in {Path.cwd()}: {advice}")
 
     @cached_property
@@ -83,4 +85,6 @@ class Finished:
 
     def _problem(self, text: str) -> InputError:
         name = self.folder.name
-        return InputError(f"{text}: run `vid2vid run {name} --stage dataset`, or in a clone `dvc pull --with-deps dataset@{name}`")
+        return InputError(
+            f"{text}: run `vid2vid run {name} --stage dataset`, or in a clone `dvc pull --with-deps dataset@{name}`"
+        )

@@ -19,7 +19,8 @@ class Finding:
     """How much of one flaw, such as label_flicker, for a clip."""
 
     value: float
-    """The mean of all frames. For objects: the number in 100 frames. For lost faces and people: the fraction of frames."""
+    """The mean of all frames. For objects: the number in 100 frames.
+    For lost faces and people: the fraction of frames."""
     worst: float
     """The value of the worst frame. For lost faces and people: the length of the longest gap."""
     frame: int
@@ -75,7 +76,9 @@ def _compare_neighbours(optical_flow: Path, segmentation: Path | None, instances
 
 
 def _count_lost(attributes: dict[str, Any], num_frames: int) -> Finding:
-    """Counts frames without a face or person (`missing`), and frames that took it from neighbouring frames (`carried`)."""
+    """Counts frames without a face or person (`missing`), and frames that took it from neighbouring frames
+    (`carried`).
+    """
     lost = {name: sorted(attributes[name]) for name in ("missing", "empty", "carried") if attributes.get(name)}
     frames = sorted({t for of_kind in lost.values() for t in of_kind})
     gap = max(runs(frames), key=len, default=range(0))

@@ -21,7 +21,8 @@ def changed_labels(
     optical_flow: Float[np.ndarray, "h w 2"],
     confidence: UInt8[np.ndarray, "h w"],
 ) -> tuple[Bool[np.ndarray, "h w"], Bool[np.ndarray, "h w"]]:
-    """Returns where the label differs from the earlier one, moved by optical flow, and where both are known and the flow is sure.
+    """Returns where the label differs from the earlier one, moved by optical flow, and where both are known and the
+    flow is sure.
 
     `optical_flow` leads from the later frame (`label`) to the earlier one (`before`).
     """

@@ -1,4 +1,7 @@
-"""`vid2vid.open_dataset`: a finished data set for any PyTorch trainer. It must not import `models`, because trainers have their own."""
+"""`vid2vid.open_dataset`: a finished data set for any PyTorch trainer.
+
+It must not import `models`, because trainers have their own.
+"""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -28,11 +31,14 @@ def open_dataset(
     for name, value in {"frames": frames, "step": step}.items():
         if not isinstance(value, int | np.integer) or value < 1:
             raise InputError(f"{name} is {value!r}, but it must be a whole number of 1 or more")
-    return WindowDataset(Finished.open(dataset), split, frames=frames, maps=[maps] if isinstance(maps, str) else maps, step=step)
+    return WindowDataset(
+        Finished.open(dataset), split, frames=frames, maps=[maps] if isinstance(maps, str) else maps, step=step
+    )
 
 
 class WindowDataset(Dataset[dict[str, Any]]):
-    """Each item has tensors with the names, shapes and types of docs/reference/files.md. Only `instance` is int32, which torch can use.
+    """Each item has tensors with the names, shapes and types of docs/reference/files.md.
+    Only `instance` is int32, which torch can use.
 
     It holds no open file, so workers may be forked or spawned.
     """
@@ -48,19 +54,27 @@ class WindowDataset(Dataset[dict[str, Any]]):
         if self.clips.empty:
             raise InputError(f"{finished.folder} has no clips of the split {split}")
         if frames > (longest := self.clips["num_frames"].max()):
-            raise InputError(f"frames is {frames}, but the longest clip of the split {split} has {longest}: ask for fewer")
+            raise InputError(
+                f"frames is {frames}, but the longest clip of the split {split} has {longest}: ask for fewer"
+            )
         self.palette = finished.palette
         self._rows = self.clips.to_dict("records")
         counts = [len(range(0, row["num_frames"] - frames + 1, step)) for row in self._rows]
         self._first_windows = np.cumsum([0, *counts])
 
         stages = filter(finished.has, ("clips", *MAPS, "optical_flow"))
-        self._stage_of = {name: stage for stage in stages for name in finished.file(stage, self._rows[0]["clip"]).names()}
+        self._stage_of = {
+            name: stage for stage in stages for name in finished.file(stage, self._rows[0]["clip"]).names()
+        }
         self.maps = [*(self._stage_of if maps is None else maps)]
         if unknown := [name for name in self.maps if name not in (*self._stage_of, CAPTION)]:
-            raise InputError(f"{finished.folder} has no map {unknown[0]!r}; there are {', '.join(self._stage_of)} and {CAPTION}")
+            raise InputError(
+                f"{finished.folder} has no map {unknown[0]!r}; there are {', '.join(self._stage_of)} and {CAPTION}"
+            )
         with_people = self._rows if "keypoints" in self.maps else []
-        self._most_people = max((finished.file("pose", row["clip"])["keypoints"].shape[1] for row in with_people), default=0)
+        self._most_people = max(
+            (finished.file("pose", row["clip"])["keypoints"].shape[1] for row in with_people), default=0
+        )
 
     def __len__(self) -> int:
         return int(self._first_windows[-1])
@@ -83,4 +97,7 @@ class WindowDataset(Dataset[dict[str, Any]]):
         return torch.from_numpy(values.astype(np.int32) if values.dtype == np.uint16 else values)
 
     def __repr__(self) -> str:
-        return f"WindowDataset({len(self)} windows of {self._frames} frames from {len(self.clips)} clips: {', '.join(self.maps)})"
+        return (
+            f"WindowDataset({len(self)} windows of {self._frames} frames from {len(self.clips)} clips: "
+            f"{', '.join(self.maps)})"
+        )

@@ -1,4 +1,5 @@
-"""`vid2vid check DATASET --backends`: runs each back-end on a few frames, at their real size, before days are spent on all.
+"""`vid2vid check DATASET --backends`: runs each back-end on a few frames, at their real size, before days are spent on
+all.
 
 Each runs in a process of its own, so that its memory can be measured, and a crash does not end the others.
 """
@@ -49,7 +50,10 @@ STAND_IN_FLOW = params.OpticalFlow(backend="opencv_dis", options={"preset": "fas
 
 
 def run(dataset: str, all_params: Params, items: list[Item], frames_of: Counter[str]) -> int:
-    """Writes the page, and returns the exit status: 1 if a back-end has failed. `frames_of`: how many frames each split has."""
+    """Writes the page, and returns the exit status: 1 if a back-end has failed.
+
+    `frames_of`: how many frames each split has.
+    """
     require_ability(all_params.entry(dataset).task, "backends", dataset)
     if all_params.machine.device == "cuda":
         launch.require_gpus(1)
@@ -81,7 +85,10 @@ def _disk_space(clip: Path, trials: list[Trial], frames_of: Counter[str]) -> str
     parts = ", ".join(f"{name} {as_bytes(size)}" for name, size in sizes.items())
     total, free = sum(sizes.values()), disk_space.free_bytes(paths.store())
     verdict = " That is too little." * (total > free)
-    return f"Disk space without networks: about {as_bytes(total)} ({parts}). The store's drive has {as_bytes(free)} free.{verdict}"
+    return (
+        f"Disk space without networks: about {as_bytes(total)} ({parts}). "
+        f"The store's drive has {as_bytes(free)} free.{verdict}"
+    )
 
 
 @dataclass(frozen=True)
@@ -101,7 +108,9 @@ class _Sample:
 
     def write_clip(self, item: Item) -> None:
         choose = applications.function(self.entry.application, "trial") or _trial_frames
-        frames, footage = choose(item, raw_files.root(params.raw_path(self.entry.source) or Path()), FRAMES, self.all_params.machine.device)
+        frames, footage = choose(
+            item, raw_files.root(params.raw_path(self.entry.source) or Path()), FRAMES, self.all_params.machine.device
+        )
         boxes = footage.crop(frames) if footage.crop else [None] * len(frames)
         read = islice(footage.frames, frames.start, frames.stop)
         self.of_clip("clips").parent.mkdir()
@@ -109,12 +118,23 @@ class _Sample:
         labelled = clip_files.write(fitted, self.of_clip("clips"), footage, {})
         if footage.write_more:
             footage.write_more(self.of_clip("clips"), frames, False)
-        row = {"clip": CLIP, "key": "", "split": "train", "first_frame": 0, "num_frames": len(frames), "labelled": labelled}
-        manifest.write(self.folder / "clips", [row | {"height": self.entry.clips.height, "width": self.entry.clips.width}])
+        row = {
+            "clip": CLIP,
+            "key": "",
+            "split": "train",
+            "first_frame": 0,
+            "num_frames": len(frames),
+            "labelled": labelled,
+        }
+        manifest.write(
+            self.folder / "clips", [row | {"height": self.entry.clips.height, "width": self.entry.clips.width}]
+        )
 
     def trial(self, stage: str, num_frames: int) -> Trial:
         section = getattr(self.entry, stage)
-        name = (section.pretrained_weights or section.architecture) if stage == "segmentation_model" else section.backend
+        name = (
+            (section.pretrained_weights or section.architecture) if stage == "segmentation_model" else section.backend
+        )
         trial = Trial(stage, " ".join([name, *filter(None, [getattr(section, "options", {}).get("model")])]))
         try:
             if missing := [*preflight.missing(self.dataset, self.entry, stage)]:
@@ -150,10 +170,15 @@ class _Sample:
         cost = _in_own_process(partial(_second_run, job, out))
         cost = replace(cost, seconds=cost.seconds * per_frame)
         disk = disk_space.size_of(out) * files_per_frame * num_frames
-        return replace(trial, cost=cost, unit="a frame", total_seconds=cost.seconds * num_frames, folder=out, note=note, disk=disk)
+        return replace(
+            trial, cost=cost, unit="a frame", total_seconds=cost.seconds * num_frames, folder=out, note=note, disk=disk
+        )
 
     def _segmentation_model(self) -> tuple[Path, str]:
-        """Returns the folder of the trained model, or else of the one that was tried. Also returns a note for the page."""
+        """Returns the folder of the trained model, or else of the one that was tried.
+
+        Also returns a note for the page.
+        """
         owner = self.entry.segmentation.weights_from
         trained, tried = paths.stage(owner, "segmentation_model").absolute(), self.folder / "segmentation_model"
         needs_model = self.entry.segmentation.backend != "given" and uses_segmentation_model(self.entry.segmentation)
@@ -161,10 +186,15 @@ class _Sample:
             return trained, ""
         if not (tried / "network.safetensors").is_file():
             raise InputError(f"it needs the model that `vid2vid run {owner} --stage segmentation_model` trains")
-        return tried, "The model is not trained yet, so only time and memory count. The trained one gives better labels."
+        return (
+            tried,
+            "The model is not trained yet, so only time and memory count. The trained one gives better labels.",
+        )
 
     def _labels(self) -> Path:
-        """Returns a folder with labels for the instances: true ones if there are any, because the model may be untrained."""
+        """Returns a folder with labels for the instances: true ones if there are any, because the model may be
+        untrained.
+        """
         true = self.of_clip("clips") / "segmentation.zip"
         if true.is_file() and (labelled := (file := arrays.reading(true)).attributes["labelled_frames"]):
             nearest = [min(labelled, key=lambda other: abs(other - t)) for t in range(len(file["label"]))]
@@ -183,7 +213,9 @@ class _Sample:
         return folder
 
     def _job(self, stage: str, **arguments: Any) -> Job:
-        return job_maker(STAGES[stage], self.dataset, self.all_params, Store(self.folder / "store"))(CLIP, {}, arguments)
+        return job_maker(STAGES[stage], self.dataset, self.all_params, Store(self.folder / "store"))(
+            CLIP, {}, arguments
+        )
 
 
 def _trial_frames(item: Item, root: Path, length: int, device: str) -> tuple[range, Footage]:
@@ -205,7 +237,9 @@ def _in_own_process(work: Callable[[], Cost]) -> Cost:
     except BrokenProcessPool:
         raise InputError("its process was killed (out of memory?)") from None
     except Exception as error:
-        raise InputError(str(error) if isinstance(error, InputError) else f"{type(error).__name__}: {one_line(error)}") from None
+        raise InputError(
+            str(error) if isinstance(error, InputError) else f"{type(error).__name__}: {one_line(error)}"
+        ) from None
 
 
 def _first_run(job: Job, out: Path) -> Cost:
@@ -232,7 +266,9 @@ def _training_step(job: Job, out: Path) -> Cost:
     from pipeline.extraction import segmentation_model  # imports torch
 
     with launch.reproducible_torch(job.device, job.threads):
-        return _cost(segmentation_model.time_of_step(job.arguments["clips"], out, job.arguments["p"], job.device), job.device)
+        return _cost(
+            segmentation_model.time_of_step(job.arguments["clips"], out, job.arguments["p"], job.device), job.device
+        )
 
 
 def _cost(seconds: float, device: str) -> Cost:

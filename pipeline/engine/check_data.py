@@ -45,7 +45,10 @@ def run(dataset: str, backends: bool = False) -> int:
         print(problem)
     if len(problems) > SHOWN:
         print(f"and {len(problems) - SHOWN} more")
-    print(f"{len(items)} {'sequence' if len(items) == 1 else 'sequences'}" + f", from {len(used)} of {len(sizes)} files" * bool(sizes))
+    print(
+        f"{len(items)} {'sequence' if len(items) == 1 else 'sequences'}"
+        + f", from {len(used)} of {len(sizes)} files" * bool(sizes)
+    )
     if problems and only_bad_footage and entry.clips.may_leave_out(len(items) - len(usable), len(items)):
         print("A run goes on without the sequences with these problems: see clips.max_left_out")
     preflight.check_items(items, dataset, all_params)
@@ -61,7 +64,10 @@ def run(dataset: str, backends: bool = False) -> int:
 
 
 def _frames_in_clips(item: Item, root: Path, entry: params.Entry) -> Counter[str]:
-    """Returns how many frames of a sequence are in each split. Raises InputError if `clips` would refuse it. Opens only one file."""
+    """Returns how many frames of a sequence are in each split.
+
+    Raises InputError if `clips` would refuse it. Opens only one file.
+    """
     if item.problem:
         raise InputError(item.problem)
     if not entry.has_maps:  # its clips have no fixed length

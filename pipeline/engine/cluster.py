@@ -1,6 +1,7 @@
 """Computes jobs on a Dask cluster whose machines share the folders of the project.
 
-Each thread of a Dask worker watches a process of its own, as in pool.py. So retries, time limits and GPUs work as on one machine.
+Each thread of a Dask worker watches a process of its own, as in pool.py.
+So retries, time limits and GPUs work as on one machine.
 """
 
 import logging
@@ -38,7 +39,8 @@ class Run:
     machine: params.Machine
     project: Path
     marker: Path
-    """A file in the store that exists while the stage runs. A worker that sees it has the same store, and not a copy."""
+    """A file in the store that exists while the stage runs.
+    A worker that sees it has the same store, and not a copy."""
     variables: dict[str, str]
     code: str
     """A hash of the pipeline's code."""
@@ -52,16 +54,23 @@ def compute_all(jobs: list[Job], machine: params.Machine, on_start: pool.OnStart
     with NamedTemporaryFile(dir=folder) as marker, _client(pool.num_workers(jobs, machine)) as client:
         run = Run(machine, Path.cwd(), Path(marker.name), variables, _code())
         client.subscribe_topic(run.marker.name, lambda event: on_start(event[1]))
-        job_of = {client.submit(partial(_compute, job, run), key=f"{job.stage.name}-{job.key}-{run.marker.name}"): job for job in jobs}
+        job_of = {
+            client.submit(partial(_compute, job, run), key=f"{job.stage.name}-{job.key}-{run.marker.name}"): job
+            for job in jobs
+        }
         for future in distributed.as_completed(job_of):
             try:
                 yield future.result()
             except distributed.KilledWorker:
-                yield Outcome(job_of[future].name, "failed", "every Dask worker that had it was killed (out of memory?)")
+                yield Outcome(
+                    job_of[future].name, "failed", "every Dask worker that had it was killed (out of memory?)"
+                )
             except InputError:
                 raise
             except Exception as error:
-                raise InputError(f"the Dask cluster has failed ({one_line(error)}): finished work is kept, so run again") from None
+                raise InputError(
+                    f"the Dask cluster has failed ({one_line(error)}): finished work is kept, so run again"
+                ) from None
 
 
 @contextmanager
@@ -73,7 +82,9 @@ def _client(num_workers: int) -> Iterator[Any]:
     try:
         client = distributed.Client(address) if address else distributed.Client(**own)
     except (OSError, ValueError):
-        raise InputError(f"no Dask scheduler answers at {address}: start it, or correct DASK_SCHEDULER_ADDRESS") from None
+        raise InputError(
+            f"no Dask scheduler answers at {address}: start it, or correct DASK_SCHEDULER_ADDRESS"
+        ) from None
     with client:
         if not client.nthreads():
             notice(f"waiting for a worker to join the Dask scheduler at {address}")
@@ -134,9 +145,14 @@ def _require_project(job: Job, run: Run) -> None:
         signs[root] = root
     for folder, sign in signs.items():
         if not sign.exists():
-            raise InputError(f"{worker} does not see {folder}: put it on a shared file system, at the same path on all machines")
+            raise InputError(
+                f"{worker} does not see {folder}: put it on a shared file system, at the same path on all machines"
+            )
     if _code() != run.code:
-        raise InputError(f"{worker} has other code of vid2vid than this machine: install the same version, and start the worker again")
+        raise InputError(
+            f"{worker} has other code of vid2vid than this machine: "
+            "install the same version, and start the worker again"
+        )
 
 
 def _code() -> str:

@@ -22,7 +22,10 @@ class Forecast:
         """Bytes of the result and of the input, for each finished job."""
 
     def add(self, name: str) -> None:
-        """Takes an ended job. Raises InputError if the rest does not fit even at the best rate so far. Warns at the mean rate."""
+        """Takes an ended job. Raises InputError if the rest does not fit even at the best rate so far.
+
+        Warns at the mean rate.
+        """
         job = self._waiting.pop(name)
         if len(self._sizes) < FIRST_CLIPS and job.is_stored():
             self._sizes.append((size_of(self._store.path(job.key)), _input_bytes(job)))
@@ -33,11 +36,16 @@ class Forecast:
         inputs_left = sum(map(_input_bytes, self._waiting.values()))
         least = inputs_left * min(made / read for made, read in self._sizes)
         likely = inputs_left * sum(made for made, _ in self._sizes) / sum(read for _, read in self._sizes)
-        folder = min(self._store.root, self._out, key=free_bytes)  # on another drive than the store, the output is a copy
+        # on another drive than the store, the output is a copy
+        folder = min(self._store.root, self._out, key=free_bytes)
         free = free_bytes(folder)
-        problem = f"{self._title} needs about {as_bytes(likely)} more, but the drive of {folder} has {as_bytes(free)} free"
+        problem = (
+            f"{self._title} needs about {as_bytes(likely)} more, but the drive of {folder} has {as_bytes(free)} free"
+        )
         # The size of a video says little about that of its frames.
-        has_videos = any(job.stage.per == "item" and len(job.arguments["item"].files) == 1 for job in self._waiting.values())
+        has_videos = any(
+            job.stage.per == "item" and len(job.arguments["item"].files) == 1 for job in self._waiting.values()
+        )
         if least > free and not has_videos:
             raise InputError(f"{problem}: free some, or see Disk space in docs/guide/paper.md; finished work is kept")
         if likely > free:

@@ -30,7 +30,10 @@ class Observer:
 def compute(
     title: str, jobs: list[Job], machine: params.Machine, observer: Observer, reused: int, out: Path | None = None
 ) -> list[Outcome]:
-    """Returns the outcomes by name. `reused`: the number of further jobs, for the bar. `out`: where the results will be linked to."""
+    """Returns the outcomes by name. `reused`: the number of further jobs, for the bar.
+
+    `out`: where the results will be linked to.
+    """
     if not jobs:
         return []
     observer.planned(jobs)

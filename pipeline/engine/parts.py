@@ -29,9 +29,14 @@ def with_parts(job: Job, dataset: str, machine: params.Machine, observer: dispat
     def for_clips(title: str, calls: Mapping[str, Callable[[], Any]], pixels: int) -> list[Any]:
         parts = [_part(job, title, clip, call) for clip, call in calls.items()]
         planned.extend({"clip": part.name, "key": part.key} for part in parts)
-        manifest.write(job.store.root / "planned" / f"{job.stage.name}@{dataset}.parts", planned)  # `store prune` keeps these
+        # `store prune` keeps these
+        manifest.write(job.store.root / "planned" / f"{job.stage.name}@{dataset}.parts", planned)
         missing = [part for part in parts if not part.is_stored()]
-        where = machine.model_copy(update={"workers": 1, "devices": 1, "stall_seconds": None}) if pixels < FEW_PIXELS else machine
+        where = (
+            machine.model_copy(update={"workers": 1, "devices": 1, "stall_seconds": None})
+            if pixels < FEW_PIXELS
+            else machine
+        )
         outcomes = dispatch.compute(title, missing, where, observer, len(parts) - len(missing))
         launch.make_reproducible(job.device, job.threads)  # a part in this process has set one thread
         if failed := [outcome for outcome in outcomes if outcome.state == "failed"]:
@@ -44,7 +49,9 @@ def with_parts(job: Job, dataset: str, machine: params.Machine, observer: dispat
 def _part(job: Job, title: str, clip: str, call: Callable[[], Any]) -> Job:
     assert job.key_parts
     inputs = {
-        stage: keys.get(clip) if STAGES[stage].clip_by_clip else {name: key for name, key in keys.items() if name != "test"}
+        stage: keys.get(clip)
+        if STAGES[stage].clip_by_clip
+        else {name: key for name, key in keys.items() if name != "test"}
         for stage, keys in job.key_parts["inputs"].items()
     }
     key = key_of({**job.key_parts, "threads": 1, "inputs": inputs, "part": title})

@@ -1,9 +1,11 @@
 """Plans the jobs of a stage: one for each source item, clip, split or method, or one for the whole data set.
 
-The key of a result is a hash of its inputs, settings and weights, and of the version of the stage, which rises when a release changes
-its results. If the stage uses torch, the device and the number of threads count, too; if somebody has edited its code, the code does.
+The key of a result is a hash of its inputs, settings and weights, and of the version of the stage, which rises when a
+release changes its results. If the stage uses torch, the device and the number of threads count, too; if somebody has
+edited its code, the code does.
 A back-end adds its own version, or the content of its file if it is the user's.
-Finished results of another device or number of threads are kept, because these are settings of the machine, not of a data set.
+Finished results of another device or number of threads are kept, because these are settings of the machine, not of a
+data set.
 """
 
 import sys
@@ -63,7 +65,8 @@ class Job:
 
 
 MakeJob = Callable[[str, dict[str, Any], dict[str, Any]], Job]
-"""Makes a job from its name, its inputs (as keys or hashes, which become part of its own key), and arguments for the stage's function."""
+"""Makes a job from its name, its inputs (as keys or hashes, which become part of its own key), and arguments for the
+stage's function."""
 
 
 def plan(stage: Stage, dataset: str, all_params: Params, store: Store) -> list[Job]:
@@ -77,30 +80,47 @@ def plan(stage: Stage, dataset: str, all_params: Params, store: Store) -> list[J
     if not any(row["split"] == "test" for row in clips):
         preflight.check_without_tests(stage, dataset)
     folders = _input_folders(stage, dataset, all_params)
-    keys = {name: manifest.keys(folder) for name, folder in folders.items() if folder}  # stage -> name of the result -> key
+    # stage -> name of the result -> key
+    keys = {name: manifest.keys(folder) for name, folder in folders.items() if folder}
 
     def keys_of(names: Collection[str]) -> dict[str, Any]:
         """Returns the part of `keys` for results with these names."""
-        return {input_stage: {name: key for name, key in results.items() if name in names} for input_stage, results in keys.items()}
+        return {
+            input_stage: {name: key for name, key in results.items() if name in names}
+            for input_stage, results in keys.items()
+        }
 
     if stage.per == "clip":
         if all_params.entry(dataset).segmentation.backend == "given":
             keys.pop("segmentation_model", None)  # given labels do not depend on the model
-        return [_plan_clip(row["clip"], folders, keys, make_job) for row in clips if row["split"] == "test" or not stage.only_test]
+        return [
+            _plan_clip(row["clip"], folders, keys, make_job)
+            for row in clips
+            if row["split"] == "test" or not stage.only_test
+        ]
     if stage.per == "split":
         clips_of = {split: [row["clip"] for row in clips if row["split"] == split] for split in ("train", "test")}
-        return [make_job(split, {**keys_of(names), "split": split}, {**folders, "split": split}) for split, names in clips_of.items()]
+        return [
+            make_job(split, {**keys_of(names), "split": split}, {**folders, "split": split})
+            for split, names in clips_of.items()
+        ]
     if stage.per == "method":
         tables, names = all_params.entry(dataset).tables, {row[column] for row in clips for column in ("clip", "split")}
         chosen = [{"method": method, "seed": seed} for method in tables.methods for seed in tables.seeds]
-        return [make_job("{method}-{seed}".format(**one), {**keys_of(names), **one}, {**folders, **one}) for one in chosen]
+        return [
+            make_job("{method}-{seed}".format(**one), {**keys_of(names), **one}, {**folders, **one}) for one in chosen
+        ]
     train = [row for row in clips if row["split"] == "train"]
     used = {"all": clips, "train": train, "labelled": [row for row in train if row["labelled"]] or train}[stage.uses]
     # A result has the name of its clip, split or method, or WHOLE.
     names = {manifest.WHOLE, *(row["clip"] for row in used), *(row["split"] for row in used), *keys.get("methods", ())}
     drawn = raw_files.read_own_labels(dataset) if stage.takes("own_labels") else {}
     inputs = {**keys_of(names), **({"own_labels": drawn} if drawn else {})}
-    return [make_job(manifest.WHOLE, inputs, {**folders, "own_labels": paths.own_labels(dataset).resolve() if drawn else None})]
+    return [
+        make_job(
+            manifest.WHOLE, inputs, {**folders, "own_labels": paths.own_labels(dataset).resolve() if drawn else None}
+        )
+    ]
 
 
 def _plan_items(stage: Stage, dataset: str, all_params: Params, store: Store) -> list[Job]:
@@ -136,13 +156,19 @@ def _plan_clip(clip: str, folders: dict[str, Path | None], keys: dict[str, dict[
         arguments[name] = folder / clip if folder and per_clip else folder
         if name in keys:
             if per_clip and clip not in keys[name]:
-                raise InputError(f"the stage {name} did not make the clip {clip}: run it again with `dvc repro --force --single-item`")
+                raise InputError(
+                    f"the stage {name} did not make the clip {clip}: "
+                    "run it again with `dvc repro --force --single-item`"
+                )
             inputs[name] = keys[name][clip] if per_clip else keys[name]
     return make_job(clip, inputs, arguments)
 
 
 def _input_folders(stage: Stage, dataset: str, all_params: Params) -> dict[str, Path | None]:
-    """Returns the output folder of each stage that this one reads. None stands for maps that the data set does not have."""
+    """Returns the output folder of each stage that this one reads.
+
+    None stands for maps that the data set does not have.
+    """
     folders: dict[str, Path | None] = {}
     for name in stage.reads():
         section = getattr(all_params.entry(dataset), name, None)
@@ -160,7 +186,9 @@ def job_maker(stage: Stage, dataset: str, all_params: Params, store: Store) -> M
     chosen = _chosen_modules(stage, entry, sections)
     called = stage.for_application(entry.application)
     network = applications.needs(entry.application, entry.source).networks.get(stage.name)
-    modules = fingerprint.reached_modules(*code_of(stage, entry.application), *chosen.values(), *filter(None, [network]))
+    modules = fingerprint.reached_modules(
+        *code_of(stage, entry.application), *chosen.values(), *filter(None, [network])
+    )
     edited, libraries = fingerprint.edited(modules), fingerprint.library_versions(modules)
     own_file = next((backends.own_hash(one) for one in sections.values() if isinstance(one, params.Backend)), None)
     if own_file:  # it may import anything
@@ -190,18 +218,27 @@ def job_maker(stage: Stage, dataset: str, all_params: Params, store: Store) -> M
     root = raw_files.root(params.raw_path(entry.source) or Path()).resolve()
 
     def make_job(name: str, inputs: dict[str, Any], arguments: dict[str, Any]) -> Job:
-        # Until `vid2vid update`, a project keeps results of an older version. It also keeps those of the other device. If none of the four
-        # possible results is there, the installed version computes a new one on this device.
+        # Until `vid2vid update`, a project keeps results of an older version. It also keeps those of the other device.
+        # If none of the four possible results is there, the installed version computes a new one on this device.
         versions = (of_project, installed, {**of_project, **other_device}, {**installed, **other_device})
         candidates = [{**shared, **version, "inputs": inputs} for version in versions]
         key = choose_key(candidates) or key_of(candidates[1])
         offered = {
             **arguments,
             **sections,
-            "maps": Maps(**{name: arguments.get(name) for name in MAPS}, picture=None if entry.has_maps else arguments.get("clips")),
+            "maps": Maps(
+                **{name: arguments.get(name) for name in MAPS},
+                picture=None if entry.has_maps else arguments.get("clips"),
+            ),
             "root": root,
             "task": entry.task,
-            "made_by": {"key": key, **shared, "version": stage.version_for(entry.application), "libraries": libraries, "inputs": inputs},
+            "made_by": {
+                "key": key,
+                **shared,
+                "version": stage.version_for(entry.application),
+                "libraries": libraries,
+                "inputs": inputs,
+            },
             "watch": paths.watch(dataset, stage.name, key),
             "device": machine.device,
             "stage": stage.name,
@@ -221,21 +258,32 @@ def _key_without_training(parts: dict[str, Any]) -> str:
     return key_of({**parts, "parameters": {**parts["parameters"], "p": None}, "device": None, "threads": None})
 
 
-def _versions(stage: Stage, application: Application | None, chosen: dict[str, str], all_params: Params) -> list[dict[str, Any]]:
-    """Returns a part of the key: for the installed versions of the stage and its back-end, and for those of the project."""
+def _versions(
+    stage: Stage, application: Application | None, chosen: dict[str, str], all_params: Params
+) -> list[dict[str, Any]]:
+    """Returns a part of the key: for the installed versions of the stage and its back-end, and for those of the
+    project.
+    """
     name = next(iter(chosen), "")
     of_backend = fingerprint.constant(chosen[name], "VERSION", 1) if name else 1
-    of_project = all_params.version(stage.name, stage.version), all_params.version(f"{stage.name}_{name}", of_backend, unlisted=1)
+    of_project = (
+        all_params.version(stage.name, stage.version),
+        all_params.version(f"{stage.name}_{name}", of_backend, unlisted=1),
+    )
     return [
-        version_in_key(stage.name, name, stage.version_for(application, number)) | ({"backend_version": backend} if backend > 1 else {})
+        version_in_key(stage.name, name, stage.version_for(application, number))
+        | ({"backend_version": backend} if backend > 1 else {})
         for number, backend in ((stage.version, of_backend), of_project)
     ]
 
 
-def _key_chooser(stage: Stage, dataset: str, store: Store, *, other_threads: bool) -> Callable[[list[dict[str, Any]]], str | None]:
+def _key_chooser(
+    stage: Stage, dataset: str, store: Store, *, other_threads: bool
+) -> Callable[[list[dict[str, Any]]], str | None]:
     """Returns a function that takes the parts of several keys, and returns the first key whose result is stored.
 
-    With `other_threads`, it then tries all other numbers of threads. Of these results, it prefers the one that is in use.
+    With `other_threads`, it then tries all other numbers of threads.
+    Of these results, it prefers the one that is in use.
     """
     is_stored = partial(store.has, needed=stage.files)
     all_stored = cache(lambda: set(store.keys()))
@@ -262,7 +310,10 @@ def _sections(stage: Stage, entry: params.Entry) -> dict[str, params.Section]:
 
 
 def code_of(stage: Stage, application: Application | None) -> list[str]:
-    """Returns the modules with which the code of a stage begins. A stage that takes the task opens the trained model."""
+    """Returns the modules with which the code of a stage begins.
+
+    A stage that takes the task opens the trained model.
+    """
     rows = [stage.name, "model"] if stage.takes("task") else [stage.name]
     return [stage.module, *filter(None, (applications.module_of(application, row) for row in rows))]
 
@@ -271,4 +322,8 @@ def _chosen_modules(stage: Stage, entry: params.Entry, sections: dict[str, param
     """Returns the name and the module of the source or back-end, which the stage imports by name."""
     if stage.per == "item":
         return {entry.source.kind: sources.module_name(entry.source.kind)}
-    return {one.backend: backends.module_of(one) for one in sections.values() if isinstance(one, params.Backend) and one.backend}
+    return {
+        one.backend: backends.module_of(one)
+        for one in sections.values()
+        if isinstance(one, params.Backend) and one.backend
+    }

@@ -1,4 +1,7 @@
-"""Worker processes on this machine. Each has one GPU, and is replaced if it is killed, fails unexpectedly or makes no progress."""
+"""Worker processes on this machine.
+
+Each has one GPU, and is replaced if it is killed, fails unexpectedly or makes no progress.
+"""
 
 import os
 import sys
@@ -62,9 +65,11 @@ def num_workers(jobs: list[Job], machine: params.Machine) -> int:
         return 1
     if launch.this_process().world_size > 1:  # the processes of torchrun take each job together
         return 1
-    limits = [len(jobs), machine.workers, max(2, machine.workers // job.threads)]  # jobs with several threads take several cores
+    # jobs with several threads take several cores
+    limits = [len(jobs), machine.workers, max(2, machine.workers // job.threads)]
     if job.uses_gpu and machine.workers_per_gpu:
-        limits.append(machine.devices * (machine.workers_per_gpu if job.stage.clip_by_clip else 1))  # a training fills its GPU
+        # a training fills its GPU
+        limits.append(machine.devices * (machine.workers_per_gpu if job.stage.clip_by_clip else 1))
     return min(limits)
 
 
@@ -87,10 +92,18 @@ def gpu_of(worker: int, devices: int) -> str:
 
 
 class Worker:
-    """A process that computes one job at a time. It starts with the first, and keeps its networks loaded for the next."""
+    """A process that computes one job at a time.
+
+    It starts with the first, and keeps its networks loaded for the next.
+    """
 
     def __init__(
-        self, index: int, machine: params.Machine, project: Path, is_stopped: Callable[[], bool], variables: dict[str, str] | None = None
+        self,
+        index: int,
+        machine: params.Machine,
+        project: Path,
+        is_stopped: Callable[[], bool],
+        variables: dict[str, str] | None = None,
     ) -> None:
         """`is_stopped` tells whether nobody waits for the job any longer. `variables` are added to the environment."""
         self._variables = dict(variables or {})
@@ -106,7 +119,8 @@ class Worker:
         if self._is_stopped():
             return Outcome(job.name, "failed", "interrupted")
         if self._executor is None:
-            os.environ.setdefault("PYTHONWARNINGS", "ignore:resource_tracker")  # it would list its semaphores if this process is killed
+            # it would list its semaphores if this process is killed
+            os.environ.setdefault("PYTHONWARNINGS", "ignore:resource_tracker")
             arguments = (os.getpid(), self._project, self._variables, self._heartbeats)
             self._executor = ProcessPoolExecutor(1, get_context("spawn"), initializer=_set_up, initargs=arguments)
         try:
@@ -119,7 +133,10 @@ class Worker:
         return outcome
 
     def _watch(self, future: Future[Outcome], job: Job) -> Outcome:
-        """Counts the seconds that it has waited. The clock would also count those in which the whole run was suspended."""
+        """Counts the seconds that it has waited.
+
+        The clock would also count those in which the whole run was suspended.
+        """
         last_count = self._heartbeats.value
         idle_seconds = 0
         while not wait([future], timeout=1).done:

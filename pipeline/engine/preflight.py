@@ -28,7 +28,8 @@ GPU_PIXELS = 1_000_000
 """Larger frames take far too long to train on a CPU."""
 
 TARGETS = "V2V_TARGETS"
-"""An environment variable: the last stages of this run as STAGE@DATASET, separated by spaces. DVC does not tell them to a stage."""
+"""An environment variable: the last stages of this run as STAGE@DATASET, separated by spaces.
+DVC does not tell them to a stage."""
 
 TRAININGS = {"train", "train_image_generator", "methods"}
 NEED_TESTS = {"synthesize", "evaluate", "report", "methods", "tables"}
@@ -38,7 +39,9 @@ def targets_of_run(dataset: str) -> list[str] | None:
     """Returns None if they are unknown, as with `dvc repro`."""
     if TARGETS not in os.environ:
         return None
-    return [target.removesuffix(f"@{dataset}") for target in os.environ[TARGETS].split() if target.endswith(f"@{dataset}")]
+    return [
+        target.removesuffix(f"@{dataset}") for target in os.environ[TARGETS].split() if target.endswith(f"@{dataset}")
+    ]
 
 
 def check(stage: Stage, dataset: str, all_params: Params, targets: Collection[str] | None = STAGES) -> None:
@@ -48,7 +51,8 @@ def check(stage: Stage, dataset: str, all_params: Params, targets: Collection[st
     """
     if stage.name in ("methods", "tables"):
         require_ability(all_params.entry(dataset).task, "tables", dataset)
-    ahead = reached([stage.name, *(targets or ())], lambda name: STAGES[name].reads()) - upstream(stage)  # the others have run already
+    # the others have run already
+    ahead = reached([stage.name, *(targets or ())], lambda name: STAGES[name].reads()) - upstream(stage)
     if ahead & {"segmentation_model", "segmentation"}:
         _check_segmentation_model(dataset, all_params, f"{paths.PARAMS}: datasets.{dataset}")
     if lines := _needs(ahead, dataset, all_params):
@@ -77,9 +81,14 @@ def _needs(stages: set[str], dataset: str, all_params: Params) -> list[str]:
     entry, machine = all_params.entry(dataset), all_params.machine
     lines = [line for name in _sections_of(stages) for line in missing(dataset, entry, name)]
     if stages & TRAININGS and entry.train.precision == "float16" and machine.device == "cpu":
-        lines.append(f"datasets.{dataset}.train.precision: float16 needs a GPU, but machine.device is cpu: use bfloat16")
+        lines.append(
+            f"datasets.{dataset}.train.precision: float16 needs a GPU, but machine.device is cpu: use bfloat16"
+        )
     if stages & TRAININGS and entry.task in ("maps", "cut_out") and not entry.optical_flow.backend:
-        lines.append(f"datasets.{dataset}.optical_flow.backend: a training needs one, such as opencv_dis; `--stage dataset` does not")
+        lines.append(
+            f"datasets.{dataset}.optical_flow.backend: a training needs one, such as opencv_dis; "
+            "`--stage dataset` does not"
+        )
     for stage in sorted(stages & TRAININGS):
         if problem := _why_not_together(launch.this_process().world_size, stage, entry):
             lines.append(f"datasets.{dataset}.{problem}")
@@ -101,7 +110,11 @@ def upstream(stage: Stage) -> set[str]:
 def names_of_weights(dataset: str, all_params: Params, stages: Collection[str] = STAGES) -> list[str]:
     """Returns the weights of these stages that `vid2vid weights fetch` can download."""
     entry = all_params.entry(dataset)
-    found = [name for section in _sections_of(stages) for _, name in weights_in(section, getattr(entry, section).model_dump())]
+    found = [
+        name
+        for section in _sections_of(stages)
+        for _, name in weights_in(section, getattr(entry, section).model_dump())
+    ]
     found += _unnamed_weights(dataset, all_params, set(stages))
     return [name for name in dict.fromkeys(found) if name in weights.table() or hub.is_pinned(name)]
 
@@ -120,7 +133,10 @@ def _unnamed_weights(dataset: str, all_params: Params, stages: set[str]) -> Iter
     if architecture == "efficientnet_lite0":
         yield "efficientnet_lite0-imagenet"
     if architecture == "dinov2":
-        yield from ("dinov2-small", *([] if params.has_labels(labelled_by.source) else ["detr-resnet-50", "sam2.1-hiera-tiny"]))
+        yield from (
+            "dinov2-small",
+            *([] if params.has_labels(labelled_by.source) else ["detr-resnet-50", "sam2.1-hiera-tiny"]),
+        )
     patterns = [*applications.needs(entry.application, entry.source).weights] if "clips" in stages else []
     source = [module_name(entry.source.kind)] if "clips" in stages else []
     chosen = [section for section in backends.chosen(entry) if params.section_name(type(section)) in stages]
@@ -131,7 +147,9 @@ def _unnamed_weights(dataset: str, all_params: Params, stages: set[str]) -> Iter
 
 
 def _check_segmentation_model(dataset: str, all_params: Params, where: str) -> None:
-    """Checks that the data set in `weights_from` has a segmentation model, and labels to train it, unless it finds parts itself."""
+    """Checks that the data set in `weights_from` has a segmentation model, and labels to train it, unless it finds
+    parts itself.
+    """
     segmentation = all_params.entry(dataset).segmentation
     if segmentation.backend == "given" or not backends.uses_segmentation_model(segmentation):
         return
@@ -141,7 +159,8 @@ def _check_segmentation_model(dataset: str, all_params: Params, where: str) -> N
     labelled_by = all_params.entry(name)
     if not params.has_labels(labelled_by.source) and labelled_by.segmentation_model.needs_labels:
         raise InputError(
-            f"{where}.segmentation.weights_from is {name}, which has no labels to train a model: name a data set with labels, "
+            f"{where}.segmentation.weights_from is {name}, which has no labels to train a model: "
+            "name a data set with labels, "
             "or find the parts of the scene without labels (segmentation_model.architecture dinov2)"
         )
 
@@ -151,7 +170,9 @@ def training_processes(stage: str, dataset: str, all_params: Params) -> int:
     entry, devices = all_params.entry(dataset), all_params.machine.devices
     processes = next(number for number in range(devices, 0, -1) if not _why_not_together(number, stage, entry))
     if processes < devices:
-        notice(f"{stage}@{dataset} uses only {processes} of {devices} devices: {_why_not_together(devices, stage, entry)}")
+        notice(
+            f"{stage}@{dataset} uses only {processes} of {devices} devices: {_why_not_together(devices, stage, entry)}"
+        )
     return processes
 
 
@@ -159,7 +180,11 @@ def _why_not_together(processes: int, stage: str, entry: params.Entry) -> str:
     """Returns the setting that keeps this many processes from training together, or an empty string."""
     if stage in ("train", "methods") and any(phase.batch_size % processes for phase in entry.train.phases()):
         return f"train.batch_size must be a multiple of {processes}, the number of processes, also in earlier_phases"
-    if stage == "train_image_generator" and entry.train_image_generator.enabled and entry.train_image_generator.batch_size % processes:
+    if (
+        stage == "train_image_generator"
+        and entry.train_image_generator.enabled
+        and entry.train_image_generator.batch_size % processes
+    ):
         return f"{stage}.batch_size must be a multiple of {processes}, the number of processes"
     if entry.train.generator.norm == "batch" and processes > 1:
         return f"train.generator.norm must be instance when {processes} processes train together"
@@ -212,25 +237,37 @@ def check_items(items: list[Item], dataset: str, all_params: Params) -> None:
     name, count = Counter(item.name for item in items).most_common(1)[0] if items else ("", 0)
     if count > 1:
         raise InputError(f"{where}.source: {count} sequences would be called {name}: rename their files or folders")
-    without_instances = [item.name for item in items if item.files and not item.problem and not item.truth.get("instance")]
+    without_instances = [
+        item.name for item in items if item.files and not item.problem and not item.truth.get("instance")
+    ]
     if without_instances and all_params.entry(dataset).instances.backend == "given":
-        raise InputError(f"{where}.instances.backend is given, but {without_instances[0]} has no instance images: use components")
+        raise InputError(
+            f"{where}.instances.backend is given, but {without_instances[0]} has no instance images: use components"
+        )
 
 
 def missing_split(items: list[Item], dataset: str, splits: Collection[str] = ("training", "testing")) -> str | None:
     """Returns a warning if there are no sequences for one of the splits."""
     for split in splits:
-        test_frames, effect = ("all", "the stage dataset will fail") if split == "training" else (0, "no model can be scored")
+        test_frames, effect = (
+            ("all", "the stage dataset will fail") if split == "training" else (0, "no model can be scored")
+        )
         # A sequence with a problem may be for either split.
         if items and all(item.parameters.get("test_frames") == test_frames and not item.problem for item in items):
-            return f"warning: {dataset} has no sequence for {split}, so {effect}: see the split in datasets.{dataset}.source"
+            return (
+                f"warning: {dataset} has no sequence for {split}, so {effect}: "
+                f"see the split in datasets.{dataset}.source"
+            )
     return None
 
 
 def check_without_tests(stage: Stage, dataset: str) -> None:
     """For a data set without test clips. Raises InputError if this stage needs them, or a later one of this run."""
     targets = targets_of_run(dataset)
-    advice = f"set datasets.{dataset}.source.test_frames, or stop earlier with `vid2vid run {dataset} --stage dataset` or `--stage train`"
+    advice = (
+        f"set datasets.{dataset}.source.test_frames, "
+        f"or stop earlier with `vid2vid run {dataset} --stage dataset` or `--stage train`"
+    )
     problem = f"{dataset} has no test clips, which videos, scores and the report need: {advice}"
     if NEED_TESTS.intersection([stage.name, *(targets or ())]):
         raise InputError(problem)
@@ -239,8 +276,14 @@ def check_without_tests(stage: Stage, dataset: str) -> None:
 
 
 def advice_to_leave_out(bad: int, total: int, dataset: str, all_params: Params) -> str:
-    """Returns how to go on without `bad` of `total` sequences. Empty if the settings allow that already, or if none would remain."""
+    """Returns how to go on without `bad` of `total` sequences.
+
+    Empty if the settings allow that already, or if none would remain.
+    """
     if not 0 < bad < total or all_params.entry(dataset).clips.may_leave_out(bad, total):
         return ""
     setting = f"datasets.{dataset}.clips.max_left_out to {ceil(100 * bad / total) / 100}"
-    return f"{bad} of {total} sequences cannot be used: mend or remove them, or set {setting} in {paths.PARAMS} to leave them out"
+    return (
+        f"{bad} of {total} sequences cannot be used: "
+        f"mend or remove them, or set {setting} in {paths.PARAMS} to leave them out"
+    )

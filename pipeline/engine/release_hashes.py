@@ -1,7 +1,8 @@
 """Writes released.csv, and so declares that the code gives the results of its versions: see pipeline/fingerprint.py.
 
-The stored projects in tests/releases/ check that for the stages and for some back-ends. If the code of another back-end has changed, but
-not its VERSION, this asks whether its results are the same. The variable SAME answers without a terminal: SAME="edges_hed pose_openpose".
+The stored projects in tests/releases/ check that for the stages and for some back-ends.
+If the code of another back-end has changed, but not its VERSION, this asks whether its results are the same.
+The variable SAME answers without a terminal: SAME="edges_hed pose_openpose".
 """
 
 import csv
@@ -26,7 +27,10 @@ CHECKED = {
 def table() -> str:
     """Returns what released.csv should contain. A module that is not in it counts as edited."""
     versions = {module: fingerprint.constant(module, "VERSION", 1) for module in backends.built_in().values()}
-    rows = (f"{module},{fingerprint.module_hash(module)},{versions.get(module, '')}\n" for module in fingerprint.all_modules())
+    rows = (
+        f"{module},{fingerprint.module_hash(module)},{versions.get(module, '')}\n"
+        for module in fingerprint.all_modules()
+    )
     return "module,hash,version\n" + "".join(rows)
 
 
@@ -51,7 +55,10 @@ def main() -> None:
         if not (sys.stdin.isatty() and input("Are its results the same? [y/N] ").lower() in ("y", "yes")):
             unanswered.append(name)
     if unanswered:
-        sys.exit(f'error: raise VERSION in each back-end whose results change, and name the others: SAME="{" ".join(unanswered)}"')
+        sys.exit(
+            "error: raise VERSION in each back-end whose results change, and name the others: "
+            f'SAME="{" ".join(unanswered)}"'
+        )
     fingerprint.RELEASED.write_text(table(), encoding="utf-8")
 
 

@@ -1,4 +1,6 @@
-"""Runs a stage for a data set: computes the jobs whose results are not in the store, and links all results to the output folder."""
+"""Runs a stage for a data set: computes the jobs whose results are not in the store, and links all results to the
+output folder.
+"""
 
 import shutil
 import time
@@ -47,7 +49,11 @@ class Summary:
         counts = f"{self.computed} computed, {self.reused} reused, {len(self.failed)} failed in {self.seconds:.1f} s"
         numbers = {"sequence": len(self.bad_footage), "clip": self.left_out}
         left_out = " and ".join(f"{number} {what}{'s' * (number > 1)}" for what, number in numbers.items() if number)
-        return f"{counts}; {left_out} left out, see {paths.left_out(paths.stage(self.dataset, self.stage))}" if left_out else counts
+        return (
+            f"{counts}; {left_out} left out, see {paths.left_out(paths.stage(self.dataset, self.stage))}"
+            if left_out
+            else counts
+        )
 
     def errors(self) -> str:
         return "\n".join([*map(str, self.failed), self.advice]).strip()
@@ -57,7 +63,8 @@ class Summary:
 
 
 def run(stage_name: str, dataset: str, observer: Observer | None = None) -> Summary:
-    """Computes a stage and creates its output folder. If a job fails, the folder is not made, but the other results stay in the store.
+    """Computes a stage and creates its output folder.
+    If a job fails, the folder is not made, but the other results stay in the store.
 
     Raises InputError before any work starts if the stage cannot run.
     """
@@ -75,7 +82,9 @@ def run(stage_name: str, dataset: str, observer: Observer | None = None) -> Summ
             manifest.write(planned, [{"clip": job.name, "key": job.key} for job in jobs])
         observer = observer or Observer()
         missing = [with_parts(job, dataset, all_params.machine, observer) if job.key_parts else job for job in missing]
-        outcomes = dispatch.compute(f"{stage_name}@{dataset}", missing, all_params.machine, observer, len(jobs) - len(missing), folder)
+        outcomes = dispatch.compute(
+            f"{stage_name}@{dataset}", missing, all_params.machine, observer, len(jobs) - len(missing), folder
+        )
         computed = sum(outcome.state == "computed" for outcome in outcomes)
         failed = [outcome for outcome in outcomes if outcome.state == "failed"]
         reused = len(jobs) - computed - len(failed)
@@ -83,7 +92,8 @@ def run(stage_name: str, dataset: str, observer: Observer | None = None) -> Summ
         advice = preflight.advice_to_leave_out(len(bad), len(jobs), dataset, all_params)
         if bad and len(bad) == len(failed) and all_params.entry(dataset).clips.may_leave_out(len(bad), len(jobs)):
             failed = []
-        if not failed or stage.per not in ("dataset", "method"):  # an earlier model stays until there is a new one: `persist` in dvc.yaml
+        # an earlier model stays until there is a new one: `persist` in dvc.yaml
+        if not failed or stage.per not in ("dataset", "method"):
             shutil.rmtree(folder, ignore_errors=True)
         if failed:
             return Summary(stage_name, dataset, computed, reused, failed, time.monotonic() - start, advice=advice)
@@ -111,7 +121,10 @@ def _alone(name: str, folder: Path, store: Store) -> Iterator[None]:
 
 
 def take_part(stage_name: str, dataset: str) -> None:
-    """Called in all processes of torchrun except the first. Trains together with the first, which calls `run` and saves the result."""
+    """Called in all processes of torchrun except the first.
+
+    Trains together with the first, which calls `run` and saves the result.
+    """
     store = Store(paths.store())
     for job in plan(STAGES[stage_name], dataset, load(paths.PARAMS), store):
         if not job.is_stored():
@@ -120,7 +133,10 @@ def take_part(stage_name: str, dataset: str) -> None:
 
 
 def publish(stage: Stage, jobs: list[Job], store: Store, folder: Path, bad: Sequence[Outcome] = ()) -> int:
-    """Links all results to the output folder and writes its manifest. Returns the number of clips that could not be used."""
+    """Links all results to the output folder and writes its manifest.
+
+    Returns the number of clips that could not be used.
+    """
     problems = {outcome.name: outcome.problem for outcome in bad}
     sequences = [
         {"item_key": job.key, "clip": job.name, "split": "", "num_frames": 0, "reason": problems[job.name]}
@@ -133,7 +149,8 @@ def publish(stage: Stage, jobs: list[Job], store: Store, folder: Path, bad: Sequ
         manifest.write_table(paths.left_out(folder), left_out, list(left_out[0]))
     rows = _clip_rows(jobs, store) if stage.per == "item" else [{"clip": job.name, "key": job.key} for job in jobs]
     if left_out and not rows:
-        reasons = Counter(row["reason"].partition(": ")[2] or row["reason"] for row in left_out)  # without `frames 0 to 29: `
+        # without `frames 0 to 29: `
+        reasons = Counter(row["reason"].partition(": ")[2] or row["reason"] for row in left_out)
         most_common = "; ".join(f"{count}: {reason}" for reason, count in reasons.most_common(5))
         raise InputError(f"every clip is left out ({most_common}); {paths.left_out(folder)} lists them")
     for job in jobs:
@@ -146,16 +163,27 @@ def publish(stage: Stage, jobs: list[Job], store: Store, folder: Path, bad: Sequ
 
 
 def _clip_rows(jobs: list[Job], store: Store) -> list[dict[str, Any]]:
-    """Returns the clips of all source items. The key of a clip is derived from that of its item, unless it has its own."""
+    """Returns the clips of all source items.
+
+    The key of a clip is derived from that of its item, unless it has its own.
+    """
     return [
-        {"clip": row["clip"], "key": row.pop("key", "") or key_of({"item": job.key, "clip": row["clip"]}), "item_key": job.key, **row}
+        {
+            "clip": row["clip"],
+            "key": row.pop("key", "") or key_of({"item": job.key, "clip": row["clip"]}),
+            "item_key": job.key,
+            **row,
+        }
         for job in jobs
         for row in manifest.table(paths.clips_table(store.path(job.key)))
     ]
 
 
 def _left_out(stage: Stage, jobs: list[Job], store: Store) -> list[dict[str, Any]]:
-    """Returns the clips that could not be used, with the reasons. `item_key` keeps `store prune` from removing the item's result."""
+    """Returns the clips that could not be used, with the reasons.
+
+    `item_key` keeps `store prune` from removing the item's result.
+    """
     tables = ((job, paths.clips_left_out(store.path(job.key))) for job in jobs)
     rows = [(job, row) for job, table in tables if table.is_file() for row in manifest.table(table)]
     return [{"item_key": job.key, **row} if stage.per == "item" else row for job, row in rows]

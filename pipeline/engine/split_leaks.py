@@ -21,9 +21,12 @@ def warnings(dataset: str, source: params.Source, items: Sequence[Item], hashes:
     root = raw_files.root(params.raw_path(source) or Path())
     published = published_splits.of_sequences(root, [*hashes], {item.name: item.all_files for item in items})
     for split in published_splits.HELD_OUT:
-        if names := [item.name for item in items if published[item.name] == split and item.parameters["test_frames"] != "all"]:
+        if names := [
+            item.name for item in items if published[item.name] == split and item.parameters["test_frames"] != "all"
+        ]:
             yield (
-                f"warning: {dataset} trains on {some_names(names)} of the published split {split}, so its scores cannot be compared with "
+                f"warning: {dataset} trains on {some_names(names)} of the published split {split}, "
+                "so its scores cannot be compared with "
                 "published ones: add the whole folder again with `vid2vid new --task`, or set source.splits"
             )
     yield from copies(items, hashes)
@@ -37,7 +40,10 @@ def copies(items: Sequence[Item], hashes: Mapping[str, str]) -> Iterator[str]:
         tested = {hashes[file] for file in _by_split(item)[1]}
         for other, count in Counter(trained[one].name for one in tested if one in trained).items():
             if other != item.name and count >= min(SHARED_FRAMES, len(item.files)):
-                yield f"warning: {names[item.name]} is tested on, but {names[other]} has the same footage and is trained on: remove one"
+                yield (
+                    f"warning: {names[item.name]} is tested on, "
+                    f"but {names[other]} has the same footage and is trained on: remove one"
+                )
 
 
 def _by_split(item: Item) -> tuple[Sequence[str], Sequence[str]]:

@@ -1,7 +1,8 @@
 """Lists the stages and their functions.
 
 The parameters of a function say what the stage needs:
-    the name of a stage           the folder with its results, or None if the data set does not have them (backend: null).
+    the name of a stage           the folder with its results, or None if the data set does not have them (backend:
+                                  null).
                                   If both stages work clip by clip, it is the folder of the clip.
     maps                          the folders of the stages in MAPS
     any name, type params.X       the section X of params.yaml
@@ -9,13 +10,16 @@ The parameters of a function say what the stage needs:
     root                          the folder of the raw files
     task                          the task of the data set: see pipeline/params/tasks.py
     own_labels                    the folder data/NAME.labels, which `vid2vid label` writes, or None
-    method and seed               a method of pipeline/tables/methods.py and a random seed, if the stage trains each of them
+    method and seed               a method of pipeline/tables/methods.py and a random seed, if the stage trains each of
+                                  them
     out                           the folder for the result
     work                          a folder for checkpoints; it is kept if the run is interrupted
-    phases                        a folder for states that trainings with other settings of `train` share; it stays afterwards
+    phases                        a folder for states that trainings with other settings of `train` share; it stays
+                                  afterwards
     watch                         a folder for progress, such as the curves of a training
     made_by                       everything that the result depends on, to be saved with it
-    for_clips                     computes a part of the result for each clip, on all workers, and stores it: see parts.py
+    for_clips                     computes a part of the result for each clip, on all workers, and stores it: see
+                                  parts.py
     device                        cpu or cuda
     stage, dataset_name           the names of the stage and the data set
     bar                           the title of a progress bar; only commands pass it
@@ -50,7 +54,8 @@ class Stage:
     function: str
     """The function that does the work, as `module:function`."""
     per: Literal["item", "clip", "split", "method", "dataset"]
-    """What one call works on: a source item (a video or a folder of images), a clip, a split, a method, or the whole data set."""
+    """What one call works on: a source item (a video or a folder of images), a clip, a split, a method, or the whole
+    data set."""
     version: int = 1
     """Raise it when a change of the code changes results, so that they are computed again. It is part of their keys."""
     only_for: tuple[tuple[int, Application], ...] = ()
@@ -58,14 +63,18 @@ class Stage:
     only_test: bool = False
     """Whether only test clips are processed."""
     uses: Literal["all", "train", "labelled"] = "all"
-    """The clips that the result depends on, if the stage works on the whole data set. `labelled`: all of `train` if none has labels."""
+    """The clips that the result depends on, if the stage works on the whole data set.
+    `labelled`: all of `train` if none has labels."""
     distributed: bool = False
     """Whether torchrun can compute one call in several processes, one per GPU."""
     files: tuple[str, ...] = ()
     """Files without which a result is incomplete, if it has several."""
 
     def version_for(self, application: Application | None, version: int | None = None) -> int:
-        """Returns the version that counts in the keys of a data set. `version`: that of the project; None = the installed one."""
+        """Returns the version that counts in the keys of a data set.
+
+        `version`: that of the project; None = the installed one.
+        """
         skipped = {number for number, changed in self.only_for if changed != application}
         return max(set(range(1, (version or self.version) + 1)) - skipped)
 
@@ -92,9 +101,14 @@ class Stage:
         return function
 
     def parameters(self) -> dict[str, str]:
-        """Returns names and annotations of the function's parameters. Parses the source, because importing torch takes seconds."""
+        """Returns names and annotations of the function's parameters.
+
+        Parses the source, because importing torch takes seconds.
+        """
         module, name = self.function.split(":")
-        function = next(node for node in syntax_tree(module).body if isinstance(node, ast.FunctionDef) and node.name == name)
+        function = next(
+            node for node in syntax_tree(module).body if isinstance(node, ast.FunctionDef) and node.name == name
+        )
         arguments = [*function.args.args, *function.args.kwonlyargs, *filter(None, [function.args.kwarg])]
         return {argument.arg: ast.unparse(argument.annotation) for argument in arguments if argument.annotation}
 
@@ -105,14 +119,17 @@ class Stage:
     def sections(self) -> dict[str, type[params.Section]]:
         """Returns the parameters that are sections of params.yaml, with their types.
 
-        Stages can share a function. Its parameter of the type `params.X | None` is only for the stage whose own section is X.
+        Stages can share a function.
+        Its parameter of the type `params.X | None` is only for the stage whose own section is X.
         """
         found = {}
         for name, annotation in self.parameters().items():
             match ast.parse(annotation, mode="eval").body:
                 case ast.Attribute(ast.Name("params"), cls) if getattr(params, cls) in params.SECTIONS.values():
                     found[name] = getattr(params, cls)
-                case ast.BinOp(ast.Attribute(ast.Name("params"), cls)) if getattr(params, cls) is params.SECTIONS.get(self.name):
+                case ast.BinOp(ast.Attribute(ast.Name("params"), cls)) if getattr(params, cls) is params.SECTIONS.get(
+                    self.name
+                ):
                     found[name] = getattr(params, cls)
         return found
 
@@ -135,7 +152,14 @@ STAGES = {
         Stage("quality_page", "pipeline.report.quality_page:run", per="dataset", files=PAGE),
         Stage("dataset", "pipeline.dataset.dataset:run_split", per="split"),
         Stage("train", "pipeline.training.train:run", per="dataset", uses="train", distributed=True, files=VIDEO_MODEL),
-        Stage("train_image_generator", "pipeline.training.train:run", per="dataset", uses="train", distributed=True, files=IMAGE_MODEL),
+        Stage(
+            "train_image_generator",
+            "pipeline.training.train:run",
+            per="dataset",
+            uses="train",
+            distributed=True,
+            files=IMAGE_MODEL,
+        ),
         Stage(
             "synthesize",
             "pipeline.synthesis.synthesize:run_clip",
@@ -178,7 +202,8 @@ def is_unused(stage: str, dataset: str, all_params: Params) -> bool:
         return not has_own_model(dataset, all_params)
     if stage == "segmentation_scores":  # only predicted labels have scores
         return all_params.entry(dataset).segmentation.backend in (None, "given")
-    if stage in ("quality", "quality_page"):  # they compare maps along the optical flow, which edits and portraits do without
+    # they compare maps along the optical flow, which edits and portraits do without
+    if stage in ("quality", "quality_page"):
         return all_params.entry(dataset).optical_flow.backend is None
     section = getattr(all_params.entry(dataset), stage, None)
     if isinstance(section, params.OptionalBackend):

@@ -54,14 +54,16 @@ def show_size() -> None:
     keys, unfinished = list(store.keys()), list((store.root / "work").glob("*"))
     size = sum(file.stat().st_size for file in store.root.rglob("*") if file.is_file())
     print(
-        f"{store.root}: {len(keys)} results, {len(unfinished)} unfinished, {size / 1e6:.1f} MB (outputs and DVC's cache share these files)"
+        f"{store.root}: {len(keys)} results, {len(unfinished)} unfinished, "
+        f"{size / 1e6:.1f} MB (outputs and DVC's cache share these files)"
     )
 
 
 def prune(unfinished: bool = False) -> None:
     """Removes results that are not in data/ or reports/, except those of stages that have not finished.
 
-    Also removes the states of phases, if all trainings have finished. With `unfinished`, nothing that is unused is kept.
+    Also removes the states of phases, if all trainings have finished.
+    With `unfinished`, nothing that is unused is kept.
     """
     store = Store(paths.store())
     try:
@@ -76,7 +78,8 @@ def prune(unfinished: bool = False) -> None:
                 store.remove(key)
             shutil.rmtree(store.root / "tmp", ignore_errors=True)  # what killed runs have left
             interrupted = list((store.root / "work").glob("*"))
-            phases = list(store.phases.glob("*/*")) if unfinished or not interrupted else []  # a diverged training needs them
+            # a diverged training needs them
+            phases = list(store.phases.glob("*/*")) if unfinished or not interrupted else []
             if phases:
                 shutil.rmtree(store.phases, ignore_errors=True)
             if unfinished:
@@ -87,7 +90,10 @@ def prune(unfinished: bool = False) -> None:
     if phases:
         print(f"the states of {len(phases)} phases removed: a training with changed settings now begins anew")
     if interrupted:
-        print(f"{len(interrupted)} unfinished trainings or videos {'removed' if unfinished else 'kept: --unfinished removes them, too'}")
+        print(
+            f"{len(interrupted)} unfinished trainings or videos "
+            f"{'removed' if unfinished else 'kept: --unfinished removes them, too'}"
+        )
 
 
 def keys_in(stage_folder: Path) -> list[str]:
@@ -95,7 +101,10 @@ def keys_in(stage_folder: Path) -> list[str]:
 
     Clips are stored together, under the key of their source item. Some clips that were left out have no key.
     """
-    keys = [row.get("item_key") or row.get("key") for row in [*manifest.read(stage_folder), *manifest.left_out(stage_folder)]]
+    keys = [
+        row.get("item_key") or row.get("key")
+        for row in [*manifest.read(stage_folder), *manifest.left_out(stage_folder)]
+    ]
     return [key for key in keys if key]
 
 
@@ -109,7 +118,9 @@ def incomplete(dataset: str, stages: Iterable[str] = STAGES) -> list[Path]:
 
 
 def own_backends(dataset: str) -> dict[str, bool]:
-    """Returns the stages whose back-end is a file of the project, and whether other code or other weights have made their output."""
+    """Returns the stages whose back-end is a file of the project, and whether other code or other weights have made
+    their output.
+    """
     found = {}
     for section in (one for one in backends.chosen(load(paths.PARAMS).entry(dataset)) if one.own_file):
         name = params.section_name(type(section))
@@ -117,13 +128,18 @@ def own_backends(dataset: str) -> dict[str, bool]:
         stored = next(filter(Path.is_file, files), None)
         made_by = arrays.reading(stored).attributes if stored else {}
         hashes = {setting: weights.sha256_of(value) for setting, value in weights_in(name, section.counted())}
-        found[name] = "own_file" in made_by and (made_by["own_file"], made_by["weights"]) != (backends.own_hash(section), hashes)
+        found[name] = "own_file" in made_by and (made_by["own_file"], made_by["weights"]) != (
+            backends.own_hash(section),
+            hashes,
+        )
     return found
 
 
 def require_complete(stages: Iterable[str], dataset: str) -> None:
     if folders := incomplete(dataset, stages):
-        raise InputError(f"{folders[0]} is incomplete: get it with `dvc pull`, or compute it again with `vid2vid run {dataset}`")
+        raise InputError(
+            f"{folders[0]} is incomplete: get it with `dvc pull`, or compute it again with `vid2vid run {dataset}`"
+        )
 
 
 def _results(stage: Stage, dataset: str) -> dict[str, Path]:
@@ -138,7 +154,8 @@ def adopt_outputs(dataset: str) -> None:
     store = Store(paths.store())
     with store.locked(ALL_RESULTS, shared=True):
         replace_links(store)
-        for stage in (stage for stage in STAGES.values() if stage.per != "item"):  # the store has all clips of an item under one key
+        # the store has all clips of an item under one key
+        for stage in (stage for stage in STAGES.values() if stage.per != "item"):
             new = {key: folder for key, folder in _results(stage, dataset).items() if not store.has(key, stage.files)}
             if new and _is_as_recorded(f"{stage.name}@{dataset}"):
                 for key, folder in track(new.items(), f"storing {stage.name}@{dataset}" * stage.folders, len(new)):
@@ -154,9 +171,14 @@ def _adopt(store: Store, key: str, folder: Path, needed: tuple[str, ...]) -> Non
 
 
 def _is_as_recorded(stage: str) -> bool:
-    """Returns whether the outputs of STAGE@DATASET have the sizes that dvc.lock records, if it does. A download may have ended early."""
+    """Returns whether the outputs of STAGE@DATASET have the sizes that dvc.lock records, if it does.
+
+    A download may have ended early.
+    """
     locks = [lock for file in (paths.DVC_YAML, paths.TABLES_DVC_YAML) if (lock := file.with_suffix(".lock")).is_file()]
-    recorded = [out for lock in locks for out in (yaml_file.read(lock) or {}).get("stages", {}).get(stage, {}).get("outs", [])]
+    recorded = [
+        out for lock in locks for out in (yaml_file.read(lock) or {}).get("stages", {}).get(stage, {}).get("outs", [])
+    ]
     return all(_size(Path(out["path"])) == out["size"] for out in recorded if "size" in out)
 
 

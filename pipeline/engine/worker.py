@@ -42,7 +42,8 @@ def compute(job: Job) -> Outcome:
             with job.store.writing(job.key, job.stage.files) as out:
                 call(job, out)
     except BadFootage as error:
-        reason = str(error).replace(f"{job.arguments.get('root')}/", "")  # left_out.csv must be the same in every copy of the project
+        # left_out.csv must be the same in every copy of the project
+        reason = str(error).replace(f"{job.arguments.get('root')}/", "")
         return Outcome(job.name, "failed", reason, is_bad_footage=job.stage.per == "item")
     except InUse:
         return Outcome(job.name, "failed", f"{job.stage.name} is being computed by another run: wait for it to end")

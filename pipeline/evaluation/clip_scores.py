@@ -28,11 +28,19 @@ def score_all(
     device: str,
     for_clips: ForClips,
 ) -> dict[str, Any]:
-    """Returns the result of `score`. Adds the mIoU if there is a segmentation model that has not made the labels itself."""
+    """Returns the result of `score`.
+
+    Adds the mIoU if there is a segmentation model that has not made the labels itself.
+    """
     scores = score(videos, clips, p, device, for_clips=for_clips)
-    if segmentation and (segmentation_model / "network.safetensors").is_file() and not _are_found(segmentation, clips[0].name):
+    if (
+        segmentation
+        and (segmentation_model / "network.safetensors").is_file()
+        and not _are_found(segmentation, clips[0].name)
+    ):
         calls = {
-            clip.name: partial(_confusions, videos, clip, segmentation, segmentation_model, 2 * p.pairs, device=device) for clip in clips
+            clip.name: partial(_confusions, videos, clip, segmentation, segmentation_model, 2 * p.pairs, device=device)
+            for clip in clips
         }
         counts = for_clips("mIoU", calls, pixels_of(clips))
         for method in counts[0]:
@@ -61,7 +69,8 @@ def _confusions(
     palette = arrays.reading(segmentation / clip.name / "segmentation.zip").attributes["palette"]
     if model.palette != Palette(**palette):
         raise InputError(
-            f"{segmentation_model}: the model's palette is {model.palette.name}, but that of the labels is {palette['name']}; "
+            f"{segmentation_model}: "
+            f"the model's palette is {model.palette.name}, but that of the labels is {palette['name']}; "
             "see segmentation.weights_from"
         )
     counts: dict[str, Any] = {}

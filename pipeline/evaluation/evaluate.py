@@ -1,7 +1,7 @@
 """Scores the generated videos of the test clips -> metrics.json.
 
-For comparison, the same scores are computed for two trivial methods (repeat the first frame; paint each label in its mean colour) and
-for the real video.
+For comparison, the same scores are computed for two trivial methods (repeat the first frame; paint each label in its
+mean colour) and for the real video.
 """
 
 import json
@@ -39,21 +39,40 @@ def run(
     for_clips: ForClips = one_by_one,
     scored_as: Callable[[RealClip], RealClip] = lambda clip: clip,
 ) -> None:
-    """The paths are the folders of the stages. Only applications pass `scored_as`, to score other frames than the generator's."""
+    """The paths are the folders of the stages.
+
+    Only applications pass `scored_as`, to score other frames than the generator's.
+    """
     test = [scored_as(clip) for clip in real_clips(clips, optical_flow, dataset, synthesize)]
     colours = _training_colours(clips, segmentation, dataset, for_clips) if segmentation else None
-    scores = score_all(partial(_videos, synthesize, segmentation, colours), test, segmentation, segmentation_model, p, device, for_clips)
+    scores = score_all(
+        partial(_videos, synthesize, segmentation, colours),
+        test,
+        segmentation,
+        segmentation_model,
+        p,
+        device,
+        for_clips,
+    )
     (out / "metrics.json").write_text(json.dumps(scores, indent=1) + "\n")
 
 
-def _videos(synthesize: Path, segmentation: Path | None, colours: Colours | None, clip: RealClip) -> dict[str, ReadFrame]:
+def _videos(
+    synthesize: Path, segmentation: Path | None, colours: Colours | None, clip: RealClip
+) -> dict[str, ReadFrame]:
     """Returns the video of each method."""
     first = clip.rgb(0)
     size = first.shape[1], first.shape[0]
-    found: dict[str, ReadFrame] = {"vid2vid": clip.synthesized(synthesize), "copy_first_frame": lambda t: first, REAL: clip.rgb}
+    found: dict[str, ReadFrame] = {
+        "vid2vid": clip.synthesized(synthesize),
+        "copy_first_frame": lambda t: first,
+        REAL: clip.rgb,
+    }
     if segmentation and colours is not None:
         label = labels_of(segmentation, clip.name)
-        found["mean_colour_per_label"] = lambda t: resized(cv2.applyColorMap(label[clip.times[t]], colours[:, None]), size)
+        found["mean_colour_per_label"] = lambda t: resized(
+            cv2.applyColorMap(label[clip.times[t]], colours[:, None]), size
+        )
     return found | clip.baselines(synthesize)
 
 
@@ -80,7 +99,8 @@ def _sums(frames: Iterable[FrameAndLabel]) -> Int64[np.ndarray, "256 4"]:
     sums = np.zeros((256, 4), np.int64)
     for rgb, label in frames:
         ids = label.ravel()
-        starts = np.append(0, np.flatnonzero(ids[1:] != ids[:-1]) + 1)  # of runs of one id, which are far fewer than pixels
+        # of runs of one id, which are far fewer than pixels
+        starts = np.append(0, np.flatnonzero(ids[1:] != ids[:-1]) + 1)
         of_runs = [np.add.reduceat(channel.ravel(), starts, dtype=np.int64) for channel in cv2.split(rgb)]
         np.add.at(sums, ids[starts], np.column_stack([*of_runs, np.diff(starts, append=ids.size)]))
     return sums

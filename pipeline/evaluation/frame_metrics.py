@@ -31,7 +31,9 @@ def gradient_energy(rgb: UInt8[np.ndarray, "h w 3"]) -> float:
     height, width = rgb.shape[:2]
     for rows in warping.bands(height - 1, width):
         luma = cv2.transform(rgb[rows.start : rows.stop + 1].astype(np.float32), LUMA)
-        total += sum(cv2.norm(luma[:-1, :-1], neighbour, cv2.NORM_L2SQR) for neighbour in (luma[:-1, 1:], luma[1:, :-1]))
+        total += sum(
+            cv2.norm(luma[:-1, :-1], neighbour, cv2.NORM_L2SQR) for neighbour in (luma[:-1, 1:], luma[1:, :-1])
+        )
     return total / ((height - 1) * (width - 1)) / 255_000**2
 
 
@@ -42,7 +44,8 @@ def warping_error(
     optical_flow: Float16[np.ndarray, "h w 2"],
     confidence: UInt8[np.ndarray, "h w"],
 ) -> float | None:
-    """Returns the mean squared difference between a frame and an earlier one that was warped by optical flow (Lai et al. 2018).
+    """Returns the mean squared difference between a frame and an earlier one that was warped by optical flow (Lai et
+    al. 2018).
 
     `optical_flow` is from `frame` to `earlier`. Returns None if no pixel has confident optical flow.
     """
@@ -50,15 +53,23 @@ def warping_error(
 
 
 def warping_errors(
-    pairs: Sequence[tuple[Picture, Picture]], optical_flow: Float16[np.ndarray, "h w 2"], confidence: UInt8[np.ndarray, "h w"]
+    pairs: Sequence[tuple[Picture, Picture]],
+    optical_flow: Float16[np.ndarray, "h w 2"],
+    confidence: UInt8[np.ndarray, "h w"],
 ) -> list[float]:
-    """Like `warping_error` for several pairs of a frame and an earlier one. Empty if no pixel has confident optical flow."""
+    """Like `warping_error` for several pairs of a frame and an earlier one.
+
+    Empty if no pixel has confident optical flow.
+    """
     confident = (confidence >= CONFIDENT).view(np.uint8)
     num_values = 3 * cv2.countNonZero(confident)
     if not num_values:
         return []
     warp = _warp_by(stored_flow.as_float32(optical_flow))
-    sums = (cv2.norm(frame.astype(np.float32), warp(earlier.astype(np.float32)), cv2.NORM_L2SQR, confident) for frame, earlier in pairs)
+    sums = (
+        cv2.norm(frame.astype(np.float32), warp(earlier.astype(np.float32)), cv2.NORM_L2SQR, confident)
+        for frame, earlier in pairs
+    )
     return [total / num_values / 255**2 for total in sums]
 
 
@@ -82,7 +93,10 @@ def shrunk(frame: Picture) -> Picture:
 
 
 def own_flicker(frame: UInt8[np.ndarray, "h w 3"], earlier: UInt8[np.ndarray, "h w 3"]) -> float:
-    """Like `warping_error`, but along the optical flow between these very frames, and in all pixels. Large frames are shrunk."""
+    """Like `warping_error`, but along the optical flow between these very frames, and in all pixels.
+
+    Large frames are shrunk.
+    """
     frame, earlier = shrunk(frame), shrunk(earlier)
     if frame is earlier:  # a still picture
         return 0.0

@@ -24,13 +24,37 @@ class Metric:
 
 
 METRICS = (  # the most important first
-    Metric("resnet_distance", "distance", "lower", "How different the frames look to a trained network, ResNet-50. 0: the same."),
-    Metric("frechet_distance", "Fréchet distance", "lower", "How unreal the details look, wherever they are. Any real frame scores well."),
-    Metric("flow_distance", "motion distance", "lower", "How different the movements are. 0: the same. 1: a still picture."),
-    Metric("warping_error", "flicker", "lower", "How much colours change between frames. Blurred video also has little."),
-    Metric("own_flicker", "flicker along its own motion", "lower", "How much colours change, if the video may move in its own way."),
+    Metric(
+        "resnet_distance",
+        "distance",
+        "lower",
+        "How different the frames look to a trained network, ResNet-50. 0: the same.",
+    ),
+    Metric(
+        "frechet_distance",
+        "Fréchet distance",
+        "lower",
+        "How unreal the details look, wherever they are. Any real frame scores well.",
+    ),
+    Metric(
+        "flow_distance", "motion distance", "lower", "How different the movements are. 0: the same. 1: a still picture."
+    ),
+    Metric(
+        "warping_error", "flicker", "lower", "How much colours change between frames. Blurred video also has little."
+    ),
+    Metric(
+        "own_flicker",
+        "flicker along its own motion",
+        "lower",
+        "How much colours change, if the video may move in its own way.",
+    ),
     Metric("change_flicker", "flicker of the edit", "lower", "How much the edit itself changes from frame to frame."),
-    Metric("coverage", "coverage", "higher", "How much of the edit could be followed from a keyframe. 1: all of it, in every frame."),
+    Metric(
+        "coverage",
+        "coverage",
+        "higher",
+        "How much of the edit could be followed from a keyframe. 1: all of it, in every frame.",
+    ),
     Metric("sharpness", "sharpness", "near 1", "Amount of fine detail. 1: as much as in the real frames."),
     Metric("psnr", "PSNR", "higher", "How close each pixel is to the real one, in decibels."),
     Metric("miou", "mIoU", "higher", "How well a segmentation network finds the labels in the frames. 1: all of them."),
@@ -42,12 +66,18 @@ METRICS = (  # the most important first
         "Compare with that of the real video.",
     ),
     # Scores of older releases, by HED, a network that finds edges.
-    Metric("perceptual_distance", "distance (HED)", "lower", "How different the frames look to the network HED. 0: the same."),
+    Metric(
+        "perceptual_distance",
+        "distance (HED)",
+        "lower",
+        "How different the frames look to the network HED. 0: the same.",
+    ),
     Metric(
         "motion_distance",
         "motion distance (HED)",
         "lower",
-        "The same for the changes between frames. A still picture has 1. Good video can have more, if its details differ.",
+        "The same for the changes between frames. A still picture has 1. "
+        "Good video can have more, if its details differ.",
     ),
 )
 

@@ -1,7 +1,7 @@
 """Compare the movements in two videos by their optical flow.
 
-The distance is the difference of both flows, as a share of their lengths together. It is 0 if everything moves as in the real video, and 1
-at most: in a still picture, or if everything moves the other way.
+The distance is the difference of both flows, as a share of their lengths together. It is 0 if everything moves as in
+the real video, and 1 at most: in a still picture, or if everything moves the other way.
 """
 
 import cv2
@@ -11,7 +11,8 @@ from jaxtyping import Float32, Float64, UInt8
 from pipeline.extraction.backends.optical_flow import opencv_dis
 
 SPACING = 3
-"""Frames from the first to the second of a pair. From one frame to the next, a face moves so little that flicker hides it."""
+"""Frames from the first to the second of a pair.
+From one frame to the next, a face moves so little that flicker hides it."""
 
 
 LARGEST = 512
@@ -31,7 +32,9 @@ def differences(fake: Float32[np.ndarray, "h w 2"], real: Float32[np.ndarray, "h
 
     For the distance of a whole video, add up the results of its pairs and give the sum to `distance`.
     """
-    difference, first, second = (np.linalg.norm(flow, axis=-1).sum(dtype=np.float64) for flow in (fake - real, fake, real))
+    difference, first, second = (
+        np.linalg.norm(flow, axis=-1).sum(dtype=np.float64) for flow in (fake - real, fake, real)
+    )
     return np.array([difference, first + second])
 
 

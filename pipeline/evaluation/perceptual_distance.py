@@ -28,7 +28,9 @@ Features = list[Float[Tensor, "_ _ _ _"]]
 class FrameFeatures:
     def __init__(self, device: str) -> None:
         self._network = resnet50(device)
-        self._mean, self._deviation = (torch.tensor(of, device=device)[:, None, None] for of in (IMAGENET_MEAN, IMAGENET_DEVIATION))
+        self._mean, self._deviation = (
+            torch.tensor(of, device=device)[:, None, None] for of in (IMAGENET_MEAN, IMAGENET_DEVIATION)
+        )
 
     @torch.inference_mode()
     def __call__(self, frames: UInt8[np.ndarray, "t h w 3"]) -> Features:
@@ -72,7 +74,10 @@ class FeatureCloud:
         self._places.append(features[self.LAYER].movedim(1, -1).flatten(0, 2).cpu().numpy())
 
     def distance_to(self, real: "FeatureCloud") -> float | None:
-        """Returns the Fréchet distance, divided by the total variance of the real features. None if they do not vary."""
+        """Returns the Fréchet distance, divided by the total variance of the real features.
+
+        None if they do not vary.
+        """
         ours, theirs = (np.concatenate(cloud._places, dtype=np.float64) for cloud in (self, real))
         variance = float(theirs.var(axis=0, ddof=1).sum())
         return frechet_distance(theirs, ours) / variance if variance else None

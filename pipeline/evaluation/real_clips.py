@@ -22,7 +22,8 @@ class RealClip:
 
     name: str
     times: range
-    """Numbers of the scored frames in the clip's files: all frames that the data set uses, except those given to vid2vid."""
+    """Numbers of the scored frames in the clip's files: all frames that the data set uses, except those given to
+    vid2vid."""
     given: int
     """Number of real frames that vid2vid started from."""
     folder: Path

@@ -30,7 +30,8 @@ from pipeline.io import arrays, stored_flow
 from pipeline.io.images.pixels import Picture, resized
 
 ForClips = Callable[[str, Mapping[str, Callable[[], Any]], int], list[Any]]
-"""Takes a title, a function for each clip, and the number of pixels that they read. Returns the results, which must suit JSON.
+"""Takes a title, a function for each clip, and the number of pixels that they read.
+Returns the results, which must suit JSON.
 A function that needs a GPU is a `partial` with the keyword `device`.
 
 The engine has one that uses all workers, and stores each result: see pipeline/engine/parts.py.
@@ -54,9 +55,16 @@ def pixels_of(clips: list[RealClip]) -> int:
 
 
 def score(
-    videos: Videos, clips: list[RealClip], p: params.Evaluate, device: str, *, with_fid: bool = False, for_clips: ForClips = one_by_one
+    videos: Videos,
+    clips: list[RealClip],
+    p: params.Evaluate,
+    device: str,
+    *,
+    with_fid: bool = False,
+    for_clips: ForClips = one_by_one,
 ) -> dict[str, Any]:
-    """Returns the content of metrics.json: the mean scores of each method, and the scores of each clip. Undefined scores are None.
+    """Returns the content of metrics.json: the mean scores of each method, and the scores of each clip.
+    Undefined scores are None.
 
     The video FID is computed if `with_fid` is true or the settings name a network for it.
     """
@@ -66,7 +74,10 @@ def score(
     calls = {clip.name: partial(_score_clip, videos, clip, p, device=device, with_fid=with_fid) for clip in clips}
     results = for_clips("scores", calls, pixels_of(clips))
     rows = [row for result in results for row in result["rows"]]
-    windows = {method: np.array([one for result in results for one in result["windows"][method]]) for method in results[0]["windows"]}
+    windows = {
+        method: np.array([one for result in results for one in result["windows"][method]])
+        for method in results[0]["windows"]
+    }
     methods = dict.fromkeys(row["method"] for row in rows)  # without duplicates, in order
     scores = {method: _means([row for row in rows if row["method"] == method]) for method in methods}
     test: dict[str, Any] = {
@@ -75,7 +86,10 @@ def score(
         "given_frames": sum(clip.given for clip in clips),
     }
     if windows:
-        test |= {"video_fid_network": p.video_network.name if p.video_network else "ResNet-50", "video_fid_windows": len(windows[REAL])}
+        test |= {
+            "video_fid_network": p.video_network.name if p.video_network else "ResNet-50",
+            "video_fid_windows": len(windows[REAL]),
+        }
         for method, means in scores.items():
             means |= rounded({"video_fid": _video_fid(windows, method)})
     return {**scores, "test": test, "clips": rows}
@@ -87,7 +101,12 @@ def _score_clip(videos: Videos, clip: RealClip, p: params.Evaluate, device: str,
     distances = _distances(by_method, clip, FrameFeatures(device), p.pairs)
     of_frames = _frame_scores(by_method, clip, p.stride)
     rows = [
-        {"clip": clip.name, "method": method, "frames": len(clip.times), **rounded(distances[method] | of_frames[method])}
+        {
+            "clip": clip.name,
+            "method": method,
+            "frames": len(clip.times),
+            **rounded(distances[method] | of_frames[method]),
+        }
         for method in by_method
     ]
     return {"rows": rows, "windows": _window_features(by_method, clip, p.video_network, device) if with_fid else {}}
@@ -103,14 +122,20 @@ def _require_windows(clips: list[RealClip], p: params.VideoNetwork | None) -> No
     count = sum(len(_windows(clip, p)) for clip in clips)
     if p and count < 2:
         raise InputError(
-            f"evaluate.video_network needs at least 2 windows of {p.window_frames} frames, but the test clips have {count}: "
+            f"evaluate.video_network needs at least 2 windows of {p.window_frames} frames, "
+            f"but the test clips have {count}: "
             "use longer test clips, or lower window_frames or window_stride"
         )
     if not p and count < FRAMES_FOR_FID:
-        raise InputError(f"--fid needs at least {FRAMES_FOR_FID} frames, but the videos have {count}: the other scores need only a few")
+        raise InputError(
+            f"--fid needs at least {FRAMES_FOR_FID} frames, but the videos have {count}: "
+            "the other scores need only a few"
+        )
 
 
-def _window_features(videos: Mapping[str, ReadFrame], clip: RealClip, p: params.VideoNetwork | None, device: str) -> dict[str, list[Any]]:
+def _window_features(
+    videos: Mapping[str, ReadFrame], clip: RealClip, p: params.VideoNetwork | None, device: str
+) -> dict[str, list[Any]]:
     network = VideoNetwork(p, device) if p else FrameFeatures(device)
     windows = _windows(clip, p)
     features: dict[str, list[Any]] = {method: [] for method in videos}
@@ -125,14 +150,18 @@ def _bar(title: str, clip: RealClip) -> str:
 
 
 def _video_fid(windows: Features, method: str) -> float | None:
-    """For the real video, compares every second window with the others: no video can be expected to come much nearer."""
+    """For the real video, compares every second window with the others: no video can be expected to come
+    much nearer.
+    """
     real = windows[REAL]
     if method != REAL:
         return frechet_distance(real, windows[method])
     return frechet_distance(real[::2], real[1::2]) if len(real) >= 4 else None
 
 
-def _distances(videos: Mapping[str, ReadFrame], clip: RealClip, network: FrameFeatures, pairs: int) -> dict[str, dict[str, float | None]]:
+def _distances(
+    videos: Mapping[str, ReadFrame], clip: RealClip, network: FrameFeatures, pairs: int
+) -> dict[str, dict[str, float | None]]:
     """Compares `pairs` pairs of frames, spread evenly over the clip. All frames would take too long."""
     differences = {method: np.zeros((2, perceptual_distance.LAYERS)) for method in videos}
     movements = {method: np.zeros(2) for method in videos}
@@ -146,7 +175,9 @@ def _distances(videos: Mapping[str, ReadFrame], clip: RealClip, network: FrameFe
         real_features, real_movement = network(real), motion_distance.movement(real)
         for method, video in videos.items():
             fake = real if method == REAL else np.stack([video(t), video(t + spacing)])
-            features, movement = (real_features, real_movement) if method == REAL else (network(fake), motion_distance.movement(fake))
+            features, movement = (
+                (real_features, real_movement) if method == REAL else (network(fake), motion_distance.movement(fake))
+            )
             differences[method] += perceptual_distance.differences(features, real_features)
             movements[method] += motion_distance.differences(movement, real_movement)
             if clouds:
@@ -169,7 +200,10 @@ class _Frame:
 
 
 def _frame_scores(videos: Mapping[str, ReadFrame], clip: RealClip, stride: int) -> dict[str, dict[str, float | None]]:
-    """Computes PSNR, sharpness and flicker of all videos in one pass. The warping error compares frames that are `stride` apart."""
+    """Computes PSNR, sharpness and flicker of all videos in one pass.
+
+    The warping error compares frames that are `stride` apart.
+    """
     values = defaultdict[tuple[str, str], list[float]](list)  # by method and name
     recent = {method: deque[_Frame](maxlen=stride + 1) for method in videos}
     for t in progress.track(range(len(clip.times)), _bar("frames", clip), len(clip.times)):
@@ -215,5 +249,7 @@ def _means(rows: list[dict[str, Any]]) -> dict[str, float | None]:
     means: dict[str, float | None] = {}
     for key in [metric.key for metric in METRICS if metric.key in rows[0]]:
         known = [row for row in rows if row[key] is not None]
-        means[key] = float(np.average([row[key] for row in known], weights=[row["frames"] for row in known])) if known else None
+        means[key] = (
+            float(np.average([row[key] for row in known], weights=[row["frames"] for row in known])) if known else None
+        )
     return rounded(means)

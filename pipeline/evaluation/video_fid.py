@@ -1,6 +1,7 @@
 """Video FID: the Fréchet distance (Heusel et al. 2017) between features of real and generated windows of frames.
 
-The paper uses i3d and resnext101. Without their weights, the network is the ResNet-50 of the perceptual distance, which sees single frames.
+The paper uses i3d and resnext101.
+Without their weights, the network is the ResNet-50 of the perceptual distance, which sees single frames.
 """
 
 from pathlib import Path
@@ -53,8 +54,9 @@ def preprocess(network: str, frames: UInt8[Tensor, "t 3 h w"]) -> Float[Tensor, 
 def frechet_distance(real: Float64[np.ndarray, "n d"], fake: Float64[np.ndarray, "m d"]) -> float:
     """Computes |m1 - m2|^2 + tr(C1 + C2 - 2 (C1 C2)^(1/2)), with means m and covariances C of at least 2 samples each.
 
-    With C = F^T F, the trace of the root is the sum of the singular values of F1 F2^T. This is also precise if there are fewer samples
-    than dimensions, so that the covariances are singular. F is the matrix R of a QR decomposition of the samples.
+    With C = F^T F, the trace of the root is the sum of the singular values of F1 F2^T.
+    This is also precise if there are fewer samples than dimensions, so that the covariances are singular.
+    F is the matrix R of a QR decomposition of the samples.
     """
     first, second = (qr((samples - samples.mean(axis=0)) / np.sqrt(len(samples) - 1)).R for samples in (real, fake))
     total = np.sum((real.mean(axis=0) - fake.mean(axis=0)) ** 2) + np.sum(first**2) + np.sum(second**2)

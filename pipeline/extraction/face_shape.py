@@ -31,7 +31,8 @@ MIDDLE_OF_MOUTH = [62, 66]
 GRID = 48
 """Flows are computed at this size, and enlarged."""
 MASKS = 6
-"""The face with the forehead, the lips, the inside of the mouth, the eyes; then soft regions around the mouth and around the eyes."""
+"""The face with the forehead, the lips, the inside of the mouth, the eyes; then soft regions around the mouth and
+around the eyes."""
 
 
 def from_pixels(points: Points, side: int) -> Points:
@@ -43,13 +44,17 @@ def to_pixels(points: Points, side: int) -> Points:
 
 
 def upright(points: Points) -> tuple[Points, Float[np.ndarray, "*faces 4"]]:
-    """Returns the face centred, with level eyes and the size 1, and its placement: x, y, logarithm of the size, and roll."""
+    """Returns the face centred, with level eyes and the size 1, and its placement: x, y, logarithm of the size, and
+    roll.
+    """
     z = points[..., 0] + 1j * points[..., 1]
     centre = z[..., STEADY].mean(axis=-1, keepdims=True)
     size = np.sqrt(np.square(np.abs(z[..., STEADY] - centre)).mean(axis=-1, keepdims=True))
     roll = np.angle((z[..., [42, 45, 16]] - z[..., [39, 36, 0]]).sum(axis=-1, keepdims=True))
     shape = (z - centre) * np.exp(-1j * roll) * (1 / size)  # dividing by a complex NaN would warn
-    return np.stack([shape.real, shape.imag], axis=-1), np.concatenate([centre.real, centre.imag, np.log(size), roll], axis=-1)
+    return np.stack([shape.real, shape.imag], axis=-1), np.concatenate(
+        [centre.real, centre.imag, np.log(size), roll], axis=-1
+    )
 
 
 def placed(shape: Points, placement: Float[np.ndarray, "*faces 4"]) -> Points:
@@ -59,7 +64,9 @@ def placed(shape: Points, placement: Float[np.ndarray, "*faces 4"]) -> Points:
     return np.stack([z.real, z.imag], axis=-1)
 
 
-def flows(points: Float[np.ndarray, "68 2"], others: Float[np.ndarray, "n 68 2"]) -> Float32[np.ndarray, "n grid grid 2"]:
+def flows(
+    points: Float[np.ndarray, "68 2"], others: Float[np.ndarray, "n 68 2"]
+) -> Float32[np.ndarray, "n grid grid 2"]:
     """Returns smooth flows from each place in a picture of `points` to the same place in the pictures of `others`.
 
     The skull moves with the face. The border of the picture stays in place, except where the head touches it.
@@ -79,7 +86,9 @@ def _with_skull(points: Points, wide: float = 1.3, high: float = 1.6) -> Float[n
     """Adds an arc from ear to ear, by default over the hair. Its size is in half widths of the face."""
     middle, half = (points[..., 16:17, :] + points[..., :1, :]) / 2, (points[..., 16:17, :] - points[..., :1, :]) / 2
     angles = np.linspace(0, np.pi, 7)[:, None]
-    return np.concatenate([points, middle + wide * np.cos(angles) * half + high * np.sin(angles) * half[..., ::-1] * (1, -1)], axis=-2)
+    return np.concatenate(
+        [points, middle + wide * np.cos(angles) * half + high * np.sin(angles) * half[..., ::-1] * (1, -1)], axis=-2
+    )
 
 
 def _spline_terms(at: np.ndarray, centres: np.ndarray) -> np.ndarray:
@@ -105,13 +114,21 @@ def masks(points: Float[np.ndarray, "68 2"], side: int) -> UInt8[np.ndarray, "si
     """Draws MASKS. All are 0 if the points are NaN."""
     drawn = np.zeros((MASKS, side, side), np.uint8)
     if np.isfinite(points).all():
-        pixels = np.rint(16 * to_pixels(_with_skull(points.clip(-9, 9), 1.0, 1.25), side)).astype(np.int32)  # OpenCV takes sixteenths
+        # OpenCV takes sixteenths
+        pixels = np.rint(16 * to_pixels(_with_skull(points.clip(-9, 9), 1.0, 1.25), side)).astype(np.int32)
         around_eyes = [
             cv2.convexHull(np.concatenate([pixels[17:22], pixels[36:42]])),
             cv2.convexHull(pixels[[*range(22, 27), *range(42, 48)]]),
         ]
         face = cv2.convexHull(pixels)
-        parts = [[face], [pixels[LIPS]], [pixels[INNER_LIPS]], [pixels[36:42], pixels[42:48]], [pixels[LIPS]], around_eyes]
+        parts = [
+            [face],
+            [pixels[LIPS]],
+            [pixels[INNER_LIPS]],
+            [pixels[36:42], pixels[42:48]],
+            [pixels[LIPS]],
+            around_eyes,
+        ]
         for image, polygons in zip(drawn, parts, strict=True):
             cv2.fillPoly(image, polygons, 255, cv2.LINE_AA, 4)
         blur = max(0.5, float(np.linalg.norm(points[16] - points[0])) * side / 50)

@@ -1,4 +1,6 @@
-"""Draws face landmarks as NVIDIA's vid2vid does: one channel with a sketch, and 14 with the distance to each of its lines."""
+"""Draws face landmarks as NVIDIA's vid2vid does: one channel with a sketch, and 14 with the distance to each of its
+lines.
+"""
 
 import cv2
 import numpy as np
@@ -59,7 +61,9 @@ def draw_over(sketch: UInt8[np.ndarray, "h w"], landmarks: Float[np.ndarray, "68
 
 
 def forehead(landmarks: Float[np.ndarray, "68 2"]) -> Float[np.ndarray, "15 2"]:
-    """Estimates points on the forehead: the jaw, mirrored at the line between its ends and scaled to FOREHEAD of its height."""
+    """Estimates points on the forehead: the jaw, mirrored at the line between its ends and scaled to FOREHEAD of its
+    height.
+    """
     first, last = landmarks[0], landmarks[16]
     along = (last - first) / max(float(np.linalg.norm(last - first)), 1e-6)
     across = np.array([-along[1], along[0]])
@@ -69,7 +73,10 @@ def forehead(landmarks: Float[np.ndarray, "68 2"]) -> Float[np.ndarray, "15 2"]:
 
 
 def curve(points: Float[np.ndarray, "n 2"]) -> np.ndarray:
-    """Fits a parabola to points 0 to 2, another to points 2 to 4, and so on. Returns int32 `m 1 2` for cv2.polylines."""
+    """Fits a parabola to points 0 to 2, another to points 2 to 4, and so on.
+
+    Returns int32 `m 1 2` for cv2.polylines.
+    """
     curves = [parabola(points[first : first + 3]) for first in range(0, len(points) - 1, 2)]
     return np.rint(np.concatenate(curves).clip(-MAX_COORDINATE, MAX_COORDINATE)).astype(np.int32)[:, None]
 

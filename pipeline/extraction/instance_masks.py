@@ -4,7 +4,8 @@ The labels show which pixels belong to objects. The masks separate objects that 
 
 1. Masks take pixels in the order of their scores. No pixel is taken twice.
 2. A mask only takes labels that its class may have. A car may be labelled truck, but not road.
-3. A mask is dropped if others have taken more than half of these pixels (a duplicate), or if fewer than `min_pixels` are left.
+3. A mask is dropped if others have taken more than half of these pixels (a duplicate), or if fewer than `min_pixels`
+are left.
 4. Masks are coarse, so each grows by up to `margin` pixels, where its class may have the label.
 5. With `rest: components`, each connected region of a label that no mask has taken becomes an object, too.
 
@@ -71,15 +72,20 @@ def combine(
             instance[free] = len(kept)
     if kept and margin:
         _grow(instance, label, {number: allowed_labels(mask.name, palette) for number, mask in kept.items()}, margin)
-    things = {n: DetectedObject(int(np.bincount(label[instance == n]).argmax()), mask.score) for n, mask in kept.items()}
+    things = {
+        n: DetectedObject(int(np.bincount(label[instance == n]).argmax()), mask.score) for n, mask in kept.items()
+    }
     if rest == "components":
         others = components(np.where(instance == 0, label, np.uint8(VOID)), palette.things, min_pixels)
         instance = np.where(others.instance > 0, others.instance + np.uint16(len(kept)), instance)
-        things |= {n + len(kept): DetectedObject(thing.label, 0.0) for n, thing in others.things.items()}  # score 0: not detected
+        # score 0: not detected
+        things |= {n + len(kept): DetectedObject(thing.label, 0.0) for n, thing in others.things.items()}
     return Objects(instance, things)
 
 
-def _grow(instance: UInt16[np.ndarray, "h w"], label: UInt8[np.ndarray, "h w"], allowed: dict[int, list[int]], margin: int) -> None:
+def _grow(
+    instance: UInt16[np.ndarray, "h w"], label: UInt8[np.ndarray, "h w"], allowed: dict[int, list[int]], margin: int
+) -> None:
     """Adds free pixels near an object to it, in place, if it may take their label."""
     distance, nearest = cv2.distanceTransformWithLabels(
         (instance == 0).astype(np.uint8), cv2.DIST_L2, cv2.DIST_MASK_5, labelType=cv2.DIST_LABEL_PIXEL
@@ -103,7 +109,8 @@ def components(label: UInt8[np.ndarray, "h w"], classes: list[int], min_pixels: 
         left, top, width, height = cv2.boundingRect(mask)
         if not width:
             continue
-        box = np.s_[top - top % 2 : top + height, left - left % 2 : left + width]  # OpenCV numbers regions by blocks of 2x2 pixels
+        # OpenCV numbers regions by blocks of 2x2 pixels
+        box = np.s_[top - top % 2 : top + height, left - left % 2 : left + width]
         count, parts, statistics, _ = cv2.connectedComponentsWithStats(mask[box], connectivity=8)
         large = [n for n in range(1, count) if statistics[n, cv2.CC_STAT_AREA] >= min_pixels]
         numbers = np.zeros(count, np.uint16)

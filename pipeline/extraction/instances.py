@@ -33,22 +33,40 @@ MAX_ID = 65535
 
 
 def run_clip(
-    clips: Path, segmentation: Path, optical_flow: Path, out: Path, p: params.Instances, made_by: dict[str, Any], device: str, bar: str = ""
+    clips: Path,
+    segmentation: Path,
+    optical_flow: Path,
+    out: Path,
+    p: params.Instances,
+    made_by: dict[str, Any],
+    device: str,
+    bar: str = "",
 ) -> None:
-    """Writes `instances.zip` with `instance`, the id of the object at each pixel. The attribute `objects` has their classes and scores."""
+    """Writes `instances.zip` with `instance`, the id of the object at each pixel.
+
+    The attribute `objects` has their classes and scores.
+    """
     frames = arrays.reading(clips / "frames.zip")
     labels = arrays.reading(segmentation / "segmentation.zip")
     flow = arrays.reading(optical_flow / "optical_flow.zip")
     palette = palettes.Palette(**labels.attributes["palette"])
     find: Find = backends.load(p, clips=clips, palette=palette, min_pixels=p.min_pixels, device=device)
     tracker = Tracker()
-    batches = (frames.batches("rgb", p.batch_size), labels.batches("label", p.batch_size), flow.batches("optical_flow_1", p.batch_size))
+    batches = (
+        frames.batches("rgb", p.batch_size),
+        labels.batches("label", p.batch_size),
+        flow.batches("optical_flow_1", p.batch_size),
+    )
     attributes = {**made_by, "objects": {}}  # they are saved at the end of the block, when all objects are known
     with arrays.writing(out / "instances.zip", attributes) as writer, behind(writer.append) as append:
-        for rgb, label, flow_to_previous in track(ahead(zip(*batches, strict=True)), bar, len(frames["rgb"]), p.batch_size):
+        for rgb, label, flow_to_previous in track(
+            ahead(zip(*batches, strict=True)), bar, len(frames["rgb"]), p.batch_size
+        ):
             for objects, motion in zip(find(rgb, label), flow_to_previous, strict=True):
                 append("instance", tracker.update(objects, stored_flow.as_float32(motion)))
-        attributes["objects"] = {id_: {"class": thing.label, "score": thing.score} for id_, thing in sorted(tracker.things.items())}
+        attributes["objects"] = {
+            id_: {"class": thing.label, "score": thing.score} for id_, thing in sorted(tracker.things.items())
+        }
 
 
 @dataclass(frozen=True)
@@ -85,11 +103,15 @@ class Tracker:
     """By id."""
 
     def update(self, objects: Objects, flow_to_previous: Float[np.ndarray, "h w 2"]) -> UInt16[np.ndarray, "h w"]:
-        """Takes the objects of the next frame, and its optical flow to the previous frame. Returns the id at each pixel.
+        """Takes the objects of the next frame, and its optical flow to the previous frame.
+        Returns the id at each pixel.
 
-        The back-end numbers the objects of each frame. Linked objects have the same number in all frames, so it becomes their id.
+        The back-end numbers the objects of each frame.
+        Linked objects have the same number in all frames, so it becomes their id.
         """
-        ids = {number: number for number in objects.things} if objects.linked else self._match(objects, flow_to_previous)
+        ids = (
+            {number: number for number in objects.things} if objects.linked else self._match(objects, flow_to_previous)
+        )
         for number, id_ in ids.items():
             thing = objects.things[number]
             self.things[id_] = DetectedObject(thing.label, max(thing.score, self.things.get(id_, thing).score))
@@ -110,11 +132,15 @@ class Tracker:
         new = [number for number in objects.things if number not in ids]
         ids |= {number: id_ for id_, number in enumerate(new, start=max(self.things, default=0) + 1)}
         if max(ids.values(), default=0) > MAX_ID:
-            raise InputError(f"instances: a clip has more than {MAX_ID} objects: raise instances.min_pixels to leave out small ones")
+            raise InputError(
+                f"instances: a clip has more than {MAX_ID} objects: raise instances.min_pixels to leave out small ones"
+            )
         return ids
 
     def _overlaps(self, objects: Objects, flow_to_previous: np.ndarray) -> list[tuple[float, int, int]]:
-        """Returns (-overlap, id, number) of all pairs that can be the same object, so that the largest overlap is sorted first."""
+        """Returns (-overlap, id, number) of all pairs that can be the same object, so that the largest overlap is
+        sorted first.
+        """
         if self._previous is None:
             return []
         warped = warped_ids(self._previous, flow_to_previous)

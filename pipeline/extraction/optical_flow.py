@@ -1,6 +1,7 @@
 """clips -> optical_flow: the motion from each frame to earlier frames, with its confidence.
 
-A stride k stands for the motion from frame t to frame t - k. optical_flow_<k> has (dx, dy) in pixels, and confidence_<k> is 0 to 255.
+A stride k stands for the motion from frame t to frame t - k. optical_flow_<k> has (dx, dy) in pixels, and
+confidence_<k> is 0 to 255.
 """
 
 from collections import deque
@@ -31,7 +32,9 @@ MIN_SIDE = 16
 """Frames are not scaled to fewer pixels than this. OpenCV's DIS fails with smaller ones."""
 
 
-def run_clip(clips: Path, out: Path, p: params.OpticalFlow, made_by: dict[str, Any], device: str, bar: str = "") -> None:
+def run_clip(
+    clips: Path, out: Path, p: params.OpticalFlow, made_by: dict[str, Any], device: str, bar: str = ""
+) -> None:
     """Writes `optical_flow.zip` with the arrays of pipeline/io/stored_flow.py."""
     backend: Measure | KnownMotion = backends.load(p, clips=clips, device=device)
     strides = sorted(set(p.strides))
@@ -43,7 +46,10 @@ def run_clip(clips: Path, out: Path, p: params.OpticalFlow, made_by: dict[str, A
         motions = measured(at_scale(backend, p.scale), frames, strides, p.coarse_strides)
     attributes = {**made_by, "strides": strides}
     is_compact = p.binary_confidence or bool(p.coarse_strides)  # other files must keep their bytes
-    with arrays.writing(out / "optical_flow.zip", attributes, fast=is_compact) as writer, behind(writer.append) as append:
+    with (
+        arrays.writing(out / "optical_flow.zip", attributes, fast=is_compact) as writer,
+        behind(writer.append) as append,
+    ):
         for by_stride in motions:
             for k, motion in by_stride.items():
                 flow = stored_flow.as_float32(motion.optical_flow)
@@ -67,11 +73,15 @@ def at_scale(measure: Measure, scale: float) -> Measure:
     if scale == 1:
         return measure
 
-    def measure_scaled(source: UInt8[np.ndarray, "b h w 3"], target: UInt8[np.ndarray, "b h w 3"]) -> Float32[np.ndarray, "b h w 2"]:
+    def measure_scaled(
+        source: UInt8[np.ndarray, "b h w 3"], target: UInt8[np.ndarray, "b h w 3"]
+    ) -> Float32[np.ndarray, "b h w 2"]:
         height, width = source.shape[1:3]
         size = max(MIN_SIDE, round(width * scale)), max(MIN_SIDE, round(height * scale))
         method = cv2.INTER_AREA if scale < 1 else cv2.INTER_LINEAR
-        resized = (np.stack([cv2.resize(frame, size, interpolation=method) for frame in frames]) for frames in (source, target))
+        resized = (
+            np.stack([cv2.resize(frame, size, interpolation=method) for frame in frames]) for frames in (source, target)
+        )
         flows = [cv2.resize(flow, (width, height), interpolation=cv2.INTER_LINEAR) for flow in measure(*resized)]
         return np.stack(flows) * np.array([width / size[0], height / size[1]], np.float32)
 
@@ -79,9 +89,13 @@ def at_scale(measure: Measure, scale: float) -> Measure:
 
 
 def measured(
-    measure: Measure, frames: Iterator[UInt8[np.ndarray, "h w 3"]], strides: list[int], forward_only: Collection[int] = ()
+    measure: Measure,
+    frames: Iterator[UInt8[np.ndarray, "h w 3"]],
+    strides: list[int],
+    forward_only: Collection[int] = (),
 ) -> Iterator[dict[int, Motion]]:
-    """Yields a dictionary for each frame: stride k -> motion. The motion and its confidence are 0 for the first k frames.
+    """Yields a dictionary for each frame: stride k -> motion.
+    The motion and its confidence are 0 for the first k frames.
 
     The strides in `forward_only` take half the time, and their confidence is always 0.
     """
@@ -89,13 +103,24 @@ def measured(
     for frame in frames:
         recent.append(frame)
         unknown = Motion(np.zeros((*frame.shape[:2], 2), np.float32), np.zeros(frame.shape[:2], np.uint8))
-        yield {k: _motion(measure, frame, recent[-1 - k], k in forward_only) if k < len(recent) else unknown for k in strides}
+        yield {
+            k: _motion(measure, frame, recent[-1 - k], k in forward_only) if k < len(recent) else unknown
+            for k in strides
+        }
 
 
-def _motion(measure: Measure, frame: UInt8[np.ndarray, "h w 3"], earlier: UInt8[np.ndarray, "h w 3"], forward_only: bool) -> Motion:
-    flows = measure(frame[None], earlier[None]) if forward_only else measure(np.stack([frame, earlier]), np.stack([earlier, frame]))
+def _motion(
+    measure: Measure, frame: UInt8[np.ndarray, "h w 3"], earlier: UInt8[np.ndarray, "h w 3"], forward_only: bool
+) -> Motion:
+    flows = (
+        measure(frame[None], earlier[None])
+        if forward_only
+        else measure(np.stack([frame, earlier]), np.stack([earlier, frame]))
+    )
     if not np.isfinite(flows).all():
-        raise InputError(f"optical_flow: the flow of frames of {frame.shape[1]}x{frame.shape[0]} pixels is NaN: try larger frames")
+        raise InputError(
+            f"optical_flow: the flow of frames of {frame.shape[1]}x{frame.shape[0]} pixels is NaN: try larger frames"
+        )
     return Motion(flows[0], np.zeros(frame.shape[:2], np.uint8) if forward_only else confidence(frame, earlier, *flows))
 
 
@@ -108,7 +133,8 @@ def confidence(
     """Returns the confidence of `forward`, the flow from `frame` to `earlier`.
 
     It is 256 * min(1 / (1 + e / ERROR), 1 / (1 + d)), at most 255, and 0 where the flow leaves the frame.
-    e: squared difference of the frame and the warped earlier frame, summed over the colour channels, which are scaled to [-1, 1].
+    e: squared difference of the frame and the warped earlier frame, summed over the colour channels, which are scaled
+    to [-1, 1].
     d: distance in pixels between a point and the point where `forward` and then `backward` lead.
     """
     height, width = forward.shape[:2]

@@ -1,10 +1,10 @@
 """clips -> pose: keypoints and body surfaces of the `pose.people` largest people.
 
-Each person has a slot, which is the same place in the arrays of all frames. The first slot has the main person: the one with the largest
-total area. This is only known at the end of a clip, so all detections are kept in memory until then.
+Each person has a slot, which is the same place in the arrays of all frames. The first slot has the main person: the one
+with the largest total area. This is only known at the end of a clip, so all detections are kept in memory until then.
 
-The attribute `missing` lists the frames without the main person. The attribute `carried` lists the frames where the main person was not
-found, and is repeated from another frame.
+The attribute `missing` lists the frames without the main person.
+The attribute `carried` lists the frames where the main person was not found, and is repeated from another frame.
 """
 
 from dataclasses import dataclass
@@ -89,16 +89,22 @@ def detection(person: Person, width: int, height: int) -> Detection | None:
     if not len(points):
         return None
     body = np.where(found, keypoints[:, :2], np.nan)[BODY]  # hands and faces move too much for tracking
-    return Detection(keypoints, np.stack([points.min(axis=0) - 0.5, points.max(axis=0) + 0.5, *body]), person.score, surface)
+    return Detection(
+        keypoints, np.stack([points.min(axis=0) - 0.5, points.max(axis=0) + 0.5, *body]), person.score, surface
+    )
 
 
 def fill_gaps(slot: Slot, longest: int) -> Slot:
-    """Fills gaps of up to `longest` frames with the detection before the gap. At the start of a clip, uses the one after it."""
+    """Fills gaps of up to `longest` frames with the detection before the gap.
+
+    At the start of a clip, uses the one after it.
+    """
     filled = list(slot)
     for gap in runs(t for t, person in enumerate(slot) if person is None):
         if len(gap) <= longest:
             neighbours = slot[gap.start - 1 : gap.start] if gap.start else slot[gap.stop : gap.stop + 1]
-            filled[gap.start : gap.stop] = (neighbours or [None]) * len(gap)  # there is no neighbour if the person is in no frame
+            # there is no neighbour if the person is in no frame
+            filled[gap.start : gap.stop] = (neighbours or [None]) * len(gap)
     return filled
 
 

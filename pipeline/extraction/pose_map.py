@@ -1,6 +1,7 @@
 """Turn poses into the networks' input: DensePose's body surface, a drawing of OpenPose's keypoints, or both.
 
-Most of a pose is empty, so more channels tell the networks where a pixel is. Without them, they could not learn a background.
+Most of a pose is empty, so more channels tell the networks where a pixel is.
+Without them, they could not learn a background.
 """
 
 from dataclasses import dataclass
@@ -15,7 +16,8 @@ from pipeline.io import arrays
 from pipeline.io.keypoints import BODY, FACE, LEFT_HAND, PARTS, RIGHT_HAND
 
 LEAST_SCORE, LEAST_FACE_SCORE = 0.01, 0.1
-"""Keypoints of body and hands, and of faces, are drawn if their score is higher. The values are those of NVIDIA's vid2vid."""
+"""Keypoints of body and hands, and of faces, are drawn if their score is higher.
+The values are those of NVIDIA's vid2vid."""
 
 LIMBS = (
     *((1, 8), (1, 2), (2, 3), (3, 4), (1, 5), (5, 6), (6, 7), (8, 9), (9, 10), (10, 11), (8, 12), (12, 13), (13, 14)),
@@ -75,7 +77,9 @@ def pictures(pose: UInt8[np.ndarray, "h w c"]) -> list[UInt8[np.ndarray, "h w 3"
 
 @cache
 def position(height: int, width: int) -> UInt8[np.ndarray, "h w c"]:
-    """Returns waves of different lengths from top to bottom, then from left to right: the Fourier features of Tancik et al. (2020)."""
+    """Returns waves of different lengths from top to bottom, then from left to right: the Fourier features of Tancik et
+    al. (2020).
+    """
 
     def waves(length: int) -> Float[np.ndarray, "length octaves"]:
         place = (np.arange(length) + 0.5) / length
@@ -87,7 +91,10 @@ def position(height: int, width: int) -> UInt8[np.ndarray, "h w c"]:
 
 
 def surface_map(iuv: UInt8[np.ndarray, "h w 3"], dropped: Dropped = NOTHING) -> UInt8[np.ndarray, "h w 3"]:
-    """Scales the number of the body part to 0..255, as NVIDIA's vid2vid does. U and V, the position on the part, stay as they are."""
+    """Scales the number of the body part to 0..255, as NVIDIA's vid2vid does.
+
+    U and V, the position on the part, stay as they are.
+    """
     if dropped.parts:
         iuv = np.where(np.isin(iuv[..., :1], list(dropped.parts)), np.uint8(0), iuv)
     part = np.rint(iuv[..., :1] * (255 / PARTS)).astype(np.uint8)
@@ -115,7 +122,11 @@ def draw_keypoints(
 
 
 def _draw_line(
-    picture: UInt8[np.ndarray, "h w 3"], points: Float32[np.ndarray, "n 3"], least: float, colour: tuple[int, int, int], thickness: int
+    picture: UInt8[np.ndarray, "h w 3"],
+    points: Float32[np.ndarray, "n 3"],
+    least: float,
+    colour: tuple[int, int, int],
+    thickness: int,
 ) -> None:
     """Connects neighbouring points (x, y, score) if the scores of both are higher than `least`."""
     for start, end in pairwise(points):
@@ -127,5 +138,6 @@ def _draw_line(
 
 def _colours(count: int) -> list[tuple[int, int, int]]:
     """Returns RGB colours, evenly spaced around the colour circle."""
-    hues = np.array([[(180 * n // count, 255, 255) for n in range(count)]], np.uint8)  # OpenCV counts hues from 0 to 179
+    # OpenCV counts hues from 0 to 179
+    hues = np.array([[(180 * n // count, 255, 255) for n in range(count)]], np.uint8)
     return [(int(r), int(g), int(b)) for r, g, b in cv2.cvtColor(hues, cv2.COLOR_HSV2RGB)[0]]

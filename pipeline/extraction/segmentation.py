@@ -14,7 +14,13 @@ from pipeline.progress import track
 
 
 def run_clip(
-    clips: Path, segmentation_model: Path, out: Path, p: params.Segmentation, made_by: dict[str, Any], device: str, bar: str = ""
+    clips: Path,
+    segmentation_model: Path,
+    out: Path,
+    p: params.Segmentation,
+    made_by: dict[str, Any],
+    device: str,
+    bar: str = "",
 ) -> None:
     """Writes `segmentation.zip` with `label`, the class id of each pixel. The attribute `palette` has the classes.
 
@@ -33,7 +39,10 @@ def run_clip(
     if keeps_given:
         true, predicted = arrays.Clip(given), arrays.Clip(found)
         if Palette(**true.attributes["palette"]).names() != labels.palette.names():
-            raise InputError(f"{clips.name}: the back-end has other classes than the true labels: set segmentation.keep_given to false")
+            raise InputError(
+                f"{clips.name}: the back-end has other classes than the true labels: "
+                "set segmentation.keep_given to false"
+            )
         known = set(true.attributes["labelled_frames"])
         merged = ((true if t in known else predicted)["label"][t] for t in range(len(frames["rgb"])))
         arrays.write(out / "segmentation.zip", attributes, label=merged)

@@ -1,4 +1,5 @@
-"""clips -> segmentation_model: a network trained on the true labels of the training clips, or on parts that are found without labels.
+"""clips -> segmentation_model: a network trained on the true labels of the training clips, or on parts that are found
+without labels.
 
 Or a finished network, limited to the classes that occur.
 
@@ -32,7 +33,15 @@ STATISTICS_BATCHES = 40
 """Number of batches from which `update_norms` computes the statistics of batch norms."""
 
 
-def run(clips: Path, own_labels: Path | None, out: Path, work: Path, p: params.SegmentationModel, dataset_name: str, device: str) -> None:
+def run(
+    clips: Path,
+    own_labels: Path | None,
+    out: Path,
+    work: Path,
+    p: params.SegmentationModel,
+    dataset_name: str,
+    device: str,
+) -> None:
     """Writes network.safetensors. `own_labels`: what somebody has saved with `vid2vid label`."""
     labelled = labelled_frames(clips, "train")
     if own_labels and (p.architecture == "dinov2" or p.pretrained_weights):
@@ -54,10 +63,16 @@ def _chosen(labelled: list[LabelledFrame], p: params.SegmentationModel, dataset_
     """Returns the frames from whose labels the model learns."""
     where = f"datasets.{dataset_name}"
     if not labelled:
-        raise InputError(f"{dataset_name}: no training frame has a label: set {where}.segmentation.weights_from to a data set with labels")
+        raise InputError(
+            f"{dataset_name}: no training frame has a label: "
+            f"set {where}.segmentation.weights_from to a data set with labels"
+        )
     seen = [frame for frame in labelled if frame.number % p.label_every == 0]
     if not seen:
-        raise InputError(f"{where}.segmentation_model.label_every {p.label_every} skips all {len(labelled)} labelled frames: set it to 1")
+        raise InputError(
+            f"{where}.segmentation_model.label_every {p.label_every} skips all {len(labelled)} labelled frames: "
+            "set it to 1"
+        )
     return seen
 
 
@@ -121,15 +136,29 @@ def train(segmenter: Segmenter, seen: list[LabelledFrame], p: params.Segmentatio
             shown.advance(f"loss {loss.item():.3f}")
 
 
-def cross_entropy(logits: Float[Tensor, "b n h w"], channel: Int64[Tensor, "b h w"], balance: float) -> Float[Tensor, ""]:
-    """Returns the weighted mean over labelled pixels, or 0 if there are none. `segmentation_model.balance` explains the weights."""
+def cross_entropy(
+    logits: Float[Tensor, "b n h w"], channel: Int64[Tensor, "b h w"], balance: float
+) -> Float[Tensor, ""]:
+    """Returns the weighted mean over labelled pixels, or 0 if there are none.
+
+    `segmentation_model.balance` explains the weights.
+    """
     pixels = torch.bincount(channel[channel != VOID], minlength=logits.shape[1])
     weight = pixels.clamp(min=1) ** -balance
-    return F.cross_entropy(logits, channel, weight, ignore_index=VOID, reduction="sum") / (pixels * weight).sum().clamp(min=1)
+    return F.cross_entropy(logits, channel, weight, ignore_index=VOID, reduction="sum") / (pixels * weight).sum().clamp(
+        min=1
+    )
 
 
 def update_norms(segmenter: Segmenter, seen: list[LabelledFrame], p: params.SegmentationModel) -> None:
-    """Computes new statistics for the batch norms. The running averages are still inaccurate if the training was short."""
-    if segmenter.architecture != "efficientnet_lite0":  # its features are frozen, and the norms of its head are accurate
+    """Computes new statistics for the batch norms.
+
+    The running averages are still inaccurate if the training was short.
+    """
+    # its features are frozen, and the norms of its head are accurate
+    if segmenter.architecture != "efficientnet_lite0":
         torch.manual_seed(p.seed)  # for dropout
-        update_bn((segmenter.images(batch(seen, p, p.steps + n)[0]) for n in range(1, STATISTICS_BATCHES + 1)), segmenter.network)
+        update_bn(
+            (segmenter.images(batch(seen, p, p.steps + n)[0]) for n in range(1, STATISTICS_BATCHES + 1)),
+            segmenter.network,
+        )

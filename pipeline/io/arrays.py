@@ -1,7 +1,7 @@
 """Reads and writes the arrays of a clip: a Zarr v3 group in a zip file, with one Blosc-compressed chunk per frame.
 
-`zarr.storage.ZipStore` can read these files. We do not write with it, because it stores the current time, so equal arrays would give
-different files. It is also several times slower for small frames, and slow to import.
+`zarr.storage.ZipStore` can read these files. We do not write with it, because it stores the current time, so equal
+arrays would give different files. It is also several times slower for small frames, and slow to import.
 """
 
 import json
@@ -54,14 +54,16 @@ class Writer:
             self._write(name, json.dumps(files[name], indent=2).encode())
 
     def _write(self, name: str, content: bytes) -> None:
-        entry = ZipInfo(name, date_time=(1980, 1, 1, 0, 0, 0))  # always the same time, so that equal arrays give equal files
+        # always the same time, so that equal arrays give equal files
+        entry = ZipInfo(name, date_time=(1980, 1, 1, 0, 0, 0))
         entry.create_system, entry.external_attr = 3, 0o444 << 16  # a read-only file, made on Unix
         self._zip.writestr(entry, content)
 
 
 def _shuffle(dtype: np.dtype, level: int) -> tuple[str, int]:
     """Returns how Blosc reorders values before it compresses them, and the bytes of a value."""
-    if dtype == np.float16 and level == FAST:  # optical flow: with (dx, dy) as one value, it is as small as at the slow level
+    # optical flow: with (dx, dy) as one value, it is as small as at the slow level
+    if dtype == np.float16 and level == FAST:
         return "bitshuffle", 4
     return "shuffle" if dtype.itemsize > 1 else "noshuffle", dtype.itemsize
 
@@ -86,13 +88,19 @@ def _array_metadata(num_frames: int, shape: tuple[int, ...], dtype: np.dtype, le
 
 
 def _chunk(name: str, t: int, frame_axes: int) -> str:
-    """Zarr names a chunk after its position on each axis. A chunk is a whole frame, so all positions but the first are 0."""
+    """Zarr names a chunk after its position on each axis.
+
+    A chunk is a whole frame, so all positions but the first are 0.
+    """
     return f"{name}/c/{t}" + "/0" * frame_axes
 
 
 @contextmanager
 def writing(path: Path, attributes: dict[str, Any], *, fast: bool = False) -> Iterator[Writer]:
-    """Creates a file. `attributes` hold JSON values and are saved at the end of the block. `fast`: compress less, for large frames."""
+    """Creates a file. `attributes` hold JSON values and are saved at the end of the block.
+
+    `fast`: compress less, for large frames.
+    """
     with ZipFile(path, "w", ZIP_STORED) as archive:
         writer = Writer(archive, level=FAST if fast else SMALL)
         yield writer
@@ -118,7 +126,10 @@ def reading(path: Path) -> "Clip":
 
 @contextmanager
 def temporary_folder() -> Iterator[Path]:
-    """For files that are opened with `reading`. They are closed at the end, or they would keep their space on the disk."""
+    """For files that are opened with `reading`.
+
+    They are closed at the end, or they would keep their space on the disk.
+    """
     with TemporaryDirectory(prefix="vid2vid-") as folder:
         try:
             yield Path(folder)
@@ -186,7 +197,8 @@ class ArrayView:
             t = range(len(self))[t]  # negative numbers count from the end
             with unreadable(f"{self._path}: frame {t} is damaged"):
                 chunk = self._zip.read(_chunk(self._name, t, len(self.shape) - 1))
-                size = int.from_bytes(chunk[4:8], "little")  # from Blosc's header: a smaller chunk would fill only part of the frame
+                # from Blosc's header: a smaller chunk would fill only part of the frame
+                size = int.from_bytes(chunk[4:8], "little")
                 if size != taken[place].nbytes:
                     raise ValueError(f"{size} bytes instead of {taken[place].nbytes}")
                 numcodecs.blosc.decompress(chunk, taken[place])

@@ -1,4 +1,7 @@
-"""The caption of VIDEO.mp4 is in VIDEO.txt. The stage `clips` collects them outside of all keys, so an edit computes nothing again."""
+"""The caption of VIDEO.mp4 is in VIDEO.txt.
+
+The stage `clips` collects them outside of all keys, so an edit computes nothing again.
+"""
 
 import json
 from collections.abc import Mapping

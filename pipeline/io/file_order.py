@@ -1,4 +1,6 @@
-"""Reads the numbers in file names: the order of frames, where a recording begins or has a gap, and which files belong together."""
+"""Reads the numbers in file names: the order of frames, where a recording begins or has a gap, and which files belong
+together.
+"""
 
 import re
 from collections import Counter
@@ -8,7 +10,8 @@ from pathlib import PurePosixPath
 from statistics import median_low
 
 Name = list[str]
-"""A file name, split into text and numbers, which take turns: drive1_0010 is `drive`, `1`, `_`, `0010` and an empty text."""
+"""A file name, split into text and numbers, which take turns: drive1_0010 is `drive`, `1`, `_`, `0010` and an empty
+text."""
 
 Key = list[str | tuple[int, str]]
 """The same with the values of the numbers: whole number and decimals, which are compared like text."""
@@ -16,14 +19,16 @@ Key = list[str | tuple[int, str]]
 RESTARTS = {1: range(2, 10), 2: (24, 25, 28, 30, 31, 50, 60), 4: (2400,)}
 """Number of digits -> values at which a part of a time starts again: hours, days, minutes, or the frames of a second.
 
-If the numbers of several recordings start again at such a value, the names look like times, and the recordings stay together.
+If the numbers of several recordings start again at such a value, the names look like times, and the recordings stay
+together.
 """
 
 LONGEST_PAUSE = 3
 """Two frames of a recording are at most this many times as far apart as usual."""
 
 GAP = 1.5
-"""Frames are missing where the numbers are more than this many times as far apart as usual. Time stamps vary by less."""
+"""Frames are missing where the numbers are more than this many times as far apart as usual.
+Time stamps vary by less."""
 
 
 def in_order(files: Iterable[str]) -> list[str]:
@@ -34,7 +39,9 @@ def in_order(files: Iterable[str]) -> list[str]:
 
 
 def two_for_one_number(files: list[str]) -> tuple[str, str] | None:
-    """Returns two images that differ only in the text after their numbers, if there are many such: 0001_left and 0001_right."""
+    """Returns two images that differ only in the text after their numbers, if there are many such: 0001_left and
+    0001_right.
+    """
     by_name = in_order(files)
     keys = list(map(_key, _split(by_name)))
     pairs = [t for t, (a, b) in enumerate(pairwise(keys)) if len(a) > 1 and a[:-1] == b[:-1] and a[-1] != b[-1]]
@@ -44,8 +51,8 @@ def two_for_one_number(files: list[str]) -> tuple[str, str] | None:
 def recordings(files: list[str]) -> list[int]:
     """Returns the first frame of each recording in a folder, except the first recording. `files` are in order.
 
-    What stands before the number of the frame names the recording: drive1_0001, drive1_0002, drive2_0001. A time does not name one:
-    12-59 and 13-00 belong together, and so do T12-59 and T13-00.
+    What stands before the number of the frame names the recording: drive1_0001, drive1_0002, drive2_0001.
+    A time does not name one: 12-59 and 13-00 belong together, and so do T12-59 and T13-00.
     """
     names = _split(files)
     changes = [_first_change(*keys) for keys in pairwise(map(_key, names))]
@@ -53,12 +60,16 @@ def recordings(files: list[str]) -> list[int]:
     starts = [t for t, place in enumerate(changes, start=1) if place < max(changes[max(t - 2, 0) : t + 1])]
     counts = Counter(changes[t - 1] for t in starts)
     going_on = Counter(changes[t - 1] for t in starts if _goes_on(names, t, changes[t - 1]))
-    times = {place for place, count in going_on.items() if 2 * count > counts[place]}  # parts of the name that are a time
+    # parts of the name that are a time
+    times = {place for place, count in going_on.items() if 2 * count > counts[place]}
     return [t for t in starts if changes[t - 1] not in times]
 
 
 def gaps(files: list[str]) -> list[int]:
-    """Returns the frames that follow missing ones: 1, 2, 3, 7 has a gap, and 2, 4, 6, 8 has none. `files` are in order."""
+    """Returns the frames that follow missing ones: 1, 2, 3, 7 has a gap, and 2, 4, 6, 8 has none.
+
+    `files` are in order.
+    """
     names, found = _split(files), list[int]()
     for start, stop in pairwise([0, *recordings(files), len(files)]):
         steps = {t: step for t in range(start + 1, stop) if (step := _step(names[t - 1], names[t]))}
@@ -75,7 +86,10 @@ def _step(before: Name, now: Name) -> float:
 
 
 def same_numbers(frames: list[str], others: list[str]) -> dict[str, str]:
-    """Returns frame -> the other file with its number, such as rgb_0100 -> seg_0100. Numbers that all frames share do not count."""
+    """Returns frame -> the other file with its number, such as rgb_0100 -> seg_0100.
+
+    Numbers that all frames share do not count.
+    """
     of_frames, of_others = _numbers(frames), _numbers(others)
     count = min(map(len, of_frames), default=0)
     varying = [n for n in range(count) if len({numbers[n] for numbers in of_frames}) > 1]
@@ -84,7 +98,8 @@ def same_numbers(frames: list[str], others: list[str]) -> dict[str, str]:
     first, length = varying[0], varying[-1] + 1 - varying[0]
     frame_of = {numbers[first : first + length]: frame for frame, numbers in zip(frames, of_frames, strict=True)}
     options = []
-    for start in reversed(range(min(map(len, of_others)) - length + 1)):  # the other names may have more numbers, or fewer
+    # the other names may have more numbers, or fewer
+    for start in reversed(range(min(map(len, of_others)) - length + 1)):
         other_of = {numbers[start : start + length]: other for other, numbers in zip(others, of_others, strict=True)}
         if len(frame_of) == len(frames) and len(other_of) == len(others):
             options.append({frame: other_of[number] for number, frame in frame_of.items() if number in other_of})
@@ -102,7 +117,8 @@ def _split(files: list[str]) -> list[Name]:
 
 
 def _have_decimals(stems: list[str]) -> bool:
-    """Returns whether a point belongs to a number, as in 12.5 and 12.53, or stands between two, as in shot1.9 and shot1.10.
+    """Returns whether a point belongs to a number, as in 12.5 and 12.53, or stands between two, as in shot1.9 and
+    shot1.10.
 
     Decimals do not end in 0, and if they are read as such, the frames are spaced more evenly.
     """
@@ -141,9 +157,11 @@ def _first_change(a: Key, b: Key) -> int:
 
 
 def _goes_on(names: list[Name], t: int, place: int) -> bool:
-    """Returns whether frame t follows the one before it in time, although a number changes that stands before the number of the frame.
+    """Returns whether frame t follows the one before it in time, although a number changes that stands before the
+    number of the frame.
 
-    Either the number of the frame goes on, or it is a part of the time that was full, such as 59 seconds or 967 milliseconds.
+    Either the number of the frame goes on, or it is a part of the time that was full, such as 59 seconds or 967
+    milliseconds.
     """
     before, now = names[t - 1], names[t]
     if place % 2 == 0 or place + 2 >= min(len(before), len(now)):
@@ -170,7 +188,9 @@ def _is_named(name: Name, place: int) -> bool:
 
 
 def likeliest_numbers(name: str) -> list[int]:
-    """Returns the numbers in a name: that after `frame` first, then those with the most digits, and of these the last one first."""
+    """Returns the numbers in a name: that after `frame` first, then those with the most digits, and of these the last
+    one first.
+    """
     stem = PurePosixPath(name).stem
     after_frame = re.findall(r"frame[ _.-]?(\d+)", stem, re.IGNORECASE)
     by_length = sorted(re.findall(r"\d+", stem), key=len)[::-1]

@@ -6,7 +6,16 @@ from typing import NoReturn
 
 from pipeline.errors import InputError
 
-ADDED = {"__macosx", "thumbs.db", "desktop.ini", "@eadir", "#recycle", "$recycle.bin", "system volume information", "lost+found"}
+ADDED = {
+    "__macosx",
+    "thumbs.db",
+    "desktop.ini",
+    "@eadir",
+    "#recycle",
+    "$recycle.bin",
+    "system volume information",
+    "lost+found",
+}
 """Names in lower case."""
 
 MOST_FILES = 2_000_000
@@ -21,7 +30,8 @@ def is_hidden(name: str) -> bool:
 def files(folder: Path) -> list[str]:
     """Returns the sorted names of all files in the folder and its subfolders, relative to it.
 
-    A link to a folder is followed. If that folder has been listed already, links in it are not followed again, so circles end.
+    A link to a folder is followed.
+    If that folder has been listed already, links in it are not followed again, so circles end.
     """
     found: list[str] = []
     listed: set[str] = set()  # folders, by their real paths
@@ -39,18 +49,26 @@ def files(folder: Path) -> list[str]:
             prefix = Path(parent).relative_to(folder).as_posix()
             found += [f"{prefix}/{name}".removeprefix("./") for name in names if not is_hidden(name)]
             if len(found) > MOST_FILES:
-                raise InputError(f"{folder}: has more than {MOST_FILES:,} files: name the folder of the footage, or divide it")
+                raise InputError(
+                    f"{folder}: has more than {MOST_FILES:,} files: name the folder of the footage, or divide it"
+                )
     return sorted(found)
 
 
 def _links(parent: str, real: str, subfolders: list[str], listed: set[str]) -> list[str]:
-    """Returns the subfolders that are links, except those to a listed folder that contains them. `real`: the real path of `parent`."""
+    """Returns the subfolders that are links, except those to a listed folder that contains them.
+
+    `real`: the real path of `parent`.
+    """
     targets = {path: os.path.realpath(path) for name in subfolders if Path(path := f"{parent}/{name}").is_symlink()}
     return [path for path, target in targets.items() if target not in listed or not Path(real).is_relative_to(target)]
 
 
 def root(path: Path) -> Path:
-    """Returns the folder that the names of the files are relative to. The path of footage is a folder or a single file."""
+    """Returns the folder that the names of the files are relative to.
+
+    The path of footage is a folder or a single file.
+    """
     return path.parent if path.is_file() else path
 
 

@@ -16,7 +16,8 @@ NUMBERS = frozenset({"first_frame", "num_frames", "labelled", "height", "width"}
 """Columns with whole numbers."""
 
 WHOLE = "*"
-"""The value of the column `clip` for a result of the whole data set. For a result of a split, it is the name of the split."""
+"""The value of the column `clip` for a result of the whole data set.
+For a result of a split, it is the name of the split."""
 
 
 def write(folder: Path, rows: Sequence[Mapping[str, Any]]) -> None:
@@ -42,13 +43,18 @@ def table(path: Path) -> list[dict[str, Any]]:
     """Reads a table with the column `clip`. The columns in NUMBERS are converted to int."""
     with unreadable(f"{path}: is damaged; run the stage again"), path.open(newline="", encoding="utf-8") as file:
         return [
-            {"clip": row["clip"], **{name: int(value) if name in NUMBERS else tables.plain(value) for name, value in row.items()}}
+            {
+                "clip": row["clip"],
+                **{name: int(value) if name in NUMBERS else tables.plain(value) for name, value in row.items()},
+            }
             for row in csv.DictReader(file, strict=True)
         ]
 
 
 def left_out(clips_folder: Path) -> list[dict[str, Any]]:
-    """Returns the clips that could not be used: columns item_key (key of the source item), clip, split, num_frames, reason."""
+    """Returns the clips that could not be used: columns item_key (key of the source item), clip, split, num_frames,
+    reason.
+    """
     path = paths.left_out(clips_folder)
     return table(path) if path.is_file() else []
 

@@ -13,7 +13,8 @@ from types import FrameType
 from pipeline.errors import InputError
 
 UNFINISHED = ".unfinished-"
-"""The names of temporary folders beside an output begin with it. Only a process that is killed with SIGKILL leaves them behind."""
+"""The names of temporary folders beside an output begin with it.
+Only a process that is killed with SIGKILL leaves them behind."""
 
 
 def require_file(option: str, out: Path, endings: tuple[str, ...], inputs: Iterable[Path]) -> None:
@@ -37,7 +38,8 @@ def replacing(out: Path) -> Iterator[Path]:
 
     After an error, or if the machine stops, `out` is as before.
     """
-    is_cached = out.is_symlink() and out.is_file() and not out.stat().st_mode & 0o222  # DVC and git-annex link to read-only files
+    # DVC and git-annex link to read-only files
+    is_cached = out.is_symlink() and out.is_file() and not out.stat().st_mode & 0o222
     out = out.absolute() if is_cached else out.resolve()  # keep other links, and replace what they point to
     out.parent.mkdir(parents=True, exist_ok=True)
     with TemporaryDirectory(dir=out.parent, prefix=UNFINISHED) as folder:

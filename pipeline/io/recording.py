@@ -47,7 +47,10 @@ class FrameFolder:
     def read(self, frames: range) -> Iterator[Picture]:
         for t, rgb in enumerate(self._images.read(frames), start=frames.start):
             if rgb.shape[:2] != (self.height, self.width):
-                raise InputError(f"{self.files[t]}: is {rgb.shape[1]}x{rgb.shape[0]}, but the first frame is {self.width}x{self.height}")
+                raise InputError(
+                    f"{self.files[t]}: "
+                    f"is {rgb.shape[1]}x{rgb.shape[0]}, but the first frame is {self.width}x{self.height}"
+                )
             yield rgb
 
     def stored(self) -> Iterator[tuple[Picture, StoredImage]]:
@@ -62,7 +65,10 @@ Recording = Video | FrameFolder
 
 
 def read_video(path: str | Path) -> Recording:
-    """Opens a video, or a folder with its frames. Iterate over the result to get RGB frames: uint8, height x width x 3."""
+    """Opens a video, or a folder with its frames.
+
+    Iterate over the result to get RGB frames: uint8, height x width x 3.
+    """
     path = Path(path).expanduser()
     return open_recording(path, files_of(folders.files(path))) if path.is_dir() else Video(path)
 
@@ -77,7 +83,10 @@ def open_recording(root: Path, files: Sequence[str], *, accurate: bool = True) -
 
 
 def files_of(names: list[str]) -> list[str]:
-    """Returns the images among these files in their order, or else the only video. Subfolders count if there are no other images."""
+    """Returns the images among these files in their order, or else the only video.
+
+    Subfolders count if there are no other images.
+    """
     groups = by_folder(names, ".")
     pictures = [file for folder in (["."] if "." in groups else sorted(groups)) for file in in_order(groups[folder])]
     videos = [name for name in names if PurePosixPath(name).suffix.lower() in VIDEOS]

@@ -49,13 +49,16 @@ class Store:
     def has(self, key: str, needed: Sequence[str] = ()) -> bool:
         """Returns whether the result is there with all of its files.
 
-        Results of releases before 0.4 have no list of their files. They must have the `needed` ones, and no broken link.
+        Results of releases before 0.4 have no list of their files.
+        They must have the `needed` ones, and no broken link.
         """
         entry = self.path(key)
         try:
             if not (entry / SIZES).exists():
                 return is_complete(entry, needed)
-            return all((entry / name).stat().st_size == size for name, size in json.loads((entry / SIZES).read_text()).items())
+            return all(
+                (entry / name).stat().st_size == size for name, size in json.loads((entry / SIZES).read_text()).items()
+            )
         except (FileNotFoundError, ValueError):
             return False
 
@@ -82,7 +85,8 @@ class Store:
             sizes = {file.relative_to(unfinished).as_posix(): file.stat().st_size for file in files_in(unfinished)}
             (unfinished / SIZES).write_text(json.dumps(sizes))
             for file in files_in(unfinished):
-                if file.stat().st_mode & 0o222:  # a link to a shared cache is read-only already, and may belong to another user
+                # a link to a shared cache is read-only already, and may belong to another user
+                if file.stat().st_mode & 0o222:
                     file.chmod(0o444)
             entry = self.path(key)
             if entry.is_dir() and not self.has(key, needed):
@@ -117,13 +121,18 @@ class Store:
 
     @contextmanager
     def locked(self, name: str, wait_seconds: float = WAIT_SECONDS, *, shared: bool = False) -> Iterator[None]:
-        """Keeps other processes from locking the same name, except if all locks are shared. Raises InUse after a while."""
+        """Keeps other processes from locking the same name, except if all locks are shared.
+
+        Raises InUse after a while.
+        """
         path = self.root / "locks" / ("use" if name == ALL_RESULTS else key_of({"lock": name})[:16])
         try:
             path.parent.mkdir(parents=True, exist_ok=True)
             file = path.open("a+")  # NFS gives shared locks only to readers, and others only to writers
         except OSError as error:
-            raise InputError(f"{path} cannot be written ({error.strerror}): set V2V_STORE to a folder that this user may write") from None
+            raise InputError(
+                f"{path} cannot be written ({error.strerror}): set V2V_STORE to a folder that this user may write"
+            ) from None
         with file:  # closing the file releases the lock
             until = time.monotonic() + wait_seconds
             while True:

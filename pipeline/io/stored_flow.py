@@ -22,7 +22,9 @@ def read(file: arrays.Clip, stride: int, frames: Sequence[int]) -> Float16[np.nd
     if f"{COARSE}{stride}" not in file:
         return file[f"optical_flow_{stride}"].take(frames)
     height, width = file["optical_flow_1"].shape[1:3]
-    return np.stack([as_float16(cv2.resize(as_float32(flow), (width, height))) for flow in file[f"{COARSE}{stride}"].take(frames)])
+    return np.stack(
+        [as_float16(cv2.resize(as_float32(flow), (width, height))) for flow in file[f"{COARSE}{stride}"].take(frames)]
+    )
 
 
 def coarse(flow: Float32[np.ndarray, "h w 2"]) -> Float32[np.ndarray, "_ _ 2"]:

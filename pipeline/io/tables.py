@@ -16,7 +16,8 @@ DELIMITERS = ",;\t"
 """Excel separates values by semicolons where numbers have a decimal comma."""
 
 WESTERN = re.compile(rb"(?:[\x00-\x7f]|(?<![\x80-\xff])[\xc0-\xff](?![\x80-\xff]))*")
-"""Matches text that can only be code page 1252 of Windows: its accented letters stand alone between ASCII characters."""
+"""Matches text that can only be code page 1252 of Windows: its accented letters stand alone between ASCII
+characters."""
 
 FORMULA = re.compile(r"'*[=+\-@\t\r]")
 """Matches the start of text that a spreadsheet would run as a formula, also after the apostrophes that `safe` adds."""
@@ -35,7 +36,8 @@ def read_text(path: Path) -> str:
 
 
 def read(path: Path, *layouts: Collection[str]) -> list[dict[str, str]]:
-    """Returns the rows of a table that has all columns of one of the `layouts`. Lines above the names of the columns are ignored.
+    """Returns the rows of a table that has all columns of one of the `layouts`.
+    Lines above the names of the columns are ignored.
 
     Values are text, without spaces around them: 007 and NA stay as they are.
     """
@@ -61,7 +63,9 @@ def _rows(path: Path, lines: list[list[str]], layout: Collection[str]) -> list[d
     header = [wanted.get(name.casefold(), name) for name in lines[0]]
     for line in lines[1:]:
         if any(line[len(header) :]):
-            raise InputError(f"{path}: the row {shown(line)} has more values than there are columns: put quotes around each value")
+            raise InputError(
+                f"{path}: the row {shown(line)} has more values than there are columns: put quotes around each value"
+            )
     return [dict(zip(header, line + [""] * (len(header) - len(line)), strict=False)) for line in lines[1:]]
 
 

@@ -12,7 +12,10 @@ HIDING_REPORT = 3
 
 
 def replace_links(store: Store) -> None:
-    """Replaces symbolic links by their files. Releases before 0.4 stored links into DVC's cache, which `dvc gc` breaks."""
+    """Replaces symbolic links by their files.
+
+    Releases before 0.4 stored links into DVC's cache, which `dvc gc` breaks.
+    """
     older = (store.path(key) for key in store.keys() if not (store.path(key) / SIZES).exists())
     for link in (file for entry in older for file in files_in(entry) if file.is_symlink()):
         real = store.root / "tmp" / uuid.uuid4().hex
@@ -24,9 +27,12 @@ def warn_of_older_blur(dataset: str, version: int) -> None:
     """`version`: the installed one of the stage `report`."""
     all_params = load(paths.PARAMS)
     source = all_params.entry(dataset).source
-    hides = isinstance(source, params.Edit) and any(thing.do in ("blur", "remove", "cut_out") for thing in source.things.values())
+    hides = isinstance(source, params.Edit) and any(
+        thing.do in ("blur", "remove", "cut_out") for thing in source.things.values()
+    )
     if hides and all_params.version("report", version) < HIDING_REPORT:
         print(
-            "\nwarning: in results of release 0.3, over-exposed detail can stay readable where something is blurred, removed or cut away. "
+            "\nwarning: in results of release 0.3, over-exposed detail can stay readable where something is blurred, "
+            "removed or cut away. "
             f"Run `vid2vid update`, and then `vid2vid run {dataset}` again."
         )

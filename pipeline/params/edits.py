@@ -14,7 +14,9 @@ SPELLINGS = {"color": "colour", "cut-out": "cut_out", "cut out": "cut_out", "cut
 
 
 class Thing(Section):
-    """What is done with a thing. `horse: remove` is short for `horse: {do: remove}`, and `dog: "#2060ff"` for a colour."""
+    """What is done with a thing.
+    `horse: remove` is short for `horse: {do: remove}`, and `dog: "#2060ff"` for a colour.
+    """
 
     do: Literal["remove", "cut_out", "blur", "colour", "mask"]
     """`mask` changes nothing, and only writes the masks of all frames."""
@@ -27,7 +29,8 @@ class Thing(Section):
     shadow: bool = False
     """With `remove`: also find the shadow that it casts, and remove that. New edits have true."""
     steady: bool = False
-    """With `cut_out` or `colour`: average its edge over 7 frames where the picture stands still, against flicker. New edits have true."""
+    """With `cut_out` or `colour`: average its edge over 7 frames where the picture stands still, against flicker.
+    New edits have true."""
     strength: Annotated[float, Field(ge=0.1, le=3)] = 1.0
     """With `blur`: a factor for its width. Below 1, a face may be recognized."""
     frames: FrameRange | None = None
@@ -66,7 +69,9 @@ class PaintLimit(Section):
 
 
 class Edit(Section):
-    """Footage of which some or all frames have been edited. The model learns the edit, and applies it to the other frames."""
+    """Footage of which some or all frames have been edited.
+    The model learns the edit, and applies it to the other frames.
+    """
 
     kind: Literal["edit"]
     path: str
@@ -76,18 +81,22 @@ class Edit(Section):
     truth: str | None
     """The edited video, or a folder with all of its frames, to compare the result with; null = there is none."""
     truth_keys: Count
-    """Without `keys`, this many frames of `truth` are learned from. They are spread over the first four fifths; the rest is scored."""
+    """Without `keys`, this many frames of `truth` are learned from.
+    They are spread over the first four fifths; the rest is scored."""
     frames_per_second: Rate
     """Only for a folder of frames."""
     scene_threshold: PositiveFloat | None
     """Nothing is carried across a cut: see VideoFiles."""
     accurate_colours: bool = False
-    """Round accurately when frames are converted to RGB. false = videos are read 1 to 2 levels too dark, as older data sets have them."""
+    """Round accurately when frames are converted to RGB. false = videos are read 1 to 2 levels too dark, as older data
+    sets have them."""
     ignore_flashes: bool = False
     """Do not take a flash for a cut, nor the next picture of an animation that holds each for several frames."""
     carry: Carry = "look"
-    """How keyframes are carried to other frames. `auto` takes each apart into a grade, paint and a look; only a look needs a training.
-    `grade` keeps only the change of all colours, `paint` sticks all local changes to their surfaces, and `look` trains on all."""
+    """How keyframes are carried to other frames.
+    `auto` takes each apart into a grade, paint and a look; only a look needs a training.
+    `grade` keeps only the change of all colours, `paint` sticks all local changes to their surfaces, and `look` trains
+    on all."""
     carry_at: dict[int, Carry] = {}  # noqa: RUF012  # pydantic copies it
     """Replaces `carry` for the keyframes of these frames, as in {50: paint}."""
     things: dict[Annotated[str, Field(pattern=r"^[^./][^/]*$")], Thing] = {}  # noqa: RUF012

@@ -96,7 +96,10 @@ def _problems_of_maps(e: Entry) -> Iterator[str]:
     if e.clips.keep_rest and e.application:
         yield "clips.keep_rest must be false for portraits, with source.cut_out and with clips.full_size"
     if e.clips.keep_rest and e.train.validation.every:
-        yield "clips.keep_rest must be false with train.validation.every, whose clips would share frames with the training"
+        yield (
+            "clips.keep_rest must be false with train.validation.every, "
+            "whose clips would share frames with the training"
+        )
     if e.instances.backend and not e.segmentation.backend:
         yield "instances.backend needs label maps, but segmentation.backend is null: set instances.backend to null too"
     if e.instances.backend == "given" and not has_objects(e.source):
@@ -106,7 +109,10 @@ def _problems_of_maps(e: Entry) -> Iterator[str]:
     if e.task == "portrait":
         yield from _problems_of_single_frames(e, "a portrait", ("segmentation", "instances", "pose", "optical_flow"))
         if not (isinstance(e.source, FaceForensics) and e.source.one_crop) or e.clips.width != e.clips.height:
-            yield "edges.backend is face_landmarks, which needs square clips of the source faceforensics with one_crop true"
+            yield (
+                "edges.backend is face_landmarks, "
+                "which needs square clips of the source faceforensics with one_crop true"
+            )
         if e.synthesize.first_frame != "itself":
             yield "synthesize.first_frame must be itself for a portrait: only the task face begins with given frames"
     elif e.instances.backend and not e.optical_flow.backend:
@@ -116,7 +122,10 @@ def _problems_of_maps(e: Entry) -> Iterator[str]:
     if e.optical_flow.backend == "given":
         known = e.source.strides if isinstance(e.source, SampleStreet) else []
         if not set(e.optical_flow.strides) <= set(known):
-            yield f"optical_flow.backend is given, but the source has optical flow for strides {known}, not {e.optical_flow.strides}"
+            yield (
+                f"optical_flow.backend is given, but the source has optical flow for strides {known}, "
+                f"not {e.optical_flow.strides}"
+            )
     if e.edges.backend == "face_sketch_given" and not isinstance(e.source, Paired):
         yield "edges.backend is face_sketch_given, but the source has no landmarks: face_sketch finds them"
     if e.pose.backend == "given" and not (isinstance(e.source, Paired) or cuts_out(e.source)):
@@ -128,8 +137,15 @@ def _problems_of_maps(e: Entry) -> Iterator[str]:
     if isinstance(e.source, Videos) and e.source.mask and not e.source.real_pixels:
         yield "source.mask is only used with source.real_pixels: set that to true, or remove the mask"
     if e.clips.large_test_frames and (e.pose.backend or str(e.edges.backend).startswith("face_")):
-        yield "clips.large_test_frames must be null for faces and poses, because the first frames of a clip may show nobody"
-    whole = {"every data set": [1], "evaluate.stride": [e.evaluate.stride], "train.augmentation.spacing": e.train.augmentation.spacing}
+        yield (
+            "clips.large_test_frames must be null for faces and poses, "
+            "because the first frames of a clip may show nobody"
+        )
+    whole = {
+        "every data set": [1],
+        "evaluate.stride": [e.evaluate.stride],
+        "train.augmentation.spacing": e.train.augmentation.spacing,
+    }
     for setting, strides in whole.items():
         if coarse := set(strides) & set(e.optical_flow.coarse_strides):
             remedy = "remove it from optical_flow.coarse_strides, which computes the flow and all later stages again"
@@ -148,10 +164,24 @@ def _problems_of_single_frames(e: Entry, what: str, unused: tuple[str, ...]) -> 
     for name in unused:
         if getattr(e, name).backend:
             yield f"{name}.backend must be null for {what}"
-    if any(phase.sequence_frames > 1 or phase.double_every for phase in e.train.phases()) or e.train.video_discriminator.strides:
-        yield f"{what} learns from single frames: train needs window_frames 1, sequence_frames 1 and video_discriminator.strides []"
-    if e.train.generator.warping or e.train.generator.scales > 1 or e.train.initial_weights or e.train_image_generator.enabled:
-        yield f"{what} needs train.generator with warping false and scales 1, no train.initial_weights, and no train_image_generator"
+    if (
+        any(phase.sequence_frames > 1 or phase.double_every for phase in e.train.phases())
+        or e.train.video_discriminator.strides
+    ):
+        yield (
+            f"{what} learns from single frames: "
+            "train needs window_frames 1, sequence_frames 1 and video_discriminator.strides []"
+        )
+    if (
+        e.train.generator.warping
+        or e.train.generator.scales > 1
+        or e.train.initial_weights
+        or e.train_image_generator.enabled
+    ):
+        yield (
+            f"{what} needs train.generator with warping false and scales 1, no train.initial_weights, "
+            "and no train_image_generator"
+        )
 
 
 def _problems_of_training(e: Entry) -> Iterator[str]:
@@ -172,13 +202,17 @@ def _problems_of_training(e: Entry) -> Iterator[str]:
     for spacing in augmentation.spacing:
         if missing := {spacing * stride for stride in (1, *p.group_strides)} - set(e.optical_flow.strides):
             yield (
-                f"train.video_discriminator.strides {p.group_strides} and train.augmentation.spacing {augmentation.spacing} "
+                f"train.video_discriminator.strides {p.group_strides} and train.augmentation.spacing "
+                f"{augmentation.spacing} "
                 f"need optical flow with stride {min(missing)}: add it to optical_flow.strides"
             )
     if e.synthesize.first_frame == "image_generator" and not e.train_image_generator.enabled:
         yield "synthesize.first_frame is image_generator, but train_image_generator.enabled is false"
     if e.synthesize.first_frame == "itself" and p.start_from_nothing == 0:
-        yield "synthesize.first_frame is itself, but with train.start_from_nothing 0 the model does not learn to begin a video"
+        yield (
+            "synthesize.first_frame is itself, "
+            "but with train.start_from_nothing 0 the model does not learn to begin a video"
+        )
 
 
 def _problems_of_sizes(e: Entry) -> Iterator[str]:
@@ -188,35 +222,49 @@ def _problems_of_sizes(e: Entry) -> Iterator[str]:
     # A step needs the past frames and the window, taken from the clip at a distance of `spacing`.
     needed = (window + past - 1) * spacing + 1
     if needed > e.clips.frames:
-        yield f"train.window_frames {window} and train.generator.past_frames {past} need clips.frames of {needed} or more"
+        yield (
+            f"train.window_frames {window} and train.generator.past_frames {past} need clips.frames of {needed} or more"
+        )
     clips_are_cut = any(section.backend and section.missing == "cut" for section in (e.pose, e.edges))
     if clips_are_cut and needed > e.dataset.min_frames:
         yield f"dataset.min_frames is {e.dataset.min_frames}, but training needs clips of {needed} frames or more"
     available = (e.clips.frames - 1) // spacing + 1 - past  # frames of a clip that can be generated
     # A sequence consists of whole windows.
     longest = max(
-        (available if phase.double_every else min(phase.sequence_frames, available)) // phase.window_frames * phase.window_frames
+        (available if phase.double_every else min(phase.sequence_frames, available))
+        // phase.window_frames
+        * phase.window_frames
         for phase in p.phases()
     )
     for stride in p.group_strides:
         if 2 * stride + 1 > longest:  # the discriminator sees three frames with this distance
             yield (
                 f"train.video_discriminator.strides has {stride}, which needs sequences of {2 * stride + 1} frames: "
-                f"train.sequence_frames and clips.frames allow {longest}: use strides up to {(longest - 1) // 2}, or longer clips"
+                f"train.sequence_frames and clips.frames allow {longest}: "
+                f"use strides up to {(longest - 1) // 2}, or longer clips"
             )
 
     width, height = p.augmentation.crop or (e.clips.width, e.clips.height)
     scale = p.augmentation.scale_range[0]
     if width > round(e.clips.width * scale) or height > round(e.clips.height * scale):
-        yield f"train.augmentation: frames scaled by {scale} are smaller than the {width}x{height} pixels to train on: set a smaller crop"
+        yield (
+            f"train.augmentation: frames scaled by {scale} are smaller than the {width}x{height} pixels to train on: "
+            "set a smaller crop"
+        )
     # The coarsest scale gets frames that were halved `scales - 1` times, and halves them `downsamplings` times.
     downsamplings = max(p.generator.downsamplings, p.appearance.downsamplings if p.appearance else 0)
     smallest = 2 ** (downsamplings + p.generator.scales - 1)
     if min(width, height) <= smallest:
-        yield f"train.generator needs frames of more than {smallest} pixels a side, not {width}x{height}: set fewer downsamplings or scales"
+        yield (
+            f"train.generator needs frames of more than {smallest} pixels a side, not {width}x{height}: "
+            "set fewer downsamplings or scales"
+        )
     if face := p.face_discriminator:
         # A phase with fewer scales trains on smaller frames.
         reduction = 2 ** (p.generator.scales - min(phase.scales for phase in p.phases()))
         pixels = face.pixels(ceil(height / reduction), ceil(width / reduction))
         if pixels < face.min_pixels():
-            yield f"train.face_discriminator.side gives {pixels} pixels in the smallest frames: it needs {face.min_pixels()} or more"
+            yield (
+                f"train.face_discriminator.side gives {pixels} pixels in the smallest frames: "
+                f"it needs {face.min_pixels()} or more"
+            )

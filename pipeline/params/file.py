@@ -39,16 +39,23 @@ class Params:
         self.machine = _checked(params.Machine, values.get("machine"), f"{path}: machine")
 
     def version(self, stage: str, installed: int, *, unlisted: int | None = None) -> int:
-        """Returns the version of a stage or back-end that this project uses. Without the section `versions`, it is the installed one.
+        """Returns the version of a stage or back-end that this project uses.
+        Without the section `versions`, it is the installed one.
 
         `unlisted`: the version if that section lacks the name; None = the installed one.
         """
         versions = self._values.get("versions") or {stage: installed}
         version = versions.get(stage, unlisted or installed) if isinstance(versions, dict) else None
         if type(version) is not int or version < 1:
-            raise InputError(f"{self._path}: versions.{stage} is {shown(version)}, but must be a whole number: `vid2vid update` sets it")
+            raise InputError(
+                f"{self._path}: versions.{stage} is {shown(version)}, but must be a whole number: "
+                "`vid2vid update` sets it"
+            )
         if version > installed:
-            raise InputError(f"{self._path}: versions.{stage} is {version}, which a newer release made: install that release of vid2vid")
+            raise InputError(
+                f"{self._path}: versions.{stage} is {version}, which a newer release made: "
+                "install that release of vid2vid"
+            )
         return version
 
     def datasets(self) -> list[str]:
@@ -64,10 +71,15 @@ class Params:
         return paths.release("params.yaml") if name in _released("datasets") else CATALOG
 
     def entry(self, name: str) -> params.Entry:
-        """Returns the settings of a data set, or of an entry of the catalog. Raises InputError if there is none or if they are wrong."""
+        """Returns the settings of a data set, or of an entry of the catalog.
+
+        Raises InputError if there is none or if they are wrong.
+        """
         known = [*self.datasets(), *self.catalog()]
         if name not in known:
-            raise InputError(f"{self._path}: there is no data set {name}{did_you_mean(name, known) or '; `vid2vid new` adds one'}")
+            raise InputError(
+                f"{self._path}: there is no data set {name}{did_you_mean(name, known) or '; `vid2vid new` adds one'}"
+            )
         if name not in self._entries:
             self._entries[name] = self._checked_entry("datasets" if name in self.datasets() else "catalog", name)
         return self._entries[name]
@@ -75,7 +87,9 @@ class Params:
     def example(self, name: str) -> params.Entry:
         """Returns an entry of the catalog, even if a data set has the same name."""
         if name not in self.catalog():
-            raise InputError(f"{self.file_of_example(name)}: the catalog has no {name}{did_you_mean(name, self.catalog())}")
+            raise InputError(
+                f"{self.file_of_example(name)}: the catalog has no {name}{did_you_mean(name, self.catalog())}"
+            )
         return self._checked_entry("catalog", name)
 
     def shared(self, cls: type[T]) -> T:
@@ -96,7 +110,8 @@ class Params:
 
     def _group(self, name: str) -> dict[Any, Any]:
         if name == "catalog" and "catalog" not in self._values:
-            return {**_released("datasets"), **_released("catalog")}  # the data sets of the release are further examples
+            # the data sets of the release are further examples
+            return {**_released("datasets"), **_released("catalog")}
         group = self._values.get(name) or {}
         if not isinstance(group, dict):
             raise InputError(f"{self._path}: {name} must contain data sets by name, found {shown(group)}")
@@ -112,7 +127,9 @@ class Params:
         entry = _checked(params.Entry, _merge(shared, own), where)
         known = self.datasets() if group == "datasets" else [*self.datasets(), *self.catalog()]
         if entry.segmentation.weights_from not in known:
-            raise InputError(f"{where}.segmentation.weights_from: there is no data set {entry.segmentation.weights_from}")
+            raise InputError(
+                f"{where}.segmentation.weights_from: there is no data set {entry.segmentation.weights_from}"
+            )
         return entry
 
 
@@ -132,7 +149,9 @@ def _released(group: str) -> dict[str, Any]:
 
 def load(path: Path) -> Params:
     if not path.is_file():
-        raise InputError(f"{path} is not in this folder ({Path.cwd()}): change to your project, or start one with `vid2vid new`")
+        raise InputError(
+            f"{path} is not in this folder ({Path.cwd()}): change to your project, or start one with `vid2vid new`"
+        )
     return _load(path.resolve(), path, path.stat().st_mtime_ns)
 
 
@@ -153,7 +172,10 @@ def parse(text: str, path: Path) -> Params:
 
 
 def _merge(shared: Any, own: Any) -> Any:
-    """Replaces defaults (`shared`) by a data set's own settings, at any depth. If it sets a back-end, the default options are dropped."""
+    """Replaces defaults (`shared`) by a data set's own settings, at any depth.
+
+    If it sets a back-end, the default options are dropped.
+    """
     if not (isinstance(shared, dict) and isinstance(own, dict)):
         return own
     if own.get("backend", shared.get("backend")) != shared.get("backend"):
@@ -171,7 +193,10 @@ def _checked(cls: type[T], values: Any, where: str) -> T:
 
 
 def format_error(where: str, problem: Any, known: list[str] | None = None) -> str:
-    """Formats an error of pydantic. `where` is the name of the checked section, `known` are the names that it may have."""
+    """Formats an error of pydantic.
+
+    `where` is the name of the checked section, `known` are the names that it may have.
+    """
     place = [str(part) for part in problem["loc"]]
     if place[:1] == ["source"]:
         del place[1:2]  # pydantic adds the source's kind

@@ -8,7 +8,9 @@ from pipeline.params.section import Count, CountOrZero, Few, Section
 
 
 class Generator(Section):
-    """The video generator. It has one network for each scale (image size); each refines the result of the one before."""
+    """The video generator.
+    It has one network for each scale (image size); each refines the result of the one before.
+    """
 
     width: Count
     """Channels of the coarsest scale before the first downsampling. Each finer scale has half as many."""
@@ -23,11 +25,12 @@ class Generator(Section):
     past_frames: Few
     """Number of earlier frames that the generator sees."""
     architecture: Literal["slim", "unet", "paper"]
-    """`unet` has skip connections and learns faster. `slim` does almost the same with less than half of the multiplications. `paper` fits
-    published weights."""
+    """`unet` has skip connections and learns faster.
+    `slim` does almost the same with less than half of the multiplications. `paper` fits published weights."""
     norm: Literal["instance", "batch"]
     foreground: bool
-    """Whether a separate branch of the network generates people of poses, or the classes that the palette marks as foreground."""
+    """Whether a separate branch of the network generates people of poses, or the classes that the palette marks as
+    foreground."""
     warping: bool
     """Whether to blend in the previous frame, warped by the predicted optical flow."""
     blend: Literal["foreground_last", "paper"]
@@ -71,8 +74,8 @@ class Discriminator(Section):
 
 
 class Appearance(Section):
-    """An encoder that describes the appearance of each instance by three numbers, so that a model can make different videos from the same
-    maps. It is pix2pixHD's, and is trained with the generator."""
+    """An encoder that describes the appearance of each instance by three numbers, so that a model can make different
+    videos from the same maps. It is pix2pixHD's, and is trained with the generator."""
 
     width: Count
     """Channels before the first downsampling."""
@@ -81,7 +84,8 @@ class Appearance(Section):
 
 class VideoDiscriminator(Discriminator):
     strides: list[Few]
-    """There is one discriminator for each stride. It sees three frames with this distance, and the optical flow between them."""
+    """There is one discriminator for each stride.
+    It sees three frames with this distance, and the optical flow between them."""
 
 
 class FaceDiscriminator(Discriminator):

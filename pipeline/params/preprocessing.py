@@ -24,29 +24,33 @@ def has_similar_shape(size: Sequence[int], other: Sequence[int]) -> bool:
 class Clips(Section):
     width: Pixels
     height: Pixels
-    """Size of the clips in pixels. Source frames are shrunk or enlarged until they cover this size, and the rest is cropped evenly."""
+    """Size of the clips in pixels.
+    Source frames are shrunk or enlarged until they cover this size, and the rest is cropped evenly."""
     crop: Size | None
     """Crop source frames to this size around their centre, before they are scaled; null = no crop."""
     frames: Annotated[int, Field(ge=2, le=1_000_000_000)]
-    """Frames per training clip. Frames at the end of a shot that do not fill a clip are dropped. Each test clip is a whole shot."""
+    """Frames per training clip. Frames at the end of a shot that do not fill a clip are dropped.
+    Each test clip is a whole shot."""
     stride: Count | None
     """Frames between the starts of two training clips; null = same as `frames`."""
     full_size: FullSize | None = None
-    """Size of the results of a model of label maps, usually that of the footage. The model then holds real frames of this size, whose
-    pixels replace those that it generates. The clips show the same picture, squeezed by up to a tenth. null = results have the
-    size of the clips."""
+    """Size of the results of a model of label maps, usually that of the footage.
+    The model then holds real frames of this size, whose pixels replace those that it generates.
+    The clips show the same picture, squeezed by up to a tenth. null = results have the size of the clips."""
     reference_every: Count = 4
-    """With `full_size`, every nth training frame is stored at that size, and always the last of a sequence. The model takes up to 48."""
+    """With `full_size`, every nth training frame is stored at that size, and always the last of a sequence.
+    The model takes up to 48."""
     large_test_frames: Count | None = None
-    """With `full_size`, about this many test frames of each sequence are stored at that size: the first ones of each shot, and at least
-    10 of each. Only these are scored and shown in the report. The generated video has all frames. null = all."""
+    """With `full_size`, about this many test frames of each sequence are stored at that size: the first ones of each
+    shot, and at least 10 of each. Only these are scored and shown in the report. The generated video has all frames.
+    null = all."""
     keep_rest: bool = False
     """Keep the frames at the end of a shot that fill no clip, in one more clip that overlaps the one before it."""
     max_test_frames: Count | None = None
     """Maximum number of test frames of each sequence, taken from the start; null = all."""
     max_left_out: Fraction = 0.0
-    """Largest share of the videos or sequences that may be left out because they are damaged, empty or too short. It is rounded up to
-    whole sequences. `left_out.csv` lists them. 0 = any of them stops the stage."""
+    """Largest share of the videos or sequences that may be left out because they are damaged, empty or too short.
+    It is rounded up to whole sequences. `left_out.csv` lists them. 0 = any of them stops the stage."""
 
     uncounted = frozenset({"max_left_out"})
 
@@ -62,10 +66,13 @@ class Clips(Section):
     @model_validator(mode="after")
     def _full_size_is_larger(self) -> "Clips":
         if self.full_size and (self.full_size[0] < self.width or self.full_size[1] < self.height):
-            raise ValueError(f"full_size is {self.full_size}, smaller than the clips of {self.width}x{self.height}: set it to null")
+            raise ValueError(
+                f"full_size is {self.full_size}, smaller than the clips of {self.width}x{self.height}: set it to null"
+            )
         if self.full_size and not has_similar_shape(self.full_size, (self.width, self.height)):
             raise ValueError(
-                f"full_size is {self.full_size}, but the clips of {self.width}x{self.height} have another shape: change either"
+                f"full_size is {self.full_size}, but the clips of {self.width}x{self.height} have another shape: "
+                "change either"
             )
         return self
 
@@ -76,25 +83,33 @@ class SegmentationModel(Section):
     uncounted: ClassVar[frozenset[str]] = frozenset({"save_every"})
 
     architecture: (
-        Literal["dinov2", "efficientnet_lite0", "deeplabv3_mobilenet_v3_large", "deeplabv3_resnet50", "deeplabv3_resnet101"] | None
+        Literal[
+            "dinov2", "efficientnet_lite0", "deeplabv3_mobilenet_v3_large", "deeplabv3_resnet50", "deeplabv3_resnet101"
+        ]
+        | None
     )
-    """`dinov2` and `efficientnet_lite0` train a small head on a frozen network, in a minute. Others take hours on a GPU.
-    Without any labels, `dinov2` finds the parts of the scene. Of the settings below, it uses `label_every`, `parts`, `join_kinds` and
-    `balance`. null = no model, for data sets with given labels. Then `evaluate` does not compute the mIoU."""
+    """`dinov2` and `efficientnet_lite0` train a small head on a frozen network, in a minute.
+    Others take hours on a GPU.
+    Without any labels, `dinov2` finds the parts of the scene. Of the settings below, it uses `label_every`, `parts`,
+    `join_kinds` and `balance`. null = no model, for data sets with given labels. Then `evaluate` does not compute the
+    mIoU."""
     pretrained_weights: str | None = None
-    """A finished model that replaces `architecture` and the training: OWNER/MODEL@COMMIT on the Hugging Face hub, or a folder that
-    `save_pretrained` of transformers has written. Only its classes that occur in the data set are used."""
+    """A finished model that replaces `architecture` and the training: OWNER/MODEL@COMMIT on the Hugging Face hub, or a
+    folder that `save_pretrained` of transformers has written. Only its classes that occur in the data set are used."""
     backbone_weights: str | None
-    """Path or name of the weights to start from: a classifier with the same backbone, of torchvision or timm, or a DeepLabV3.
+    """Path or name of the weights to start from: a classifier with the same backbone, of torchvision or timm, or a
+    DeepLabV3.
     `resnet50.a1_in1k` is on the Hugging Face hub. null = random weights."""
     enlarge: PositiveFloat
     """Frames are enlarged by this factor before the network sees them, because it misses thin objects otherwise."""
     label_every: Count
     """The model learns from the labels of frames 0, n, 2n, ... of each training sequence."""
     parts: Few = 16
-    """The number of parts that `dinov2` finds if there are no labels. Cars, people and other objects that it knows come in addition."""
+    """The number of parts that `dinov2` finds if there are no labels.
+    Cars, people and other objects that it knows come in addition."""
     join_kinds: bool = False
-    """Whether kinds of objects that look alike in the footage, such as a cup that is also taken for a bottle, become one class."""
+    """Whether kinds of objects that look alike in the footage, such as a cup that is also taken for a bottle, become
+    one class."""
     crop: Size | None
     """Size of the training images in pixels, before `enlarge`; null = the stored size."""
     scale_range: Annotated[list[PositiveFloat], Field(min_length=2, max_length=2), Ascending]
@@ -140,9 +155,11 @@ class Segmentation(OptionalBackend):
     weights_from: str
     """Data set whose segmentation model labels the frames and scores the synthesized videos."""
     batch_size: Count
-    """Frames per batch. DINOv2 sees only some frames of a batch. With 1, it sees all, which takes two to three times as long."""
+    """Frames per batch. DINOv2 sees only some frames of a batch.
+    With 1, it sees all, which takes two to three times as long."""
     keep_given: bool = False
-    """Frames with true labels keep them, and the back-end labels only the others. false = it labels all, which flickers less."""
+    """Frames with true labels keep them, and the back-end labels only the others. false = it labels all, which flickers
+    less."""
 
 
 class Instances(OptionalBackend):
@@ -158,11 +175,12 @@ class OpticalFlow(OptionalBackend):
     scale: Annotated[float, Field(ge=0.125, le=4)]
     """Frames are resized by this factor for the back-end. The stored flow has the original size."""
     binary_confidence: bool = False
-    """Store only whether the flow of a pixel is reliable: 0 or 255. Files are smaller. Trainings are the same, and so are scores
-    without `clips.full_size`."""
+    """Store only whether the flow of a pixel is reliable: 0 or 255. Files are smaller.
+    Trainings are the same, and so are scores without `clips.full_size`."""
     coarse_strides: list[Count] = Field(default=[])
-    """Those of `strides` that are stored at a quarter of the width and height, without confidence and so without a backward pass. That is
-    enough for the video discriminators. 1, `evaluate.stride` and those in `train.augmentation.spacing` cannot be coarse."""
+    """Those of `strides` that are stored at a quarter of the width and height, without confidence and so without a
+    backward pass. That is enough for the video discriminators. 1, `evaluate.stride` and those in
+    `train.augmentation.spacing` cannot be coarse."""
 
 
 class Gaps(OptionalBackend):
@@ -171,7 +189,8 @@ class Gaps(OptionalBackend):
     carry: CountOrZero
     """Longest gap, in frames, that is filled by interpolation (edges) or repetition (pose)."""
     missing: Literal["refuse", "cut", "keep"]
-    """Clips with longer gaps: `cut` them to the longest part without gaps, or `refuse` them. Poses can `keep` them as empty maps."""
+    """Clips with longer gaps: `cut` them to the longest part without gaps, or `refuse` them.
+    Poses can `keep` them as empty maps."""
 
 
 class Pose(Gaps):

@@ -22,7 +22,8 @@ class VideoNetwork(Section):
 
     name: Literal["i3d", "resnext101"]
     weights: str
-    """Path of the weights, or their name in weights.csv. For resnext101: resnext-101-kinetics.pth of 3D-ResNets-PyTorch."""
+    """Path of the weights, or their name in weights.csv.
+    For resnext101: resnext-101-kinetics.pth of 3D-ResNets-PyTorch."""
     window_frames: Annotated[int, Field(ge=2)]
     """Frames that the network sees at a time. The networks were trained with 16 or more."""
     window_stride: Count
@@ -31,7 +32,8 @@ class VideoNetwork(Section):
 
 class Evaluate(Section):
     stride: Count
-    """The warping error compares each frame with the one this many frames earlier. Must be one of `optical_flow.strides`."""
+    """The warping error compares each frame with the one this many frames earlier.
+    Must be one of `optical_flow.strides`."""
     pairs: Count
     """Pairs of frames in each clip that the distances compare. They are the slowest scores."""
     video_network: VideoNetwork | None
@@ -39,7 +41,15 @@ class Evaluate(Section):
 
 
 MethodName = Literal[
-    "vid2vid", "pix2pix_hd", "covst", "no_foreground", "no_video_discriminator", "no_warping", "prednet", "mcnet", "predicted_maps"
+    "vid2vid",
+    "pix2pix_hd",
+    "covst",
+    "no_foreground",
+    "no_video_discriminator",
+    "no_warping",
+    "prednet",
+    "mcnet",
+    "predicted_maps",
 ]
 """pipeline/tables/methods.py explains them."""
 

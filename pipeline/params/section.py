@@ -39,11 +39,15 @@ class Section(BaseModel):
     def counted(self) -> dict[str, Any]:
         """Returns the values that are part of a result's key, also those of nested sections.
 
-        A setting that a release adds has a default in its class: the value with which results stay as they were. It is left out.
+        A setting that a release adds has a default in its class: the value with which results stay as they were.
+        It is left out.
         """
         names = set(type(self).model_fields) - self.uncounted
         parts = {name: part.counted() for name in names if isinstance(part := getattr(self, name), Section)}
-        return {name: parts.get(name, value) for name, value in self.model_dump(include=names, exclude_defaults=True).items()}
+        return {
+            name: parts.get(name, value)
+            for name, value in self.model_dump(include=names, exclude_defaults=True).items()
+        }
 
 
 class Machine(Section):
@@ -52,14 +56,15 @@ class Machine(Section):
     """CPU threads of stages that process the whole data set at once, such as training, and for following things.
     Other stages use one thread per worker."""
     devices: Count
-    """Number of GPUs. Each worker gets one of them. A training splits its batches between them: it uses fewer GPUs if a batch size is
-    no multiple of this number. For several machines see docs/guide/gpu-and-servers.md."""
+    """Number of GPUs. Each worker gets one of them. A training splits its batches between them: it uses fewer GPUs if a
+    batch size is no multiple of this number. For several machines see docs/guide/gpu-and-servers.md."""
     workers: Count
     """Number of processes that work on clips at the same time."""
     task_runner: Literal["local", "dask"]
     """Where stages compute: on this machine, or on the Dask cluster at DASK_SCHEDULER_ADDRESS."""
     workers_per_gpu: Count | None = None
-    """Most workers on one GPU, in stages that run a network there. Each loads its own copy. null = no limit besides `workers`."""
+    """Most workers on one GPU, in stages that run a network there.
+    Each loads its own copy. null = no limit besides `workers`."""
     stall_seconds: Count | None = 1800
     """A worker that neither reads nor stores a frame for this long is ended, and its clip is tried once more.
     null = no limit. A single worker is then the stage's own process, in which a debugger works."""

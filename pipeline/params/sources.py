@@ -74,13 +74,16 @@ class Frames(Section):
     """Folder of images in `path`. Each subfolder is a sequence. Without subfolders, the folder is a single sequence.
     `*` stands for any one folder or a part of its name, as in `data/*/origin` and `*annot`."""
     labels: str | None
-    """Folder of label images in `path`, with the same subfolders, and the names or numbers of their frames; null = none."""
+    """Folder of label images in `path`, with the same subfolders, and the names or numbers of their frames; null =
+    none."""
     labels_cover: Literal["all", "some"]
-    """Whether all frames have label images, or only some. With `all`, a missing one is an error, but see `use_numbers`."""
+    """Whether all frames have label images, or only some.
+    With `all`, a missing one is an error, but see `use_numbers`."""
     palette: str | None
     """Name of a built-in palette or path of a palette file; required if there are labels."""
     splits: str | None
-    """CSV file in `path` with the columns sequence and split (train, test or none). It replaces the next two settings."""
+    """CSV file in `path` with the columns sequence and split (train, test or none).
+    It replaces the next two settings."""
     test_sequences: list[str]
     """Subfolders for testing."""
     test_frames: CountOrZero
@@ -102,18 +105,20 @@ class Frames(Section):
     background: Annotated[int, Field(ge=0, le=254)] | None = None
     """Id of the class of all pixels that nobody has marked. A label image without any other class counts as missing."""
     use_numbers: bool = False
-    """The numbers in file names count frames. They pair frames and labels, and no clip crosses a gap in them. Label images without
-    a frame are left out, and so are frames without a label image, if `labels_cover` is `all`."""
+    """The numbers in file names count frames. They pair frames and labels, and no clip crosses a gap in them.
+    Label images without a frame are left out, and so are frames without a label image, if `labels_cover` is `all`."""
     sequences: str | None = None
     """The table of sequences and their splits that `vid2vid new` writes: see VideoFiles."""
     divide_by_lists: bool = False
-    """Lists such as val.txt divide the frames of a folder into the sequences FOLDER/train, FOLDER/val and FOLDER/test."""
+    """Lists such as val.txt divide the frames of a folder into the sequences FOLDER/train, FOLDER/val and
+    FOLDER/test."""
     packing: Packing | None = None
     """How the label images are read; null = it is guessed for each sequence, and objects are not read."""
     shapes: Literal["coco", "yolo"] | None = None
     """`labels` has outlines in this format, in place of label images."""
     objects_tracked: bool = False
-    """Whether a number in the labels means the same object in all frames. false = the stage `instances` assigns new ids."""
+    """Whether a number in the labels means the same object in all frames. false = the stage `instances` assigns new
+    ids."""
 
 
 class VideoFiles(Section):
@@ -124,16 +129,20 @@ class VideoFiles(Section):
     frames_per_second: Rate | None
     """Convert videos to this frame rate; null = use all frames, which requires a constant frame rate."""
     scene_threshold: PositiveFloat | None
-    """Split videos at cuts. 3 works for most videos; a higher threshold finds fewer cuts. null = videos have no cuts."""
+    """Split videos at cuts.
+    3 works for most videos; a higher threshold finds fewer cuts. null = videos have no cuts."""
     splits: str | None
-    """CSV file in `path` with the columns sequence and split (train, test or none). It replaces the settings that begin with `test`."""
+    """CSV file in `path` with the columns sequence and split (train, test or none).
+    It replaces the settings that begin with `test`."""
     test_frames: CountOrZero
     """Number of frames for testing at the end of all other videos."""
     sequences: str | None = None
-    """CSV file in the project, which `vid2vid new` writes, with the columns sequence and split. `train` follows the settings that begin
-    with `test`, `test` is all for testing, and `none` is left out. A sequence without a row follows its published split."""
+    """CSV file in the project, which `vid2vid new` writes, with the columns sequence and split.
+    `train` follows the settings that begin with `test`, `test` is all for testing, and `none` is left out.
+    A sequence without a row follows its published split."""
     accurate_colours: bool = False
-    """Round accurately when frames are converted to RGB. false = videos are read 1 to 2 levels too dark, as older data sets have them."""
+    """Round accurately when frames are converted to RGB. false = videos are read 1 to 2 levels too dark, as older data
+    sets have them."""
     ignore_flashes: bool = False
     """Do not take a flash for a cut, nor the next picture of an animation that holds each for several frames."""
     cut_bars: bool = False
@@ -153,14 +162,18 @@ class Videos(VideoFiles):
     frame_range: FrameRange | None = None
     """The first and the last frame to use of each video, counted from 0 at `frames_per_second`; null = all."""
     cut_out: bool = False
-    """Clips show only the person, in a box that follows them; results put them before the real background. For one video of one shot."""
+    """Clips show only the person, in a box that follows them; results put them before the real background.
+    For one video of one shot."""
     real_pixels: bool = False
-    """With `cut_out`: SAM 2 follows the outline, and results are made of real frames of the person, which the model holds."""
+    """With `cut_out`: SAM 2 follows the outline, and results are made of real frames of the person, which the model
+    holds."""
     same_person: bool = False
-    """With `cut_out`: recognize one person by their clothes, and look only at the frames of the clips. They may fill an upright picture,
-    or reach beyond it. false = take the nearest person in every frame of the video, as older data sets do."""
+    """With `cut_out`: recognize one person by their clothes, and look only at the frames of the clips. They may fill an
+    upright picture, or reach beyond it. false = take the nearest person in every frame of the video, as older data sets
+    do."""
     mask: str | None = None
-    """With `real_pixels`: a mask of the person, with the number of its frame in its name; null = it is found from the pose."""
+    """With `real_pixels`: a mask of the person, with the number of its frame in its name; null = it is found from the
+    pose."""
 
 
 class FaceForensics(VideoFiles):
@@ -168,9 +181,11 @@ class FaceForensics(VideoFiles):
 
     kind: Literal["faceforensics"]
     folders: Annotated[list[str], Field(min_length=1)]
-    """Folders of original videos in `path`, with their subfolders. Use only one of raw, c23 and c40: they have the same videos."""
+    """Folders of original videos in `path`, with their subfolders.
+    Use only one of raw, c23 and c40: they have the same videos."""
     test_share: Fraction
-    """Fraction of the people for testing. They are chosen by a hash, so the split does not change when videos are added."""
+    """Fraction of the people for testing.
+    They are chosen by a hash, so the split does not change when videos are added."""
     face_every: Count
     """Run the face detector on every n-th frame."""
     face_lost: CountOrZero
@@ -194,12 +209,13 @@ class Paired(Section):
     """Number of frames for testing at the end of each sequence in the `train_` folders."""
     frames_per_second: Rate
     use_numbers: bool = False
-    """The numbers in file names count frames. They pair the files, and no clip crosses a gap in them. Frames that lack a file are
-    left out. false = files are paired by their order."""
+    """The numbers in file names count frames. They pair the files, and no clip crosses a gap in them.
+    Frames that lack a file are left out. false = files are paired by their order."""
     no_instance: Literal[0, 255] = 255
     """The value of pixels without an object, in instance images of 8 bits."""
     instances_linked: bool = False
-    """Whether an id in the instance images means the same object in all frames. false = objects are tracked, and get new ids."""
+    """Whether an id in the instance images means the same object in all frames. false = objects are tracked, and get
+    new ids."""
 
 
 class Cityscapes(Section):

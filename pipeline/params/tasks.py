@@ -1,11 +1,15 @@
-"""The tasks that a model can have, and what each of them cannot do. `Entry.task` and `Model.task` say which one it is."""
+"""The tasks that a model can have, and what each of them cannot do.
+
+`Entry.task` and `Model.task` say which one it is.
+"""
 
 from typing import Literal
 
 from pipeline.errors import InputError
 
 Task = Literal["maps", "cut_out", "portrait", "edit"]
-"""maps: frames are generated from labels, edges or poses. cut_out: from poses, of a person who is then put before their background.
+"""maps: frames are generated from labels, edges or poses. cut_out: from poses, of a person who is then put before their
+background.
 portrait: real frames of a face are moved by landmarks. edit: the change in some edited frames is carried to all others.
 """
 Application = Literal["edit", "portrait", "person", "place"]
@@ -13,7 +17,9 @@ Application = Literal["edit", "portrait", "person", "place"]
 Ability = Literal["tables", "play", "onnx", "stored_maps", "whole_frame", "backends", "export_maps"]
 """stored_maps: `vid2vid synthesize` takes maps or a clip in place of a video, and can begin with given frames."""
 
-_NEEDS_WHOLE_VIDEO = "{name} is an edit, which needs a whole video: use `vid2vid synthesize --video`, or export it without --onnx"
+_NEEDS_WHOLE_VIDEO = (
+    "{name} is an edit, which needs a whole video: use `vid2vid synthesize --video`, or export it without --onnx"
+)
 _ONLY_VIDEO = "{name} only takes --video, without --first-frames and --image-generator: "
 _NO_WHOLE_FRAME = "--whole-frame is for portraits, but {name} was trained on {maps}"
 
@@ -22,8 +28,12 @@ REFUSALS: dict[Task, dict[Ability, str]] = {
     "cut_out": {"whole_frame": _NO_WHOLE_FRAME},
     "portrait": {
         "export_maps": "{name} has no maps to export, because its task is portrait: `vid2vid export` copies its model",
-        "tables": "{name} is a portrait, but the paper's tables compare models of sketches: make a data set with --task face",
-        "onnx": "{name} is a portrait, which has no ONNX form: export it without --onnx, or train a model with --task face",
+        "tables": (
+            "{name} is a portrait, but the paper's tables compare models of sketches: make a data set with --task face"
+        ),
+        "onnx": (
+            "{name} is a portrait, which has no ONNX form: export it without --onnx, or train a model with --task face"
+        ),
         "stored_maps": _ONLY_VIDEO
         + "it is a portrait, which is made of its own footage; a model of the task face takes maps and first frames",
     },
@@ -52,6 +62,9 @@ def has_ability(task: Task, ability: Ability) -> bool:
 
 
 def require_ability(task: Task, ability: Ability, name: str, *, maps: str = "") -> None:
-    """Raises InputError if the task lacks the ability. For the message: `name` of the data set or model, and the `maps` that it sees."""
+    """Raises InputError if the task lacks the ability.
+
+    For the message: `name` of the data set or model, and the `maps` that it sees.
+    """
     if not has_ability(task, ability):
         raise InputError(REFUSALS[task][ability].format(name=name, maps=maps))

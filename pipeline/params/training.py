@@ -5,16 +5,23 @@ from typing import Annotated, Any, ClassVar, Literal
 
 from pydantic import Field, NonNegativeFloat, PositiveFloat, model_validator
 
-from pipeline.params.networks import Appearance, Discriminator, FaceDiscriminator, Generator, ImageGenerator, VideoDiscriminator
+from pipeline.params.networks import (
+    Appearance,
+    Discriminator,
+    FaceDiscriminator,
+    Generator,
+    ImageGenerator,
+    VideoDiscriminator,
+)
 from pipeline.params.section import Ascending, Count, CountOrZero, Few, Fraction, Section, Size
 
 
 class Weights(Section):
     """Factors of the loss terms; 0 = no effect on the training.
 
-    The terms have the same names in losses.csv. There, those of video discriminators end with the stride: `video_gan/3`. The endings
-    `_gan` and `_feature_matching` mean discriminators. Totals, norms and what `diagnostics.py` measures have other endings, such as
-    `_total`, `_gradient` and `_auc`.
+    The terms have the same names in losses.csv. There, those of video discriminators end with the stride:
+    `video_gan/3`. The endings `_gan` and `_feature_matching` mean discriminators. Totals, norms and what
+    `diagnostics.py` measures have other endings, such as `_total`, `_gradient` and `_auc`.
     """
 
     image_gan: NonNegativeFloat
@@ -64,10 +71,12 @@ class PhaseSettings(Section):
     window_frames: Count
     """Frames of each sequence that are generated in one step."""
     sequence_frames: Count
-    """Length of a sequence, a multiple of `window_frames`. Each step continues the sequences of the step before until they end.
+    """Length of a sequence, a multiple of `window_frames`.
+    Each step continues the sequences of the step before until they end.
     Limited to the median length of the clips."""
     double_every: Count | None
-    """Double the length of sequences every this many steps; null = never. A phase of single frames needs null to stay one."""
+    """Double the length of sequences every this many steps; null = never.
+    A phase of single frames needs null to stay one."""
     batch_size: Count
     discriminators: bool
     """Whether to use discriminators. Without them, a step takes about half the time."""
@@ -97,16 +106,20 @@ class Augmentation(Section):
     drop_parts: Fraction
     """Probability of leaving out a body part, limb, hand or face of a pose."""
     add_things: Annotated[int, Field(ge=0, le=100)] = 0
-    """Each sequence gets up to this many of the cars, people and other objects that `vid2vid play` can add. Needs `instances`."""
+    """Each sequence gets up to this many of the cars, people and other objects that `vid2vid play` can add.
+    Needs `instances`."""
     whole_things: bool = False
-    """Whether only objects are added that are surely whole. With false, `vid2vid play` may have fewer objects to offer."""
+    """Whether only objects are added that are surely whole.
+    With false, `vid2vid play` may have fewer objects to offer."""
     drop_edges: Fraction = 0.0
-    """Probability of leaving out the edges inside of a class, for data sets with labels and edges. The model then also knows
-    what an object looks like that somebody has drawn with `vid2vid play`."""
+    """Probability of leaving out the edges inside of a class, for data sets with labels and edges.
+    The model then also knows what an object looks like that somebody has drawn with `vid2vid play`."""
 
     def off(self) -> "Augmentation":
         """Returns the settings without random changes, to compare losses. Frames keep their size and spacing."""
-        return self.model_copy(update={"flip": 0.0, "scale_range": [1.0, 1.0], "drop_parts": 0.0, "drop_edges": 0.0, "add_things": 0})
+        return self.model_copy(
+            update={"flip": 0.0, "scale_range": [1.0, 1.0], "drop_parts": 0.0, "drop_edges": 0.0, "add_things": 0}
+        )
 
 
 class TrainingValidation(Section):
@@ -152,12 +165,14 @@ class Train(PhaseSettings):
     face_discriminator: FaceDiscriminator | None
     """Only for maps with poses; null = none."""
     discriminators_see: Literal["maps_and_frames", "features"] = "maps_and_frames"
-    """`maps_and_frames` is the paper's form, which needs thousands of steps. `features`: the features of the perceptual network. These
-    discriminators help after dozens of steps, and hardly take time. The sizes of the image and video discriminators have no effect then."""
+    """`maps_and_frames` is the paper's form, which needs thousands of steps. `features`: the features of the perceptual
+    network. These discriminators help after dozens of steps, and hardly take time. The sizes of the image and video
+    discriminators have no effect then."""
     discriminator_learning_rate: PositiveFloat | None = None
     """null = 0.001 with `features`, otherwise that of the generator."""
     discriminators_ahead: CountOrZero | None = None
-    """At the start of each phase, the number of steps in which discriminators learn before the generator listens to them.
+    """At the start of each phase, the number of steps in which discriminators learn before the generator listens to
+    them.
     null = 15 with `features`, otherwise 0."""
     optimizer: Literal["adam", "muon"] = "adam"
     """For the generator. `muon` learns more in each step, with the same learning rates."""
@@ -169,7 +184,8 @@ class Train(PhaseSettings):
     vgg_imagenet_norm: bool
     """Whether frames are normalised with ImageNet's mean and deviation for VGG19; NVIDIA's code does not."""
     initial_weights: str | None
-    """Another model to start from: its folder or generator.safetensors, or hf:OWNER/MODEL@COMMIT; null = random weights."""
+    """Another model to start from: its folder or generator.safetensors, or hf:OWNER/MODEL@COMMIT; null = random
+    weights."""
     earlier_phases: list[Phase]
     """Phases before the last one. Each lists only the settings that differ from the last phase, which is described
     by this section and trains all scales."""
@@ -179,8 +195,8 @@ class Train(PhaseSettings):
     """Fraction of sequences that start without past frames, as in synthesis. The others start from real frames."""
     augmentation: Augmentation
     ema_decay: Annotated[float, Field(ge=0, lt=1)]
-    """The result is an exponential moving average of the generator's weights with this decay; 0 = no average. It begins with the first
-    step, so a short training needs a lower decay."""
+    """The result is an exponential moving average of the generator's weights with this decay; 0 = no average.
+    It begins with the first step, so a short training needs a lower decay."""
     validation: TrainingValidation
     checkpoints: Checkpoints
     save_every: Count
@@ -190,16 +206,21 @@ class Train(PhaseSettings):
     preview_every: Count
     """Steps between two preview images."""
     precision: Literal["float32", "bfloat16", "float16"]
-    """Precision of convolutions (autocast). float16 needs a GPU. bfloat16 is very slow on processors without instructions for it."""
+    """Precision of convolutions (autocast). float16 needs a GPU. bfloat16 is very slow on processors without
+    instructions for it."""
     compile: bool
-    """Use torch.compile, for long trainings on a GPU. The first steps take minutes. On a CPU, later ones are no faster."""
+    """Use torch.compile, for long trainings on a GPU. The first steps take minutes.
+    On a CPU, later ones are no faster."""
     checkpointing: bool
     """Use gradient checkpointing. It needs less memory, but computes frames twice."""
     seed: CountOrZero
 
     @property
     def group_strides(self) -> list[int]:
-        """Distances between the frames that the video discriminators compare. With `features`, these are always successive frames."""
+        """Distances between the frames that the video discriminators compare.
+
+        With `features`, these are always successive frames.
+        """
         return self.video_discriminator.strides if self.discriminators_see == "maps_and_frames" else []
 
     def phases(self) -> list[Phase]:
@@ -237,21 +258,33 @@ class Train(PhaseSettings):
     def _settings_fit_together(self) -> "Train":
         for phase in self.phases():
             if phase.scales > self.generator.scales:
-                raise ValueError(f"a phase has {phase.scales} scales, but the generator has only {self.generator.scales}")
+                raise ValueError(
+                    f"a phase has {phase.scales} scales, but the generator has only {self.generator.scales}"
+                )
             if phase.sequence_frames % phase.window_frames:
                 nearest = phase.window_frames * max(1, round(phase.sequence_frames / phase.window_frames))
-                problem = f"sequence_frames {phase.sequence_frames} is not a multiple of window_frames {phase.window_frames}"
+                problem = (
+                    f"sequence_frames {phase.sequence_frames} is not a multiple of window_frames {phase.window_frames}"
+                )
                 raise ValueError(f"{problem}: set it to {nearest}")
-        # If a phase does not use the finest scales of the generator, it does not use those of the discriminators either.
+        # If a phase does not use the finest scales of the generator, it does not use those of the discriminators
+        # either.
         unused = self.generator.scales - min(phase.scales for phase in self.phases())
         if min(self.image_discriminator.scales, self.video_discriminator.scales) <= unused:
-            raise ValueError(f"discriminators need more than {unused} scales: a phase uses {unused} fewer than the generator has")
+            raise ValueError(
+                f"discriminators need more than {unused} scales: a phase uses {unused} fewer than the generator has"
+            )
         compared = [phase.window_frames for phase in self.phases() if phase.discriminators]
         if self.discriminators_see == "features" and self.video_discriminator.strides and max(compared, default=2) == 1:
             raise ValueError(
-                "window_frames is 1, but the video discriminator compares 2 frames or more: raise it, or set its strides to []"
+                "window_frames is 1, but the video discriminator compares 2 frames or more: "
+                "raise it, or set its strides to []"
             )
-        if self.validation.every is not None and self.validation.measure == "perceptual" and self.weights.perceptual == 0:
+        if (
+            self.validation.every is not None
+            and self.validation.measure == "perceptual"
+            and self.weights.perceptual == 0
+        ):
             raise ValueError("validation.measure is perceptual, so weights.perceptual must be above 0")
         if self.checkpointing and self.generator.norm == "batch":
             raise ValueError("checkpointing needs generator.norm instance: batch norm would count every frame twice")
@@ -263,7 +296,9 @@ def per_frame(train: Train) -> Train:
 
     Unused settings get fixed values, so that changing them does not repeat this training.
     """
-    return _without_past(train).model_copy(update={"generator": train.generator.model_copy(update={**NO_WARPING, "each_alone": True})})
+    return _without_past(train).model_copy(
+        update={"generator": train.generator.model_copy(update={**NO_WARPING, "each_alone": True})}
+    )
 
 
 class TrainImageGenerator(Section):
@@ -279,7 +314,9 @@ class TrainImageGenerator(Section):
 
     def of(self, train: Train) -> Train:
         """`train` with the settings of this section. Unused settings get fixed values, as in `per_frame`."""
-        unused: dict[str, Any] = dict.fromkeys(("width", "downsamplings", "blocks", "fine_blocks", "scales", "past_frames"), 1)
+        unused: dict[str, Any] = dict.fromkeys(
+            ("width", "downsamplings", "blocks", "fine_blocks", "scales", "past_frames"), 1
+        )
         unused |= {**NO_WARPING, "architecture": "paper", "foreground": False, "each_alone": False}
         changes: dict[str, Any] = {
             "generator": train.generator.model_copy(update=unused),
@@ -299,7 +336,10 @@ class TrainImageGenerator(Section):
 
 
 def _without_past(train: Train) -> Train:
-    """Removes video discriminators, loss terms of motion and the encoder. Every frame is generated without past frames."""
+    """Removes video discriminators, loss terms of motion and the encoder.
+
+    Every frame is generated without past frames.
+    """
     changes = {
         "video_discriminator": VideoDiscriminator(**train.image_discriminator.model_dump(), strides=[]),
         "weights": train.weights.model_copy(update=dict.fromkeys(MOTION_WEIGHTS, 0.0)),

@@ -50,7 +50,8 @@ def _problem(error: Exception, text: str) -> str:
     number = error.problem_mark.line
     if re.match(r" *\t", "".join(text.split("\n")[number : number + 1])):
         return f"line {number + 1}: indent with spaces, not tabs"
-    problem = str(error.problem or error.context).partition(" with value ")[0]  # the values of a duplicate key can be long
+    # the values of a duplicate key can be long
+    problem = str(error.problem or error.context).partition(" with value ")[0]
     return f"line {number + 1}: {one_line(problem)}"
 
 
@@ -95,4 +96,6 @@ def _check_limits(text: str, path: Path) -> None:
         if len(parents) + parents[-1].levels > MAX_DEPTH:
             raise InputError(f"{path} has settings in more than {MAX_DEPTH} levels: line {event.start_mark.line + 1}")
         if parents[-1].values > MAX_VALUES:
-            raise InputError(f"{path} has more than {MAX_VALUES:,} values, with those of aliases: line {event.start_mark.line + 1}")
+            raise InputError(
+                f"{path} has more than {MAX_VALUES:,} values, with those of aliases: line {event.start_mark.line + 1}"
+            )

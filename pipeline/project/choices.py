@@ -35,7 +35,10 @@ class Choices:
 
     @property
     def keeps_all(self) -> bool:
-        """Whether the clips are for another trainer. Then no footage is skipped to save time, or set aside for testing."""
+        """Whether the clips are for another trainer.
+
+        Then no footage is skipped to save time, or set aside for testing.
+        """
         return bool(self.size or self.clip_frames or self.frames_per_second)
 
 
@@ -49,7 +52,9 @@ def parse_size(text: str) -> tuple[int, int] | None:
 
 
 def parse_packing(text: str) -> params.Packing | None:
-    """Takes `red`, `red:green,blue` or `grey:1000`: where the classes are, and then the channels of the objects or a divisor."""
+    """Takes `red`, `red:green,blue` or `grey:1000`: where the classes are, and then the channels of the objects or a
+    divisor.
+    """
     if not text:
         return None
     classes, _, rest = text.lower().replace("gray", "grey").replace("color", "colour").partition(":")

@@ -24,7 +24,8 @@ SHORT = 5 * CLIP_FRAMES[0][-1]
 def fitting_clips(footage: Mapping[str, Footage], recipe: Recipe, shared: params.Clips) -> tuple[params.Clips, int]:
     """Returns the length of clips and the number of test frames that leave most frames for training.
 
-    Every sequence of a usual length has room for both, between its cuts. Much shorter ones may have none, and are then left out.
+    Every sequence of a usual length has room for both, between its cuts.
+    Much shorter ones may have none, and are then left out.
     """
     alone = {name: fit for name, one in footage.items() if (fit := _best({name: one}, [name], recipe, shared))}
     if alone:
@@ -41,10 +42,15 @@ def fitting_clips(footage: Mapping[str, Footage], recipe: Recipe, shared: params
 def _why_no_room(name: str, num_frames: int) -> str:
     if num_frames == 1:
         return f"{name} is a single picture: vid2vid learns from a video, or from its frames"
-    return f"{name}: has {num_frames} frames, and no room for a training clip and a test clip of {FEWEST} frames, each without a cut"
+    return (
+        f"{name}: has {num_frames} frames, and no room for a training clip and a test clip of {FEWEST} frames, "
+        "each without a cut"
+    )
 
 
-def _best(footage: Mapping[str, Footage], usual: list[str], recipe: Recipe, shared: params.Clips) -> tuple[params.Clips, int] | None:
+def _best(
+    footage: Mapping[str, Footage], usual: list[str], recipe: Recipe, shared: params.Clips
+) -> tuple[params.Clips, int] | None:
     """Returns None if no choice suits all of the `usual` sequences."""
     num_frames = min(footage[name].num_frames for name in usual)
     is_short = num_frames < SHORT
@@ -66,13 +72,20 @@ def _best(footage: Mapping[str, Footage], usual: list[str], recipe: Recipe, shar
 
 
 def training_clips(footage: Mapping[str, Footage], recipe: Recipe, shared: params.Clips) -> params.Clips:
-    """For sequences that are all for training. Returns the length that leaves out fewest of them, and then fewest frames."""
+    """For sequences that are all for training.
+
+    Returns the length that leaves out fewest of them, and then fewest frames.
+    """
     longest = [max(map(len, scene_cuts.between(one.shots, one.num_frames))) for one in footage.values()]
     if max(longest) < FEWEST:
-        raise InputError(f"{some_names([*footage])}: no {FEWEST} frames follow each other without a cut, as a training clip needs")
+        raise InputError(
+            f"{some_names([*footage])}: no {FEWEST} frames follow each other without a cut, as a training clip needs"
+        )
     lengths = CLIP_FRAMES[0] if median_high(longest) >= CLIP_FRAMES[0][-1] else CLIP_FRAMES[1]
     options = [shared.model_copy(update={"frames": frames, "stride": None}) for frames in lengths]
-    clips = max(options, key=lambda one: (sum(shot >= one.frames for shot in longest), training_frames(footage, 0, one)))
+    clips = max(
+        options, key=lambda one: (sum(shot >= one.frames for shot in longest), training_frames(footage, 0, one))
+    )
     return _thinned(clips, training_frames(footage, 0, clips), recipe)
 
 
@@ -91,7 +104,10 @@ def training_frames(footage: Mapping[str, Footage], test_frames: int, clips: par
 
 
 def _last_shot(footage: Footage, frames: int) -> int:
-    """Returns how many frames at the end of the footage contain this many frames without a cut. Without any cuts, returns 0."""
+    """Returns how many frames at the end of the footage contain this many frames without a cut.
+
+    Without any cuts, returns 0.
+    """
     if not footage.shots:
         return 0
     shots = scene_cuts.between(footage.shots, footage.num_frames)

@@ -1,4 +1,6 @@
-"""`vid2vid new FOLDER --like ENTRY`: finds the settings in which the files differ from what the copied entry expects."""
+"""`vid2vid new FOLDER --like ENTRY`: finds the settings in which the files differ from what the copied
+entry expects.
+"""
 
 from pathlib import Path
 from typing import Any
@@ -32,7 +34,13 @@ def changes(source: params.Frames | params.Paired, palette: str) -> Changes:
     def images(*folders: str) -> list[Path]:
         return [root / file for folder in folders for group in by_folder(files, folder).values() for file in group]
 
-    labels = images("train_A", "test_A") if isinstance(source, params.Paired) else images(source.labels) if source.labels else []
+    labels = (
+        images("train_A", "test_A")
+        if isinstance(source, params.Paired)
+        else images(source.labels)
+        if source.labels
+        else []
+    )
     found: Changes = {"source": {}}
     if palette:
         found["source"]["palette"] = palette
@@ -49,7 +57,10 @@ def changes(source: params.Frames | params.Paired, palette: str) -> Changes:
 
 
 def split(name: str, source: params.Frames | params.VideoFiles, clip_frames: int) -> dict[str, Any]:
-    """Returns the settings of the source for the split that its files were published with. The table of the entry is for other files."""
+    """Returns the settings of the source for the split that its files were published with.
+
+    The table of the entry is for other files.
+    """
     path = Path(source.path)
     root, files = raw_files.root(path), raw_files.names(path)
     if isinstance(source, params.Frames):
@@ -68,7 +79,9 @@ def split(name: str, source: params.Frames | params.VideoFiles, clip_frames: int
     if table:
         print("Sequences:", *sequence_table.described(table), sep="\n  ")
     if table and any(row.split == "test" for row in rows):
-        return {"sequences": table, "test_frames": 0} | ({"test_share": 0.0} if isinstance(source, params.FaceForensics) else {})
+        return {"sequences": table, "test_frames": 0} | (
+            {"test_share": 0.0} if isinstance(source, params.FaceForensics) else {}
+        )
     if source.sequences:
         return {"sequences": table, "test_frames": source.test_frames or clip_frames}
     return {"sequences": table} if table else {}
@@ -78,8 +91,12 @@ def _of_export(root: Path) -> Changes:
     """Reads the settings that `vid2vid export-dataset` has written."""
     file = root / paired.SETTINGS
     found = yaml_file.read(file)
-    if not isinstance(found, dict) or not all(name in params.Entry.model_fields and isinstance(found[name], dict) for name in found):
-        raise InputError(f"{file} does not have sections of a data set, as `vid2vid export-dataset` writes them: remove or rename it")
+    if not isinstance(found, dict) or not all(
+        name in params.Entry.model_fields and isinstance(found[name], dict) for name in found
+    ):
+        raise InputError(
+            f"{file} does not have sections of a data set, as `vid2vid export-dataset` writes them: remove or rename it"
+        )
     if (palette := str(found.get("source", {}).get("palette"))).endswith(".yaml"):
         found["source"]["palette"] = (root / palette).as_posix()
     notice(f"The size of the clips and their maps are as {file} says.")

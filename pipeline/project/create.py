@@ -1,7 +1,8 @@
 """Creates a project in the current folder: params.yaml, and what DVC needs.
 
-This repository is a project, too. In other projects, the stages in dvc.yaml call the installed command `vid2vid` and do not depend on
-files of the code. Instead they depend on the versions of the stages, which `vid2vid update` raises in params.yaml.
+This repository is a project, too.
+In other projects, the stages in dvc.yaml call the installed command `vid2vid` and do not depend on files of the code.
+Instead they depend on the versions of the stages, which `vid2vid update` raises in params.yaml.
 """
 
 import os
@@ -23,8 +24,14 @@ from pipeline.project import machine
 
 IGNORED_BY_GIT = ("/.prefect/", "/.store", "/dvc_plots/", "/reports/*.backends/", "/runs/")
 IGNORED_BY_DVC = ("/.prefect", "/.store", "/runs")
-DVC_CONFIG = '[core]\n    analytics = false\n    autostage = false\n    check_update = false\n[cache]\n    type = "hardlink,symlink,copy"\n'
-PREFECT_CONFIG = '# Where `vid2vid server` answers. PREFECT_API_URL names another server.\n[api]\nurl = "http://127.0.0.1:4200/api"\n'
+DVC_CONFIG = (
+    "[core]\n    analytics = false\n    autostage = false\n    check_update = false\n[cache]\n    type = "
+    '"hardlink,symlink,copy"\n'
+)
+PREFECT_CONFIG = (
+    "# Where `vid2vid server` answers. "
+    'PREFECT_API_URL names another server.\n[api]\nurl = "http://127.0.0.1:4200/api"\n'
+)
 
 PARAMS_BEGINNING = """\
 # The settings of this project: first what you have chosen, then the defaults, which your data sets can change.
@@ -41,7 +48,10 @@ DVC_BEGINNING = """\
 
 
 def create_if_missing() -> None:
-    """Does nothing if this folder is a project. Never changes a file that is there, except for lines that it adds to .gitignore."""
+    """Does nothing if this folder is a project.
+
+    Never changes a file that is there, except for lines that it adds to .gitignore.
+    """
     if paths.PARAMS.exists():
         return
     if paths.DVC_YAML.exists() and DVC_BEGINNING not in paths.DVC_YAML.read_text(encoding="utf-8"):
@@ -52,7 +62,11 @@ def create_if_missing() -> None:
     if new_repository and (problem := _git("init", "--quiet")):
         raise InputError(f"git cannot create a repository here: {problem}")
     dvc_config = DVC_CONFIG if has_git else DVC_CONFIG.replace("[core]\n", "[core]\n    no_scm = true\n")
-    files = {".dvc/config": dvc_config, ".dvc/.gitignore": "/config.local\n/tmp\n/cache\n", "prefect.toml": PREFECT_CONFIG}
+    files = {
+        ".dvc/config": dvc_config,
+        ".dvc/.gitignore": "/config.local\n/tmp\n/cache\n",
+        "prefect.toml": PREFECT_CONFIG,
+    }
     new = [name for name in files if not Path(name).exists()]
     Path(".dvc").mkdir(exist_ok=True)
     for name in new:
@@ -85,7 +99,8 @@ def _git(*arguments: str) -> str:
 def new_params() -> str:
     """Returns the text of params.yaml for a new project. The catalog of examples stays in the package."""
     released = paths.release("params.yaml").read_text(encoding="utf-8")
-    before_datasets = re.split(r"^(?:#.*\n)*unchanged:", released, flags=re.MULTILINE)[0]  # also without the comment above this key
+    # also without the comment above this key
+    before_datasets = re.split(r"^(?:#.*\n)*unchanged:", released, flags=re.MULTILINE)[0]
     defaults = before_datasets[before_datasets.index("\nmachine:") + 1 :]
     for name, number in {"threads": machine.threads(), "workers": machine.workers()}.items():
         defaults = re.sub(rf"(?m)^  {name}: \d+", f"  {name}: {number}", defaults, count=1)
@@ -93,7 +108,10 @@ def new_params() -> str:
     return (
         PARAMS_BEGINNING
         + defaults
-        + f"# Versions of the stages, by which DVC knows what is out of date. `vid2vid update` raises them.\nversions:\n{versions}"
+        + (
+            "# Versions of the stages, by which DVC knows what is out of date. "
+            f"`vid2vid update` raises them.\nversions:\n{versions}"
+        )
     )
 
 

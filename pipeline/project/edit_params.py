@@ -30,7 +30,10 @@ _Representer.add_representer(type(None), lambda self, _: self.represent_scalar("
 
 
 def edit(change: Callable[[str], str]) -> None:
-    """Replaces the text of the file by `change(text)`. Several processes take turns. After an error, the file is as before."""
+    """Replaces the text of the file by `change(text)`.
+
+    Several processes take turns. After an error, the file is as before.
+    """
     try:
         with Store(paths.store()).locked(str(paths.PARAMS.resolve())):
             text, encoding = yaml_file.decoded(paths.PARAMS)
@@ -50,7 +53,9 @@ def put(text: str, section: str, name: str, value: Any) -> str:
     except (InputError, KeyError):
         succeeded = False
     if not succeeded:  # for example, because the section is an alias
-        raise InputError(f"{paths.PARAMS}: cannot set {section}.{name} alone, because of the form of `{section}`: edit the file")
+        raise InputError(
+            f"{paths.PARAMS}: cannot set {section}.{name} alone, because of the form of `{section}`: edit the file"
+        )
     return changed
 
 
@@ -71,12 +76,18 @@ def put_nested(text: str, parents: list[str], name: str, value: Any) -> str:
         else:
             end = re.compile(r"\r?\n|$").search(text, _end_of(node))
             assert end
-            changed = f"{text[: end.start()]}{end[0] or chr(10)}{' ' * node.value[0][0].start_mark.column}{line}{text[end.start() :]}"
+            changed = (
+                f"{text[: end.start()]}{end[0] or chr(10)}"
+                f"{' ' * node.value[0][0].start_mark.column}{line}{text[end.start() :]}"
+            )
         if yaml_file.values(changed, paths.PARAMS) == expected:
             return changed
     except (InputError, KeyError):
         pass
-    raise InputError(f"{paths.PARAMS}: cannot set {'.'.join([*parents, name])} alone, because of the form of that entry: edit the file")
+    raise InputError(
+        f"{paths.PARAMS}: cannot set {'.'.join([*parents, name])} alone, because of the form of that entry: "
+        "edit the file"
+    )
 
 
 def _end_of(node: Any) -> int:
@@ -87,7 +98,10 @@ def _end_of(node: Any) -> int:
 
 
 def copy_of(text: str, sections: list[str], name: str) -> CommentedMap:
-    """Returns the settings called `name` with their comments, from the first section that has them. Aliases become their values."""
+    """Returns the settings called `name` with their comments, from the first section that has them.
+
+    Aliases become their values.
+    """
     found = _pairs(_compose(text))
     section = next(section for section in sections if section in found and name in _pairs(found[section][1]))
     end = _pairs(found[section][1])[name][1].end_mark.index
@@ -144,7 +158,11 @@ def _add(text: str, section: str, name: str, value: Any) -> str:
 
 def _column(root: MappingNode, section: Any) -> int:
     """Returns the column in which the names of the section begin. If it is empty, uses that of another section."""
-    found = [node for node in (section, *(value for _, value in root.value)) if isinstance(node, MappingNode) and not node.flow_style]
+    found = [
+        node
+        for node in (section, *(value for _, value in root.value))
+        if isinstance(node, MappingNode) and not node.flow_style
+    ]
     return found[0].value[0][0].start_mark.column if found else root.start_mark.column + 2
 
 

@@ -1,4 +1,7 @@
-"""Chooses the section `machine` of params.yaml from what this process may use. Slurm and Docker allow only a part of a machine."""
+"""Chooses the section `machine` of params.yaml from what this process may use.
+
+Slurm and Docker allow only a part of a machine.
+"""
 
 import os
 from collections.abc import Iterator
@@ -72,20 +75,27 @@ def use_gpus(*, replace_single_gpu: bool = False) -> None:
 
 
 def fit_training(train: dict[str, Any], phases: list[params.Phase], gpus: int) -> None:
-    """Changes the section `train` of a new data set, whose `phases` these are: larger batches, and fewer steps for as many windows."""
+    """Changes the section `train` of a new data set, whose `phases` these are: larger batches, and fewer steps for as
+    many windows.
+    """
     if not any(phase.batch_size % gpus for phase in phases):
         return
     fitted = [_for_gpus(phase, gpus) for phase in phases]
     for phase, changes in zip((*train["earlier_phases"], train), fitted, strict=True):
         phase.update(changes)
     before, now = sum(phase.steps for phase in phases), sum(changes["steps"] for changes in fitted)
-    print(f"For {gpus} GPUs, batches have {fitted[-1]['batch_size']} windows, and the training has {now:,} steps in place of {before:,}.")
+    print(
+        f"For {gpus} GPUs, batches have {fitted[-1]['batch_size']} windows, "
+        f"and the training has {now:,} steps in place of {before:,}."
+    )
 
 
 def _for_gpus(phase: params.Phase, gpus: int) -> dict[str, int]:
     batch_size = ceil(phase.batch_size / gpus) * gpus
     counts = {"steps": phase.steps, "double_every": phase.double_every}
-    return {"batch_size": batch_size} | {name: ceil(steps * phase.batch_size / batch_size) for name, steps in counts.items() if steps}
+    return {"batch_size": batch_size} | {
+        name: ceil(steps * phase.batch_size / batch_size) for name, steps in counts.items() if steps
+    }
 
 
 def count_gpus() -> int:

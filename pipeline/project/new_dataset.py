@@ -21,8 +21,11 @@ MAX_LEFT_OUT = 0.05
 """`clips.max_left_out` of a new data set, above the share that is known to be bad. More suggests a wrong setting."""
 
 
-def run(name: str, path: Path | None, like: str, weights_from: str | None = None, palette: str = "", gpus: int = 0) -> None:
-    """Copies the entry `like`. `weights_from`: what labels the new one, a data set or a finished model; by default its own model.
+def run(
+    name: str, path: Path | None, like: str, weights_from: str | None = None, palette: str = "", gpus: int = 0
+) -> None:
+    """Copies the entry `like`.
+    `weights_from`: what labels the new one, a data set or a finished model; by default its own model.
 
     `palette` replaces that of the entry. By default, the label images decide. `gpus`: how many the training is to use.
     """
@@ -30,7 +33,9 @@ def run(name: str, path: Path | None, like: str, weights_from: str | None = None
     require_new(name, all_params)
     known = [*all_params.catalog(), *all_params.datasets()]
     if like not in known:
-        raise InputError(f"there is no data set {like} to copy: choose one with --like: {', '.join(dict.fromkeys(known))}")
+        raise InputError(
+            f"there is no data set {like} to copy: choose one with --like: {', '.join(dict.fromkeys(known))}"
+        )
     if path and not path.expanduser().exists():
         raise InputError(f"{path}: no such folder or file")
     in_catalog = like not in all_params.datasets()
@@ -41,7 +46,9 @@ def run(name: str, path: Path | None, like: str, weights_from: str | None = None
     if path and not has_path:
         raise InputError(f"{like} is built in and has no files: leave out {path}")
     if not path and has_path:
-        raise InputError(f"{name} needs the folder of its files (with Prefect: --param path=FOLDER); see docs/guide/own-data.md")
+        raise InputError(
+            f"{name} needs the folder of its files (with Prefect: --param path=FOLDER); see docs/guide/own-data.md"
+        )
     file = all_params.file_of_example(like) if in_catalog else paths.PARAMS
     entry = edit_params.copy_of(yaml_file.decoded(file)[0], ["datasets", "catalog"], like)
     if path:
@@ -52,10 +59,16 @@ def run(name: str, path: Path | None, like: str, weights_from: str | None = None
         entry["clips"] = entry.get("clips") or {}
         entry["clips"].setdefault("max_left_out", MAX_LEFT_OUT)
     if path and isinstance(source, params.Frames | params.Paired):
-        for section, changes in copied_entry.changes(source.model_copy(update={"path": entry["source"]["path"]}), palette).items():
+        for section, changes in copied_entry.changes(
+            source.model_copy(update={"path": entry["source"]["path"]}), palette
+        ).items():
             entry[section] = entry.get(section) or {}
             entry[section].update(changes)
-    if path and isinstance(source, params.Frames | params.VideoFiles) and (in_catalog or paths.as_setting(path) != raw_path(source)):
+    if (
+        path
+        and isinstance(source, params.Frames | params.VideoFiles)
+        and (in_catalog or paths.as_setting(path) != raw_path(source))
+    ):
         moved = source.model_copy(update={"path": entry["source"]["path"]})
         entry["source"].update(copied_entry.split(name, moved, all_params.entry(like).clips.frames))
     # By default, only replace the name of the copied entry: it may use the model of another data set.
@@ -70,7 +83,8 @@ def run(name: str, path: Path | None, like: str, weights_from: str | None = None
 
 
 def pretrained_weights(weights_from: str | None, all_params: Params) -> str | None:
-    """Returns the setting `segmentation_model.pretrained_weights` if `weights_from` is a finished model, and not a data set.
+    """Returns the setting `segmentation_model.pretrained_weights` if `weights_from` is a finished model, and not a data
+    set.
 
     It is a folder or a model on the Hugging Face hub, which gets its newest commit.
     """
@@ -99,7 +113,10 @@ def add(name: str, settings: dict[str, Any]) -> None:
 
 
 def add_missing(dataset: str, path: Path | None) -> None:
-    """Adds a data set from the catalog, unless it has been added before. A path that has no footage is replaced by one that has."""
+    """Adds a data set from the catalog, unless it has been added before.
+
+    A path that has no footage is replaced by one that has.
+    """
     all_params = load(paths.PARAMS)
     if dataset in all_params.catalog() and dataset not in all_params.datasets():
         return run(dataset, path, like=dataset)
@@ -121,7 +138,10 @@ def require_new(name: str, all_params: Params) -> None:
 
 
 def _insert(name: str, entry: CommentedMap) -> None:
-    """Adds an entry to `datasets`, unless it is wrong. All sections are written, because `dvc exp run -S` cannot change missing ones."""
+    """Adds an entry to `datasets`, unless it is wrong.
+
+    All sections are written, because `dvc exp run -S` cannot change missing ones.
+    """
     for section in params.Entry.model_fields:
         if section not in entry:
             entry[section] = {}

@@ -60,7 +60,9 @@ class Draft:
         if not self.tested:
             return fitting_clips(self.footage, self.recipe, shared)
         clips = training_clips(self.for_training, self.recipe, shared)
-        is_long = self.recipe is QUICK and any(self.footage[name].num_frames > QUICK.test_frames for name in self.tested)
+        is_long = self.recipe is QUICK and any(
+            self.footage[name].num_frames > QUICK.test_frames for name in self.tested
+        )
         return clips.model_copy(update={"max_test_frames": QUICK.test_frames if is_long else None}), 0
 
 
@@ -74,7 +76,9 @@ def run(name: str, path: Path, task: Task, **options: Any) -> None:
     add(draft_of(name, path, task, **options))
 
 
-def draft_of(name: str, path: Path, task: Task, *, quick: bool, weights_from: str | None = None, choices: Choices | None = None) -> Draft:
+def draft_of(
+    name: str, path: Path, task: Task, *, quick: bool, weights_from: str | None = None, choices: Choices | None = None
+) -> Draft:
     """`weights_from`: a data set or a finished model that labels a street."""
     all_params, path, gpu = load(paths.PARAMS), paths.as_setting(path), not quick and machine.count_gpus() > 0
     new_dataset.require_new(name, all_params)
@@ -85,7 +89,11 @@ def draft_of(name: str, path: Path, task: Task, *, quick: bool, weights_from: st
     choices = choices or Choices()
     choices = replace(choices, few_sequences=quick and not choices.keeps_all, keep_unlabelled=bool(weights_from))
     source, left_out = footage_source.find(name, path, files, task, all_params, choices)
-    pretrained = task_maps.check_labeller(weights_from, task, source, all_params) if weights_from and weights_from != name else None
+    pretrained = (
+        task_maps.check_labeller(weights_from, task, source, all_params)
+        if weights_from and weights_from != name
+        else None
+    )
 
     items = items_of(source, files)
     footage, sizes = _opened(items, raw_files.root(path), left_out)
@@ -107,10 +115,14 @@ def draft_of(name: str, path: Path, task: Task, *, quick: bool, weights_from: st
         maps = task_maps.for_other_trainers(maps, choices.clip_frames)
     sections = {"clips": {"width": small[0], "height": small[1]}, **maps}
     chosen = footage_source.with_face(source, all_params) if task == "face" else source
-    return Draft(name, chosen, footage, (width, height), recipe, sections, left_out, sizes, tested & footage.keys(), choices)
+    return Draft(
+        name, chosen, footage, (width, height), recipe, sections, left_out, sizes, tested & footage.keys(), choices
+    )
 
 
-def _opened(items: list[Item], root: Path, left_out: dict[str, str]) -> tuple[dict[str, Footage], dict[str, tuple[int, int]]]:
+def _opened(
+    items: list[Item], root: Path, left_out: dict[str, str]
+) -> tuple[dict[str, Footage], dict[str, tuple[int, int]]]:
     """Also returns the width and height of each sequence. Adds those that cannot be opened to `left_out`."""
     footage: dict[str, Footage] = {}
     sizes = {}
@@ -118,7 +130,8 @@ def _opened(items: list[Item], root: Path, left_out: dict[str, str]) -> tuple[di
     for item in track(items, "opening the sequences" if len(items) > footage_source.FEW_SEQUENCES else "", len(items)):
         try:
             one = open_item(item, root)
-            height, width = (next(one.pictures()) if footage else next(one.frames).rgb).shape[:2]  # the first also tries its labels
+            # the first also tries its labels
+            height, width = (next(one.pictures()) if footage else next(one.frames).rgb).shape[:2]
             footage[item.name], sizes[item.name] = one, (width, height)
         except BadFootage as error:
             left_out[item.name] = str(error)
@@ -128,7 +141,10 @@ def _opened(items: list[Item], root: Path, left_out: dict[str, str]) -> tuple[di
 def _usual_size(sizes: list[tuple[int, int]]) -> tuple[int, int]:
     """Returns the most frequent size of the most frequent shape."""
     counts = Counter(sizes)
-    return max(counts, key=lambda size: (sum(counts[other] for other in counts if has_similar_shape(size, other)), counts[size]))
+    return max(
+        counts,
+        key=lambda size: (sum(counts[other] for other in counts if has_similar_shape(size, other)), counts[size]),
+    )
 
 
 def add(draft: Draft) -> None:
@@ -138,8 +154,14 @@ def add(draft: Draft) -> None:
         try:
             planned[name] = plan_cuts(one, "all" if name in draft.tested else test_frames, clips, name)
         except BadFootage:
-            room = f"a training clip of {clips.frames} frames and {test_frames} test frames" if test_frames else f"{clips.frames} frames"
-            left_out[name] = f"{name}: has {one.num_frames} frames, and no room for {room}{' between its cuts' * bool(one.shots)}"
+            room = (
+                f"a training clip of {clips.frames} frames and {test_frames} test frames"
+                if test_frames
+                else f"{clips.frames} frames"
+            )
+            left_out[name] = (
+                f"{name}: has {one.num_frames} frames, and no room for {room}{' between its cuts' * bool(one.shots)}"
+            )
     used = {name: one for name, one in draft.footage.items() if name not in left_out}
     if not used.keys() - draft.tested:
         raise InputError(f"{some_names([*left_out.values()], most=3)}: choose fewer with --clip-frames")
@@ -148,7 +170,11 @@ def add(draft: Draft) -> None:
         clips = clips.model_copy(update={"max_left_out": min(1.0, round(share + new_dataset.MAX_LEFT_OUT, 2))})
     settings = {
         **draft.sections,
-        "source": {"kind": draft.source.kind, **draft.source.model_dump(exclude_defaults=True), "test_frames": test_frames},
+        "source": {
+            "kind": draft.source.kind,
+            **draft.source.model_dump(exclude_defaults=True),
+            "test_frames": test_frames,
+        },
         "clips": clips.model_dump(exclude_none=True, exclude_defaults=True) | draft.sections["clips"],
         "train": draft.recipe.train | draft.sections.get("train", {}),
     }
@@ -160,6 +186,9 @@ def add(draft: Draft) -> None:
 
 
 def frame_size(aspect_ratio: float, pixels: int) -> tuple[int, int]:
-    """Returns width and height with about this many pixels. Both are multiples of 8, because the generator halves frames three times."""
+    """Returns width and height with about this many pixels.
+
+    Both are multiples of 8, because the generator halves frames three times.
+    """
     height = sqrt(pixels / aspect_ratio)
     return 8 * max(4, round(height * aspect_ratio / 8)), 8 * max(4, round(height / 8))

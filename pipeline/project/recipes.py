@@ -23,8 +23,13 @@ class Recipe:
     """Settings of the training."""
 
 
-def _training(single_steps: int, sharp_steps: int, sequence_steps: int, *, learning_rate: float, batch_size: int) -> dict[str, Any]:
-    """First single frames, which is the fastest way to good pictures, then sequences. Discriminators sharpen what has been learned."""
+def _training(
+    single_steps: int, sharp_steps: int, sequence_steps: int, *, learning_rate: float, batch_size: int
+) -> dict[str, Any]:
+    """First single frames, which is the fastest way to good pictures, then sequences.
+
+    Discriminators sharpen what has been learned.
+    """
     single = {"window_frames": 1, "sequence_frames": 1, "batch_size": batch_size}
     return {
         "earlier_phases": [
@@ -39,10 +44,20 @@ def _training(single_steps: int, sharp_steps: int, sequence_steps: int, *, learn
     }
 
 
-QUICK = Recipe(pixels=25_000, train_frames=600, test_frames=60, train=_training(700, 200, 100, learning_rate=0.003, batch_size=1))
-GOOD = Recipe(pixels=65_000, train_frames=3000, test_frames=150, train=_training(2200, 600, 300, learning_rate=0.003, batch_size=1))
+QUICK = Recipe(
+    pixels=25_000, train_frames=600, test_frames=60, train=_training(700, 200, 100, learning_rate=0.003, batch_size=1)
+)
+GOOD = Recipe(
+    pixels=65_000,
+    train_frames=3000,
+    test_frames=150,
+    train=_training(2200, 600, 300, learning_rate=0.003, batch_size=1),
+)
 ON_GPU = Recipe(
-    pixels=260_000, train_frames=20_000, test_frames=300, train=_training(15_000, 5000, 4100, learning_rate=0.002, batch_size=2)
+    pixels=260_000,
+    train_frames=20_000,
+    test_frames=300,
+    train=_training(15_000, 5000, 4100, learning_rate=0.002, batch_size=2),
 )
 
 
@@ -63,10 +78,12 @@ def core_speed() -> float:
 
 
 def expected_minutes(entry: params.Entry, num_frames: int, threads: int, speed: float) -> float:
-    """Estimates how long all stages take on a CPU. `num_frames`: length of all clips together. `speed`: see `core_speed`.
+    """Estimates how long all stages take on a CPU. `num_frames`: length of all clips together.
+    `speed`: see `core_speed`.
 
-    One core takes 10 microseconds for each pixel of `Train.work`; 3 seconds for each million pixels in the other stages, and a minute to
-    start them. DINOv2 labels two frames a second, after 2 minutes for the parts. Muon adds 0.07 seconds to a step.
+    One core takes 10 microseconds for each pixel of `Train.work`; 3 seconds for each million pixels in the other
+    stages, and a minute to start them. DINOv2 labels two frames a second, after 2 minutes for the parts. Muon adds 0.07
+    seconds to a step.
     The pose and the outline of a person take a second a frame.
     """
     frames = sum(phase.steps * entry.train.work(phase) for phase in entry.train.phases())
@@ -75,7 +92,9 @@ def expected_minutes(entry: params.Entry, num_frames: int, threads: int, speed: 
     labels = 2 + num_frames / 120 / min(threads, 2) if finds_labels else 0
     muon = sum(phase.steps for phase in entry.train.phases()) * 0.07 / 60 if entry.train.optimizer == "muon" else 0
     outlines = num_frames / 60 / min(threads, 2) ** 0.5 if has_real_person(entry.source) else 0
-    minutes = 1 + labels + muon + outlines + million_pixels * (frames * 10 / 60 / min(threads, 2) ** 0.7 + num_frames * 0.05)
+    minutes = (
+        1 + labels + muon + outlines + million_pixels * (frames * 10 / 60 / min(threads, 2) ** 0.7 + num_frames * 0.05)
+    )
     return minutes * CORE_SPEED / speed
 
 

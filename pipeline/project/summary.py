@@ -26,10 +26,18 @@ def show(
     results: str,
     left_out: Mapping[str, str],
 ) -> None:
-    """All mappings are by the name of a sequence. `planned`: the split and the frames of its clips. `left_out`: what is wrong with it."""
+    """All mappings are by the name of a sequence.
+
+    `planned`: the split and the frames of its clips. `left_out`: what is wrong with it.
+    """
     all_params = load(paths.PARAMS)
     entry, clips = all_params.entry(name), [clip for own in planned.values() for clip in own]
-    lines = [*_footage(entry, footage), *_labels(name, entry), *_clips(entry, clips, len(footage)), *_other_sizes(entry, sizes)]
+    lines = [
+        *_footage(entry, footage),
+        *_labels(name, entry),
+        *_clips(entry, clips, len(footage)),
+        *_other_sizes(entry, sizes),
+    ]
     if results:
         lines.append(("results", results))
     if entry.clips.keep_rest:
@@ -37,7 +45,9 @@ def show(
     else:
         lines.append(("time", expected_time(entry, sum(len(frames) for _, frames in clips), all_params.machine)))
     if left_out:
-        lines.append(("left out", f"{len(left_out)} of {len(left_out) + len(footage)} sequences, as clips.max_left_out allows:"))
+        lines.append(
+            ("left out", f"{len(left_out)} of {len(left_out) + len(footage)} sequences, as clips.max_left_out allows:")
+        )
         lines += [("", left_out[sequence]) for sequence in sorted(left_out)]
     print(f"{paths.PARAMS} has {name} now:")
     for heading, text in lines:
@@ -53,10 +63,13 @@ def _footage(entry: params.Entry, footage: Mapping[str, Footage]) -> Lines:
     )
     yield (
         "footage",
-        f"{sum(one.num_frames for one in footage.values())} frames, {sum(len(one.shots) for one in footage.values())} cuts{rate}",
+        f"{sum(one.num_frames for one in footage.values())} frames, "
+        f"{sum(len(one.shots) for one in footage.values())} cuts{rate}",
     )
     if isinstance(source, params.Frames | params.VideoFiles) and source.sequences:
-        yield from (("" if n else "sequences", line) for n, line in enumerate(sequence_table.described(source.sequences)))
+        yield from (
+            ("" if n else "sequences", line) for n, line in enumerate(sequence_table.described(source.sequences))
+        )
 
 
 def _labels(name: str, entry: params.Entry) -> Lines:
@@ -73,7 +86,10 @@ def _labels(name: str, entry: params.Entry) -> Lines:
     elif pretrained := entry.segmentation_model.pretrained_weights:
         yield "labels", f"the classes of {pretrained.partition('@')[0]} that occur"
     elif entry.segmentation.weights_from != name:
-        yield "labels", f"from the segmentation model of {entry.segmentation.weights_from}; --weights-from {name} finds new ones"
+        yield (
+            "labels",
+            f"from the segmentation model of {entry.segmentation.weights_from}; --weights-from {name} finds new ones",
+        )
     elif entry.segmentation.backend:
         yield "labels", f"found in the footage; `vid2vid label {name}` names and corrects them"
 
@@ -90,7 +106,9 @@ def _packing(packing: params.Packing) -> str:
         return "0 is the background, and each other value an object"
     if packing.divisor:
         return f"class * {packing.divisor} + the number of the object"
-    return f"classes in {packing.classes}" + (f", objects in {' and '.join(packing.objects)}" if packing.objects else "")
+    return f"classes in {packing.classes}" + (
+        f", objects in {' and '.join(packing.objects)}" if packing.objects else ""
+    )
 
 
 def _clips(entry: params.Entry, clips: list[tuple[str, range]], num_sequences: int) -> Lines:
@@ -98,11 +116,18 @@ def _clips(entry: params.Entry, clips: list[tuple[str, range]], num_sequences: i
     p, count = entry.clips, sum(split == "train" for split, _ in clips)
     yield "training", f"{count} {'clip' if count == 1 else 'clips'} of {p.frames} frames, at {p.width}x{p.height}"
     if entry.source.test_frames:
-        yield "testing", f"the last {entry.source.test_frames} frames" + (" of each sequence" if num_sequences > 1 else "")
+        yield (
+            "testing",
+            f"the last {entry.source.test_frames} frames" + (" of each sequence" if num_sequences > 1 else ""),
+        )
     elif count == len(clips):
         yield "testing", "none: only scores need it, see source.test_frames"
     else:
-        limit = f": only the first {p.max_test_frames} of each sequence, as clips.max_test_frames says" if p.max_test_frames else ""
+        limit = (
+            f": only the first {p.max_test_frames} of each sequence, as clips.max_test_frames says"
+            if p.max_test_frames
+            else ""
+        )
         yield "testing", f"{sum(len(frames) for split, frames in clips if split == 'test')} frames{limit}"
 
 

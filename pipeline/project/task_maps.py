@@ -20,22 +20,37 @@ LIGHT_LINES = {"light_lines": True}
 
 
 def settings(
-    task: Task, name: str, source: params.Videos | params.Frames, weights_from: str | None, num_cuts: int, all_params: Params
+    task: Task,
+    name: str,
+    source: params.Videos | params.Frames,
+    weights_from: str | None,
+    num_cuts: int,
+    all_params: Params,
 ) -> dict[str, dict[str, Any]]:
     """Returns the settings of the maps that the model learns from."""
-    no_labels: dict[str, dict[str, Any]] = {"segmentation": {"backend": None, "weights_from": name}, "instances": {"backend": None}}
+    no_labels: dict[str, dict[str, Any]] = {
+        "segmentation": {"backend": None, "weights_from": name},
+        "instances": {"backend": None},
+    }
     match task:
         case "face":
             return {**no_labels, "edges": {"backend": "face_sketch"}}
         case "person":
             # The background does not move, so there is nothing to warp.
-            train, tables = {"generator": {"foreground": True, "warping": False}}, {"methods": ["vid2vid", "pix2pix_hd", "covst"]}
+            train, tables = (
+                {"generator": {"foreground": True, "warping": False}},
+                {"methods": ["vid2vid", "pix2pix_hd", "covst"]},
+            )
             return {**no_labels, "pose": {"backend": "mediapipe"}, "train": train, "tables": tables}
         case "edges":
             return {**no_labels, "edges": {"backend": "canny"}}
-    # Labels alone give blurred frames, so a street also has edges. What people draw may have none, and can stand anywhere.
+    # Labels alone give blurred frames, so a street also has edges.
+    # What people draw may have none, and can stand anywhere.
     augmentation = {"flip": 0.5, "drop_edges": 0.3, "add_things": 12, "whole_things": True}
-    street: dict[str, dict[str, Any]] = {"edges": {"backend": "canny"}, "train": {"optimizer": "muon", "augmentation": augmentation}}
+    street: dict[str, dict[str, Any]] = {
+        "edges": {"backend": "canny"},
+        "train": {"optimizer": "muon", "augmentation": augmentation},
+    }
     if isinstance(source, params.Frames) and source.labels_cover == "all":
         instances = {"instances": {"backend": "given"}} if params.has_objects(source) else {}
         return {"segmentation": {"backend": "given", "weights_from": name}, **instances, **street}
@@ -47,7 +62,8 @@ def settings(
         return {"segmentation": {"weights_from": labeller, **lines}, **street}
     if num_cuts > MOST_CUTS and not weights_from:
         notice(
-            f"The footage shows {num_cuts + 1} scenes. Labels can only be found for a place that the camera shows for a while, "
+            f"The footage shows {num_cuts + 1} scenes. "
+            "Labels can only be found for a place that the camera shows for a while, "
             f"so {name} will learn from edges alone. To find labels all the same, add --weights-from {name}."
         )
         return {**no_labels, "edges": {"backend": "canny"}}
@@ -58,7 +74,10 @@ def settings(
 
 def for_other_trainers(maps: dict[str, dict[str, Any]], clip_frames: int | None) -> dict[str, dict[str, Any]]:
     """Clips keep their length, and nothing is computed that only our own training needs."""
-    changes: dict[str, dict[str, Any]] = {"optical_flow": {"strides": [1]}, "train": {"video_discriminator": {"strides": [1]}}}
+    changes: dict[str, dict[str, Any]] = {
+        "optical_flow": {"strides": [1]},
+        "train": {"video_discriminator": {"strides": [1]}},
+    }
     if "pose" in maps:
         changes["pose"] = {"missing": "keep"}
     if maps["segmentation"].get("backend") == "given":
@@ -83,7 +102,10 @@ def check_labeller(name: str, task: Task, source: params.Videos | params.Frames,
         if pretrained or source.labels_cover == "all":
             raise InputError(f"--weights-from {name}: leave it out, because the frames have label images")
         if isinstance(theirs, params.Frames) and _classes(theirs) != _classes(source):
-            raise InputError(f"--weights-from {name}: its palette is {theirs.palette}, but the label images here have {source.palette}")
+            raise InputError(
+                f"--weights-from {name}: "
+                f"its palette is {theirs.palette}, but the label images here have {source.palette}"
+            )
     return pretrained
 
 
@@ -95,6 +117,10 @@ def _labeller(all_params: Params) -> str | None:
     """Returns a data set with labels of real streets, if there is one."""
     for name in all_params.datasets():
         source = all_params.entry(name).source
-        if has_own_model(name, all_params) and params.has_labels(source) and not isinstance(source, params.SampleStreet):
+        if (
+            has_own_model(name, all_params)
+            and params.has_labels(source)
+            and not isinstance(source, params.SampleStreet)
+        ):
             return name
     return None

@@ -51,13 +51,21 @@ class Trial:
         total = "" if self.total_seconds is None else _duration(self.total_seconds)
         seconds = f"{self.cost.seconds:.2f} s" if self.cost.seconds >= 0.01 else f"{self.cost.seconds:.4f} s"
         on_gpu = f"{self.cost.gpu_memory / 1e9:.1f} GB" if self.cost.gpu_memory else ""
-        return [f"{seconds} {self.unit}", total, as_bytes(self.disk) if self.disk else "", f"{self.cost.memory / 1e9:.1f} GB", on_gpu]
+        return [
+            f"{seconds} {self.unit}",
+            total,
+            as_bytes(self.disk) if self.disk else "",
+            f"{self.cost.memory / 1e9:.1f} GB",
+            on_gpu,
+        ]
 
     def __str__(self) -> str:
         if self.problem:
             return f"{self.stage} ({self.backend}) failed: {self.problem}"
         words = ("", " in all", " on disk", " of memory", " on the GPU")
-        return f"{self.stage} ({self.backend}): " + ", ".join(cell + word for cell, word in zip(self.cells(), words, strict=True) if cell)
+        return f"{self.stage} ({self.backend}): " + ", ".join(
+            cell + word for cell, word in zip(self.cells(), words, strict=True) if cell
+        )
 
 
 def write(out: Path, clip: Path, trials: list[Trial], about: dict[str, Any]) -> None:
@@ -65,9 +73,15 @@ def write(out: Path, clip: Path, trials: list[Trial], about: dict[str, Any]) -> 
     frames = arrays.reading(clip / "frames.zip")["rgb"]
     shown = range(min(1, len(frames) - 1), len(frames))  # the first frame has no optical flow
     rows = {"frames": [frames[t] for t in shown]}
-    rows |= {trial.stage: [_picture(trial.stage, trial.folder, t, frames[t]) for t in shown] for trial in trials if trial.folder}
+    rows |= {
+        trial.stage: [_picture(trial.stage, trial.folder, t, frames[t]) for t in shown]
+        for trial in trials
+        if trial.folder
+    }
     height, width = frames.shape[1:3]
-    classes = [one for trial in trials if trial.stage == "segmentation" and trial.folder for one in _classes(trial.folder)]
+    classes = [
+        one for trial in trials if trial.stage == "segmentation" and trial.folder for one in _classes(trial.folder)
+    ]
     size = (min(width, PICTURE_WIDTH), max(1, round(height * min(1, PICTURE_WIDTH / width))))
     with outputs.replacing(out) as folder:
         for name, pictures in rows.items():
@@ -84,7 +98,11 @@ def _classes(folder: Path) -> list[dict[str, Any]]:
     """Returns the name and the colour of each class that occurs in the labels."""
     file = arrays.reading(folder / "segmentation.zip")
     found = np.unique(file["label"][:])
-    return [{"name": one["name"], "colour": tuple(one["colour"])} for one in file.attributes["palette"]["classes"] if one["id"] in found]
+    return [
+        {"name": one["name"], "colour": tuple(one["colour"])}
+        for one in file.attributes["palette"]["classes"]
+        if one["id"] in found
+    ]
 
 
 def _picture(stage: str, folder: Path, t: int, rgb: Picture) -> Picture:

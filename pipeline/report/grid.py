@@ -17,7 +17,10 @@ CRF = 18
 
 @outputs.cleaning_up()
 def run(*, videos: list[Path], columns: int, out: Path) -> None:
-    """Fills the grid row by row. It ends with the shortest video. The ending of `out` selects the format: .mp4, .gif or .webp."""
+    """Fills the grid row by row. It ends with the shortest video.
+
+    The ending of `out` selects the format: .mp4, .gif or .webp.
+    """
     outputs.require_file("--out", out, (".mp4", ".gif", ".webp"), videos)
     if columns < 1 or len(videos) % columns:
         raise InputError(f"--columns is {columns}, but must divide the number of videos, {len(videos)}")
@@ -25,10 +28,15 @@ def run(*, videos: list[Path], columns: int, out: Path) -> None:
     for path in videos[1:]:
         other = video.properties(path)
         if (other.height, other.width) != (expected.height, expected.width) or not other.is_as_fast_as(expected):
-            raise InputError(f"{path}: has {other}, but {videos[0]} has {expected}: all videos must have the same size and frame rate")
+            raise InputError(
+                f"{path}: has {other}, but {videos[0]} has {expected}: "
+                "all videos must have the same size and frame rate"
+            )
     # zip ends with the shortest video.
     grids = (
-        np.concatenate([np.concatenate(frames[first : first + columns], axis=1) for first in range(0, len(frames), columns)])
+        np.concatenate(
+            [np.concatenate(frames[first : first + columns], axis=1) for first in range(0, len(frames), columns)]
+        )
         for frames in zip(*map(video.frames, videos), strict=False)
     )
     if out.suffix.lower() == ".mp4":
@@ -40,4 +48,6 @@ def run(*, videos: list[Path], columns: int, out: Path) -> None:
     ends = [10 * round(100 * every * t / rate) for t in range(len(images) + 1)]
     duration = [end - start for start, end in pairwise(ends)]
     with outputs.replacing(out) as unfinished:
-        images[0].save(unfinished, save_all=True, append_images=images[1:], duration=duration, loop=0, quality=80, method=6)
+        images[0].save(
+            unfinished, save_all=True, append_images=images[1:], duration=duration, loop=0, quality=80, method=6
+        )

@@ -30,7 +30,10 @@ COLUMNS = 4
 
 
 def write(dataset: str, folder: Path, licence: str | None) -> None:
-    """Adds the files to `folder`, which has the model of this data set. Without test videos, the card has no picture and no scores."""
+    """Adds the files to `folder`, which has the model of this data set.
+
+    Without test videos, the card has no picture and no scores.
+    """
     if not paths.stage(dataset, "clips").is_dir():
         return
     model = load(folder.absolute())

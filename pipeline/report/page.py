@@ -9,5 +9,7 @@ from jinja2 import Environment, FileSystemLoader, StrictUndefined
 def write(out: Path, template: str, values: dict[str, Any]) -> None:
     """Writes index.html into `out`. All templates need the values `name` and `key`, which stand at the bottom."""
     folder = FileSystemLoader([Path(__file__).parent, Path(__file__).parents[1]])
-    environment = Environment(loader=folder, autoescape=True, undefined=StrictUndefined, trim_blocks=True, lstrip_blocks=True)
+    environment = Environment(
+        loader=folder, autoescape=True, undefined=StrictUndefined, trim_blocks=True, lstrip_blocks=True
+    )
     (out / "index.html").write_text(environment.get_template(template).render(values), encoding="utf-8")

@@ -29,8 +29,11 @@ class Video:
     """Set if it has only the first frames of its clip."""
 
 
-def write_videos(media: Path, clip: str, videos: Sequence[Video], num_frames: int, frames_per_second: str, crf: int) -> dict[str, Any]:
-    """Writes an mp4 and its first frame for each video. Returns the values for the macro, which shows the first video large.
+def write_videos(
+    media: Path, clip: str, videos: Sequence[Video], num_frames: int, frames_per_second: str, crf: int
+) -> dict[str, Any]:
+    """Writes an mp4 and its first frame for each video.
+    Returns the values for the macro, which shows the first video large.
 
     `frames_per_second`: a fraction such as 30000/1001. `crf`: H.264 quality; higher values give smaller files.
     """
@@ -44,5 +47,8 @@ def write_videos(media: Path, clip: str, videos: Sequence[Video], num_frames: in
 
 
 def name_of_real(frames: arrays.Clip) -> str:
-    """Returns the caption for the original video. The included sample data set is rendered, so its video is not called real."""
+    """Returns the caption for the original video.
+
+    The included sample data set is rendered, so its video is not called real.
+    """
     return "rendered video" if frames.attributes.get("source_kind") == "sample_street" else METHOD_LABELS[REAL]

@@ -62,7 +62,11 @@ def _draw_changed_labels(files: Files, t: int) -> Pictures:
     palette = palettes.Palette(**files["segmentation"].attributes["palette"])
     changed, _ = changed_labels(label[t - 1], label[t], motion["optical_flow_1"][t], motion["confidence_1"][t])
     marked = _mark(files["frames"]["rgb"][t], changed)
-    return {"the previous labels": palette.paint(label[t - 1]), "the labels": palette.paint(label[t]), "changes in red": marked}
+    return {
+        "the previous labels": palette.paint(label[t - 1]),
+        "the labels": palette.paint(label[t]),
+        "changes in red": marked,
+    }
 
 
 def _draw_objects(files: Files, t: int) -> Pictures:
@@ -72,18 +76,41 @@ def _draw_objects(files: Files, t: int) -> Pictures:
 
 
 def _draw_edges(files: Files, t: int) -> Pictures:
-    return {"the frame": files["frames"]["rgb"][t], "its edges": np.repeat(files["edges"]["edge"][t][..., :1], 3, axis=2)}
+    return {
+        "the frame": files["frames"]["rgb"][t],
+        "its edges": np.repeat(files["edges"]["edge"][t][..., :1], 3, axis=2),
+    }
 
 
 def _draw_poses(files: Files, t: int) -> Pictures:
-    names = [name for key, name in {"iuv": "the body surface", "keypoints": "the keypoints"}.items() if key in files["pose"]]
-    return {"the frame": files["frames"]["rgb"][t], **dict(zip(names, pictures(pose_map(files["pose"], t)), strict=True))}
+    names = [
+        name for key, name in {"iuv": "the body surface", "keypoints": "the keypoints"}.items() if key in files["pose"]
+    ]
+    return {
+        "the frame": files["frames"]["rgb"][t],
+        **dict(zip(names, pictures(pose_map(files["pose"], t)), strict=True)),
+    }
 
 
 FLAWS = (
-    Flaw("unsure_flow", "Unsure optical flow", _draw_unsure_flow, "Share of pixels whose motion is not known. Training ignores it there."),
-    Flaw("label_flicker", "Label flicker", _draw_changed_labels, "Share of pixels whose label changes although they only moved."),
-    Flaw("object_breaks", "Objects that end or begin", _draw_objects, "Instance ids that end or begin inside the picture, per 100 frames."),
+    Flaw(
+        "unsure_flow",
+        "Unsure optical flow",
+        _draw_unsure_flow,
+        "Share of pixels whose motion is not known. Training ignores it there.",
+    ),
+    Flaw(
+        "label_flicker",
+        "Label flicker",
+        _draw_changed_labels,
+        "Share of pixels whose label changes although they only moved.",
+    ),
+    Flaw(
+        "object_breaks",
+        "Objects that end or begin",
+        _draw_objects,
+        "Instance ids that end or begin inside the picture, per 100 frames.",
+    ),
     Flaw("lost_faces", "Lost faces", _draw_edges, "Share of frames in which no face was found."),
     Flaw("lost_people", "Lost people", _draw_poses, "Share of frames in which the person was not found."),
 )
@@ -126,13 +153,18 @@ def run(
 def rank(clips: list[dict[str, Any]], quality: Path, limits: dict[str, float | None]) -> pd.DataFrame:
     """Returns one row for each clip, the worst first.
 
-    Each flaw has the columns <key>, <key>_worst, <key>_frame and <key>_what: the fields of `Finding` in pipeline/dataset/quality.py.
+    Each flaw has the columns <key>, <key>_worst, <key>_frame and <key>_what: the fields of `Finding` in
+    pipeline/dataset/quality.py.
     """
     rows = []
     for clip in clips:
         found = arrays.reading(quality / clip["clip"] / "quality.zip").attributes["findings"]
-        score = max((finding["value"] / limit for name, finding in found.items() if (limit := limits[name])), default=0.0)
-        rows.append({**{name: clip[name] for name in ("clip", "split", "num_frames")}, "score": round(score, 4), **found})
+        score = max(
+            (finding["value"] / limit for name, finding in found.items() if (limit := limits[name])), default=0.0
+        )
+        rows.append(
+            {**{name: clip[name] for name in ("clip", "split", "num_frames")}, "score": round(score, 4), **found}
+        )
     table = pd.json_normalize(rows, sep="_").rename(columns=lambda name: name.removesuffix("_value"))
     frames = [f"{flaw.key}_frame" for flaw in FLAWS if flaw.key in table]
     table = table.astype(dict.fromkeys(frames, "Int64"))  # integers, even if some clips have no value
@@ -146,7 +178,10 @@ def to_exclude(ranked: pd.DataFrame) -> list[str]:
 
 
 def _save_maps(maps: Maps, clips: Path, media: Path, p: params.QualityPage) -> list[str]:
-    """Saves a frame of some clips beside the maps that the model gets. Returns the names of the clips, which include the last one."""
+    """Saves a frame of some clips beside the maps that the model gets.
+
+    Returns the names of the clips, which include the last one.
+    """
     names = [row["clip"] for row in manifest.clips(clips)]
     chosen = [names[i] for i in np.linspace(len(names) - 1, 0, min(p.clips, len(names)), dtype=int)]
     for clip in chosen:
@@ -158,13 +193,21 @@ def _save_maps(maps: Maps, clips: Path, media: Path, p: params.QualityPage) -> l
     return chosen
 
 
-def _save_pictures(flaw: Flaw, ranked: pd.DataFrame, folders: dict[str, Path], media: Path, p: params.QualityPage) -> list[dict[str, Any]]:
+def _save_pictures(
+    flaw: Flaw, ranked: pd.DataFrame, folders: dict[str, Path], media: Path, p: params.QualityPage
+) -> list[dict[str, Any]]:
     """Saves pictures of the worst frames of the worst clips. Returns the values that the page shows beside them."""
     key, limit = flaw.key, p.limits.model_dump()[flaw.key]
     captions = []
-    for row in ranked[ranked[key] > 0].sort_values([key, "clip"], ascending=[False, True]).head(p.clips).to_dict("records"):
+    for row in (
+        ranked[ranked[key] > 0].sort_values([key, "clip"], ascending=[False, True]).head(p.clips).to_dict("records")
+    ):
         clip, frame = row["clip"], int(row[f"{key}_frame"])
-        files = {modality: arrays.reading(folder / clip / f"{modality}.zip") for modality, folder in folders.items() if folder}
+        files = {
+            modality: arrays.reading(folder / clip / f"{modality}.zip")
+            for modality, folder in folders.items()
+            if folder
+        }
         pictures = flaw.draw(files, frame)
         height, width = files["frames"]["rgb"].shape[1:3]
         size = (p.picture_width, max(1, round(height * p.picture_width / width)))

@@ -28,7 +28,8 @@ PREVIEWS = 3
 """Number of preview images from the training."""
 
 ShownAs = Callable[[tuple[Video, ...], Path, Path, int], tuple[Video, ...]]
-"""Can replace the videos of a clip. Also takes the folders of the real and the generated clip, and the first frame that is used."""
+"""Can replace the videos of a clip.
+Also takes the folders of the real and the generated clip, and the first frame that is used."""
 
 
 def run(
@@ -47,7 +48,9 @@ def run(
     shown_as: ShownAs = lambda videos, clip, made, first: videos,
 ) -> None:
     """Writes `index.html`, and the videos and pictures that it shows."""
-    longest_first = read_index(dataset, "test").sort_values("num_frames", ascending=False, kind="stable").to_dict("records")
+    longest_first = (
+        read_index(dataset, "test").sort_values("num_frames", ascending=False, kind="stable").to_dict("records")
+    )
     clip = longest_first[0]["clip"]
     kind = maps.of(clip).kind
     values = {
@@ -55,7 +58,10 @@ def run(
         "key": made_by["key"],
         "maps_are": " and ".join(kind.names()),
         "given_frames": arrays.reading(synthesize / clip / "frames.zip").attributes["given_frames"],
-        "clips": [_write_videos(row, clips, maps, synthesize, out / "media", p.crf, shown_as) for row in longest_first[: p.clips]],
+        "clips": [
+            _write_videos(row, clips, maps, synthesize, out / "media", p.crf, shown_as)
+            for row in longest_first[: p.clips]
+        ],
         "live": "what you draw" if kind.palette else "what a camera sees",
         "takes_video": not kind.palette,
         "classes": _classes(dataset, kind.palette) if kind.palette else [],
@@ -106,7 +112,10 @@ def _write_videos(
     visualize.save(media / f"{name}.stills.png", visualize.side_by_side(stills))
     rate = Fraction(real.attributes["frames_per_second"])
     half_speed = num_frames < 2 * rate  # less than two seconds
-    return {**write_videos(media, name, videos, num_frames, str(rate / 2 if half_speed else rate), crf), "half_speed": half_speed}
+    return {
+        **write_videos(media, name, videos, num_frames, str(rate / 2 if half_speed else rate), crf),
+        "half_speed": half_speed,
+    }
 
 
 def _classes(dataset: Path, palette: Palette) -> list[Class]:
@@ -116,7 +125,10 @@ def _classes(dataset: Path, palette: Palette) -> list[Class]:
 
 
 def loss_curves(losses: pd.DataFrame) -> list[dict[str, Any]]:
-    """Returns each loss term as the points of an SVG polyline in a square of 100 x 100. Infinite and missing values are left out."""
+    """Returns each loss term as the points of an SVG polyline in a square of 100 x 100.
+
+    Infinite and missing values are left out.
+    """
     curves = []
     for term in losses.columns.drop("step"):
         known = losses[np.isfinite(losses[term].astype(float))]
@@ -125,7 +137,9 @@ def loss_curves(losses: pd.DataFrame) -> list[dict[str, Any]]:
             top, bottom = max(values.max(), 1e-6), min(values.min(), 0.0)
             x, y = 100 * steps / steps.max(), 100 * (top - values) / (top - bottom)
             points = " ".join(f"{a:.1f},{b:.1f}" for a, b in zip(x, y, strict=True))
-            curves.append({"term": term, "points": points, "highest": top, "last": values.iloc[-1], "last_step": steps.iloc[-1]})
+            curves.append(
+                {"term": term, "points": points, "highest": top, "last": values.iloc[-1], "last_step": steps.iloc[-1]}
+            )
     return curves
 
 

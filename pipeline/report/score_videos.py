@@ -65,7 +65,9 @@ def run(*, real: Path, fake: Path, out: Path | None, fid: bool = False) -> None:
     with TemporaryDirectory() as temporary:
         folder = Path(temporary)
         clips = [_store(pair, folder, motion, device) for pair in track(pairs, "optical flow", len(pairs))]
-        scores = score(lambda clip: {FAKE: clip.synthesized(folder / FAKE), REAL: clip.rgb}, clips, p, device, with_fid=fid)
+        scores = score(
+            lambda clip: {FAKE: clip.synthesized(folder / FAKE), REAL: clip.rgb}, clips, p, device, with_fid=fid
+        )
         if out:
             with outputs.replacing(out) as new:
                 _write_page(new, clips, folder / FAKE, scores, report, real, fake)
@@ -78,13 +80,18 @@ def _table(scores: dict[str, Any]) -> str:
     """Has the names of the report."""
     rows = [("", METHOD_LABELS[FAKE], METHOD_LABELS[REAL])]
     for metric in (metric for metric in METRICS if scores[FAKE].get(metric.key) is not None):
-        fake, real = ("" if (value := scores[method].get(metric.key)) is None else f"{value:.3g}" for method in (FAKE, REAL))
+        fake, real = (
+            "" if (value := scores[method].get(metric.key)) is None else f"{value:.3g}" for method in (FAKE, REAL)
+        )
         rows.append((metric.label_and_arrow, fake, real))
     return "\n".join(f"{name:32}{fake:>12}{real:>12}" for name, fake, real in rows)
 
 
 def open_pairs(real: Path, fake: Path) -> list[Pair]:
-    """Opens two videos or folders. A folder has videos, or the images of one video. Files with the same name are compared."""
+    """Opens two videos or folders. A folder has videos, or the images of one video.
+
+    Files with the same name are compared.
+    """
     if real.is_dir() != fake.is_dir():
         raise InputError(f"{real} and {fake} must be two videos or two folders")
     if not real.is_dir():
@@ -100,7 +107,13 @@ def open_pairs(real: Path, fake: Path) -> list[Pair]:
         notice(f"only one folder has {', '.join(sorted(left_out)[:5])}: {len(left_out)} files are not compared")
     if are_videos:
         return [_open_videos(name, reals[name], fakes[name]) for name in names]
-    return [Pair(real.name, IMAGES_PER_SECOND, *(sequence(Path(), [str(files[name]) for name in names]) for files in (reals, fakes)))]
+    return [
+        Pair(
+            real.name,
+            IMAGES_PER_SECOND,
+            *(sequence(Path(), [str(files[name]) for name in names]) for files in (reals, fakes)),
+        )
+    ]
 
 
 def _open_videos(name: str, real: Path, fake: Path) -> Pair:
@@ -137,25 +150,35 @@ def _aligned(pair: Pair) -> Iterator[tuple[np.ndarray, np.ndarray]]:
     """Yields frames of equal size, up to the end of the shorter video."""
     for t, (real, fake) in enumerate(zip_longest(pair.real, pair.fake)):
         if real is None or fake is None:
-            notice(f"{pair.name}: the {REAL if fake is None else FAKE} video is longer; only the first {t} frames are compared")
+            notice(
+                f"{pair.name}: the {REAL if fake is None else FAKE} video is longer; "
+                f"only the first {t} frames are compared"
+            )
             return
         height, width, _ = real.shape
         sizes, wider = f"{fake.shape[1]}x{fake.shape[0]}", fake.shape[1] / fake.shape[0] / (width / height)
         if max(wider, 1 / wider) > OTHER_SHAPE:
-            raise InputError(f"{pair.name}: the fake video is {sizes}, the real one {width}x{height}: crop both to the same view")
-        real = scaled(real, round(width * min(wider, 1)), round(height / max(wider, 1)))  # only cuts off, as the stage clips does
+            raise InputError(
+                f"{pair.name}: the fake video is {sizes}, the real one {width}x{height}: crop both to the same view"
+            )
+        # only cuts off, as the stage clips does
+        real = scaled(real, round(width * min(wider, 1)), round(height / max(wider, 1)))
         if t == 0 and fake.shape[:2] != (height, width):
             middle = "" if real.shape[:2] == (height, width) else ", the middle of the real one"
             notice(f"{pair.name}: the fake video is scaled from {sizes} to {real.shape[1]}x{real.shape[0]}{middle}")
         yield real, np.asarray(Image.fromarray(fake).resize(real.shape[1::-1]))  # does nothing if the size is the same
 
 
-def _write_page(out: Path, clips: list[RealClip], fakes: Path, scores: dict[str, Any], p: params.Report, real: Path, fake: Path) -> None:
+def _write_page(
+    out: Path, clips: list[RealClip], fakes: Path, scores: dict[str, Any], p: params.Report, real: Path, fake: Path
+) -> None:
     """`fakes`: folder with the stored fake videos."""
 
     def players(clip: RealClip) -> dict[str, Any]:
         videos = Video(FAKE, METHOD_LABELS[FAKE], clip.synthesized(fakes)), Video(REAL, METHOD_LABELS[REAL], clip.rgb)
-        return write_videos(out / "media", clip.name, videos, len(clip.times), clip.frames.attributes["frames_per_second"], p.crf)
+        return write_videos(
+            out / "media", clip.name, videos, len(clip.times), clip.frames.attributes["frames_per_second"], p.crf
+        )
 
     out.mkdir()
     (out / "metrics.json").write_text(json.dumps(scores, indent=1) + "\n")

@@ -43,28 +43,45 @@ def make(folders: Sequence[Path], out: Path, seed: int, mturk: str | None) -> No
             for side in ("a", "b"):
                 shutil.copyfile(videos[pair[side]][pair["clip"]], media / f"{pair['pair']}.{side}.mp4")
         pairs.map(tables.safe).to_csv(new / "pairs.csv", index=False)
-        page.write(new / "page", "study.html.j2", {"name": "Study", "pairs": list(pairs["pair"]), "media": "media", "mturk": False})
+        page.write(
+            new / "page",
+            "study.html.j2",
+            {"name": "Study", "pairs": list(pairs["pair"]), "media": "media", "mturk": False},
+        )
         if mturk:
             _write_task(new / "mturk", pairs, mturk.rstrip("/"))
-    print(f"{len(pairs)} pairs. Next: send the folder {out}/page to ten people. Each opens index.html and sends back a CSV file.")
+    print(
+        f"{len(pairs)} pairs. Next: send the folder {out}/page to ten people. "
+        "Each opens index.html and sends back a CSV file."
+    )
     if mturk:
         print(f"Or upload {out}/page to {mturk}, and use the files in {out}/mturk with 10 workers per task.")
     print(f"Then: vid2vid study read {shlex.quote(f'{out}/pairs.csv')} ANSWERS.csv ...")
 
 
 def random_pairs(clips: list[str], methods: list[str], seed: int) -> pd.DataFrame:
-    """Returns one row for each clip, in random order: an id, the clip, and the methods that are A and B. Each is A in half of the rows."""
+    """Returns one row for each clip, in random order: an id, the clip, and the methods that are A and B.
+
+    Each is A in half of the rows.
+    """
     random = Random(f"{seed} {methods} {clips}")
     sides = random.sample([methods, methods[::-1]] * ((len(clips) + 1) // 2), len(clips))
     ids = ["".join(random.choices(ascii_lowercase, k=8)) for _ in clips]
-    return pd.DataFrame({"pair": ids, "clip": random.sample(clips, len(clips)), "a": [a for a, _ in sides], "b": [b for _, b in sides]})
+    return pd.DataFrame(
+        {"pair": ids, "clip": random.sample(clips, len(clips)), "a": [a for a, _ in sides], "b": [b for _, b in sides]}
+    )
 
 
 def _write_task(folder: Path, pairs: pd.DataFrame, address: str) -> None:
-    """Writes the layout of a task and the table of tasks. Mechanical Turk replaces ${pair} by the column `pair` of the table."""
+    """Writes the layout of a task and the table of tasks.
+
+    Mechanical Turk replaces ${pair} by the column `pair` of the table.
+    """
     folder.mkdir()
     pairs[["pair"]].to_csv(folder / "tasks.csv", index=False)
-    page.write(folder, "study.html.j2", {"name": "Study", "pairs": ["${pair}"], "media": f"{address}/media", "mturk": True})
+    page.write(
+        folder, "study.html.j2", {"name": "Study", "pairs": ["${pair}"], "media": f"{address}/media", "mturk": True}
+    )
 
 
 def show(files: Sequence[Path]) -> None:
@@ -72,7 +89,10 @@ def show(files: Sequence[Path]) -> None:
 
 
 def read(files: Sequence[Path]) -> pd.DataFrame:
-    """Returns how often one method was preferred over another. `files`: pairs.csv, and the answers of the page or of Mechanical Turk."""
+    """Returns how often one method was preferred over another.
+
+    `files`: pairs.csv, and the answers of the page or of Mechanical Turk.
+    """
     found = [_read_csv(path) for path in files]
     pairs, answers = ([table for table in found if column in table] for column in ("clip", "answer"))
     if not (pairs and answers):
@@ -81,7 +101,9 @@ def read(files: Sequence[Path]) -> pd.DataFrame:
     votes = last.merge(pd.concat(pairs).drop_duplicates(), how="left", on="pair")
     wrong = votes[votes["clip"].isna() | ~votes["answer"].isin(["a", "b"])]
     if len(wrong):
-        raise InputError(f"{len(wrong)} answers do not belong to this pairs.csv, for example that to pair {wrong['pair'].iloc[0]}")
+        raise InputError(
+            f"{len(wrong)} answers do not belong to this pairs.csv, for example that to pair {wrong['pair'].iloc[0]}"
+        )
     return preferences(votes)
 
 
@@ -92,13 +114,23 @@ def _read_csv(path: Path) -> pd.DataFrame:
 
 
 def preferences(votes: pd.DataFrame) -> pd.DataFrame:
-    """Returns one row for each two methods, with the Wilson interval. `votes` has the methods `a` and `b`, and the `answer`."""
-    wins = Counter((vote["a"], vote["b"]) if vote["answer"] == "a" else (vote["b"], vote["a"]) for vote in votes.to_dict("records"))
+    """Returns one row for each two methods, with the Wilson interval.
+
+    `votes` has the methods `a` and `b`, and the `answer`.
+    """
+    wins = Counter(
+        (vote["a"], vote["b"]) if vote["answer"] == "a" else (vote["b"], vote["a"]) for vote in votes.to_dict("records")
+    )
     rows: dict[tuple[str, str], dict[str, str | int]] = {}
     for (preferred, over), won in wins.most_common():  # of two methods, the preferred one comes first
         if (over, preferred) not in rows:
             answers = won + wins[over, preferred]
             low, high = binomtest(won, answers).proportion_ci(method="wilson")
-            row = {"preferred": preferred, "over": over, "ratio": f"{won / answers:.2f}", "95 % interval": f"{low:.2f} to {high:.2f}"}
+            row = {
+                "preferred": preferred,
+                "over": over,
+                "ratio": f"{won / answers:.2f}",
+                "95 % interval": f"{low:.2f} to {high:.2f}",
+            }
             rows[preferred, over] = {**row, "answers": answers}
     return pd.DataFrame(rows.values())

@@ -23,20 +23,26 @@ class RenderedFrame:
     instance: UInt16[np.ndarray, "h w"]
     """A house, car or person has the same id in the whole clip; 0 = none of these."""
     optical_flow: dict[int, Float32[np.ndarray, "h w 2"]]
-    """By stride k: (dx, dy) in pixels from frame t to frame t - k; 0 for t < k and for points that were behind the camera."""
+    """By stride k: (dx, dy) in pixels from frame t to frame t - k; 0 for t < k and for points that were behind the
+    camera."""
     visible: dict[int, Bool[np.ndarray, "h w"]]
     """By stride k: whether frame t - k shows the surface point of the pixel."""
 
 
-def render(*, city: int, seed: int, num_frames: int, width: int, height: int, strides: Sequence[int] = ()) -> Iterator[RenderedFrame]:
-    """`city` is the seed for colours, light and weather, `seed` the one for the street. Frame t does not depend on `num_frames`.
+def render(
+    *, city: int, seed: int, num_frames: int, width: int, height: int, strides: Sequence[int] = ()
+) -> Iterator[RenderedFrame]:
+    """`city` is the seed for colours, light and weather, `seed` the one for the street.
+    Frame t does not depend on `num_frames`.
 
     `strides`: distances in frames for which to compute the optical flow.
     """
     yield from frames_of(street.world(city, seed, num_frames), num_frames, width, height, strides)
 
 
-def frames_of(world: World, num_frames: int, width: int, height: int, strides: Sequence[int]) -> Iterator[RenderedFrame]:
+def frames_of(
+    world: World, num_frames: int, width: int, height: int, strides: Sequence[int]
+) -> Iterator[RenderedFrame]:
     """Renders a street that is already built."""
     views: deque[View] = deque(maxlen=max(strides, default=0) + 1)
     unknown = np.zeros((height, width, 2), np.float32), np.zeros((height, width), bool)

@@ -21,7 +21,8 @@ class Atlas:
     rgb: UInt8[np.ndarray, "h w 3"]
     alpha: UInt8[np.ndarray, "h w"]
     shares: UInt8[np.ndarray, "h w 3"]
-    """How much of each texel belongs to each of the texture's parts, 0 to 255. A part has a label of its own, such as a window."""
+    """How much of each texel belongs to each of the texture's parts, 0 to 255.
+    A part has a label of its own, such as a window."""
     names: list[str]
     """Names of the textures, in the order of the arrays below."""
     first: Int[np.ndarray, "textures 2"]
@@ -59,10 +60,13 @@ def pack(textures: Mapping[str, Texture]) -> Atlas:
     return Atlas(rgb, alpha, shares, names, first, size, has_holes, parts)
 
 
-def _write_ripmap(texture: UInt8[np.ndarray, "h w *channels"], target: UInt8[np.ndarray, "rows columns *channels"]) -> None:
+def _write_ripmap(
+    texture: UInt8[np.ndarray, "h w *channels"], target: UInt8[np.ndarray, "rows columns *channels"]
+) -> None:
     """Writes the texture in all sizes.
 
-    Level (i, j) has 1 / 2**i of the width w and 1 / 2**j of the height h. It begins at column 2w(1 - 2**-i) and row 2h(1 - 2**-j).
+    Level (i, j) has 1 / 2**i of the width w and 1 / 2**j of the height h.
+    It begins at column 2w(1 - 2**-i) and row 2h(1 - 2**-j).
     Halving by linear interpolation gives the mean of two texels.
     """
     levels = [np.ascontiguousarray(texture)]

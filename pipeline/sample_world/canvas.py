@@ -27,17 +27,24 @@ class Canvas:
         """Draws a convex polygon. `part` is its label; None = the labels below it stay."""
         (rows, columns), (x, y) = self.parts.shape, np.array(points, float).T
         texels = np.stack([x * (columns / self.width), (self.height - y) * (rows / self.height)], axis=1) - 0.5
-        fixed = np.rint(64 * texels).astype(np.int32)  # OpenCV takes fixed-point numbers, here with 6 bits after the point
+        # OpenCV takes fixed-point numbers, here with 6 bits after the point
+        fixed = np.rint(64 * texels).astype(np.int32)
         cv2.fillConvexPoly(self.rgba, fixed, (*colour, 255), cv2.LINE_AA, shift=6)
         if part is not None:
             cv2.fillConvexPoly(self.parts, fixed, part, cv2.LINE_8, shift=6)
 
-    def rectangle(self, left: float, bottom: float, right: float, top: float, colour: Colour, part: int | None = None) -> None:
+    def rectangle(
+        self, left: float, bottom: float, right: float, top: float, colour: Colour, part: int | None = None
+    ) -> None:
         self.polygon([(left, bottom), (right, bottom), (right, top), (left, top)], colour, part)
 
-    def ellipse(self, x: float, y: float, half_width: float, half_height: float, colour: Colour, part: int | None = None) -> None:
+    def ellipse(
+        self, x: float, y: float, half_width: float, half_height: float, colour: Colour, part: int | None = None
+    ) -> None:
         angles = np.linspace(0, 2 * np.pi, 24, endpoint=False)
-        self.polygon([*zip(x + half_width * np.cos(angles), y + half_height * np.sin(angles), strict=True)], colour, part)
+        self.polygon(
+            [*zip(x + half_width * np.cos(angles), y + half_height * np.sin(angles), strict=True)], colour, part
+        )
 
     def shade(self, gain: Float32[np.ndarray, "#h w"]) -> None:
         """Multiplies the colours by `gain`."""
@@ -50,12 +57,17 @@ class Canvas:
             # Colours nearby count most. The small weights of larger surroundings only matter where nothing is nearer.
             rgba = self.rgba.astype(np.float32)
             around = cv2.blur(rgba, (3, 3)) + 1e-3 * cv2.blur(rgba, (15, 15)) + 1e-6 * cv2.blur(rgba, (63, 63)) + 1e-9
-            rgb = np.where(alpha == 255, rgb, np.clip(around[..., :3] * (255 / around[..., 3:]), 0, 255).astype(np.uint8))
+            rgb = np.where(
+                alpha == 255, rgb, np.clip(around[..., :3] * (255 / around[..., 3:]), 0, 255).astype(np.uint8)
+            )
         return np.dstack([rgb, alpha, self.parts])
 
 
 def noise(rng: np.random.Generator, rows: int, columns: int, smoothness: float) -> Float32[np.ndarray, "rows columns"]:
-    """Noise with mean 0 and standard deviation 1 that can be repeated without seams. Smoothness 0 is white noise, 2 looks like clouds."""
+    """Noise with mean 0 and standard deviation 1 that can be repeated without seams.
+
+    Smoothness 0 is white noise, 2 looks like clouds.
+    """
     spectrum = np.fft.rfft2(rng.standard_normal((rows, columns), np.float32))
     vertical, horizontal = np.fft.fftfreq(rows, 1 / rows), np.fft.rfftfreq(columns, 1 / columns)
     frequency = np.hypot(vertical.astype(np.float32)[:, None], horizontal.astype(np.float32))

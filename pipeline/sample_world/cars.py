@@ -37,7 +37,18 @@ SHAPES = (
     Shape(1.7, 3.6, 0.94, 1.52, cabin_start=0.08, cabin_length=2.6, rear_slope=0.3, front_slope=0.7, light=(0.24, 0.4)),
     Shape(1.8, 4.6, 0.9, 1.4, cabin_start=0.75, cabin_length=2.6, rear_slope=0.7, front_slope=0.8, light=(0.5, 0.18)),
     Shape(1.9, 4.5, 1.06, 1.74, cabin_start=0.1, cabin_length=3.2, rear_slope=0.3, front_slope=0.7, light=(0.34, 0.28)),
-    Shape(1.95, 4.9, 1.16, 2.2, cabin_start=0.04, cabin_length=4.1, rear_slope=0.08, front_slope=0.8, light=(0.18, 0.6), glazed=0.4),
+    Shape(
+        1.95,
+        4.9,
+        1.16,
+        2.2,
+        cabin_start=0.04,
+        cabin_length=4.1,
+        rear_slope=0.08,
+        front_slope=0.8,
+        light=(0.18, 0.6),
+        glazed=0.4,
+    ),
 )
 _LEAN = 0.16  # how far each side of the cabin leans inwards
 _PAINTS: list[Colour] = [(196, 36, 38), (36, 86, 168), (226, 226, 222), (236, 172, 36), (40, 122, 96), (78, 82, 92)]
@@ -94,11 +105,18 @@ def textures(rng: np.random.Generator) -> dict[str, Texture]:
 
 
 def _sheet_metal(paint: Colour, length: float, belt: float, columns: int, corner: float) -> Canvas:
-    """A painted side or end of the body. It is bright at the top, where it mirrors the sky. `corner`: width of the cut lower corners."""
+    """A painted side or end of the body. It is bright at the top, where it mirrors the sky.
+
+    `corner`: width of the cut lower corners.
+    """
     canvas = Canvas(length, belt, (columns, 64))
-    canvas.polygon([(0, 0.38), (corner, 0.24), (length - corner, 0.24), (length, 0.38), (length, belt), (0, belt)], paint)
+    canvas.polygon(
+        [(0, 0.38), (corner, 0.24), (length - corner, 0.24), (length, 0.38), (length, belt), (0, belt)], paint
+    )
     height = np.linspace(1, 0, 64, dtype=np.float32)[:, None]
-    canvas.shade(0.72 + 0.42 * height + 0.3 * np.exp(-(((height - 0.72) / 0.05) ** 2)) + 0.25 * np.clip(height - 0.9, 0, 1) / 0.1)
+    canvas.shade(
+        0.72 + 0.42 * height + 0.3 * np.exp(-(((height - 0.72) / 0.05) ** 2)) + 0.25 * np.clip(height - 0.9, 0, 1) / 0.1
+    )
     return canvas
 
 
@@ -146,7 +164,9 @@ def _screen(paint: Colour, shape: Shape) -> Texture:
     canvas = Canvas(width, 1, (128, 64))
     canvas.polygon([(0, 0), (width, 0), (top, 1), (_LEAN, 1)], paint)
     canvas.polygon([(0.1, 0.06), (width - 0.1, 0.06), (top - 0.08, 0.88), (_LEAN + 0.08, 0.88)], _GLASS, CAR_GLASS)
-    canvas.polygon([(0.16, 0.5), (width - 0.16, 0.62), (top - 0.08, 0.88), (_LEAN + 0.08, 0.88)], mix(_GLASS, _SHINE, 0.45))
+    canvas.polygon(
+        [(0.16, 0.5), (width - 0.16, 0.62), (top - 0.08, 0.88), (_LEAN + 0.08, 0.88)], mix(_GLASS, _SHINE, 0.45)
+    )
     for seat in (0.28 * width, 0.62 * width):
         canvas.rectangle(seat, 0.06, seat + 0.2, 0.4, (24, 26, 30))
     return canvas.texture()
@@ -159,7 +179,10 @@ def _cabin(paint: Colour, shape: Shape) -> Texture:
     canvas.polygon([(0, 0), (length, 0), (rear_top, 1), (shape.front_slope, 1)], paint)
     middle = min(end, 0.46 * length)
     # Left, right, right end of the upper edge, left end of the upper edge.
-    panes = [(0.2, middle, middle, shape.front_slope + 0.05), (middle + 0.1, end, min(end, rear_top - 0.05), middle + 0.1)]
+    panes = [
+        (0.2, middle, middle, shape.front_slope + 0.05),
+        (middle + 0.1, end, min(end, rear_top - 0.05), middle + 0.1),
+    ]
     for left, right, right_top, left_top in panes[: 1 + (middle < end)]:
         canvas.polygon([(left, 0.08), (right, 0.08), (right_top, 0.86), (left_top, 0.86)], _GLASS, CAR_GLASS)
         shine = [((left + left_top) / 2, 0.5), ((right + right_top) / 2, 0.6), (right_top, 0.86), (left_top, 0.86)]

@@ -12,7 +12,10 @@ _SIGN = 0.72
 def lamp(x: float, z: float, light: Light) -> list[Panel]:
     """Its post stands at x; its arm reaches over the road."""
     texture, middle = ("lamp.right", x + 0.6) if x < 0 else ("lamp.left", x - 0.6)
-    return [Panel(facing(middle, 0.1, z, 2.4, 6.4), texture, POLE, light.to_camera), *light.shadow_of_post(x, z, 0.24, 6.4)]
+    return [
+        Panel(facing(middle, 0.1, z, 2.4, 6.4), texture, POLE, light.to_camera),
+        *light.shadow_of_post(x, z, 0.24, 6.4),
+    ]
 
 
 def sign(x: float, z: float, kind: int, light: Light) -> list[Panel]:
@@ -26,7 +29,10 @@ def traffic_light(x: float, z: float, light: Light) -> list[Panel]:
 
 
 def _post(x: float, z: float, height: float, light: Light) -> list[Panel]:
-    return [Panel(facing(x, 0.1, z, 0.12, height), "pole", POLE, light.to_camera), *light.shadow_of_post(x, z, 0.2, height)]
+    return [
+        Panel(facing(x, 0.1, z, 0.12, height), "pole", POLE, light.to_camera),
+        *light.shadow_of_post(x, z, 0.2, height),
+    ]
 
 
 def textures() -> dict[str, Texture]:
@@ -55,5 +61,12 @@ def textures() -> dict[str, Texture]:
     parking.rectangle(0.24, 0.14, 0.32, 0.58, (240, 240, 240))
     parking.ellipse(0.38, 0.47, 0.13, 0.12, (240, 240, 240))
     parking.ellipse(0.38, 0.47, 0.06, 0.06, (32, 82, 168))
-    painted = {"lamp.right": lamp, "pole": pole, "light": light, "sign.0": prohibition, "sign.1": warning, "sign.2": parking}
+    painted = {
+        "lamp.right": lamp,
+        "pole": pole,
+        "light": light,
+        "sign.0": prohibition,
+        "sign.1": warning,
+        "sign.2": parking,
+    }
     return {name: canvas.texture() for name, canvas in painted.items()} | {"lamp.left": lamp.texture()[:, ::-1]}

@@ -1,4 +1,7 @@
-"""Textures of the road, the pavement, the kerb, and of grass, hedges, walls and fences of gardens. Sizes are in metres."""
+"""Textures of the road, the pavement, the kerb, and of grass, hedges, walls and fences of gardens.
+
+Sizes are in metres.
+"""
 
 import numpy as np
 

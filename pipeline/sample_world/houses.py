@@ -49,7 +49,9 @@ def house(x: float, near: float, floors: int, light: Light) -> list[Panel]:
         Panel(facing(middle, 0, near, 11, height), f"blind.{floors}", BUILDING, light.to_camera),
         Panel(beside(x - 0.2 * side, height - 0.35, near, far, 0.6), "cornice", BUILDING, lit),
         Panel(roof, "roof", ROOF, lit),
-        Panel(facing(middle, height, near, 11, 2.2), "gable.right" if side > 0 else "gable.left", ROOF, light.to_camera),
+        Panel(
+            facing(middle, height, near, 11, 2.2), "gable.right" if side > 0 else "gable.left", ROOF, light.to_camera
+        ),
         Panel(facing(middle - side * 2.5, height + 2, near + 3, 1.1, 1.5), "chimney", ROOF, light.to_camera),
         *light.shadow_of_wall(x, near, far, height),
     ]
@@ -57,7 +59,9 @@ def house(x: float, near: float, floors: int, light: Light) -> list[Panel]:
 
 def textures(rng: np.random.Generator) -> dict[str, Texture]:
     painted = _roofs(rng)
-    for floors, wall, accent in zip(range(1, len(STYLES) + 1), shuffled(rng, _WALLS), shuffled(rng, _ACCENTS), strict=False):
+    for floors, wall, accent in zip(
+        range(1, len(STYLES) + 1), shuffled(rng, _WALLS), shuffled(rng, _ACCENTS), strict=False
+    ):
         painted |= {f"front.{floors}": _front(rng, floors, wall, accent), f"blind.{floors}": _blind(rng, floors, wall)}
     return painted
 
@@ -93,7 +97,9 @@ def _blind(rng: np.random.Generator, floors: int, wall: Colour) -> Texture:
     return canvas.texture()
 
 
-def _window(canvas: Canvas, x: float, bottom: float, size: tuple[float, float], wall: Colour, shutters: Colour | None) -> None:
+def _window(
+    canvas: Canvas, x: float, bottom: float, size: tuple[float, float], wall: Colour, shutters: Colour | None
+) -> None:
     """Draws a window centred on `x`. `shutters` is their colour; None = no shutters."""
     half, top, frame = size[0] / 2, bottom + size[1], mix(wall, _WHITE, 0.75)
     if shutters:

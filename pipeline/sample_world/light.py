@@ -31,7 +31,9 @@ class Light:
         """The light on objects that stand at x: on one side of the street, the houses keep the sun from them."""
         if not self.has_shadows or x * self.shadow[0] > 0:
             return self
-        tints: dict[str, Any] = {name: scaled(getattr(self, name), _SHADE) for name in ("to_right", "to_left", "to_camera", "up")}
+        tints: dict[str, Any] = {
+            name: scaled(getattr(self, name), _SHADE) for name in ("to_right", "to_left", "to_camera", "up")
+        }
         return replace(self, has_shadows=False, **tints)
 
     def beside(self, x: float) -> Colour:
@@ -47,16 +49,22 @@ class Light:
         place = (0, 0, end - start), (right * height, 0, forward * height), (x, _ABOVE_GROUND, start)
         return [] if x * right > 0 else self._shadow(place, "edge")
 
-    def shadow_of_post(self, x: float, z: float, width: float, top: float, bottom: float = 0, texture: str = "box") -> list[Panel]:
+    def shadow_of_post(
+        self, x: float, z: float, width: float, top: float, bottom: float = 0, texture: str = "box"
+    ) -> list[Panel]:
         """The shadow of something upright that is `width` wide and reaches from height `bottom` to `top`."""
         right, forward = self.shadow
-        aside = width / np.hypot(right, forward)  # so that the shadow is `width` wide, at a right angle to its direction
+        # so that the shadow is `width` wide, at a right angle to its direction
+        aside = width / np.hypot(right, forward)
         corner = (x + right * bottom + forward * aside / 2, _ABOVE_GROUND, z + forward * bottom - right * aside / 2)
         down = (right * (top - bottom), 0, forward * (top - bottom))
         return self._shadow(((-forward * aside, 0, right * aside), down, corner), texture)
 
     def shadow_of_crown(self, x: float, z: float, middle: float, size: float) -> list[Panel]:
-        """The shadow of a ball of leaves, which is a stretched disc. `middle` is the height of its centre, `size` its diameter."""
+        """The shadow of a ball of leaves, which is a stretched disc.
+
+        `middle` is the height of its centre, `size` its diameter.
+        """
         reach = np.hypot(*self.shadow)
         half = size / 2 * (np.hypot(1, reach) / reach)
         return self.shadow_of_post(x, z, size, middle + half, middle - half, "crown")
@@ -73,7 +81,9 @@ class Light:
 
 def shadow_under(half_width: float, near: float, far: float, x: float = 0) -> Panel:
     """The dark place under an object, which the light of the sky does not reach. It also exists without sun."""
-    return Panel(lying(x - half_width, x + half_width, near, far, _ABOVE_GROUND), "shadow.contact", ROAD, is_shadow=True)
+    return Panel(
+        lying(x - half_width, x + half_width, near, far, _ABOVE_GROUND), "shadow.contact", ROAD, is_shadow=True
+    )
 
 
 def scaled(colour: Colour, by: Colour) -> Colour:
@@ -91,4 +101,7 @@ def textures(crown: Texture, darkness: float) -> dict[str, Texture]:
         "crown": darkness / 255 * crown[..., 3],
     }
     only_alpha = (0, 0, 0, 1, 0)  # of the channels red, green, blue, alpha and part
-    return {f"shadow.{name}": (np.rint(255 * alpha)[..., None] * only_alpha).astype(np.uint8) for name, alpha in shadows.items()}
+    return {
+        f"shadow.{name}": (np.rint(255 * alpha)[..., None] * only_alpha).astype(np.uint8)
+        for name, alpha in shadows.items()
+    }

@@ -1,6 +1,7 @@
 """The exact optical flow of every pixel to an earlier frame, and whether its surface point was visible there.
 
-The street consists of panels: flat textured rectangles. A View knows which panel each pixel shows, and where the panels are.
+The street consists of panels: flat textured rectangles.
+A View knows which panel each pixel shows, and where the panels are.
 """
 
 import numpy as np
@@ -14,7 +15,9 @@ _ROUNDING_PIXELS = 1e-6  # a point on the border that did not move is still insi
 
 
 def motion(now: View, then: View) -> tuple[Float32[np.ndarray, "h w 2"], Bool[np.ndarray, "h w"]]:
-    """Returns the optical flow in pixels from `now` to `then`, and whether `then` shows the surface point of each pixel."""
+    """Returns the optical flow in pixels from `now` to `then`, and whether `then` shows the surface point of each
+    pixel.
+    """
     owner = now.owner[1::2, 1::2]  # the panel at the centre of each pixel
     v, u = np.mgrid[: owner.shape[0], : owner.shape[1]].astype(float)
     (inverse_depth,) = affine(np.take(now.planes[:1], owner, axis=2), u, v)
@@ -38,10 +41,11 @@ def _seen(
     u: Float[np.ndarray, " points"],
     v: Float[np.ndarray, " points"],
 ) -> Bool[np.ndarray, " points"]:
-    """Whether the frame shows these points. `panel` is the panel to which each point belongs; u and v are its place in pixels.
+    """Whether the frame shows these points.
+    `panel` is the panel to which each point belongs; u and v are its place in pixels.
 
-    A point is visible if all four samples around it show its panel. Otherwise, it is hidden if one of the panels that these
-    samples show covers it and is nearer.
+    A point is visible if all four samples around it show its panel.
+    Otherwise, it is hidden if one of the panels that these samples show covers it and is nearer.
     """
     column, row = (2 * u + 1).astype(int), (2 * v + 1).astype(int)
     around = np.stack([then.owner[row + down, column + right] for down in (0, 1) for right in (0, 1)])
@@ -50,5 +54,6 @@ def _seen(
     candidates = np.concatenate([panel[None], around])[:, uncertain]
     depths, solid = then.covers(candidates, u[uncertain], v[uncertain])
     hides = solid & (candidates != candidates[0]) & (depths > inverse_depth[uncertain] * (1 + _DEPTH_TOLERANCE))
-    seen[uncertain] = solid[0] & ~hides.any(axis=0)  # the panel itself may have a hole there, as holes grow with distance
+    # the panel itself may have a hole there, as holes grow with distance
+    seen[uncertain] = solid[0] & ~hides.any(axis=0)
     return seen

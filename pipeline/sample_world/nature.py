@@ -20,7 +20,9 @@ def tree(x: float, z: float, width: float, height: float, light: Light) -> list[
     """`width` and `height` are those of the crown. It has three layers that stand one behind the other."""
     panels = [Panel(facing(x, 0.1, z, 0.5, 2.6), "trunk", VEGETATION, light.to_camera)]
     # Place of each layer: dx and dy as parts of width and height, dz in metres. Layers farther back are darker.
-    for layer, (dx, dy, dz, shade) in enumerate(((-0.09, 0, -0.9, 1), (0.075, 0.075, 0, 0.86), (-0.025, 0.025, 0.9, 0.74))):
+    for layer, (dx, dy, dz, shade) in enumerate(
+        ((-0.09, 0, -0.9, 1), (0.075, 0.075, 0, 0.86), (-0.025, 0.025, 0.9, 0.74))
+    ):
         place = facing(x + dx * width, 1.8 + dy * height, z + dz, width, height)
         panels.append(Panel(place, f"crown.{layer}", VEGETATION, scaled(light.up, (shade,) * 3)))
     return [
@@ -33,7 +35,11 @@ def tree(x: float, z: float, width: float, height: float, light: Light) -> list[
 
 def textures(rng: np.random.Generator, zenith: Colour, horizon: Colour, cloudiness: float) -> dict[str, Texture]:
     crowns = {f"crown.{layer}": _crown(rng) for layer in range(3)}
-    return crowns | {"sky": _sky(rng, zenith, horizon, cloudiness), "skyline": _skyline(rng, horizon), "trunk": _trunk(rng)}
+    return crowns | {
+        "sky": _sky(rng, zenith, horizon, cloudiness),
+        "skyline": _skyline(rng, horizon),
+        "trunk": _trunk(rng),
+    }
 
 
 def _sky(rng: np.random.Generator, zenith: Colour, horizon: Colour, cloudiness: float) -> Texture:
@@ -71,8 +77,12 @@ def _crown(rng: np.random.Generator) -> Texture:
     return canvas.texture()
 
 
-def _balls(rng: np.random.Generator, size: int) -> tuple[Float32[np.ndarray, "size size"], Float32[np.ndarray, "size size"]]:
-    """How far inside a heap of balls each place lies (negative = outside), and how much light its ball has there (-1 to 1)."""
+def _balls(
+    rng: np.random.Generator, size: int
+) -> tuple[Float32[np.ndarray, "size size"], Float32[np.ndarray, "size size"]]:
+    """How far inside a heap of balls each place lies (negative = outside), and how much light its ball has there (-1 to
+    1).
+    """
     rows, columns = np.mgrid[0:size, 0:size].astype(np.float32) / size
     inside, light = np.full((size, size), -1, np.float32), np.zeros((size, size), np.float32)
     for _ in range(16):

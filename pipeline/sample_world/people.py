@@ -27,7 +27,9 @@ def walker(number: int, light: Light, *, from_behind: bool) -> list[Panel]:
     ):
         for side in (-1, 1):
             place = facing(x * side * size, (joint - length) * size, depth * side, width * size, length * size)
-            panels.append(Panel(place, f"{name}.{limb}", PERSON, light.to_camera, swing=swing * side, pivot=joint * size))
+            panels.append(
+                Panel(place, f"{name}.{limb}", PERSON, light.to_camera, swing=swing * side, pivot=joint * size)
+            )
     trunk = facing(0, 0.84 * size, 0, 0.6 * size, size)
     panels.append(Panel(trunk, f"{name}.{'back' if from_behind else 'front'}", PERSON, light.to_camera))
     return [*panels, shadow_under(0.5, -0.35, 0.35), *light.shadow_of_post(0, 0, 0.5, 1.8 * size)]

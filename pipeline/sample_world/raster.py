@@ -60,9 +60,9 @@ class View:
     def _prepare_lookup(self, extent: Float[np.ndarray, "panels 2"]) -> None:
         """Prepares `planes`, by which `covers` looks up panels. `extent` is each panel's width and height in pixels.
 
-        For each panel, `planes` is a matrix from the pixel (u, v, 1) to (1, a, b, column, row) / z. a and b go from -1 to 1 between
-        the panel's edges. Column and row are places in the atlas, which has each texture in many sizes (a ripmap). The size with
-        up to two texels per sample is used.
+        For each panel, `planes` is a matrix from the pixel (u, v, 1) to (1, a, b, column, row) / z. a and b go from -1
+        to 1 between the panel's edges. Column and row are places in the atlas, which has each texture in many sizes (a
+        ripmap). The size with up to two texels per sample is used.
         """
         atlas, texture, inverse_depth = self.world.atlas, self.world.panels["texture"], self.to_texture[:, 2:]
         size, self.has_holes = atlas.size[texture], atlas.has_holes[texture]
@@ -74,7 +74,10 @@ class View:
         self.first_texel, self.last_texel = first.T, (first + (size >> level) - 1).T  # column and row
 
     def _draw_large(self, panels: Int[np.ndarray, " n"], closest: Float[np.ndarray, " n"]) -> None:
-        """Draws panels one by one, near ones first, so that hidden ones take little time. `closest`: the largest inverse depth of each."""
+        """Draws panels one by one, near ones first, so that hidden ones take little time.
+
+        `closest`: the largest inverse depth of each.
+        """
         for number in np.argsort(-closest, kind="stable"):
             panel = panels[number]
             left, top, right, bottom = self.bounds[panel]
@@ -137,8 +140,8 @@ def _inverse(matrices: Float[np.ndarray, "n 3 3"], near: Bool[np.ndarray, " n"])
 def _extents(corners: Float[np.ndarray, "n 4 3"]) -> tuple[Float[np.ndarray, "n 2"], Float[np.ndarray, "n 2"]]:
     """Smallest and largest (u, v) in pixels of the part of each panel that lies in front of the camera.
 
-    The corners of that part are the panel's corners in front of the camera, and the points where its edges cross the depth
-    _NEAREST_METRES.
+    The corners of that part are the panel's corners in front of the camera, and the points where its edges cross the
+    depth _NEAREST_METRES.
     """
     following = np.roll(corners, -1, axis=1)
     depth, next_depth = corners[..., 2], following[..., 2]

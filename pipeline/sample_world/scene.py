@@ -28,7 +28,10 @@ def facing(x: float, bottom: float, z: float, width: float, height: float) -> Pl
 
 
 def beside(x: float, bottom: float, near: float, far: float, height: float) -> Place:
-    """An upright texture along the left (x < 0) or right side of the street, from z = `near` to `far`. It faces the middle."""
+    """An upright texture along the left (x < 0) or right side of the street, from z = `near` to `far`.
+
+    It faces the middle.
+    """
     start, length = (near, far - near) if x < 0 else (far, near - far)
     return (0, 0, length), (0, -height, 0), (x, bottom + height, start)
 
@@ -60,7 +63,10 @@ class Panel:
 
 @dataclass(frozen=True)
 class Prop:
-    """Panels that move together. In frame t, their position is start + velocity * t + sway * sin(rate * t + phase), in metres."""
+    """Panels that move together.
+
+    In frame t, their position is start + velocity * t + sway * sin(rate * t + phase), in metres.
+    """
 
     panels: Sequence[Panel]
     start: Vector = (0, 0, 0)
@@ -90,7 +96,9 @@ class Camera:
         return np.array([self.x + x, CAMERA_METRES + y, self.speed * time])
 
     def matrix(self, time: int, width: int, height: int) -> Float[np.ndarray, "3 3"]:
-        """The matrix that turns a vector from the camera to a point into (u z, v z, z), where (u, v) is its pixel and z its depth."""
+        """The matrix that turns a vector from the camera to a point into (u z, v z, z), where (u, v) is its pixel and z
+        its depth.
+        """
         _, _, yaw, pitch = self._sway(time)
         forward = (np.sin(yaw) * np.cos(pitch), np.sin(pitch), np.cos(yaw) * np.cos(pitch))
         down = (np.sin(yaw) * np.sin(pitch), -np.cos(pitch), np.cos(yaw) * np.sin(pitch))
@@ -120,14 +128,17 @@ class World:
     def to_image(self, time: int, width: int, height: int) -> Float[np.ndarray, "panels 3 3"]:
         """For each panel, the matrix from a point (s, t, 1) of its texture to (u z, v z, z).
 
-        s and t go from 0 to 1 between the edges of the texture. (u, v) is the pixel that shows the point, and z its depth in metres.
+        s and t go from 0 to 1 between the edges of the texture. (u, v) is the pixel that shows the point, and z its
+        depth in metres.
         """
         panels, position = self.panels, self.camera.position(time)
         wave = np.sin(panels["rate"] * time + panels["phase"])[:, None]
         angle, pivot = panels["swing"][:, None] * wave, panels["pivot"][:, None] * (0, 0, 1)
         x, y, z = panels["place"].transpose(2, 0, 1)
         y = y - pivot
-        turned = np.stack([x, z * np.sin(angle) + y * np.cos(angle) + pivot, z * np.cos(angle) - y * np.sin(angle)], axis=1)
+        turned = np.stack(
+            [x, z * np.sin(angle) + y * np.cos(angle) + pivot, z * np.cos(angle) - y * np.sin(angle)], axis=1
+        )
         moved = panels["start"] + panels["velocity"] * time + panels["sway"] * wave - position
         turned[:, :, 2] += np.where(panels["far_away"][:, None], 0, moved)
         return self.camera.matrix(time, width, height) @ turned

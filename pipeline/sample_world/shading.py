@@ -20,14 +20,18 @@ Samples = Float32[np.ndarray, "rows columns"]
 def atlas_places(view: View) -> tuple[Samples, Samples]:
     """Column and row in the atlas where each sample of the frame finds its colour.
 
-    The atlas has each texture in many sizes. The size is chosen by the footprint of a sample: the number of texels that it covers.
+    The atlas has each texture in many sizes.
+    The size is chosen by the footprint of a sample: the number of texels that it covers.
     """
     atlas, texture, depth = view.world.atlas, view.world.panels["texture"], 1 / view.inverse_depth
     planes = view.to_texture.astype(np.float32)
-    zu, zv = (np.take(planes[:, 2, of], view.owner) for of in (0, 1))  # change of the inverse depth per pixel, right and down
+    # change of the inverse depth per pixel, right and down
+    zu, zv = (np.take(planes[:, 2, of], view.owner) for of in (0, 1))
     places = []
     for axis in (0, 1):
-        size, first = (np.take(values[texture, axis].astype(np.float32), view.owner) for values in (atlas.size, atlas.first))
+        size, first = (
+            np.take(values[texture, axis].astype(np.float32), view.owner) for values in (atlas.size, atlas.first)
+        )
         texels = view.to_texture[:, axis] * atlas.size[texture, axis, None]
         a, b, c = (np.take(values, view.owner) for values in texels.T.astype(np.float32))
         texel = (a * view.columns + b * view.rows[:, None] + c) * depth
@@ -42,7 +46,8 @@ def atlas_places(view: View) -> tuple[Samples, Samples]:
 def labelled(view: View, places: tuple[Samples, Samples]) -> UInt8[np.ndarray, "h w"]:
     """The label of the panel that each pixel shows. `places` is the result of `atlas_places`.
 
-    A part of the texture, such as a window, has its own label. It counts where it fills more than half of the pixel's middle sample.
+    A part of the texture, such as a window, has its own label.
+    It counts where it fills more than half of the pixel's middle sample.
     """
     atlas, panels, owner = view.world.atlas, view.world.panels, view.owner[1::2, 1::2]
     column, row = (place[1::2, 1::2] for place in places)
@@ -61,7 +66,9 @@ def coloured(view: View, places: tuple[Samples, Samples]) -> UInt8[np.ndarray, "
     haze = 1 - np.exp(np.take(thinness, owner) / view.inverse_depth)
     textured = cv2.split(cv2.remap(world.atlas.rgb, *places, cv2.INTER_LINEAR))
     colours = []
-    for texture, tint, far, deepest in zip(textured, panels["tint"].T.astype(np.float32), world.haze, _DEEPEST, strict=True):
+    for texture, tint, far, deepest in zip(
+        textured, panels["tint"].T.astype(np.float32), world.haze, _DEEPEST, strict=True
+    ):
         colour = np.take(tint, owner) * texture * (1 - np.float32(1 - deepest) * shadow)
         colour += (np.float32(far) - colour) * haze
         # A pixel is the weighted mean of its middle sample and the eight around it.
@@ -77,7 +84,9 @@ def _shadows(view: View) -> UInt8[np.ndarray, "rows columns"]:
         planes = view.planes[..., panel].astype(np.float32)
         inverse_depth, a, b, *texels = affine(planes, view.columns[left:right], view.rows[top:bottom, None])
         depth, first, last = 1 / np.maximum(inverse_depth, 1e-4), view.first_texel[:, panel], view.last_texel[:, panel]
-        column, row = (np.clip(texels[axis] * depth - 0.5, np.float32(first[axis]), np.float32(last[axis])) for axis in (0, 1))
+        column, row = (
+            np.clip(texels[axis] * depth - 0.5, np.float32(first[axis]), np.float32(last[axis])) for axis in (0, 1)
+        )
         alpha = cv2.remap(view.world.atlas.alpha, column, row, cv2.INTER_LINEAR)
         alpha *= (np.abs(a) <= inverse_depth) & (np.abs(b) <= inverse_depth)
         np.maximum(taken[top:bottom, left:right], alpha, out=taken[top:bottom, left:right])

@@ -1,6 +1,7 @@
 """Places everything that stands and moves in a street.
 
-The street consists of blocks, each with four houses. A block has its own random numbers, so a longer clip begins with the same frames.
+The street consists of blocks, each with four houses.
+A block has its own random numbers, so a longer clip begins with the same frames.
 Positions are in metres: x from the middle of the street to the right, z forward. Speeds are in metres per frame.
 """
 
@@ -17,8 +18,10 @@ from pipeline.sample_world.scene import Camera, Panel, Prop, World, beside, lyin
 _KERB_METRES = 0.13  # height
 _GARDEN_METRES = 9  # depth of a garden between pavement and house
 _BLOCKS_BEHIND = 2  # blocks behind the first position of the camera
-_PARKING = (0.5, 6.5, 12.5, 18.3)  # parking spaces, from the start of the block; those in the middle are empty at a crossing
-_PARKED, _WALKING, _ONCOMING, _AHEAD, _HOUSE = range(1, 6)  # an instance's id is this plus 5 times its number among its kind
+# parking spaces, from the start of the block; those in the middle are empty at a crossing
+_PARKING = (0.5, 6.5, 12.5, 18.3)
+# an instance's id is this plus 5 times its number among its kind
+_PARKED, _WALKING, _ONCOMING, _AHEAD, _HOUSE = range(1, 6)
 
 
 def world(city_number: int, seed: int, num_frames: int) -> World:
@@ -37,7 +40,9 @@ def _traffic(rng: np.random.Generator, camera: Camera, style: City, num_frames: 
     if rng.random() < 0.6:
         model, ahead, phase = int(rng.integers(len(cars.SHAPES))), rng.uniform(11, 24), rng.uniform(0, 6)
         panels = cars.car(model, style.light, oncoming=False)
-        yield Prop(panels, (camera.x, 0, ahead), (0, 0, camera.speed), sway=(0, 0, 2), rate=0.05, phase=phase, instance=_AHEAD)
+        yield Prop(
+            panels, (camera.x, 0, ahead), (0, 0, camera.speed), sway=(0, 0, 2), rate=0.05, phase=phase, instance=_AHEAD
+        )
     speed, z, instance = rng.uniform(0.25, 0.5), rng.uniform(10, 40), _ONCOMING
     while z < VIEW_METRES + (speed + camera.speed) * num_frames:
         panels = cars.car(int(rng.integers(len(cars.SHAPES))), style.light, oncoming=True)
@@ -105,13 +110,24 @@ def _furniture(rng: np.random.Generator, style: City, *, crossing: bool) -> Iter
 def _parked(rng: np.random.Generator, number: int, start: int, style: City, *, crossing: bool) -> Iterator[Prop]:
     """Parked cars of the block `number`, which begins at z = `start`."""
     for slot, (side, place) in enumerate((side, place) for side in (-1, 1) for place in _PARKING):
-        x, model, z = side * (style.road - 1.1), int(rng.integers(len(cars.SHAPES))), start + place + rng.uniform(-0.4, 0.4)
+        x, model, z = (
+            side * (style.road - 1.1),
+            int(rng.integers(len(cars.SHAPES))),
+            start + place + rng.uniform(-0.4, 0.4),
+        )
         if rng.random() < 0.45 and not (crossing and place in _PARKING[1:3]):
-            yield Prop(cars.car(model, style.light.at(x), oncoming=x < 0), (x, 0, z), instance=_PARKED + 5 * (8 * number + slot))
+            yield Prop(
+                cars.car(model, style.light.at(x), oncoming=x < 0),
+                (x, 0, z),
+                instance=_PARKED + 5 * (8 * number + slot),
+            )
 
 
 def _walkers(rng: np.random.Generator, number: int, start: int, style: City) -> Iterator[Prop]:
-    """People on the pavement. On the left side of the street they walk towards the camera, on the right side away from it."""
+    """People on the pavement.
+
+    On the left side of the street they walk towards the camera, on the right side away from it.
+    """
     for slot, side in enumerate((-1, -1, 1, 1)):
         x, z = side * rng.uniform(style.road + 1.5, style.pavement - 0.5), start + rng.uniform(0, BLOCK_METRES)
         who = int(rng.integers(len(people.SIZES)))

@@ -44,7 +44,13 @@ IMAGE_FOLDERS = ("images", "labels", "instances", "edges", "densepose")
 ENDINGS = {**dict.fromkeys(IMAGE_FOLDERS, IMAGES), "landmarks": (".txt",), "openpose": (".json",)}
 """The file name extensions that belong in each folder."""
 
-FIELDS = {"labels": "label", "instances": "instance", "landmarks": "landmarks", "densepose": "iuv", "openpose": "keypoints"}
+FIELDS = {
+    "labels": "label",
+    "instances": "instance",
+    "landmarks": "landmarks",
+    "densepose": "iuv",
+    "openpose": "keypoints",
+}
 """Folder -> field of SourceFrame."""
 
 FACE_SKETCH = params.Edges(backend="face_sketch_given", options={}, carry=0, missing="cut", smooth=0.0)
@@ -67,8 +73,9 @@ def store(
 ) -> Maps:
     """Converts the files in `folder` to the format of the stages, in the folder `out`.
 
-    `trained_on`: the maps that the generator needs. Without instance files, each connected region of at least `min_pixels` in a
-    countable class becomes an instance. `size`: width and height to scale the maps to; None = their own size.
+    `trained_on`: the maps that the generator needs.
+    Without instance files, each connected region of at least `min_pixels` in a countable class becomes an instance.
+    `size`: width and height to scale the maps to; None = their own size.
     `palette`: that of the label images; by default the model's, unless they only look like a street in another.
     `full_size`: see `clips.full_size`.
     """
@@ -79,16 +86,26 @@ def store(
     if (width, height) != own_size:
         print(f"{folder}: the maps are scaled from {own_size[0]}x{own_size[1]} to {width}x{height}, as in the training")
     shown_as = full_size if (width, height) != own_size else None  # maps of the size of the clips are squeezed already
-    footage, clip = _open(images, files, _palette_of(files.get("labels", []), trained_on.palette, palette)), out / "clip"
+    footage, clip = (
+        _open(images, files, _palette_of(files.get("labels", []), trained_on.palette, palette)),
+        out / "clip",
+    )
     if footage.palette and trained_on.palette and footage.palette != trained_on.palette:
         footage = _converted(footage, footage.palette, trained_on.palette)
-    frames = (fit(frame, Box(0, 0, frame.rgb.shape[1], frame.rgb.shape[0]), width, height, shown_as) for frame in footage.frames)
+    frames = (
+        fit(frame, Box(0, 0, frame.rgb.shape[1], frame.rgb.shape[0]), width, height, shown_as)
+        for frame in footage.frames
+    )
     clip_files.write(frames, clip, footage, made_by={"width": width, "height": height})
     if trained_on.palette and trained_on.has(Instances) and "labels" in files and "instances" not in files:
-        tracker, still = Tracker(), np.zeros((height, width, 2), np.float32)  # an object keeps its id, and so its appearance
+        # an object keeps its id, and so its appearance
+        tracker, still = Tracker(), np.zeros((height, width, 2), np.float32)
         with arrays.writing(clip / "instances.zip", {}) as writer:
             for label in arrays.reading(clip / "segmentation.zip")["label"]:
-                writer.append("instance", tracker.update(instance_masks.components(label, trained_on.palette.things, min_pixels), still))
+                writer.append(
+                    "instance",
+                    tracker.update(instance_masks.components(label, trained_on.palette.things, min_pixels), still),
+                )
     if "landmarks" in files:
         edges.run_clip(clip, out, FACE_SKETCH, made_by={}, device="cpu")
     elif "edges" in files:
@@ -98,7 +115,9 @@ def store(
                 writer.append("edge", np.where(lines, 255, 0).astype(np.uint8))
     elif "labels" in files and trained_on.has(Edges):
         notice(f"{folder} has no edges, so the borders of the classes are used: the video will have less detail")
-        lines_of_labels = (borders(label)[..., None] * np.uint8(255) for label in arrays.reading(clip / "segmentation.zip")["label"])
+        lines_of_labels = (
+            borders(label)[..., None] * np.uint8(255) for label in arrays.reading(clip / "segmentation.zip")["label"]
+        )
         arrays.write(out / "edges.zip", {}, edge=lines_of_labels)
     if (out / "edges.zip").is_file():
         (out / "edges.zip").replace(clip / "edges.zip")
@@ -107,23 +126,35 @@ def store(
 
 def _files(given: Path, trained_on: MapKind, out: Path) -> dict[str, list[str]]:
     """Returns the files of each kind of map. `given` is a folder, or one image, which is repeated."""
-    unused = {"labels": not trained_on.palette, "instances": not trained_on.has(Instances) or not (given / "labels").is_dir()}
+    unused = {
+        "labels": not trained_on.palette,
+        "instances": not trained_on.has(Instances) or not (given / "labels").is_dir(),
+    }
     drawn = "labels" if trained_on.palette else "edges" if trained_on.has(Edges) else None
     if drawn and given.is_file():
         files = {drawn: [str(given)]}
-    elif drawn and not any((given / name).is_dir() for name in ENDINGS) and any(map(saved_maps.is_saved, given.glob("*.png"))):
+    elif (
+        drawn
+        and not any((given / name).is_dir() for name in ENDINGS)
+        and any(map(saved_maps.is_saved, given.glob("*.png")))
+    ):
         files = {drawn: [str(path) for path in sorted_files(given, IMAGES)]}
     else:
         files = _find(given, [name for name in ENDINGS if not unused.get(name)])
     if trained_on.palette and "labels" in files:
         saved = saved_maps.unpacked(files["labels"], trained_on.palette, out)
         needed = {"labels": True, "instances": trained_on.has(Instances), "edges": trained_on.has(Edges)}
-        files |= {kind: found for kind, found in saved.items() if needed[kind] and (kind == "labels" or kind not in files)}
+        files |= {
+            kind: found for kind, found in saved.items() if needed[kind] and (kind == "labels" or kind not in files)
+        }
     return {kind: found * (STILL_FRAMES if given.is_file() else 1) for kind, found in files.items()}
 
 
 def _light_on_black(file: Path, rgb: np.ndarray) -> np.ndarray:
-    """Takes a drawing as a frame, in which transparent parts are black. Turns dark lines, on white or on nothing, into light ones."""
+    """Takes a drawing as a frame, in which transparent parts are black.
+
+    Turns dark lines, on white or on nothing, into light ones.
+    """
     alpha = read_layer(file)[1]
     if alpha is not None and np.median(alpha) == 0:
         return np.repeat(alpha[..., None], 3, axis=-1)
@@ -141,7 +172,11 @@ def sorted_files(folder: Path, endings: tuple[str, ...]) -> list[Path]:
 
 def _find(folder: Path, names: list[str]) -> dict[str, list[str]]:
     """Returns the files in each of the subfolders `names`, in order."""
-    files = {name: [str(path) for path in sorted_files(folder / name, ENDINGS[name])] for name in names if (folder / name).is_dir()}
+    files = {
+        name: [str(path) for path in sorted_files(folder / name, ENDINGS[name])]
+        for name in names
+        if (folder / name).is_dir()
+    }
     if not files.keys() - {"images"}:
         raise InputError(f"{folder}: found no maps in folders named {', '.join(names)}")
     if len({len(found) for found in files.values()}) > 1:
@@ -159,14 +194,19 @@ def _require_same_numbers(first: list[str], other: list[str]) -> None:
     pairs = pairing.partners(first, other)
     wrong = [(one, file) for one, file in zip(first, other, strict=True) if pairs.get(one, file) != file]
     if wrong and not pairing.shift_problem(first, other, pairs):
-        raise InputError(f"{wrong[0][0]} and {wrong[0][1]} would be one frame: remove the files whose number is not in all folders")
+        raise InputError(
+            f"{wrong[0][0]} and {wrong[0][1]} would be one frame: remove the files whose number is not in all folders"
+        )
 
 
 def _palette_of(labels: list[str], of_model: Palette | None, chosen: str) -> Palette | None:
     if not of_model or not labels or chosen == of_model.name:
         return of_model
     if not chosen and (better := better_palette([*map(Path, labels)], of_model.name)):
-        notice(f"The labels have the ids of {better}, and are converted to those of the model; --palette {of_model.name} keeps them")
+        notice(
+            f"The labels have the ids of {better}, and are converted to those of the model; "
+            f"--palette {of_model.name} keeps them"
+        )
         return palettes.load(better)
     return palettes.load(chosen) if chosen else of_model
 
@@ -177,7 +217,9 @@ def _converted(footage: Footage, old: Palette, new: Palette) -> Footage:
     table = np.full(VOID + 1, VOID, np.uint8)
     table[[*old.names()]] = [id_of.get(name, VOID) for name in old.names().values()]
     if missing := [name for name in old.names().values() if name not in id_of]:
-        notice(f"The model does not know these classes of {old.name}, so their pixels have no label: {', '.join(missing)}")
+        notice(
+            f"The model does not know these classes of {old.name}, so their pixels have no label: {', '.join(missing)}"
+        )
     frames = (frame if frame.label is None else replace(frame, label=table[frame.label]) for frame in footage.frames)
     return replace(footage, frames=frames, palette=new)
 
@@ -188,4 +230,6 @@ def _open(frames: list[str], files: dict[str, list[str]], palette: Palette | Non
     parameters = {"palette": palette and palette.as_attributes(), "frames_per_second": "1/1"}
     of_instances = [Path(file) for file in files.get("instances", [])]
     instances = InstanceImages(of_instances, zero_is_object=background_of(of_instances, 0) == NO_OBJECT)
-    return image_files.footage(Item("maps", "maps", tuple(frames), parameters, truth), Path(), {"instance": instances.read})
+    return image_files.footage(
+        Item("maps", "maps", tuple(frames), parameters, truth), Path(), {"instance": instances.read}
+    )

@@ -33,14 +33,22 @@ def run(*, model: str, seen: Path, num_frames: int, out: Path) -> None:
     if num_frames < 1:
         raise InputError("--frames must be 1 or more")
     outputs.require_file("--out", out, FORMATS, [seen, *footage(model, entry)])
-    trained = [paths.stage(model, "methods") / f"{method}-{entry.tables.seeds[0]}" for method in ("predicted_maps", "vid2vid")]
+    trained = [
+        paths.stage(model, "methods") / f"{method}-{entry.tables.seeds[0]}" for method in ("predicted_maps", "vid2vid")
+    ]
     if not all(folder.is_dir() for folder in trained):
-        raise InputError(f"{trained[0]} is missing: add predicted_maps to tables.methods, then run `vid2vid run {model} --stage tables`")
+        raise InputError(
+            f"{trained[0]} is missing: "
+            f"add predicted_maps to tables.methods, then run `vid2vid run {model} --stage tables`"
+        )
     predictor, vid2vid = (TrainedGenerator(paths.networks(folder), device) for folder in trained)
     own = float(Fraction(video.properties(seen).frames_per_second))
-    rate = min(own, getattr(entry.source, "frames_per_second", None) or own)  # the networks know the motion at this rate
+    # the networks know the motion at this rate
+    rate = min(own, getattr(entry.source, "frames_per_second", None) or own)
     rgb = _last_frames(seen, rate, max(predictor.network.past_frames, vid2vid.network.past_frames), entry.clips)
-    maps = append_predicted_maps(predictor, rgb, _find_maps(rgb, predictor, ModelFolder(model, trained[0], entry), device), num_frames)
+    maps = append_predicted_maps(
+        predictor, rgb, _find_maps(rgb, predictor, ModelFolder(model, trained[0], entry), device), num_frames
+    )
     frames = tensor_to_frames(predict_frames(vid2vid, rgb, maps).image[0])
     write_video(out, frames, frames_per_second=rate, crf=entry.synthesize.crf)
 

@@ -28,13 +28,18 @@ def synthesize(
     `instances` has a different number on each object. Leave it out if the generator was trained without instances.
     `seed` changes how the instances look, if the generator was trained with `train.appearance`.
     """
-    maps = {"label": labels} if instances is None else {"label": labels, "instance": [one.astype(np.uint16) for one in instances]}
+    maps = (
+        {"label": labels}
+        if instances is None
+        else {"label": labels, "instance": [one.astype(np.uint16) for one in instances]}
+    )
     return np.stack(list(load(model, device).generate(maps, seed=seed)))
 
 
 @outputs.cleaning_up()
 def export(train: str | Path, folder: Path) -> None:
-    """Copies the generator from `train`, the output folder of a training, with all that finds its maps. Stores the weights as float16.
+    """Copies the generator from `train`, the output folder of a training, with all that finds its maps.
+    Stores the weights as float16.
 
     That of the stage train_image_generator makes single frames, and has files with other names.
     """
@@ -44,7 +49,10 @@ def export(train: str | Path, folder: Path) -> None:
     kind = (TrainedImageGenerator if name == "image_generator" else TrainedGenerator)(networks, "cpu").kind
     if folder.exists() and folder.samefile(networks):
         raise InputError(f"{folder} is the trained model itself: choose another folder")
-    with outputs.replacing(folder / f"{name}.json") as about, outputs.replacing(folder / f"{name}.safetensors") as smaller:
+    with (
+        outputs.replacing(folder / f"{name}.json") as about,
+        outputs.replacing(folder / f"{name}.safetensors") as smaller,
+    ):
         shutil.copyfile(networks / f"{name}.json", about)
         whole = load_file(networks / f"{name}.safetensors")
         save_file({name: weight.half() for name, weight in whole.items()}, smaller)

@@ -1,6 +1,7 @@
 """Reads the maps that the page of `vid2vid play` saves: see web/static/map-file.js.
 
-The PNG shows the classes. After its end come the instances (int32) and, if the model has them, the edges (uint8), compressed by zlib.
+The PNG shows the classes.
+After its end come the instances (int32) and, if the model has them, the edges (uint8), compressed by zlib.
 """
 
 import zlib

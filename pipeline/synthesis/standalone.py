@@ -55,15 +55,26 @@ def run(
     whole_frame: bool = False,
     palette: str = "",
 ) -> None:
-    """The arguments are the options of the command; `seen` is --video. All other settings are from params.yaml, or the defaults."""
+    """The arguments are the options of the command; `seen` is --video.
+
+    All other settings are from params.yaml, or the defaults.
+    """
     all_params, name = load_or_released(), str(seen or clip or maps)
-    if (looks is not None and looks < 1) or (frames_per_second is not None and not 0 < frames_per_second <= 1000) or seed < 0:
-        raise InputError("--looks and --frames-per-second must be more than 0, the latter at most 1000, and --seed 0 or more")
+    if (
+        (looks is not None and looks < 1)
+        or (frames_per_second is not None and not 0 < frames_per_second <= 1000)
+        or seed < 0
+    ):
+        raise InputError(
+            "--looks and --frames-per-second must be more than 0, the latter at most 1000, and --seed 0 or more"
+        )
     if palette and not maps:
         raise InputError("--palette only works with --maps")
     trained = load(model, prepare_torch(all_params.machine, device))
     entry = trained.folder.entry
-    results = _results(out, lossless, looks, [*([seen] if seen else []), *(footage(trained.name, entry) if entry else [])])
+    results = _results(
+        out, lossless, looks, [*([seen] if seen else []), *(footage(trained.name, entry) if entry else [])]
+    )
     if looks and not trained.generator.mixtures:
         raise InputError(f"--looks: {model} knows only one look; train a model with train.appearance")
     options = trained.options(seed, face, whole_frame)
@@ -100,7 +111,9 @@ def run(
             size = trained.map_size or size
             instances = entry.instances if entry else all_params.shared(params.Instances)
             palette = palette or _usual_palette(trained)
-            stored = map_files.store(maps, Path(temporary), trained.kind, size, instances.min_pixels, palette, trained.full_size)
+            stored = map_files.store(
+                maps, Path(temporary), trained.kind, size, instances.min_pixels, palette, trained.full_size
+            )
             if not (frames_per_second := frames_per_second or (map_files.STILL_RATE if maps.is_file() else None)):
                 raise InputError("--frames-per-second is needed for a folder of maps")
         else:
@@ -118,7 +131,8 @@ def run(
 
 
 def _usual_palette(model: MapModel) -> str:
-    """Returns the model's palette if it has learned from other ids under this name, as older data sets may have. Otherwise, empty.
+    """Returns the model's palette if it has learned from other ids under this name, as older data sets may have.
+    Otherwise, empty.
 
     Maps with such ids must not be converted.
     """
@@ -135,7 +149,10 @@ def _usual_palette(model: MapModel) -> str:
 def _rate_of_folder(folder: FrameFolder, entry: params.Entry | None) -> float:
     """Returns the rate of the model's data set, if that has one."""
     rate = getattr(entry.source, "frames_per_second", None) if entry else None
-    notice(f"{folder.path} is a folder, so the result gets {rate or USUAL_RATE:g} frames/s: --frames-per-second sets another rate")
+    notice(
+        f"{folder.path} is a folder, so the result gets {rate or USUAL_RATE:g} frames/s: "
+        "--frames-per-second sets another rate"
+    )
     return rate or USUAL_RATE
 
 
@@ -156,7 +173,10 @@ def footage(dataset: str, entry: params.Entry) -> list[Path]:
 
 
 def _results(out: Path, lossless: Path | None, looks: int | None, needed: list[Path]) -> list[tuple[Path, Path | None]]:
-    """Returns the video and the folder of images to write for each look. Raises InputError if one would replace a `needed` file."""
+    """Returns the video and the folder of images to write for each look.
+
+    Raises InputError if one would replace a `needed` file.
+    """
     results = [(out, lossless)]
     if looks:
         results = [(_numbered(out, number), lossless and _numbered(lossless, number)) for number in range(1, looks + 1)]
@@ -183,7 +203,9 @@ def _maps_of_clip(model: MapModel, clip: str) -> tuple[Maps, float]:
     if clip not in manifest.keys(clips):
         test_clips = ", ".join(row["clip"] for row in manifest.clips(clips, "test"))
         raise InputError(f"--clip must name a clip of {model.name}, such as its test clips: {test_clips}")
-    return model.maps_of_clip(clip), float(Fraction(arrays.reading(clips / clip / "frames.zip").attributes["frames_per_second"]))
+    return model.maps_of_clip(clip), float(
+        Fraction(arrays.reading(clips / clip / "frames.zip").attributes["frames_per_second"])
+    )
 
 
 def _read_first_frames(folder: Path, number: int, shape: tuple[int, ...]) -> UInt8[np.ndarray, "t h w 3"]:

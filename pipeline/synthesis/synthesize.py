@@ -24,7 +24,12 @@ def run_clip(
     root: Path = Path(),
     task: Task = "maps",
 ) -> None:
-    """Writes `video.mp4` and `frames.zip`. `real_flow`: the clip's optical flow, for the one method in `tables` that sees it."""
+    """Writes `video.mp4` and `frames.zip`.
+
+    `real_flow`: the clip's optical flow, for the one method in `tables` that sees it.
+    """
     model = load_once(open_networks, paths.networks(train), task, device)
-    clip = StoredClip(clips, maps, root=root, image_generator=paths.networks(train_image_generator), real_flow=real_flow)
+    clip = StoredClip(
+        clips, maps, root=root, image_generator=paths.networks(train_image_generator), real_flow=real_flow
+    )
     model.write_clip(clip, out, p, made_by)

@@ -22,7 +22,10 @@ from pipeline.training import train
 
 @dataclass(frozen=True)
 class Method:
-    """A method is a change of the data set's settings for training. All methods train on the same data for the same number of steps."""
+    """A method is a change of the data set's settings for training.
+
+    All methods train on the same data for the same number of steps.
+    """
 
     label: str
     change: Callable[[params.Train], params.Train]
@@ -41,7 +44,9 @@ def _generator(**changes: Any) -> Callable[[params.Train], params.Train]:
 
 
 def _no_video_discriminator(train: params.Train) -> params.Train:
-    return train.model_copy(update={"video_discriminator": train.video_discriminator.model_copy(update={"strides": []})})
+    return train.model_copy(
+        update={"video_discriminator": train.video_discriminator.model_copy(update={"strides": []})}
+    )
 
 
 def _covst(train: params.Train) -> params.Train:
@@ -49,8 +54,13 @@ def _covst(train: params.Train) -> params.Train:
     return train.with_phases(lambda phase: {"discriminators": phase.discriminators and phase.window_frames == 1})
 
 
-def _prediction(*, max_width: int = 1024, warping: bool = False, **weights: float) -> Callable[[params.Train], params.Train]:
-    """Each sequence is one window, so gradients pass through all predicted frames. `max_width`: the width that was published."""
+def _prediction(
+    *, max_width: int = 1024, warping: bool = False, **weights: float
+) -> Callable[[params.Train], params.Train]:
+    """Each sequence is one window, so gradients pass through all predicted frames.
+
+    `max_width`: the width that was published.
+    """
 
     def change(train: params.Train) -> params.Train:
         width = min(train.generator.width, max_width)
@@ -74,7 +84,9 @@ METHODS = {
     "pix2pix_hd": Method("pix2pixHD, frame by frame", params.per_frame, "FID 5.57 / 0.18"),
     "covst": Method("COVST", _covst, "FID 5.55 / 0.18", Covst),
     "no_foreground": Method("without foreground prior", _generator(foreground=False), "full model preferred: 80 %"),
-    "no_video_discriminator": Method("without video discriminator", _no_video_discriminator, "full model preferred: 84 %"),
+    "no_video_discriminator": Method(
+        "without video discriminator", _no_video_discriminator, "full model preferred: 84 %"
+    ),
     "no_warping": Method("without flow warping", _generator(warping=False), "full model preferred: 67 %"),
     "prednet": Method("PredNet", _prediction(max_width=48, reconstruction=1.0), "FID 11.18 / 0.59", PredNet),
     "mcnet": Method("MCNet", _prediction(max_width=64, reconstruction=1.0, perceptual=0.5), "FID 10.00 / 0.43", MCNet),
@@ -103,13 +115,21 @@ def run(
     device: str,
     task: Task = "maps",
 ) -> None:
-    """Writes the trained networks and, unless the method predicts the next frames, a folder with the video of each test clip."""
+    """Writes the trained networks and, unless the method predicts the next frames, a folder with the video of each test
+    clip.
+    """
     chosen = METHODS[method]
     full, p = p, chosen.change(p)
     if method != "vid2vid" and chosen.network is VideoGenerator and p == full:
-        raise InputError(f"tables.methods: {method} is the same as vid2vid here, because `train` does not use this part: remove it")
+        raise InputError(
+            f"tables.methods: {method} is the same as vid2vid here, because `train` does not use this part: remove it"
+        )
     # What only some of the methods could use.
-    nobody = {"appearance": None, "initial_weights": None, "validation": p.validation.model_copy(update={"every": None, "take": "last"})}
+    nobody = {
+        "appearance": None,
+        "initial_weights": None,
+        "validation": p.validation.model_copy(update={"every": None, "take": "last"}),
+    }
     p = p.model_copy(update={"seed": seed, **nobody})
     train.run(
         clips,

@@ -28,14 +28,21 @@ SPACING = 30
 COPY, MAPS = "copy_last_frame-0", "predicted_maps"
 
 
-def score(methods: Path, names: list[str], clips: list[RealClip], maps: Maps, device: str, media: Path) -> dict[str, dict[str, Any]]:
-    """Returns the scores of each of `names` (METHOD-SEED) and of copies of the last seen frame: {"psnr_1": ..., "psnr_5": ...}.
+def score(
+    methods: Path, names: list[str], clips: list[RealClip], maps: Maps, device: str, media: Path
+) -> dict[str, dict[str, Any]]:
+    """Returns the scores of each of `names` (METHOD-SEED) and of copies of the last seen frame: {"psnr_1": ...,
+    "psnr_5": ...}.
 
     Also writes a prediction of each method to `media`, as a picture of the scored frames.
     """
     network, found = FrameFeatures(device), defaultdict[tuple[str, int], list[Any]](list)
     generators = {name: TrainedGenerator(paths.networks(methods / name), device) for name in names}
-    vid2vid = {name: TrainedGenerator(paths.networks(methods / name.replace(MAPS, "vid2vid")), device) for name in names if MAPS in name}
+    vid2vid = {
+        name: TrainedGenerator(paths.networks(methods / name.replace(MAPS, "vid2vid")), device)
+        for name in names
+        if MAPS in name
+    }
     num_labels = generators[names[0]].kind.num_labels
     pictures: dict[str, np.ndarray] = {}
     seen = max(generator.network.past_frames for generator in generators.values())
@@ -47,7 +54,9 @@ def score(methods: Path, names: list[str], clips: list[RealClip], maps: Maps, de
         real_features = {n: network(rgb[seen + n - 1][None]) for n in scored}
         pictures.setdefault("real", _picture(rgb[seen:], scored))
         for name in (COPY, *names):
-            frames, predicted = _predict(rgb[:seen], real_maps[:seen], len(times) - seen, generators.get(name), vid2vid.get(name))
+            frames, predicted = _predict(
+                rgb[:seen], real_maps[:seen], len(times) - seen, generators.get(name), vid2vid.get(name)
+            )
             pictures.setdefault(name.rpartition("-")[0], _picture(frames, scored))
             for n in scored:
                 fake, real = frames[n - 1], rgb[seen + n - 1]
@@ -66,7 +75,10 @@ def score(methods: Path, names: list[str], clips: list[RealClip], maps: Maps, de
 
 
 def _continuations(clips: list[RealClip], seen: int) -> list[tuple[RealClip, range]]:
-    """Returns the clip and the frames of each prediction: `seen` frames, then those to predict. Shorter clips come last, and have fewer."""
+    """Returns the clip and the frames of each prediction: `seen` frames, then those to predict.
+
+    Shorter clips come last, and have fewer.
+    """
     if max(len(clip.times) for clip in clips) <= seen:
         raise InputError(f"predictions need test clips of more than {seen} frames, but all are shorter")
     found = list[tuple[RealClip, range]]()
@@ -84,7 +96,10 @@ def _predict(
     generator: TrainedGenerator | None,
     vid2vid: TrainedGenerator | None,
 ) -> tuple[UInt8[np.ndarray, "t h w 3"], Float[Tensor, "t c h w"]]:
-    """Returns the next frames and maps. Without `generator`, both are copies. `vid2vid` generates frames from predicted maps."""
+    """Returns the next frames and maps. Without `generator`, both are copies.
+
+    `vid2vid` generates frames from predicted maps.
+    """
     if generator is None:
         return np.stack([rgb[-1]] * num_frames), maps[-1:].expand(num_frames, -1, -1, -1)
     if vid2vid:

@@ -47,7 +47,9 @@ def run(
     }
     videos = partial(_videos, trained)
     labels = (maps.folders.get("segmentation"), segmentation_model)
-    found = {length: score_all(videos, group, *labels, p, device, for_clips) for length, group in lengths.items() if group}
+    found = {
+        length: score_all(videos, group, *labels, p, device, for_clips) for length, group in lengths.items() if group
+    }
     table = pd.concat([as_table(scores, list(trained)).assign(sequences=length) for length, scores in found.items()])
     table.to_csv(out / "tables.csv", index=False)
     first_seed = {name: folder for name, folder in trained.items() if name.endswith(f"-{settings.seeds[0]}")}
@@ -61,14 +63,19 @@ def run(
     values = {
         "name": dataset_name,
         "key": made_by["key"],
-        "clips": [_write_videos(clip, first_seed, maps.of(clip.name), out / "media", shown.crf) for clip in longest_first],
+        "clips": [
+            _write_videos(clip, first_seed, maps.of(clip.name), out / "media", shown.crf) for clip in longest_first
+        ],
         "tables": dict(list(table.groupby("sequences", sort=False))),
         "lengths": {length: [len(clip.times) for clip in group] for length, group in lengths.items()},
         "predictions": predictions.to_dict("records"),
         "predicted_frames": [n for n in prediction_scores.FRAMES if f"psnr_{n}" in predictions],
         "methods": METHODS,
         "metrics": [metric for metric in METRICS if metric.key in table],
-        "test": {**tests[0], "video_fid_windows": " and ".join(str(test.get("video_fid_windows", "")) for test in tests)},
+        "test": {
+            **tests[0],
+            "video_fid_windows": " and ".join(str(test.get("video_fid_windows", "")) for test in tests),
+        },
         "seeds": settings.seeds,
     }
     page.write(out, "tables.html.j2", values)
@@ -83,7 +90,9 @@ def as_table(scores: dict[str, Any], names: Sequence[str]) -> pd.DataFrame:
 
     `names`: the keys of `scores` to use, as METHOD-SEED.
     """
-    rows = pd.DataFrame([{"method": name.rpartition("-")[0], **scores[name]} for name in names]).astype({"method": "category"})
+    rows = pd.DataFrame([{"method": name.rpartition("-")[0], **scores[name]} for name in names]).astype(
+        {"method": "category"}
+    )
     groups = rows.groupby("method", sort=False, observed=True)
     return groups.mean().join(groups.std(ddof=1), rsuffix="_std").reset_index()
 

@@ -1,4 +1,7 @@
-"""How the instances in a video look, as features of the encoder. They are sampled from mixtures of Gaussians that a training has saved."""
+"""How the instances in a video look, as features of the encoder.
+
+They are sampled from mixtures of Gaussians that a training has saved.
+"""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -12,7 +15,8 @@ from models.feature_encoder import FEATURES
 from pipeline.conditions.appearance_ids import appearance_ids, classes
 
 VARIANTS = 8
-"""In a table of `appearance_tables`, the objects of a class have this many different appearances, by the last digits of their ids."""
+"""In a table of `appearance_tables`, the objects of a class have this many different appearances, by the last digits of
+their ids."""
 
 
 @dataclass(frozen=True)
@@ -24,9 +28,15 @@ class Appearances:
 
     @classmethod
     def sample(
-        cls, mixtures: dict[str, Any], frames: Iterable[tuple[UInt8[np.ndarray, "h w"], UInt16[np.ndarray, "h w"]]], seed: int
+        cls,
+        mixtures: dict[str, Any],
+        frames: Iterable[tuple[UInt8[np.ndarray, "h w"], UInt16[np.ndarray, "h w"]]],
+        seed: int,
     ) -> "Appearances":
-        """`frames`: the labels and instances of the whole video. The samples depend only on the seed, the class and the id."""
+        """`frames`: the labels and instances of the whole video.
+
+        The samples depend only on the seed, the class and the id.
+        """
         found = classes(frames)["label"]
         ids = found.index.tolist()
         features = np.zeros((max(ids) + 1, FEATURES), np.float32)  # 0 for classes that the training did not have
@@ -35,11 +45,15 @@ class Appearances:
                 features[id_] = _sample(**mixtures[str(label)], seed=[seed, id_])
         return cls(features)
 
-    def of(self, label: UInt8[np.ndarray, "*t h w"], instance: UInt16[np.ndarray, "*t h w"]) -> Float32[np.ndarray, "*t features h w"]:
+    def of(
+        self, label: UInt8[np.ndarray, "*t h w"], instance: UInt16[np.ndarray, "*t h w"]
+    ) -> Float32[np.ndarray, "*t features h w"]:
         return np.moveaxis(self.features[appearance_ids(label, instance)], -1, -3)
 
 
-def appearance_tables(mixtures: dict[str, Any], num_labels: int, number: int) -> Float32[np.ndarray, "number rows features"]:
+def appearance_tables(
+    mixtures: dict[str, Any], num_labels: int, number: int
+) -> Float32[np.ndarray, "number rows features"]:
     """Returns appearances for videos whose instances are not known yet.
 
     Row `label * VARIANTS + id % VARIANTS` of a table has the features of an object; the last rows are for void.

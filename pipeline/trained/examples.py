@@ -57,7 +57,12 @@ class Example:
         with unreadable(f"{folder / FILE} is damaged"), np.load(folder / FILE) as file:
             arrays = dict(file)
         objects = {name.removeprefix(OBJECTS): arrays.pop(name) for name in list(arrays) if name.startswith(OBJECTS)}
-        return cls(still=arrays.pop("still", None), frames_per_second=float(arrays.pop("frames_per_second")), maps=arrays, objects=objects)
+        return cls(
+            still=arrays.pop("still", None),
+            frames_per_second=float(arrays.pop("frames_per_second")),
+            maps=arrays,
+            objects=objects,
+        )
 
 
 def of_dataset(dataset: str, kind: MapKind) -> Example:
@@ -70,10 +75,14 @@ def of_dataset(dataset: str, kind: MapKind) -> Example:
     names = [row["clip"] for row in manifest.clips(clips, "train")]
     augmentation, added = load(paths.PARAMS).entry(dataset).train.augmentation, {}
     if kind.palette and kind.has(Instances):  # a model is best at the objects that its training has added
-        choice: objects.Choice = "whole_among_largest" if augmentation.add_things and not augmentation.whole_things else "whole"
+        choice: objects.Choice = (
+            "whole_among_largest" if augmentation.add_things and not augmentation.whole_things else "whole"
+        )
         added = objects.of_clips(clips, names, partial(Maps.of_clip, dataset), kind.palette, choice)
     added.pop("rgb", None)
-    return Example({one.name: read[one.name] for one in kind}, still, float(Fraction(real.attributes["frames_per_second"])), added)
+    return Example(
+        {one.name: read[one.name] for one in kind}, still, float(Fraction(real.attributes["frames_per_second"])), added
+    )
 
 
 def without_dataset(kind: MapKind, width: int, height: int) -> Example:

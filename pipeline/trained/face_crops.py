@@ -1,4 +1,7 @@
-"""Crops a video to the face that drives a model. Each shot has its own crop, because a cut may lead to a closer view."""
+"""Crops a video to the face that drives a model.
+
+Each shot has its own crop, because a cut may lead to a closer view.
+"""
 
 from collections.abc import Iterable, Iterator, Sized
 
@@ -18,12 +21,19 @@ TOGETHER = 0.3
 """Another face counts if it is seen in this share of the frames of the largest one."""
 
 
-def cropped_to_face(frames: Iterable[Picture], crop: FaceCrop, face: int | None) -> tuple[Iterator[Picture], tuple[int, ...]]:
-    """Returns squares around the face, and the first frame after each cut. `frames` are read twice. `face` counts from 1 on the left."""
+def cropped_to_face(
+    frames: Iterable[Picture], crop: FaceCrop, face: int | None
+) -> tuple[Iterator[Picture], tuple[int, ...]]:
+    """Returns squares around the face, and the first frame after each cut.
+
+    `frames` are read twice. `face` counts from 1 on the left.
+    """
     faces, shapes = face_tracking.Faces(), list[tuple[int, ...]]()
 
     def searched() -> Iterator[Picture]:
-        for t, rgb in enumerate(checked_frames(track(frames, "finding the face", len(frames) if isinstance(frames, Sized) else None))):
+        for t, rgb in enumerate(
+            checked_frames(track(frames, "finding the face", len(frames) if isinstance(frames, Sized) else None))
+        ):
             shapes.append(rgb.shape[:2])
             if t % crop.every == 0:
                 faces[t] = face_tracking.detect_faces([rgb], every=1)[0]
@@ -35,7 +45,9 @@ def cropped_to_face(frames: Iterable[Picture], crop: FaceCrop, face: int | None)
     if not (most := max(map(len, people.values()))):
         raise InputError("no face was found in the video, but this model needs one")
     if face is not None and not 1 <= face <= most:
-        raise InputError(f"--face is {face}, but the video shows {most} {'face' if most == 1 else 'faces'} at a time, counted from 1")
+        raise InputError(
+            f"--face is {face}, but the video shows {most} {'face' if most == 1 else 'faces'} at a time, counted from 1"
+        )
     boxes: list[Box | None] = []
     others: dict[int, list[face_tracking.Face]] = {}
     for shot, tracks in people.items():
@@ -49,7 +61,11 @@ def cropped_to_face(frames: Iterable[Picture], crop: FaceCrop, face: int | None)
 def _people(faces: face_tracking.Faces) -> list[Track]:
     """Returns the largest face of a shot, then those that are seen together with it."""
     largest, *others = tracking.track(faces) or [{}]
-    return [largest, *(one for one in others if len(one.keys() & largest.keys()) > TOGETHER * len(largest))] if largest else []
+    return (
+        [largest, *(one for one in others if len(one.keys() & largest.keys()) > TOGETHER * len(largest))]
+        if largest
+        else []
+    )
 
 
 def _chosen(tracks: list[Track], face: int | None) -> Track:
@@ -57,7 +73,9 @@ def _chosen(tracks: list[Track], face: int | None) -> Track:
         return tracks[0] if tracks else {}
     from_left = sorted(tracks, key=lambda one: float(np.mean([found.left for found in one.values()])))
     number = min(face or 1 + from_left.index(tracks[0]), len(tracks))
-    notice(f"the video shows {len(tracks)} faces; number {number} from the left is followed, and --face chooses another")
+    notice(
+        f"the video shows {len(tracks)} faces; number {number} from the left is followed, and --face chooses another"
+    )
     return from_left[number - 1]
 
 

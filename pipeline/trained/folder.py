@@ -3,11 +3,13 @@
 generator.safetensors, generator.json   the weights, and the conditions that they see: see generator.py
 references.npz                          the real frames that a portrait, a place or a cut-out person is made of
 finding.json                            the preprocessing: how these are found in a video
-usual.npz                               the training statistics: the face or body, to which those of other videos are fitted; the scene of a
+usual.npz                               the training statistics: the face or body, to which those of other videos are
+                                        fitted; the scene of a
                                         cut-out person; the keyframes of an edit; the frame rate of a portrait
 segmentation_model/                     the network that finds labels
 
-The model of a data set has only the first two lines in data/NAME/train. The rest is gathered from params.yaml and the other stages.
+The model of a data set has only the first two lines in data/NAME/train.
+The rest is gathered from params.yaml and the other stages.
 """
 
 import json
@@ -64,7 +66,10 @@ class ModelFolder:
         return cls(path.name, networks, None)
 
     def task(self) -> Task:
-        """Returns the task that the model was trained for. Its files decide, because params.yaml may have been changed since."""
+        """Returns the task that the model was trained for.
+
+        Its files decide, because params.yaml may have been changed since.
+        """
         file = self.networks / "generator.json"
         if not file.is_file():
             return self.entry.task if self.entry else "maps"  # loading the generator reports the missing file
@@ -100,15 +105,26 @@ class ModelFolder:
             crop = FaceCrop(every=source.face_every, enlarge=source.face_enlarge, follow=source.face_follow)
         stages = {stage: section.model_dump() for one in kind for stage, section in one.stages(self.entry).items()}
         threshold = source.scene_threshold if isinstance(source, params.Edit) else None
-        size = {"width": self.entry.clips.width, "height": self.entry.clips.height, "search_height": 720 if cuts_out(source) else None}
+        size = {
+            "width": self.entry.clips.width,
+            "height": self.entry.clips.height,
+            "search_height": 720 if cuts_out(source) else None,
+        }
         size |= {"ignore_flashes": isinstance(source, params.Edit) and source.ignore_flashes}
         bars = isinstance(source, params.VideoFiles | params.Frames) and source.cut_bars
-        return Preprocessing.model_validate({**size, "face_crop": crop, "stages": stages, "scene_threshold": threshold, "cut_bars": bars})
+        return Preprocessing.model_validate(
+            {**size, "face_crop": crop, "stages": stages, "scene_threshold": threshold, "cut_bars": bars}
+        )
 
     def training_statistics(self, kind: MapKind) -> TrainingStatistics:
         if self.entry:
-            finders = kind.only and kind.only.training_statistics, applications.function(self.application(self.task()), "statistics")
-            return {name: value for find in finders if find for name, value in find(self.name, self.entry.source).items()}
+            finders = (
+                kind.only and kind.only.training_statistics,
+                applications.function(self.application(self.task()), "statistics"),
+            )
+            return {
+                name: value for find in finders if find for name, value in find(self.name, self.entry.source).items()
+            }
         file = self.networks / STATISTICS_FILE
         if not file.is_file():
             return {}
@@ -125,26 +141,37 @@ class ModelFolder:
         if self.entry and kind.palette and self.entry.segmentation.backend == "trained" and self.labeller.is_file():
             now = palette_in(self.labeller)
             if kind.palette not in (now, lines.with_class(now)):
-                raise InputError(f"the labels of {self.name} have changed since it was trained: run `vid2vid run {self.name}`")
+                raise InputError(
+                    f"the labels of {self.name} have changed since it was trained: run `vid2vid run {self.name}`"
+                )
 
     def complete(self, kind: MapKind, out: Path) -> None:
         """Adds all that finds the maps of a video to the exported model in `out`."""
         self.require_same_classes(kind)
         has_data = not self.entry or paths.stage(self.name, "clips").is_dir()
-        preprocessing, statistics = (self.preprocessing(kind), self.training_statistics(kind)) if has_data else (None, {})
-        for name in (PREPROCESSING_FILE, STATISTICS_FILE, LABELLER, REFERENCES):  # of another model that was exported here
+        preprocessing, statistics = (
+            (self.preprocessing(kind), self.training_statistics(kind)) if has_data else (None, {})
+        )
+        # of another model that was exported here
+        for name in (PREPROCESSING_FILE, STATISTICS_FILE, LABELLER, REFERENCES):
             (out / name).unlink(missing_ok=True)
         if (self.networks / REFERENCES).is_file():
             with outputs.replacing(out / REFERENCES) as file:
                 shutil.copyfile(self.networks / REFERENCES, file)
-            of_place = "the place, with the people and number plates that were there: only share the model if you may publish them"
+            of_place = (
+                "the place, with the people and number plates that were there: "
+                "only share the model if you may publish them"
+            )
             of_person = "a real person: only share the model with their consent"
             notice(f"{out / REFERENCES} holds photographs of {of_place if kind.palette else of_person}")
         if not preprocessing:
             return notice(f"{out} takes maps, but no video: that needs the data set of the model, with its clips")
         preprocessing = preprocessing.without_code()
         if preprocessing.unavailable:
-            notice(f"{out} takes maps, but no video, because your own back-end finds its {' and '.join(preprocessing.unavailable)}")
+            notice(
+                f"{out} takes maps, but no video, "
+                f"because your own back-end finds its {' and '.join(preprocessing.unavailable)}"
+            )
         if statistics:
             with outputs.replacing(out / STATISTICS_FILE) as file:
                 np.savez_compressed(file, **statistics)  # type: ignore[arg-type]
@@ -163,9 +190,14 @@ class ModelFolder:
 def networks_in(model: str | Path) -> Path:
     """Returns the folder with the weights.
 
-    `model`: the output of a training, a copy of its folder `networks`, pretrained/street, or hf:OWNER/MODEL on the Hugging Face hub.
+    `model`: the output of a training, a copy of its folder `networks`, pretrained/street, or hf:OWNER/MODEL on the
+    Hugging Face hub.
     """
-    folder = weights.newest_shared(model) if isinstance(model, str) and model.startswith(hub.SHARED) else paths.here_or_included(model)
+    folder = (
+        weights.newest_shared(model)
+        if isinstance(model, str) and model.startswith(hub.SHARED)
+        else paths.here_or_included(model)
+    )
     inside = paths.networks(folder)
     return inside if inside.is_dir() else folder
 
@@ -176,12 +208,18 @@ def _as_stored(dataset: str, entry: params.Entry) -> params.Entry:
     rows = manifest.clips(clips, "train") if paths.manifest(clips).is_file() else []
     if not rows:
         return entry
-    stored = {"clips": entry.clips.model_copy(update={side: rows[0][side] for side in ("width", "height") if side in rows[0]})}
+    stored = {
+        "clips": entry.clips.model_copy(update={side: rows[0][side] for side in ("width", "height") if side in rows[0]})
+    }
     for stage, file in Maps.of_clip(dataset, rows[0]["clip"]).files().items():
         if section := file.attributes.get("parameters", {}).get("p"):
             now = getattr(entry, stage)
             if str(section.get("backend")).endswith(".py"):  # only params.yaml may name code
-                is_same = now.own_file and now.own_file.is_file() and backends.own_hash(now) == file.attributes.get("own_file")
+                is_same = (
+                    now.own_file
+                    and now.own_file.is_file()
+                    and backends.own_hash(now) == file.attributes.get("own_file")
+                )
                 section = section | {"backend": now.backend if is_same else CHANGED}
             stored[stage] = now.model_copy(update=section)
     return entry.model_copy(update=stored)

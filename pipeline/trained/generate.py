@@ -1,4 +1,6 @@
-"""Generate videos from maps: frame by frame, so that memory does not grow with the length, or as a continuation of real frames."""
+"""Generate videos from maps: frame by frame, so that memory does not grow with the length, or as a continuation of real
+frames.
+"""
 
 from collections.abc import Callable, Iterable, Iterator
 from itertools import repeat
@@ -10,7 +12,13 @@ from torch import Tensor
 
 from models.video_generator import Generated, State
 from pipeline.conditions.maps import Maps
-from pipeline.conditions.tensors import foreground_of, frames_to_tensor, maps_as_tensors, maps_to_tensor, tensor_to_frames
+from pipeline.conditions.tensors import (
+    foreground_of,
+    frames_to_tensor,
+    maps_as_tensors,
+    maps_to_tensor,
+    tensor_to_frames,
+)
 from pipeline.errors import InputError
 from pipeline.prefetch import ahead
 from pipeline.trained.appearances import Appearances
@@ -28,10 +36,15 @@ def require_suitable(maps: Maps, generator: TrainedGenerator | TrainedImageGener
     require_large_enough(maps.picture(0).shape, generator, name)
 
 
-def require_large_enough(shape: tuple[int, ...], generator: TrainedGenerator | TrainedImageGenerator, name: str) -> None:
+def require_large_enough(
+    shape: tuple[int, ...], generator: TrainedGenerator | TrainedImageGenerator, name: str
+) -> None:
     height, width = shape[:2]
     if min(height, width) <= generator.network.multiple:
-        raise InputError(f"{name}: {width}x{height} is too small; the generator needs more than {generator.network.multiple} pixels a side")
+        raise InputError(
+            f"{name}: {width}x{height} is too small; "
+            f"the generator needs more than {generator.network.multiple} pixels a side"
+        )
 
 
 def read_one_by_one(maps: Maps, frames: range, generator: TrainedGenerator, seed: int = 0) -> Iterator[FrameMaps]:
@@ -39,20 +52,27 @@ def read_one_by_one(maps: Maps, frames: range, generator: TrainedGenerator, seed
     return with_appearances(lambda: maps.one_by_one(frames), generator, seed)
 
 
-def with_appearances(read: Callable[[], Iterable[FrameMaps]], generator: TrainedGenerator, seed: int) -> Iterator[FrameMaps]:
-    """Adds the features of the instances if the generator was trained with `train.appearance`, and then calls `read` twice.
+def with_appearances(
+    read: Callable[[], Iterable[FrameMaps]], generator: TrainedGenerator, seed: int
+) -> Iterator[FrameMaps]:
+    """Adds the features of the instances if the generator was trained with `train.appearance`, and then calls `read`
+    twice.
 
     `seed` changes how objects look.
     """
     appearances = (
-        Appearances.sample(generator.mixtures, ((one["label"], one["instance"]) for one in read()), seed) if generator.mixtures else None
+        Appearances.sample(generator.mixtures, ((one["label"], one["instance"]) for one in read()), seed)
+        if generator.mixtures
+        else None
     )
     for maps in read():
         yield maps | ({"appearance": appearances.of(maps["label"], maps["instance"])} if appearances else {})
 
 
 @torch.inference_mode()
-def generate_first_frames(generator: TrainedImageGenerator, maps: Maps, frames: range, device: str) -> UInt8[np.ndarray, "t h w 3"]:
+def generate_first_frames(
+    generator: TrainedImageGenerator, maps: Maps, frames: range, device: str
+) -> UInt8[np.ndarray, "t h w 3"]:
     """Generates the first frames of a video with the image generator, which makes each frame from its own maps."""
     require_suitable(maps, generator, "image generator")
     return tensor_to_frames(generator.network(maps_to_tensor(maps, frames).to(device)[None]).image[0])
@@ -68,7 +88,8 @@ def generate(
 ) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
     """Yields the frames of a video. `maps` has one item for each frame: see `read_one_by_one`.
 
-    `first_frames`: start with these `past_frames` frames instead of generated ones; there may be fewer if the whole video is shorter.
+    `first_frames`: start with these `past_frames` frames instead of generated ones; there may be fewer if the whole
+    video is shorter.
     `optical_flow`: from each frame to the one before, in pixels, if the generator `sees_real_flow`.
     """
     network, given = generator.network, [] if first_frames is None else list(first_frames)
@@ -76,17 +97,23 @@ def generate(
     faster = device == "cuda" and torch.cuda.is_bf16_supported(including_emulation=False)
     window, motions = None, repeat(None) if optical_flow is None else optical_flow
     for t, (stored, motion) in enumerate(zip(ahead(maps), motions, strict=False)):
-        window = next_window(network, {name: values.to(device) for name, values in maps_as_tensors(stored).items()}, window)
+        window = next_window(
+            network, {name: values.to(device) for name, values in maps_as_tensors(stored).items()}, window
+        )
         if t < len(given):
             yield given[t]
             continue
         with torch.autocast(device, torch.bfloat16, enabled=faster):
-            rgb, state = step(network, generator.kind, window, state, None if motion is None else torch.from_numpy(motion).to(device))
+            rgb, state = step(
+                network, generator.kind, window, state, None if motion is None else torch.from_numpy(motion).to(device)
+            )
         yield rgb.cpu().contiguous().numpy()
 
 
 @torch.inference_mode()
-def predict_frames(generator: TrainedGenerator, rgb: UInt8[np.ndarray, "seen h w 3"], maps: Float[Tensor, "seen_and_t c h w"]) -> Generated:
+def predict_frames(
+    generator: TrainedGenerator, rgb: UInt8[np.ndarray, "seen h w 3"], maps: Float[Tensor, "seen_and_t c h w"]
+) -> Generated:
     """Generates the frames after `rgb`. `maps` are those of `rgb` and of the new frames."""
     network = generator.network
     inputs = maps[None, len(rgb) - network.past_frames :].to(next(network.parameters()).device)
@@ -96,7 +123,10 @@ def predict_frames(generator: TrainedGenerator, rgb: UInt8[np.ndarray, "seen h w
 
 
 def append_predicted_maps(
-    predictor: TrainedGenerator, rgb: UInt8[np.ndarray, "seen h w 3"], maps: Float[Tensor, "seen c h w"], num_frames: int
+    predictor: TrainedGenerator,
+    rgb: UInt8[np.ndarray, "seen h w 3"],
+    maps: Float[Tensor, "seen c h w"],
+    num_frames: int,
 ) -> Float[Tensor, "seen_and_t c h w"]:
     """Adds the predicted maps of the next frames to `maps`."""
     predicted = predict_frames(predictor, rgb, append_empty_maps(maps, num_frames)).maps

@@ -1,7 +1,7 @@
 """Saves and loads trained generators.
 
-generator.safetensors has the weights. generator.json has the generator's class and arguments, and describes the maps that it needs
-(MapKind). The files of the stage train_image_generator begin with `image_generator`.
+generator.safetensors has the weights. generator.json has the generator's class and arguments, and describes the maps
+that it needs (MapKind). The files of the stage train_image_generator begin with `image_generator`.
 """
 
 import json
@@ -32,7 +32,9 @@ def save_generator(folder: Path, generator: Network, arguments: dict[str, Any], 
     """`arguments` are those that `generator` was built with."""
     folder.mkdir(parents=True, exist_ok=True)
     name = "image_generator" if isinstance(generator, FrameByFrame) else "generator"
-    save_file({key: weight.contiguous() for key, weight in generator.state_dict().items()}, folder / f"{name}.safetensors")
+    save_file(
+        {key: weight.contiguous() for key, weight in generator.state_dict().items()}, folder / f"{name}.safetensors"
+    )
     description = {"class": type(generator).__name__, "generator": arguments, "maps": kind.as_attributes()}
     (folder / f"{name}.json").write_text(json.dumps(description, indent=1, sort_keys=True))
 
@@ -40,7 +42,9 @@ def save_generator(folder: Path, generator: Network, arguments: dict[str, Any], 
 def save_mixtures(folder: Path, mixtures: dict[str, Any]) -> None:
     """Adds them to the description of a saved generator."""
     description = folder / "generator.json"
-    description.write_text(json.dumps({**json.loads(description.read_text()), "mixtures": mixtures}, indent=1, sort_keys=True))
+    description.write_text(
+        json.dumps({**json.loads(description.read_text()), "mixtures": mixtures}, indent=1, sort_keys=True)
+    )
 
 
 class TrainedGenerator:
@@ -76,7 +80,10 @@ def _load(folder: Path, name: str, device: str) -> tuple[Any, MapKind]:
 
 
 def with_more_channels(weight: Tensor, maps: int, added: int) -> Tensor:
-    """Adds channels to each of the `maps` that a first layer sees. Their weights are 0, so they have no influence at first."""
+    """Adds channels to each of the `maps` that a first layer sees.
+
+    Their weights are 0, so they have no influence at first.
+    """
     by_map = rearrange(weight, "out (maps c) h w -> out maps c h w", maps=maps)
     return F.pad(by_map, (0, 0, 0, 0, 0, added)).flatten(1, 2)
 
@@ -85,8 +92,8 @@ def load_generator_weights(generator: VideoGenerator, path: Path, parameter: str
     """Initializes `generator` with the trained weights in `path`, which is a file or the folder of a model.
 
     `parameter` is the setting with this path, for error messages.
-    The weights may lack finer scales, which then keep their random weights. They may also include the branch that predicts
-    optical flow, even if `generator` has none.
+    The weights may lack finer scales, which then keep their random weights.
+    They may also include the branch that predicts optical flow, even if `generator` has none.
     """
     own, maps = generator.state_dict(), generator.past_frames + 1
     path = path / "generator.safetensors" if path.is_dir() else path
@@ -99,10 +106,13 @@ def load_generator_weights(generator: VideoGenerator, path: Path, parameter: str
     for name, weight in weights.items():
         expected = own[name].shape if name in own else weight.shape
         if generator.encoder is not None and len(expected) == 4 and expected[1] == weight.shape[1] + maps * FEATURES:
-            weights[name] = with_more_channels(weight, maps, FEATURES)  # the maps are followed by the features of the encoder
+            # the maps are followed by the features of the encoder
+            weights[name] = with_more_channels(weight, maps, FEATURES)
         elif weight.shape != expected:
             shapes = f"{name} has the shape {tuple(weight.shape)} instead of {tuple(expected)}"
-            raise InputError(f"{parameter}: {path} does not fit train.generator, or the maps of this data set ({shapes})")
+            raise InputError(
+                f"{parameter}: {path} does not fit train.generator, or the maps of this data set ({shapes})"
+            )
     missing, unexpected = generator.load_state_dict(weights, strict=False)
     # Names begin with `scales.NUMBER`. Whole scales may be missing, but not all, and not a part of one.
     loaded_scales = {name.split(".")[1] for name in own if name not in missing}

@@ -10,7 +10,10 @@ from pipeline.trained.model import Model
 
 
 def load(model: str | Path, device: str = "cpu") -> Model:
-    """`model` is a data set of the project in this folder, the folder of a model, or hf:OWNER/MODEL. `device`: cpu or cuda."""
+    """`model` is a data set of the project in this folder, the folder of a model, or hf:OWNER/MODEL.
+
+    `device`: cpu or cuda.
+    """
     if device not in ("cpu", "cuda"):
         raise InputError(f"device is {device!r}, but must be cpu or cuda")
     if device == "cuda":
@@ -22,7 +25,10 @@ def load(model: str | Path, device: str = "cpu") -> Model:
 
 
 def open_networks(networks: Path, task: Task, device: str) -> Model:
-    """For stages, which have the folder with the weights and know the task. The weights are read when they are first needed."""
+    """For stages, which have the folder with the weights and know the task.
+
+    The weights are read when they are first needed.
+    """
     return _model_of(ModelFolder(str(networks), networks, entry=None), task, device)
 
 

@@ -19,7 +19,14 @@ from pipeline.prefetch import behind
 from pipeline.progress import notice, track
 from pipeline.trained import video_maps
 from pipeline.trained.folder import PREPROCESSING_FILE
-from pipeline.trained.generate import FrameMaps, generate, generate_first_frames, read_one_by_one, require_suitable, with_appearances
+from pipeline.trained.generate import (
+    FrameMaps,
+    generate,
+    generate_first_frames,
+    read_one_by_one,
+    require_suitable,
+    with_appearances,
+)
 from pipeline.trained.generator import TrainedImageGenerator
 from pipeline.trained.model import GivenMaps, Model, Options, StoredClip
 from pipeline.weights import load_once
@@ -38,7 +45,9 @@ class MapModel(Model):
 
     def generate(self, maps: GivenMaps, *, seed: int = 0, full_size: bool = False) -> Iterator[Picture]:
         if full_size:
-            raise InputError(f"{self.name} holds no real frames, so it has no full size: set clips.full_size, and train it again")
+            raise InputError(
+                f"{self.name} holds no real frames, so it has no full size: set clips.full_size, and train it again"
+            )
         checked: Iterable[FrameMaps] = self._checked(maps)
         if self.generator.mixtures:  # the appearances are chosen for the whole video
             checked = list(checked)
@@ -47,7 +56,10 @@ class MapModel(Model):
     # Stored maps
 
     def find_maps(self, frames: Iterable[Picture], out: Path, face: int | None = None) -> Maps:
-        """Writes the maps of a video to the empty folder `out`. A face or person is fitted to the one in the training."""
+        """Writes the maps of a video to the empty folder `out`.
+
+        A face or person is fitted to the one in the training.
+        """
         preprocessing = self.folder.preprocessing(self.kind)
         if not preprocessing:
             raise InputError(
@@ -76,7 +88,9 @@ class MapModel(Model):
         """Returns the maps that the stages have made for a clip of the model's data set."""
         return Maps.of_clip(self.name, clip)
 
-    def frames_of(self, maps: Maps, name: str, *, seed: int = 0, first_frames: np.ndarray | None = None) -> Iterator[Picture]:
+    def frames_of(
+        self, maps: Maps, name: str, *, seed: int = 0, first_frames: np.ndarray | None = None
+    ) -> Iterator[Picture]:
         """Returns a frame for each of the stored maps. `name` says in messages where they are from."""
         require_suitable(maps, self.generator, name)
         self.report_missing(maps, name)
@@ -91,7 +105,10 @@ class MapModel(Model):
         if len(missing := maps.missing()) == len(maps):
             raise InputError(f"{name}: a face or person is missing in every frame")
         if missing:
-            notice(f"{name}: no face or person was found in frames {format_frames(missing, most=10)}, so the last one is held")
+            notice(
+                f"{name}: no face or person was found in frames {format_frames(missing, most=10)}, "
+                "so the last one is held"
+            )
 
     # The stage `synthesize`
 
@@ -137,7 +154,9 @@ class MapModel(Model):
         if clip.real_flow:
             stored = arrays.reading(clip.real_flow / "optical_flow.zip")["optical_flow_1"]
             flows = (stored[t] for t in frames)
-        return generate(self.generator, read_one_by_one(clip.maps, frames, self.generator), self.device, first_frames, flows)
+        return generate(
+            self.generator, read_one_by_one(clip.maps, frames, self.generator), self.device, first_frames, flows
+        )
 
     def _shown(self, clip: StoredClip, frames: range, made: Iterator[Picture], out: Path) -> Iterator[Picture]:
         """Turns these generated frames of the clip into what video.mp4 shows. `out` is the folder of the result."""

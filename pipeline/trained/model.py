@@ -84,14 +84,23 @@ class Model(ABC):
         return f"<model {self.name}: {self.kind} to video>"
 
     def translate(
-        self, frames: Iterable[Picture] | str | Path, *, seed: int = 0, face: int | None = None, whole_frame: bool = False
+        self,
+        frames: Iterable[Picture] | str | Path,
+        *,
+        seed: int = 0,
+        face: int | None = None,
+        whole_frame: bool = False,
     ) -> Iterator[Picture]:
-        """Yields a generated frame for each RGB frame of a video. First finds the maps of all frames, in a temporary folder.
+        """Yields a generated frame for each RGB frame of a video.
+        First finds the maps of all frames, in a temporary folder.
 
-        `seed` changes how objects look, if the model was trained with `train.appearance`. `face`: which of several faces to follow, counted
-        from 1 on the left; None = the largest. `whole_frame`: put the face of a portrait into the whole picture of its footage.
+        `seed` changes how objects look, if the model was trained with `train.appearance`.
+        `face`: which of several faces to follow, counted from 1 on the left; None = the largest.
+        `whole_frame`: put the face of a portrait into the whole picture of its footage.
         """
-        return self._translate(read_video(frames) if isinstance(frames, str | Path) else frames, self.options(seed, face, whole_frame))
+        return self._translate(
+            read_video(frames) if isinstance(frames, str | Path) else frames, self.options(seed, face, whole_frame)
+        )
 
     def translate_for_writing(self, recording: Recording, options: Options) -> Iterator[np.ndarray]:
         """Like `translate`. But if the footage has more than 8 bits, frames may be floats, in levels of 255."""
@@ -101,7 +110,9 @@ class Model(ABC):
         """Raises InputError for those that this model does not have."""
         if whole_frame:
             require_ability(self.task, "whole_frame", self.name, maps=str(self.kind))
-        if face is not None and not ((preprocessing := self.folder.preprocessing(self.kind)) and preprocessing.face_crop):
+        if face is not None and not (
+            (preprocessing := self.folder.preprocessing(self.kind)) and preprocessing.face_crop
+        ):
             raise InputError(f"--face is for models that follow a face, but {self.name} does not")
         return Options(seed, face, whole_frame)
 
@@ -110,10 +121,12 @@ class Model(ABC):
 
     @abstractmethod
     def generate(self, maps: GivenMaps, *, seed: int = 0, full_size: bool = False) -> Iterator[Picture]:
-        """Yields a frame for the maps of each frame: a dictionary such as {"label": ..., "edge": ...}, or the only map that is needed.
+        """Yields a frame for the maps of each frame: a dictionary such as {"label": ..., "edge": ...}, or the only map
+        that is needed.
 
-        `maps` may also be one dictionary with the maps of all frames. Frames have the size of the maps. With `full_size`, they have that
-        of the footage, which needs a model with `clips.full_size`. Portraits and edits always have that size.
+        `maps` may also be one dictionary with the maps of all frames. Frames have the size of the maps.
+        With `full_size`, they have that of the footage, which needs a model with `clips.full_size`.
+        Portraits and edits always have that size.
         """
 
     @abstractmethod
@@ -121,7 +134,9 @@ class Model(ABC):
         """Writes the result of the stage `synthesize` for one clip to the folder `out`."""
 
     def backdrop(self, width: int, height: int) -> Callable[[Picture], Picture] | None:
-        """For `vid2vid play`: a function that adds the background to a generated frame, or None if frames have their own."""
+        """For `vid2vid play`: a function that adds the background to a generated frame, or None if frames have their
+        own.
+        """
         return None
 
     def _checked(self, video: GivenMaps) -> Iterator[dict[str, np.ndarray]]:
@@ -133,9 +148,15 @@ class Model(ABC):
             video = (dict(zip(keys, one, strict=True)) for one in zip(*video.values(), strict=True))
         names, blank = [one.name for one in self.kind], None
         for t, given in enumerate(video):
-            maps = {name: np.asarray(one) for name, one in (given if isinstance(given, Mapping) else {names[0]: given}).items()}
+            maps = {
+                name: np.asarray(one)
+                for name, one in (given if isinstance(given, Mapping) else {names[0]: given}).items()
+            }
             if sorted(maps) != sorted(names) or maps[names[0]].ndim < 2:
-                raise InputError(f"{self.name} was trained on {self.kind}: each frame needs the images {', '.join(names)}, and no others")
+                raise InputError(
+                    f"{self.name} was trained on {self.kind}: "
+                    f"each frame needs the images {', '.join(names)}, and no others"
+                )
             if blank is None:
                 require_large_enough(maps[names[0]].shape, self.generator, "the maps")
                 blank = self.kind.blank(*maps[names[0]].shape[:2])
@@ -145,6 +166,14 @@ class Model(ABC):
 def _like(values: np.ndarray, blank: np.ndarray, what: str) -> np.ndarray:
     """A single channel needs no axis of its own."""
     most = np.iinfo(blank.dtype).max
-    if blank.shape not in (values.shape, (*values.shape, 1)) or values.dtype.kind not in "iu" or values.min() < 0 or values.max() > most:
-        raise InputError(f"{what} is {values.dtype} {values.shape}, but must have the shape {blank.shape} and integers from 0 to {most}")
+    if (
+        blank.shape not in (values.shape, (*values.shape, 1))
+        or values.dtype.kind not in "iu"
+        or values.min() < 0
+        or values.max() > most
+    ):
+        raise InputError(
+            f"{what} is {values.dtype} {values.shape}, "
+            f"but must have the shape {blank.shape} and integers from 0 to {most}"
+        )
     return values.astype(blank.dtype).reshape(blank.shape)

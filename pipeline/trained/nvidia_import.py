@@ -1,7 +1,7 @@
 """`vid2vid import`: turns the published generators of NVIDIA/vid2vid into a model of this project.
 
-The folder of a published model has one file for each scale: latest_net_G0.pth, latest_net_G1.pth, ... The names and shapes of their
-weights tell how the networks are built.
+The folder of a published model has one file for each scale: latest_net_G0.pth, latest_net_G1.pth, ... The names and
+shapes of their weights tell how the networks are built.
 """
 
 import re
@@ -42,9 +42,15 @@ def run(folder: Path, out: Path, palette: str) -> None:
     with outputs.replacing(out) as unfinished:
         save_generator(unfinished, generator, arguments, kind)
     first_frames = "" if kind.has(Pose) else " --first-frames IMAGES"
-    print(f"{out} has the model now. It turns {kind} into video: `vid2vid synthesize --model {out} --maps FOLDER{first_frames} ...`")
+    print(
+        f"{out} has the model now. It turns {kind} into video: "
+        f"`vid2vid synthesize --model {out} --maps FOLDER{first_frames} ...`"
+    )
     if first_frames:
-        print("It needs real first frames, because the published models of streets and faces never saw a video begin with nothing.")
+        print(
+            "It needs real first frames, "
+            "because the published models of streets and faces never saw a video begin with nothing."
+        )
 
 
 def describe(published: list[Weights]) -> dict[str, Any]:
@@ -55,7 +61,10 @@ def describe(published: list[Weights]) -> dict[str, Any]:
     return {
         "map_channels": first.shape[1] // (past_frames + 1),
         "width": first.shape[0],
-        "downsamplings": sum(weight.ndim == 4 for name, weight in coarsest.items() if re.match(r"model_down_seg\.\d+\.weight", name)) - 1,
+        "downsamplings": sum(
+            weight.ndim == 4 for name, weight in coarsest.items() if re.match(r"model_down_seg\.\d+\.weight", name)
+        )
+        - 1,
         "blocks": _blocks(coarsest, "model_down_seg") + _blocks(coarsest, "model_res_img"),
         "fine_blocks": _blocks(published[1], "model_up_img") if len(published) > 1 else 0,
         "scales": len(published),
@@ -75,21 +84,25 @@ def _files(folder: Path) -> list[Path]:
     found = sorted(folder.glob("latest_net_G[0-9].pth"))
     if [path.name for path in found] != [f"latest_net_G{scale}.pth" for scale in range(len(found))] or not found:
         have = ", ".join(path.name for path in found) or "none of these"
-        raise InputError(f"{folder}: needs latest_net_G0.pth, and the files of finer scales without a gap; it has {have}")
+        raise InputError(
+            f"{folder}: needs latest_net_G0.pth, and the files of finer scales without a gap; it has {have}"
+        )
     return found
 
 
 def _kind(channels: int, palette: str, folder: Path) -> MapKind:
     """The published files do not say what they see, so only the number of channels can tell."""
     labels = palettes.load(palette)
-    if channels in (labels.num_labels, labels.num_labels + 1):  # first: labels can have as many channels as faces or poses
+    # first: labels can have as many channels as faces or poses
+    if channels in (labels.num_labels, labels.num_labels + 1):
         return MapKind(Labels(labels), Instances() if channels > labels.num_labels else None)
     if channels == Face().channels:
         return MapKind(Face())
     if channels == POSES.body_channels:
         return MapKind(POSES)
     raise InputError(
-        f"{folder}: this model was trained on maps of {channels} channels, but the palette {palette} has {labels.num_labels} labels: "
+        f"{folder}: this model was trained on maps of {channels} channels, "
+        f"but the palette {palette} has {labels.num_labels} labels: "
         "name the right one with --palette"
     )
 

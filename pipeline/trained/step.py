@@ -1,4 +1,7 @@
-"""One step from frame to frame. The stage `synthesize`, the commands, `vid2vid play` and exported models all take this one."""
+"""One step from frame to frame.
+
+The stage `synthesize`, the commands, `vid2vid play` and exported models all take this one.
+"""
 
 from collections.abc import Mapping
 from typing import Any
@@ -28,7 +31,10 @@ def next_window(network: Any, maps: Mapping[str, Tensor], past: Mapping[str, Ten
 def step(
     network: Any, kind: MapKind, window: Window, state: State, optical_flow: Float[Tensor, "h w 2"] | None = None
 ) -> tuple[UInt8[Tensor, "h w 3"], State]:
-    """Generates the last frame of the window. `optical_flow` leads to the frame before, if the network `sees_real_flow`."""
+    """Generates the last frame of the window.
+
+    `optical_flow` leads to the frame before, if the network `sees_real_flow`.
+    """
     channels = network_input(window, kind)
     foreground = foreground_of(channels[-1:], kind) if network.foreground else None
     motion = [] if optical_flow is None else [optical_flow.movedim(-1, 0)[None].float()]

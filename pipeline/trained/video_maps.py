@@ -43,17 +43,24 @@ def write_clip(
         cropped = _without_bars(frames) if preprocessing.cut_bars else checked_frames(frames)
     remaining = track(cropped, "reading the video", len(frames) if isinstance(frames, Sized) else None)
     first = next(remaining)
-    aspect_ratio = preprocessing.width / preprocessing.height if preprocessing.face_crop else first.shape[1] / first.shape[0]
+    aspect_ratio = (
+        preprocessing.width / preprocessing.height if preprocessing.face_crop else first.shape[1] / first.shape[0]
+    )
     sizes = {one.frame_size(aspect_ratio, preprocessing) for one in kind}
     size = sizes.pop() if len(sizes) == 1 and not full_size else (preprocessing.width, preprocessing.height)
-    arrays.write(out / "frames.zip", {"cuts": cuts}, rgb=(scaled(rgb, *size, full_size) for rgb in chain([first], remaining)))
+    arrays.write(
+        out / "frames.zip", {"cuts": cuts}, rgb=(scaled(rgb, *size, full_size) for rgb in chain([first], remaining))
+    )
 
 
 def _without_bars(frames: Iterable[Picture]) -> Iterator[Picture]:
     """Reads the frames twice."""
     trim = trimming.find(checked_frames(track(frames, "finding bars", None)))
     if trim.picture != trim.whole:
-        notice(f"black bars are cut off, as in the training, which leaves {trim.picture.width}x{trim.picture.height} pixels")
+        notice(
+            "black bars are cut off, as in the training, "
+            f"which leaves {trim.picture.width}x{trim.picture.height} pixels"
+        )
     return trimming.cropped(checked_frames(frames), trim.picture)
 
 
@@ -66,7 +73,10 @@ def rereadable(frames: Iterable[Picture], folder: Path) -> Iterable[Picture]:
 
 
 def find_maps(clip: Path, preprocessing: Preprocessing, labeller: Path, device: str) -> Maps:
-    """Runs the stages on the frames in the folder `clip`, and writes all maps there. `labeller`: the file of the segmentation model."""
+    """Runs the stages on the frames in the folder `clip`, and writes all maps there.
+
+    `labeller`: the file of the segmentation model.
+    """
     for stage in preprocessing.stages:
         run = importlib.import_module(f"pipeline.extraction.{stage}").run_clip
         offered = {"clips": clip, "segmentation_model": labeller.parent, **dict.fromkeys(preprocessing.stages, clip)}
@@ -80,15 +90,21 @@ def find_maps(clip: Path, preprocessing: Preprocessing, labeller: Path, device: 
 def require_finders(preprocessing: Preprocessing, labeller: Path, name: str) -> None:
     """Raises InputError if something is missing that `find_maps` needs. `name` is that of the model."""
     if stage := next((stage for stage, values in preprocessing.stages.items() if values["backend"] == CHANGED), None):
-        raise InputError(f"your back-end for {stage} has changed since {name} was trained: undo the change, or train the model again")
+        raise InputError(
+            f"your back-end for {stage} has changed since {name} was trained: undo the change, or train the model again"
+        )
     if stages := " and ".join(preprocessing.unavailable):
         raise InputError(
             f"{name} needs a back-end of its own project for {stages}, but a model's folder never runs code: "
             "give it maps with --maps, or use the name of its data set in that project"
         )
-    needs_labeller = "segmentation" in preprocessing.stages and backends.uses_segmentation_model(preprocessing.section("segmentation"))
+    needs_labeller = "segmentation" in preprocessing.stages and backends.uses_segmentation_model(
+        preprocessing.section("segmentation")
+    )
     if needs_labeller and not labeller.is_file():
-        raise InputError(f"{name} has no segmentation model to label a video ({labeller} is missing): give it label maps with --maps")
+        raise InputError(
+            f"{name} has no segmentation model to label a video ({labeller} is missing): give it label maps with --maps"
+        )
     for section in map(preprocessing.section, preprocessing.stages):
         if missing := backends.missing_libraries(section):
             raise InputError(f"{name} needs a library to find its maps: {missing[0]}")

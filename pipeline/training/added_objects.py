@@ -1,7 +1,7 @@
 """Copy-paste augmentation: the objects that `vid2vid play` offers stand at random places, in random sizes.
 
-Without it, a model learns a car only together with the place where it has seen one. Because the same few objects come again and again, a
-training of minutes learns their details.
+Without it, a model learns a car only together with the place where it has seen one.
+Because the same few objects come again and again, a training of minutes learns their details.
 """
 
 from collections.abc import Sequence
@@ -21,7 +21,8 @@ SCALES = 0.6, 2.0
 """Smallest and largest size, relative to the real one. The page of `vid2vid play` stays between them."""
 
 DRAWN, STRETCH = 0.2, 1.3
-"""This share of objects is labelled as with a brush: by a rounded box, which is up to STRETCH times as wide or as narrow as the object."""
+"""This share of objects is labelled as with a brush: by a rounded box, which is up to STRETCH times as wide or as
+narrow as the object."""
 
 MOST_COVERED = 0.3
 """No more objects are added when they cover this share of the frame."""
@@ -46,7 +47,9 @@ def cut_out(objects: dict[str, np.ndarray]) -> list[CutOut]:
     return [{name: frames[t][box] for name, frames in objects.items()} for t, box in enumerate(boxes)]
 
 
-def random_objects(random: np.random.Generator, objects: Sequence[CutOut], most: int, size: tuple[int, int]) -> list[AddedObject]:
+def random_objects(
+    random: np.random.Generator, objects: Sequence[CutOut], most: int, size: tuple[int, int]
+) -> list[AddedObject]:
     """Places up to `most` objects in a frame of this height and width. Prefers large ones."""
     sides = np.sqrt([obj["instance"].size for obj in objects])
     added = list[AddedObject]()
@@ -66,17 +69,31 @@ def _placed(random: np.random.Generator, obj: CutOut, number: int, size: tuple[i
     if is_drawn:
         inside = _rounded_box(height, width, power=random.uniform(2, 6))
         maps["label"][:] = np.bincount(obj["label"][obj["instance"] > 0]).argmax()
-    pixels, top, left = np.zeros(size, bool), random.integers(size[0] - height + 1), random.integers(size[1] - width + 1)
+    pixels, top, left = (
+        np.zeros(size, bool),
+        random.integers(size[0] - height + 1),
+        random.integers(size[1] - width + 1),
+    )
     pixels[top : top + height, left : left + width] = inside
     values = {name: array[inside] for name, array in maps.items()}
-    return AddedObject(pixels, {**values, "instance": HIGHEST_ID - number, "flow": 0, "confidence": 255}, opacity[inside, None], is_drawn)
+    return AddedObject(
+        pixels,
+        {**values, "instance": HIGHEST_ID - number, "flow": 0, "confidence": 255},
+        opacity[inside, None],
+        is_drawn,
+    )
 
 
 def _resized(obj: CutOut, height: int, width: int) -> tuple[CutOut, Float[np.ndarray, "h w"]]:
-    """Also returns the opacity. Its outline is smooth, and a little tighter than the label, which often has some background."""
+    """Also returns the opacity.
+
+    Its outline is smooth, and a little tighter than the label, which often has some background.
+    """
 
     def resized(values: np.ndarray, interpolation: int) -> np.ndarray:
-        return cv2.resize(values, (width, height), interpolation=interpolation).reshape(height, width, *values.shape[2:])
+        return cv2.resize(values, (width, height), interpolation=interpolation).reshape(
+            height, width, *values.shape[2:]
+        )
 
     inside = (obj["instance"] > 0).astype(np.float32)
     maps = {name: resized(values, cv2.INTER_NEAREST_EXACT) for name, values in obj.items()}

@@ -1,4 +1,7 @@
-"""After the training: fits a mixture of Gaussians to the features of each class, as in the paper. Synthesis samples from it."""
+"""After the training: fits a mixture of Gaussians to the features of each class, as in the paper.
+
+Synthesis samples from it.
+"""
 
 from pathlib import Path
 from typing import Any
@@ -32,12 +35,16 @@ def fit(networks: Path, clips: Path, maps: Maps, index: pd.DataFrame, device: st
         rgb = arrays.reading(clips / clip["clip"] / "frames.zip")["rgb"].take(frames)
         found.append(describe(generator.network.encoder, rgb, maps.of(clip["clip"]), frames))
     by_class = pd.concat(found).groupby("label")
-    mixtures = {str(label): mixture(np.stack(rows["features"].tolist()), rows["pixels"].to_numpy()) for label, rows in by_class}
+    mixtures = {
+        str(label): mixture(np.stack(rows["features"].tolist()), rows["pixels"].to_numpy()) for label, rows in by_class
+    }
     save_mixtures(networks, mixtures)
 
 
 @torch.inference_mode()
-def describe(encoder: FeatureEncoder, rgb: Integer[np.ndarray, "t h w 3"], maps: Maps, frames: list[int]) -> pd.DataFrame:
+def describe(
+    encoder: FeatureEncoder, rgb: Integer[np.ndarray, "t h w 3"], maps: Maps, frames: list[int]
+) -> pd.DataFrame:
     """Returns the `label`, number of `pixels` and `features` of each instance. `rgb` are the real `frames`."""
     stored, device = maps.read(frames), next(encoder.parameters()).device
     labels, instances = stored["label"], stored["instance"]
@@ -49,11 +56,19 @@ def describe(encoder: FeatureEncoder, rgb: Integer[np.ndarray, "t h w 3"], maps:
 
 
 def mixture(features: Float[np.ndarray, "n features"], pixels: Integer[np.ndarray, " n"]) -> dict[str, Any]:
-    """Larger instances count more. OpenCV's EM has no weights, so it gets instances drawn in proportion to their pixels."""
+    """Larger instances count more.
+
+    OpenCV's EM has no weights, so it gets instances drawn in proportion to their pixels.
+    """
     drawn = features[np.random.default_rng(0).choice(len(features), SAMPLES, p=pixels / pixels.sum())]
     cv2.setRNGSeed(0)
     model = cv2.ml.EM.create()
     model.setClustersNumber(min(GAUSSIANS, len(np.unique(drawn, axis=0))))
     model.trainEM(drawn)
-    deviations = np.sqrt([np.diag(covariance) for covariance in model.getCovs()])  # EM's covariances are diagonal by default
-    return {"weights": model.getWeights()[0].tolist(), "means": model.getMeans().tolist(), "deviations": deviations.tolist()}
+    # EM's covariances are diagonal by default
+    deviations = np.sqrt([np.diag(covariance) for covariance in model.getCovs()])
+    return {
+        "weights": model.getWeights()[0].tolist(),
+        "means": model.getMeans().tolist(),
+        "deviations": deviations.tolist(),
+    }

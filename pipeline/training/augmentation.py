@@ -19,7 +19,8 @@ def random_transform(random: np.random.Generator, p: params.Augmentation, height
     scale = smallest * (largest / smallest) ** enlarge  # its logarithm is evenly distributed
     size = (p.crop[1], p.crop[0]) if p.crop else (height, width)
     rows, columns = (
-        _part(length, round(side / scale), position) for length, side, position in zip((height, width), size, (top, left), strict=True)
+        _part(length, round(side / scale), position)
+        for length, side, position in zip((height, width), size, (top, left), strict=True)
     )
     return Transform(rows, columns, size, flipped=flip < p.flip)
 
@@ -46,7 +47,9 @@ def random_classes(random: np.random.Generator, p: params.Augmentation, num_labe
 def without_edges(
     edges: UInt8[np.ndarray, "t h w 1"], label: UInt8[np.ndarray, "t h w"], classes: list[int]
 ) -> UInt8[np.ndarray, "t h w 1"]:
-    """Replaces the edges in and at these classes by the borders of classes, as `vid2vid play` does where somebody draws."""
+    """Replaces the edges in and at these classes by the borders of classes, as `vid2vid play` does where somebody
+    draws.
+    """
     right, below = _neighbours(label)
     changed = np.isin(label, classes) | np.isin(right, classes) | np.isin(below, classes)
     return np.where(changed, np.uint8(255) * borders(label), edges[..., 0])[..., None]
@@ -65,7 +68,8 @@ def _neighbours(label: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
 
 
 def random_spacing(random: np.random.Generator, p: params.Augmentation, clip_frames: int, needed: int) -> int:
-    """Chooses the distance between successive frames of a sequence, so that `needed` frames fit into a clip of `clip_frames`.
+    """Chooses the distance between successive frames of a sequence, so that `needed` frames fit into a clip of
+    `clip_frames`.
 
     If they fit at no distance, returns the smallest.
     """
@@ -74,6 +78,9 @@ def random_spacing(random: np.random.Generator, p: params.Augmentation, clip_fra
 
 
 def _part(length: int, part_length: int, position: float) -> slice:
-    """Returns the rows or columns of a crop. `position` moves it from the start (0) to the end (almost 1) of `length`."""
+    """Returns the rows or columns of a crop.
+
+    `position` moves it from the start (0) to the end (almost 1) of `length`.
+    """
     start = int(position * (length - part_length + 1))
     return slice(start, start + part_length)

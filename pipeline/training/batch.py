@@ -1,4 +1,6 @@
-"""What a training step works on: a window as floats at the image size of the phase, and the frames that earlier steps generated."""
+"""What a training step works on: a window as floats at the image size of the phase, and the frames that earlier steps
+generated.
+"""
 
 import os
 from collections.abc import Iterator, Sequence
@@ -36,7 +38,8 @@ class VideoGroups:
 
 @dataclass(frozen=True)
 class Batch:
-    """What is known about the `t` frames to generate, and about the `past` frames before them, which the generator also sees.
+    """What is known about the `t` frames to generate, and about the `past` frames before them, which the generator also
+    sees.
 
     Colours are in [-1, 1].
     """
@@ -67,16 +70,22 @@ class Batch:
     @classmethod
     def of(cls, window: Window, step: Step, kind: MapKind, device: torch.device, halvings: int) -> "Batch":
         """`halvings`: how many times this phase halves the size of the frames."""
-        faces = _face_points(window["faces"], halvings)  # on the CPU, because reading values from a GPU would wait for it
+        # on the CPU, because reading values from a GPU would wait for it
+        faces = _face_points(window["faces"], halvings)
         window = {name: x.to(device, non_blocking=True) for name, x in window.items()}
         stored: Window = {one.name: window[one.name] for one in kind}
-        if halvings:  # one frame after the other: together, the unhalved channels would need more memory than the training
-            frames = [dict(zip(stored, frame, strict=True)) for frame in zip(*(x.unbind(dim=1) for x in stored.values()), strict=True)]
+        # one frame after the other: together, the unhalved channels would need more memory than the training
+        if halvings:
+            frames = [
+                dict(zip(stored, frame, strict=True))
+                for frame in zip(*(x.unbind(dim=1) for x in stored.values()), strict=True)
+            ]
             maps = torch.stack([_halved(network_input(frame, kind), halvings) for frame in frames], dim=1)
         else:
             maps = window_input(stored, kind)
         confidence = _halved((window["confidence"] >= CONFIDENT).float().unsqueeze(-3), halvings)
-        group_flows = {int(name.split("/")[1]): flow for name, flow in window.items() if name.startswith("group_flow/")}  # by stride
+        # by stride
+        group_flows = {int(name.split("/")[1]): flow for name, flow in window.items() if name.startswith("group_flow/")}
         return cls(
             maps=maps,
             foreground=foreground_of(maps, kind),
@@ -84,11 +93,16 @@ class Batch:
             real=_halved_frames(window["real"], halvings),
             optical_flow=_halved_flow(window["optical_flow"], halvings),
             confidence=(confidence >= 0.5).float(),  # halving gives values between 0 and 1
-            groups={stride: VideoGroups(frame_groups(step, stride), _halved_flow(flow, halvings)) for stride, flow in group_flows.items()},
+            groups={
+                stride: VideoGroups(frame_groups(step, stride), _halved_flow(flow, halvings))
+                for stride, flow in group_flows.items()
+            },
             faces=faces,
             extra={name.removeprefix("extra/"): x for name, x in window.items() if name.startswith("extra/")},
             seen=_halved_frames(window["seen"], halvings) if "seen" in window else None,
-            instance=window["appearance_id"][..., :: 2**halvings, :: 2**halvings] if "appearance_id" in window else None,
+            instance=window["appearance_id"][..., :: 2**halvings, :: 2**halvings]
+            if "appearance_id" in window
+            else None,
         )
 
 
@@ -124,7 +138,10 @@ class StepInput:
 
 
 def carry(generated: Generated, carried: Carried | None, strides: Sequence[int]) -> Carried:
-    """Returns what the next step needs of the frames generated so far. `strides` are those of the video discriminators."""
+    """Returns what the next step needs of the frames generated so far.
+
+    `strides` are those of the video discriminators.
+    """
     frames = generated.image.detach()
     if carried:
         frames = torch.cat([carried.frames, frames], dim=1)

@@ -1,4 +1,7 @@
-"""Communication between the processes of a training, if there are several. Each computes its part of every batch on its own device."""
+"""Communication between the processes of a training, if there are several.
+
+Each computes its part of every batch on its own device.
+"""
 
 from collections.abc import Callable, Iterable
 from datetime import timedelta
@@ -15,7 +18,10 @@ class Devices:
     """This process's device, and its connection to the other processes. A single process can call the same methods."""
 
     def __init__(self, device: str | torch.device, *, alone: bool = False) -> None:
-        """`device` is cpu or cuda. With several processes, each gets a GPU of its own. `alone`: do not communicate with them."""
+        """`device` is cpu or cuda. With several processes, each gets a GPU of its own.
+
+        `alone`: do not communicate with them.
+        """
         process = launch.Process(0, 1, 1) if alone else launch.this_process()
         self.rank, self.world_size = process.rank, process.world_size
         self.device = torch.device(device)
@@ -26,7 +32,8 @@ class Devices:
         if self.world_size > 1:
             from accelerate import Accelerator, InitProcessGroupKwargs
 
-            # The other processes wait while the first one validates and saves. That may exceed NCCL's default of 10 minutes.
+            # The other processes wait while the first one validates and saves.
+            # That may exceed NCCL's default of 10 minutes.
             long_timeout = InitProcessGroupKwargs(timeout=timedelta(days=1))
             self._accelerator = Accelerator(cpu=self.device.type == "cpu", kwargs_handlers=[long_timeout])
             self.device = self._accelerator.device
@@ -42,7 +49,9 @@ class Devices:
         return self._accelerator.reduce(values, reduction="mean") if self._accelerator else values
 
     def average_gradients(self, parameters: Iterable[Tensor]) -> None:
-        """From now on, each gradient of these parameters is averaged over all processes, while the backward pass still computes others."""
+        """From now on, each gradient of these parameters is averaged over all processes, while the backward pass still
+        computes others.
+        """
         if self._accelerator:
             for parameter in parameters:
                 parameter.register_post_accumulate_grad_hook(self._start_average)  # type: ignore[no-untyped-call]
@@ -59,7 +68,10 @@ class Devices:
         self._averages.clear()
 
     def read_later(self, values: Float[Tensor, " n"]) -> Callable[[], list[float]]:
-        """Returns a function that returns the means of the values over all processes. Only the function waits for the GPU."""
+        """Returns a function that returns the means of the values over all processes.
+
+        Only the function waits for the GPU.
+        """
         copy, copied = self.mean(values).to("cpu", non_blocking=True), None
         if self.device.type == "cuda":
             copied = torch.cuda.Event()  # type: ignore[no-untyped-call]

@@ -1,7 +1,9 @@
-"""Measures whether more steps still help, and whether the discriminators and the blending mask do their work: columns of losses.csv.
+"""Measures whether more steps still help, and whether the discriminators and the blending mask do their work: columns
+of losses.csv.
 
 test_perceptual  the perceptual loss in test clips, which the networks never learn from
-image_auc      the probability that the image discriminator gives a real patch a higher score than a generated one, in test clips;
+image_auc      the probability that the image discriminator gives a real patch a higher score than a generated one, in
+               test clips;
                0.5 is chance
 image_share    the part of the gradient in the generated frames that comes from this discriminator
 mask_decided   1 if the mask chooses between the new and the warped frame, 0 if it averages them
@@ -27,8 +29,8 @@ OTHERS = "others"
 TEST_LOSS = "test_perceptual"
 
 PAYS = 0.03
-"""A training that goes on gives better frames if the test loss still falls by this share. With CamVid, it fell by 2 % in the last third of
-four times the steps, and the frames got no better."""
+"""A training that goes on gives better frames if the test loss still falls by this share.
+With CamVid, it fell by 2 % in the last third of four times the steps, and the frames got no better."""
 
 EVERY = 20
 """Steps between two measurements."""
@@ -49,7 +51,9 @@ def same_window(step: Step) -> int:
 def same_windows(test_windows: Windows) -> Windows:
     """Single windows of the test clips, without random changes."""
     # Each step begins a sequence, so that each number is another window.
-    p = test_windows.p.with_phases(lambda phase: {"batch_size": 1, "sequence_frames": phase.window_frames, "double_every": None})
+    p = test_windows.p.with_phases(
+        lambda phase: {"batch_size": 1, "sequence_frames": phase.window_frames, "double_every": None}
+    )
     return test_windows.of(test_windows.index, p.model_copy(update={"augmentation": p.augmentation.off()}))
 
 
@@ -65,7 +69,9 @@ def aucs(outputs: Mapping[str, DiscriminatorOutput]) -> dict[str, float]:
     """Returns the AUC of each discriminator, averaged over its scales."""
     found = {}
     for name, output in outputs.items():
-        scales = [auc(real[-1].flatten(), fake[-1].flatten()) for real, fake in zip(output.real, output.fakes[0], strict=True)]
+        scales = [
+            auc(real[-1].flatten(), fake[-1].flatten()) for real, fake in zip(output.real, output.fakes[0], strict=True)
+        ]
         found[_column(name, "auc")] = sum(scales) / len(scales)
     return found
 
@@ -78,7 +84,10 @@ def auc(real: Float[Tensor, " n"], fake: Float[Tensor, " m"]) -> float:
 
 
 def by_source(terms: Terms) -> dict[str, Terms]:
-    """Groups the terms of the generator's loss by the discriminator that they come from. Those of none are under OTHERS."""
+    """Groups the terms of the generator's loss by the discriminator that they come from.
+
+    Those of none are under OTHERS.
+    """
     found: dict[str, Terms] = defaultdict(dict)
     for name, term in terms.items():
         kind, slash, stride = name.partition("/")
@@ -92,13 +101,22 @@ def norm(gradients: Iterable[Tensor | None]) -> Float[Tensor, ""]:
 
 
 def shares(norms: Terms) -> Terms:
-    """Returns the part of each discriminator in the sum of `norms`, which has the norm of each source's gradient; NaN if that is 0."""
-    return {_column(source, "share"): norm / torch.stack([*norms.values()]).sum() for source, norm in norms.items() if source != OTHERS}
+    """Returns the part of each discriminator in the sum of `norms`, which has the norm of each source's gradient; NaN
+    if that is 0.
+    """
+    return {
+        _column(source, "share"): norm / torch.stack([*norms.values()]).sum()
+        for source, norm in norms.items()
+        if source != OTHERS
+    }
 
 
 @torch.no_grad()
 def blending(fake: Generated) -> Terms:
-    """Compares the frames before and after blending. Both results are NaN if no pixel was blended, as in the first frame of a video."""
+    """Compares the frames before and after blending.
+
+    Both results are NaN if no pixel was blended, as in the first frame of a video.
+    """
     blended = (fake.mask < 1).sum()
     sharpness = [video.diff(dim=-1).square().mean() for video in (fake.image, fake.raw)]
     return {
@@ -110,9 +128,16 @@ def blending(fake: Generated) -> Terms:
 
 
 def remarks(losses: pd.DataFrame, p: params.Train) -> list[str]:
-    """Returns a sentence for each part that did nothing, and one if the test loss hardly falls any more. `losses` is losses.csv."""
+    """Returns a sentence for each part that did nothing, and one if the test loss hardly falls any more.
+
+    `losses` is losses.csv.
+    """
     longer, sequences = "train longer", "train more steps with sequences"
-    to_learn = longer if p.discriminators_see == "features" else "it learns much faster with train.discriminators_see: features"
+    to_learn = (
+        longer
+        if p.discriminators_see == "features"
+        else "it learns much faster with train.discriminators_see: features"
+    )
     to_fit = sequences if p.generator.flow_from_maps else "they fit better with train.generator.flow_from_maps: true"
     found = []
     measured = {name: losses[name].dropna() for name in losses.columns if losses[name].notna().any()}
@@ -121,13 +146,18 @@ def remarks(losses: pd.DataFrame, p: params.Train) -> list[str]:
         which = f"The {kind.rpartition('_')[0]} discriminator" + (f" of stride {stride}" if stride else "")
         if kind.endswith("_auc") and values.max() < 0.55:
             found.append(
-                f"{which} did nothing: it never told real from generated frames (AUC {values.iloc[-1]:.2f}, chance is 0.5); {to_learn}."
+                f"{which} did nothing: "
+                f"it never told real from generated frames (AUC {values.iloc[-1]:.2f}, chance is 0.5); {to_learn}."
             )
         elif kind.endswith("_share") and values.max() < 0.01:
-            found.append(f"{which} did nothing: {values.iloc[-1]:.1%} of the generator's gradient came from it; raise its train.weights.")
+            found.append(
+                f"{which} did nothing: {values.iloc[-1]:.1%} of the generator's gradient came from it; "
+                "raise its train.weights."
+            )
     if "blend_sharpness" in measured and (left := measured["blend_sharpness"].iloc[-1]) < 0.8:
         found.append(
-            f"Blending with the warped frame leaves only {left:.0%} of the sharpness: the mask averages frames that do not fit; {to_fit}."
+            f"Blending with the warped frame leaves only {left:.0%} of the sharpness: "
+            f"the mask averages frames that do not fit; {to_fit}."
         )
     return [*found, *_plateau(losses, p)]
 
@@ -145,7 +175,8 @@ def _plateau(losses: pd.DataFrame, p: params.Train) -> list[str]:
     if not last > (1 - PAYS) * middle:  # also if there is no value: NaN
         return []
     return [
-        f"The test loss hardly fell after step {before + steps * 2 // 3}, in the phase that ends with step {before + steps}: "
+        f"The test loss hardly fell after step {before + steps * 2 // 3}, "
+        f"in the phase that ends with step {before + steps}: "
         "more steps will hardly help there, but more footage may."
     ]
 

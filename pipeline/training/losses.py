@@ -1,7 +1,8 @@
-"""The loss of a training step: what each discriminator sees, its scores, and the terms for colours, motion and features.
+"""The loss of a training step: what each discriminator sees, its scores, and the terms for colours, motion and
+features.
 
-The loss has several parts. Each is computed when it is called, so the training can compute its gradients, and free its memory, before the
-next part.
+The loss has several parts. Each is computed when it is called, so the training can compute its gradients, and free its
+memory, before the next part.
 """
 
 from collections.abc import Callable, Mapping
@@ -44,7 +45,8 @@ class DiscriminatorOutput:
     """For one or two versions of the generated frames: see `generated_frames`."""
     real: DiscriminatorFeatures
     weight: float = 1.0
-    """Factor for all terms. For faces, the fraction of frames that show one. With `discriminators_see: features`, 1 / number of layers."""
+    """Factor for all terms. For faces, the fraction of frames that show one.
+    With `discriminators_see: features`, 1 / number of layers."""
 
 
 @dataclass(frozen=True)
@@ -87,9 +89,14 @@ def generate(generator: Network, step_input: StepInput, p: params.Train) -> Gene
 
 
 def loss_parts(
-    discriminators: nn.ModuleDict, perceptual: PerceptualNetwork | None, step_input: StepInput, fake: Generated, p: params.Train
+    discriminators: nn.ModuleDict,
+    perceptual: PerceptualNetwork | None,
+    step_input: StepInput,
+    fake: Generated,
+    p: params.Train,
 ) -> list[Callable[[], Losses]]:
-    """Returns a function for each PatchGAN, one for all that sees features of the perceptual network, and one for colours and motion.
+    """Returns a function for each PatchGAN, one for all that sees features of the perceptual network, and one for
+    colours and motion.
 
     If several parts have a term of the same name, it is their sum.
     """
@@ -100,7 +107,11 @@ def loss_parts(
         if isinstance(network, Discriminator) and (not slash or int(stride) in step_input.batch.groups):
             found.append(partial(_patches, name, network, step_input, fake, p))
     if perceptual is not None:
-        seeing = {name: network for name, network in used.items() if isinstance(network, FrameDiscriminator | MotionDiscriminator)}
+        seeing = {
+            name: network
+            for name, network in used.items()
+            if isinstance(network, FrameDiscriminator | MotionDiscriminator)
+        }
         # To save memory, each sequence of the batch can be compared alone, but discriminators need all.
         count = len(fake.image) if p.checkpointing and not seeing else 1
         found += [partial(_features, seeing, perceptual, step_input, fake, p, number, count) for number in range(count)]
@@ -181,33 +192,50 @@ def discriminator_learning_rate(p: params.Train) -> float | None:
 
 
 def steps_ahead(p: params.Train) -> int:
-    """The number of steps at the start of a phase in which the generator learns without the discriminators, but they already learn."""
+    """The number of steps at the start of a phase in which the generator learns without the discriminators, but they
+    already learn.
+    """
     default = 15 if p.discriminators_see == "features" else 0
     return default if p.discriminators_ahead is None else p.discriminators_ahead
 
 
-def patch_scores(name: str, discriminator: Discriminator, step_input: StepInput, fake: Generated, p: params.Train) -> DiscriminatorOutput:
+def patch_scores(
+    name: str, discriminator: Discriminator, step_input: StepInput, fake: Generated, p: params.Train
+) -> DiscriminatorOutput:
     """The scores of a PatchGAN."""
-    # If a phase leaves out the generator's finest scales, its frames are smaller, so the discriminator leaves out as many.
+    # If a phase leaves out the generator's finest scales, its frames are smaller, so the discriminator leaves out as
+    # many.
     unused_scales = 0 if name == FACE else p.generator.scales - step_input.step.phase.scales
     images = patch_input(name, step_input, fake, p)
-    fakes, real = ([discriminator(x, without_finest=unused_scales) for x in group] for group in (images.fakes, [images.real]))
+    fakes, real = (
+        [discriminator(x, without_finest=unused_scales) for x in group] for group in (images.fakes, [images.real])
+    )
     return DiscriminatorOutput(fakes, real[0], images.weight)
 
 
 def feature_scores(
-    discriminators: Mapping[str, FrameDiscriminator | MotionDiscriminator], features: FrameFeatures, step_input: StepInput, fake: Generated
+    discriminators: Mapping[str, FrameDiscriminator | MotionDiscriminator],
+    features: FrameFeatures,
+    step_input: StepInput,
+    fake: Generated,
 ) -> dict[str, DiscriminatorOutput]:
     """The scores of the discriminators that see `features`."""
     outputs = {}
     for name, discriminator in discriminators.items():
         if isinstance(discriminator, FrameDiscriminator):
             real = discriminator(features.real)
-            outputs[name] = DiscriminatorOutput([discriminator(layers) for layers in features.fakes], real, 1 / len(real))
+            outputs[name] = DiscriminatorOutput(
+                [discriminator(layers) for layers in features.fakes], real, 1 / len(real)
+            )
         elif fake.image.shape[1] > 1:
-            motion = {"optical_flow": step_input.batch.optical_flow[:, 1:], "confidence": step_input.batch.confidence[:, 1:]}
+            motion = {
+                "optical_flow": step_input.batch.optical_flow[:, 1:],
+                "confidence": step_input.batch.confidence[:, 1:],
+            }
             real = discriminator(step_input.batch.real, features.real, **motion)
-            outputs[name] = DiscriminatorOutput([discriminator(fake.image, features.fakes[0], **motion)], real, 1 / len(real))
+            outputs[name] = DiscriminatorOutput(
+                [discriminator(fake.image, features.fakes[0], **motion)], real, 1 / len(real)
+            )
     return outputs
 
 
@@ -219,7 +247,9 @@ class PatchInput:
 
 
 def patch_input(name: str, step_input: StepInput, fake: Generated, p: params.Train) -> PatchInput:
-    """What this PatchGAN sees: single frames with their maps, groups of three frames with the real optical flow, or faces."""
+    """What this PatchGAN sees: single frames with their maps, groups of three frames with the real optical flow, or
+    faces.
+    """
     batch = step_input.batch
     if name.startswith(VIDEO):
         groups = batch.groups[int(name.removeprefix(f"{VIDEO}/"))]

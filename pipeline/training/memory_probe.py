@@ -30,8 +30,13 @@ def late_step(schedule: Schedule, phase: int) -> Step:
     return schedule[schedule.ends[phase]]
 
 
-def blank_window(step: Step, p: params.Train, kind: MapKind, size: tuple[int, int], *, past: int, sequences: int) -> Window:
-    """A window like those of `Windows`, in which all is 0. `size`: width and height. `past`: number of real frames before the sequences."""
+def blank_window(
+    step: Step, p: params.Train, kind: MapKind, size: tuple[int, int], *, past: int, sequences: int
+) -> Window:
+    """A window like those of `Windows`, in which all is 0.
+
+    `size`: width and height. `past`: number of real frames before the sequences.
+    """
     frames, (width, height) = step.phase.window_frames, size
     strides = p.group_strides if step.phase.discriminators else []
     before = max(past, min(step.first_frame, 2 * max(strides, default=0)))
@@ -49,7 +54,10 @@ def blank_window(step: Step, p: params.Train, kind: MapKind, size: tuple[int, in
     for name, one in maps_as_tensors(kind.blank(height, width)).items():
         window[name] = blank(past + frames, *one.shape, dtype=one.dtype)
     if p.appearance:
-        window |= {"seen": blank(past + frames, height, width, 3), "appearance_id": blank(past + frames, height, width, dtype=torch.int32)}
+        window |= {
+            "seen": blank(past + frames, height, width, 3),
+            "appearance_id": blank(past + frames, height, width, dtype=torch.int32),
+        }
     for stride in strides:
         if groups := frame_groups(step, stride):
             window[f"group_flow/{stride}"] = blank(len(groups), 2, height, width, 2, dtype=torch.float16)
@@ -69,8 +77,8 @@ def repeated_step(
 ) -> Callable[[], None]:
     """Returns a function that takes a late step of this phase with new networks, and waits for it.
 
-    `size`: width and height of the clips. `max_frames` limits the length of sequences. `processes` share a batch. The first call also
-    takes the first step of the sequence, for the frames before and the state of the optimizers.
+    `size`: width and height of the clips. `max_frames` limits the length of sequences. `processes` share a batch.
+    The first call also takes the first step of the sequence, for the frames before and the state of the optimizers.
     """
     devices, schedule = Devices(device, alone=True), Schedule(p.phases(), max_frames)
     late = late_step(schedule, phase % len(p.phases()))
@@ -95,10 +103,16 @@ def repeated_step(
     return take_late
 
 
-def require_memory(p: params.Train, clips: pd.DataFrame, kind: MapKind, devices: Devices, network: type[Network]) -> None:
+def require_memory(
+    p: params.Train, clips: pd.DataFrame, kind: MapKind, devices: Devices, network: type[Network]
+) -> None:
     """Raises InputError if the GPU has too little memory for the training. The message names settings that fit."""
     width, height = p.augmentation.crop or (int(clips["width"].iloc[0]), int(clips["height"].iloc[0]))
-    shared: dict[str, Any] = {"max_frames": int(clips["num_frames"].median()), "processes": devices.world_size, "network": network}
+    shared: dict[str, Any] = {
+        "max_frames": int(clips["num_frames"].median()),
+        "processes": devices.world_size,
+        "network": network,
+    }
 
     def take_steps(p: params.Train, phase: int) -> None:
         take = repeated_step(p, kind, (width, height), devices.device, phase=phase, **shared)
@@ -114,7 +128,11 @@ def refuse_too_large(p: params.Train, take_steps: Callable[[params.Train, int], 
         return
     changes: dict[str, Any] = {}
     can_checkpoint = p.generator.norm == "instance"
-    for name, value in (("checkpointing", can_checkpoint), ("precision", "bfloat16"), ("batch_size", devices.world_size)):
+    for name, value in (
+        ("checkpointing", can_checkpoint),
+        ("precision", "bfloat16"),
+        ("batch_size", devices.world_size),
+    ):
         if _with(p, {name: value}) == p:
             continue
         changes[name] = value
@@ -122,7 +140,9 @@ def refuse_too_large(p: params.Train, take_steps: Callable[[params.Train, int], 
             settings = ", ".join(f"train.{name} {str(value).lower()}" for name, value in changes.items())
             everywhere = " (also in train.earlier_phases)" if "batch_size" in changes and p.earlier_phases else ""
             raise InputError(f"this training needs more memory than the GPU has; it fits with {settings}{everywhere}")
-    raise InputError("this training needs more memory than the GPU has: try smaller clips, or a smaller train.window_frames")
+    raise InputError(
+        "this training needs more memory than the GPU has: try smaller clips, or a smaller train.window_frames"
+    )
 
 
 def _with(p: params.Train, changes: dict[str, Any]) -> params.Train:

@@ -29,7 +29,8 @@ LAST_STEPS = 200
 """How many steps the speed of the training is measured on. With fewer, the time that is left would jump."""
 
 BUSY_SHARE, BUSY_STEPS = 0.4, 20
-"""Threads that compute for a smaller share of the time in this many steps get a notice. Two undisturbed threads reach 0.9."""
+"""Threads that compute for a smaller share of the time in this many steps get a notice.
+Two undisturbed threads reach 0.9."""
 
 MAX_FRAMES = 6
 MAX_WIDTH = 512
@@ -40,7 +41,10 @@ Frames = UInt8[np.ndarray, "t h w 3"]
 
 class Monitor:
     def __init__(self, name: str, bar: progress.Bar, writer: Any, work_after: Callable[[int], float]) -> None:
-        """`name` is the stage, for messages. `writer` is a SummaryWriter of TensorBoard. `work_after`: what is left after a step."""
+        """`name` is the stage, for messages. `writer` is a SummaryWriter of TensorBoard.
+
+        `work_after`: what is left after a step.
+        """
         self._name, self._bar, self._writer, self._work_after = name, bar, writer, work_after
         self._last = deque[tuple[float, float, float]](maxlen=LAST_STEPS)
         """At the end of each step: the time, the CPU time of this process, and the work that was left."""
@@ -49,7 +53,9 @@ class Monitor:
     def step(self, step: Step, terms: dict[str, float]) -> None:
         """Adds all terms to the curves, but shows only the total losses beside the progress bar."""
         self._add_scalars("training", {**terms, "learning_rate": step.learning_rate}, step.number)
-        note = _as_text({name.removesuffix("_total"): value for name, value in terms.items() if name.endswith("_total")})
+        note = _as_text(
+            {name.removesuffix("_total"): value for name, value in terms.items() if name.endswith("_total")}
+        )
         if diagnostics.TEST_LOSS in terms:
             self._test_losses.append(terms[diagnostics.TEST_LOSS])
         if self._test_losses:
@@ -68,7 +74,8 @@ class Monitor:
         (then, cpu_then, _), (now, cpu_now, _) = self._last[-BUSY_STEPS], self._last[-1]
         if threads > 1 and cpu_now - cpu_then < (now - then) * threads * BUSY_SHARE:
             progress.notice(
-                f"{self._name}: the {threads} threads wait for each other most of the time, perhaps because other programs are running. "
+                f"{self._name}: the {threads} threads wait for each other most of the time, "
+                "perhaps because other programs are running. "
                 f"Fewer threads (machine.threads in {paths.PARAMS}) can be faster, but the training then begins anew."
             )
 
@@ -93,7 +100,10 @@ def monitoring(folder: Path, name: str, schedule: Schedule, p: params.Train, don
     from torch.utils.tensorboard import SummaryWriter  # slow to import
 
     # An interrupted run may have written curves of steps that it did not save. `purge_step` hides them.
-    with progress.Bar(name, schedule.steps, done) as bar, SummaryWriter(str(paths.curves(folder)), purge_step=done + 1) as writer:
+    with (
+        progress.Bar(name, schedule.steps, done) as bar,
+        SummaryWriter(str(paths.curves(folder)), purge_step=done + 1) as writer,
+    ):
         if done:
             bar.say(f"{name}: continues after step {done} of {schedule.steps}")
         yield Monitor(name, bar, writer, lambda number: schedule.work_after(number, p.work))
@@ -122,7 +132,8 @@ def preview(batch: Batch, fake: Generated, kind: MapKind, *, warping: bool) -> U
     if warping:
         real_flow, fake_flow = (shown(flow).movedim(1, -1).numpy() for flow in (batch.optical_flow, fake.optical_flow))
         confidence = (shown(batch.confidence)[:, 0] * 255).byte().numpy()
-        full = full_length(np.concatenate(list(real_flow)), np.concatenate(list(confidence)))  # pixels shown in the strongest colours
+        # pixels shown in the strongest colours
+        full = full_length(np.concatenate(list(real_flow)), np.concatenate(list(confidence)))
         rows |= {
             "before blending": tensor_to_frames(shown(fake.raw)),
             "mask": tensor_to_frames(shown(fake.mask).expand(-1, 3, -1, -1) * 2 - 1),

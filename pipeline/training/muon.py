@@ -12,7 +12,8 @@ from torch import Tensor
 MOMENTUM = 0.9
 
 STEP_SIZE = 0.4
-"""Root mean square of an update, relative to the learning rate. It is near Adam's, so both take the same learning rates."""
+"""Root mean square of an update, relative to the learning rate.
+It is near Adam's, so both take the same learning rates."""
 
 FEWEST_CHANNELS = 8
 """Layers with fewer output channels make pictures, masks and optical flow. They are left to Adam."""
@@ -25,7 +26,8 @@ class Muon(torch.optim.Adam):
 
     def __init__(self, parameters: Iterable[Tensor], betas: tuple[float, float], fused: bool) -> None:
         super().__init__(parameters, betas=betas, fused=fused)
-        self._step_supports_amp_scaling = False  # GradScaler must unscale the gradients, and skip steps with infinite ones
+        # GradScaler must unscale the gradients, and skip steps with infinite ones
+        self._step_supports_amp_scaling = False
 
     @torch.no_grad()
     def step(self) -> None:  # type: ignore[override]
@@ -34,11 +36,15 @@ class Muon(torch.optim.Adam):
             if weight.grad is not None and weight.ndim == 4 and len(weight) >= FEWEST_CHANNELS:
                 state = self.state[weight]
                 if not state:
-                    state.update(step=torch.zeros(()), momentum=torch.zeros_like(weight))  # Adam cannot load a state without `step`
+                    # Adam cannot load a state without `step`
+                    state.update(step=torch.zeros(()), momentum=torch.zeros_like(weight))
                 state["momentum"].lerp_(weight.grad, 1 - MOMENTUM)
-                ahead = weight.grad.lerp(state["momentum"], MOMENTUM).movedim(1, -1)  # Nesterov; channels_last needs no copy
+                # Nesterov; channels_last needs no copy
+                ahead = weight.grad.lerp(state["momentum"], MOMENTUM).movedim(1, -1)
                 update = orthogonalized(ahead.flatten(1))
-                weight.sub_(update.view(ahead.shape).movedim(-1, 1), alpha=group["lr"] * STEP_SIZE * max(update.shape) ** 0.5)
+                weight.sub_(
+                    update.view(ahead.shape).movedim(-1, 1), alpha=group["lr"] * STEP_SIZE * max(update.shape) ** 0.5
+                )
                 weight.grad = None  # so that Adam skips it
         super().step()
 

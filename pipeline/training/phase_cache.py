@@ -54,7 +54,10 @@ class PhaseCache:
             shutil.rmtree(older, ignore_errors=True)
 
     def restore(self, work: Path, stage: str) -> None:
-        """Puts the latest state that these settings lead to into `work`, unless that has one as late. Says where the training goes on."""
+        """Puts the latest state that these settings lead to into `work`, unless that has one as late.
+
+        Says where the training goes on.
+        """
         own_step = read_state(paths.training_state(work))["step"] if paths.training_state(work).is_file() else 0
         states = [state for phase in range(1, len(self._ends) + 1) for state in _states(self.folder_of(phase))]
         step = int(states[-1].name) if states else 0
@@ -62,7 +65,10 @@ class PhaseCache:
             shutil.rmtree(work, ignore_errors=True)
             _link_folder(states[-1], work)
             where = "after" if step in self._ends else "in"
-            notice(f"{stage}: goes on from an earlier training, {where} phase {bisect_left(self._ends, step) + 1} of {len(self._ends)}")
+            notice(
+                f"{stage}: goes on from an earlier training, "
+                f"{where} phase {bisect_left(self._ends, step) + 1} of {len(self._ends)}"
+            )
         if not own_step and (reason := self._why_no_further(step)):
             notice(f"{stage}: {reason}")
 

@@ -34,7 +34,10 @@ class Step:
 
 
 class Schedule:
-    """`schedule[number]` is the step with this number, from 1 to `steps`. See PhaseSettings for the settings of a phase."""
+    """`schedule[number]` is the step with this number, from 1 to `steps`.
+
+    See PhaseSettings for the settings of a phase.
+    """
 
     def __init__(self, phases: list[Phase], max_frames: int) -> None:
         """`max_frames` limits the length of sequences."""
@@ -44,7 +47,10 @@ class Schedule:
 
     def work_after(self, number: int, work: Callable[[Phase], float]) -> float:
         """Returns the sum of `work` for all steps after this one."""
-        return sum(max(0, min(phase.steps, end - number)) * work(phase) for phase, end in zip(self._phases, self.ends, strict=True))
+        return sum(
+            max(0, min(phase.steps, end - number)) * work(phase)
+            for phase, end in zip(self._phases, self.ends, strict=True)
+        )
 
     def __getitem__(self, number: int) -> Step:
         index = bisect_right(self.ends, number - 1)

@@ -37,9 +37,16 @@ VIDEO_CHANNELS = 3 * 3 + 2 * 2
 def vid2vid(p: params.Train, maps: MapKind, devices: Devices, network: type[Network] = VideoGenerator) -> Trainer:
     """`maps` describes the generator's input. `network` is VideoGenerator, or a baseline with the same arguments."""
     if p.generator.foreground and not maps.body_channels and not (maps.palette and maps.palette.foreground):
-        raise InputError(f"train.generator.foreground needs labels with foreground classes, or only poses, but the maps are {maps}")
+        raise InputError(
+            f"train.generator.foreground needs labels with foreground classes, or only poses, but the maps are {maps}"
+        )
     torch.manual_seed(p.seed)
-    arguments = {**p.generator.model_dump(), "map_channels": maps.channels, "skips_empty_past": True, "pose_channels": maps.body_channels}
+    arguments = {
+        **p.generator.model_dump(),
+        "map_channels": maps.channels,
+        "skips_empty_past": True,
+        "pose_channels": maps.body_channels,
+    }
     if p.appearance:
         arguments["appearance"] = p.appearance.model_dump()
     generator = network(**arguments, checkpointing=p.checkpointing)
@@ -55,7 +62,9 @@ def pix2pix_hd(p: params.Train, generator: params.ImageGenerator, maps: MapKind,
     return _trainer(FrameByFrame(**arguments, checkpointing=p.checkpointing), arguments, p, maps, devices)
 
 
-def _trainer(generator: Network, arguments: dict[str, Any], p: params.Train, maps: MapKind, devices: Devices) -> Trainer:
+def _trainer(
+    generator: Network, arguments: dict[str, Any], p: params.Train, maps: MapKind, devices: Devices
+) -> Trainer:
     """`arguments` are those that `generator` was built with. They are saved with its weights."""
     with torch.random.fork_rng(devices=[]):  # the discriminators' random weights must not depend on this network
         perceptual = _perceptual(p)
@@ -69,7 +78,8 @@ def _trainer(generator: Network, arguments: dict[str, Any], p: params.Train, map
     steps = sum(phase.steps for phase in p.phases())
     if (share := p.ema_decay**steps) > MOST_OF_FIRST_STEP:
         notice(
-            f"train.ema_decay is {p.ema_decay}, too high for {steps} steps: {share:.0%} of the result will be the weights of the first step"
+            f"train.ema_decay is {p.ema_decay}, too high for {steps} steps: "
+            f"{share:.0%} of the result will be the weights of the first step"
         )
     moving_average = get_ema_multi_avg_fn(p.ema_decay)  # type: ignore[no-untyped-call]
     optimizers = {
@@ -98,10 +108,14 @@ def _discriminators(p: params.Train, maps: MapKind, perceptual: PerceptualNetwor
             networks[VIDEO] = MotionDiscriminator(perceptual.channels())
         networks[IMAGE] = FrameDiscriminator(perceptual.channels())
     else:
-        networks |= {f"video/{stride}": Discriminator(channels=VIDEO_CHANNELS, **shared, **video) for stride in p.group_strides}
+        networks |= {
+            f"video/{stride}": Discriminator(channels=VIDEO_CHANNELS, **shared, **video) for stride in p.group_strides
+        }
         networks[IMAGE] = Discriminator(channels=maps.channels + 3, **shared, **image)
     if p.face_discriminator:
-        networks[FACE] = Discriminator(channels=maps.channels + 3, **shared, **p.face_discriminator.model_dump(exclude={"side"}))
+        networks[FACE] = Discriminator(
+            channels=maps.channels + 3, **shared, **p.face_discriminator.model_dump(exclude={"side"})
+        )
     return nn.ModuleDict(networks)
 
 
@@ -126,7 +140,8 @@ def _compile(generator: nn.Module, discriminators: nn.ModuleDict, perceptual: nn
     dynamo.recompile_limit = 64  # all scales of all discriminators share one function
     generator.compile()
     for name, discriminator in discriminators.items():
-        if isinstance(discriminator, Discriminator) and name != FACE:  # the number of faces varies: it would be compiled again and again
+        # the number of faces varies: it would be compiled again and again
+        if isinstance(discriminator, Discriminator) and name != FACE:
             discriminator.compile()
     if perceptual is not None:
         perceptual.compile()

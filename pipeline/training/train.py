@@ -64,9 +64,11 @@ def run(
     network: type[Network] = VideoGenerator,
     reader: type[Windows] = Windows,
 ) -> Windows:
-    """Writes `networks/` (the trained generator), `losses.csv`, `remarks.txt` and `previews/`. Returns the training data.
+    """Writes `networks/` (the trained generator), `losses.csv`, `remarks.txt` and `previews/`.
+    Returns the training data.
 
-    `image` is given only for the stage train_image_generator. Another `network`, such as a baseline, may need another `reader`.
+    `image` is given only for the stage train_image_generator.
+    Another `network`, such as a baseline, may need another `reader`.
     """
     # Build the networks, and find the clips.
     devices = Devices(device)
@@ -82,7 +84,9 @@ def run(
     test_windows = diagnostics.test_windows(windows, read_index(dataset, "test")) if reader is Windows else None
     same_windows = test_windows and diagnostics.same_windows(test_windows)
     if test_windows and test_windows.kind != kind:
-        raise InputError(f"the maps of the test clips are {test_windows.kind}, but those of the training clips are {kind}")
+        raise InputError(
+            f"the maps of the test clips are {test_windows.kind}, but those of the training clips are {kind}"
+        )
 
     # Train, or continue an interrupted training.
     machine = {"device": device, "threads": torch.get_num_threads() if device == "cpu" else None}
@@ -118,7 +122,10 @@ def _train(
     devices: Devices,
     p: params.Train,
 ) -> None:
-    """The training loop. It ends after the last step, or when `signals` gets one. Only the main process has a `monitor`."""
+    """The training loop. It ends after the last step, or when `signals` gets one.
+
+    Only the main process has a `monitor`.
+    """
     unlogged = deque[Callable[[], None]]()
     for step, batch in batches(windows, state.step + 1, devices):
         # Generate frames, and update all networks.
@@ -165,14 +172,21 @@ def _test_terms(trainer: Trainer, step: Step, held_out: HeldOut, devices: Device
     """Returns the loss and the discriminators' AUC on test clips. Empty at steps at which they are not due."""
     if not (held_out.test_windows and held_out.same_windows and diagnostics.is_due(step)):
         return {}
-    terms = trainer.test_loss(start_of_sequence(held_out.same_windows, diagnostics.same_window(step), devices), p, devices)
+    terms = trainer.test_loss(
+        start_of_sequence(held_out.same_windows, diagnostics.same_window(step), devices), p, devices
+    )
     if step.phase.discriminators:
         terms |= trainer.aucs(start_of_sequence(held_out.test_windows, step.number, devices), p, devices)
     return terms
 
 
 def _log(
-    state: TrainingState, monitor: Monitor | None, step: Step, read_terms: Callable[[], dict[str, float]], test_terms: Row, p: params.Train
+    state: TrainingState,
+    monitor: Monitor | None,
+    step: Step,
+    read_terms: Callable[[], dict[str, float]],
+    test_terms: Row,
+    p: params.Train,
 ) -> None:
     terms = {**read_terms(), **test_terms}
     state.log(step.number, terms, p.log_every)
@@ -233,7 +247,8 @@ def _explain_out_of_memory(device: str) -> Iterator[None]:
 def delayed_signals() -> Iterator[list[int]]:
     """Lets the training finish its step and save before SIGTERM, Ctrl-C or a closed terminal ends it.
 
-    Within the `with` block, a signal is only added to the list. At the end of the block, the first one has its usual effect.
+    Within the `with` block, a signal is only added to the list.
+    At the end of the block, the first one has its usual effect.
     """
     received: list[int] = []
 

@@ -54,22 +54,30 @@ class Trainer:
 
     def stateful(self) -> dict[str, Any]:
         """Everything that changes during training and has a state_dict."""
-        found: dict[str, Any] = {"generator": self.generator, "discriminators": self.discriminators, "scaler": self.scaler}
+        found: dict[str, Any] = {
+            "generator": self.generator,
+            "discriminators": self.discriminators,
+            "scaler": self.scaler,
+        }
         found |= {f"{name}_optimizer": optimizer for name, optimizer in self.optimizers.items()}
         return found | ({"average": self.average} if self.average else {})
 
-    def step(self, step_input: StepInput, p: params.Train, devices: Devices) -> tuple[Generated, Callable[[], dict[str, float]]]:
+    def step(
+        self, step_input: StepInput, p: params.Train, devices: Devices
+    ) -> tuple[Generated, Callable[[], dict[str, float]]]:
         """Updates all networks. Returns the generated frames, and a function that returns the values for losses.csv.
 
-        The function waits for the GPU, so it is best called when the next step has begun. It raises an error if the training diverged.
+        The function waits for the GPU, so it is best called when the next step has begun.
+        It raises an error if the training diverged.
         """
         step, weights = step_input.step, p.weights.model_dump()
         if step.done == 0:
             for optimizer in self.optimizers.values():
-                optimizer.state.clear()  # Adam would divide large new gradients by the size of the old ones, and take too large steps
+                # Adam would divide large new gradients by the size of the old ones, and take too large steps
+                optimizer.state.clear()
 
-        # Generate the frames. The losses see a copy, `cut`, which is not connected to the generator. So each part of the loss can free its
-        # memory before the next one, and the generator needs only one backward pass.
+        # Generate the frames. The losses see a copy, `cut`, which is not connected to the generator. So each part of
+        # the loss can free its memory before the next one, and the generator needs only one backward pass.
         with _autocast(p, devices):
             fake = generate(self.generator, step_input, p)
         cut = fake.cut()
@@ -81,7 +89,9 @@ class Trainer:
             with _autocast(p, devices):
                 losses = part()
             found = self._collect_gradients(losses, cut, weights, by_source=diagnostics.is_due(step))
-            norms |= {source: torch.hypot(norm, norms.get(source, torch.zeros_like(norm))) for source, norm in found.items()}
+            norms |= {
+                source: torch.hypot(norm, norms.get(source, torch.zeros_like(norm))) for source, norm in found.items()
+            }
             add(terms["generator"], losses.generator)
             add(terms["discriminator"], losses.discriminators)
             del losses  # with all that its gradients needed
@@ -104,7 +114,9 @@ class Trainer:
         self.scaler.update()
         if self.average:
             self.average.update_parameters(self.generator)
-        measured = diagnostics.shares(norms) | (diagnostics.blending(cut) if diagnostics.is_due(step) and p.generator.warping else {})
+        measured = diagnostics.shares(norms) | (
+            diagnostics.blending(cut) if diagnostics.is_due(step) and p.generator.warping else {}
+        )
         return fake, self._reader(values, measured, step, devices)
 
     def _parameters(self, name: str) -> list[Tensor]:
@@ -112,7 +124,9 @@ class Trainer:
         parameters: list[Tensor] = self.optimizers[name].param_groups[0]["params"]
         return parameters
 
-    def _collect_gradients(self, losses: Losses, cut: Generated, weights: dict[str, float], *, by_source: bool) -> Terms:
+    def _collect_gradients(
+        self, losses: Losses, cut: Generated, weights: dict[str, float], *, by_source: bool
+    ) -> Terms:
         """Adds to the gradients of the discriminators, and to those of the generated frames.
 
         `by_source`: returns the norm of the latter for each discriminator, see diagnostics.py.
@@ -121,12 +135,16 @@ class Trainer:
             loss = self.scaler.scale(total(losses.discriminators, weights))
             torch.autograd.backward(loss, inputs=self._parameters("discriminator"), retain_graph=bool(losses.generator))
         norms: Terms = {}
-        groups = diagnostics.by_source(losses.generator) if by_source else {"": losses.generator} if losses.generator else {}
+        groups = (
+            diagnostics.by_source(losses.generator) if by_source else {"": losses.generator} if losses.generator else {}
+        )
         for left, (source, group) in zip(reversed(range(len(groups))), groups.items(), strict=True):
             collecting = cut.with_gradients()
             loss = self.scaler.scale(total(group, weights))
             found = torch.autograd.grad(loss, list(collecting.values()), retain_graph=left > 0, allow_unused=True)
-            gradients = {name: gradient for name, gradient in zip(collecting, found, strict=True) if gradient is not None}
+            gradients = {
+                name: gradient for name, gradient in zip(collecting, found, strict=True) if gradient is not None
+            }
             for name, gradient in gradients.items():
                 collected = collecting[name].grad
                 collecting[name].grad = gradient if collected is None else collected + gradient
@@ -143,7 +161,8 @@ class Trainer:
         def logged() -> dict[str, float]:
             values = dict(zip(names, read(), strict=True))
             _require_finite({name: values[name] for name in terms}, step, self.scaler)
-            return {name: value for name, value in values.items() if math.isfinite(value)}  # float16 gradients may be infinite
+            # float16 gradients may be infinite
+            return {name: value for name, value in values.items() if math.isfinite(value)}
 
         return logged
 
@@ -161,7 +180,10 @@ class Trainer:
 
     @torch.no_grad()
     def test_loss(self, step_input: StepInput, p: params.Train, devices: Devices) -> dict[str, float]:
-        """Returns the perceptual loss of these frames. Unlike the term of the training, it leaves out the frames before blending."""
+        """Returns the perceptual loss of these frames.
+
+        Unlike the term of the training, it leaves out the frames before blending.
+        """
         if self.perceptual is None:
             return {}
         with _autocast(p, devices):
@@ -189,6 +211,15 @@ def _require_finite(terms: dict[str, float], step: Step, scaler: GradScaler) -> 
     if scaler.is_enabled() and scaler.get_scale() > 1:
         wrong = [name for name in wrong if not name.endswith("_gradient")]
     if wrong:
-        advice = f"try a learning_rate below {step.phase.learning_rate:g} for the phase that begins at step {step.number - step.done}"
-        kept = "The phases before it are kept, if they list their own learning_rate." if step.number > step.done + 1 else ""
-        raise InputError(f"the training diverged at step {step.number}: NaN or infinite {', '.join(wrong)}; {advice}. {kept}".strip())
+        advice = (
+            f"try a learning_rate below {step.phase.learning_rate:g} for the phase that begins at step "
+            f"{step.number - step.done}"
+        )
+        kept = (
+            "The phases before it are kept, if they list their own learning_rate."
+            if step.number > step.done + 1
+            else ""
+        )
+        raise InputError(
+            f"the training diverged at step {step.number}: NaN or infinite {', '.join(wrong)}; {advice}. {kept}".strip()
+        )

@@ -46,16 +46,23 @@ class TrainingState:
                 if isinstance(part, torch.optim.Optimizer):
                     _match_layouts(part)
             if saved["carried"]:  # the whole batch, of which each process takes its part
-                frames, *past = (x.chunk(self.devices.world_size)[self.devices.rank].to(self.devices.device) for x in saved["carried"])
+                frames, *past = (
+                    x.chunk(self.devices.world_size)[self.devices.rank].to(self.devices.device)
+                    for x in saved["carried"]
+                )
                 self.carried = Carried(State(tuple(past) or None), frames)
         steps = self.devices.gather(torch.tensor([self.step], device=self.devices.device))
         if len(set(steps.tolist())) > 1:
-            raise InputError(f"processes resume from different steps ({steps.tolist()}): all need access to {self.work}")
+            raise InputError(
+                f"processes resume from different steps ({steps.tolist()}): all need access to {self.work}"
+            )
 
     def save(self) -> None:
         """Every process must call this, but only the first one writes the file."""
         # First the frames, then the state at each scale, as `resume` expects them.
-        carried = self.carried and [self.devices.gather(x) for x in (self.carried.frames, *(self.carried.state.past or ()))]
+        carried = self.carried and [
+            self.devices.gather(x) for x in (self.carried.frames, *(self.carried.state.past or ()))
+        ]
         if self.devices.is_main:
             saved = {name: getattr(self, name) for name in ("step", "recent", "losses", "validation")}
             parts = {name: part.state_dict() for name, part in self.stateful.items()}
@@ -78,7 +85,10 @@ class TrainingState:
 
     def write_tables(self, folder: Path) -> None:
         """Writes the tables of losses and of validation, if they have rows."""
-        for path, table in ((paths.losses(folder), self.loss_table()), (paths.training_validation(folder), pd.DataFrame(self.validation))):
+        for path, table in (
+            (paths.losses(folder), self.loss_table()),
+            (paths.training_validation(folder), pd.DataFrame(self.validation)),
+        ):
             if len(table):
                 table.to_csv(path, index=False, float_format="%.6g", lineterminator="\n")
 
@@ -89,6 +99,15 @@ def mean_terms(rows: list[Row]) -> Row:
 
 
 def _match_layouts(optimizer: torch.optim.Optimizer) -> None:
-    """Fused Adam needs its state in the memory layout of the weights, and does not check that. Older releases saved another layout."""
+    """Fused Adam needs its state in the memory layout of the weights, and does not check that.
+
+    Older releases saved another layout.
+    """
     for weight, state in optimizer.state.items():
-        state.update({name: torch.empty_like(weight).copy_(value) for name, value in state.items() if value.shape == weight.shape})
+        state.update(
+            {
+                name: torch.empty_like(weight).copy_(value)
+                for name, value in state.items()
+                if value.shape == weight.shape
+            }
+        )

@@ -26,7 +26,10 @@ def hold_out(index: pd.DataFrame, p: params.TrainingValidation) -> tuple[pd.Data
 
 
 class Validation:
-    """Generates one sequence of each validation clip. It is always the same sequence, so that the results are comparable."""
+    """Generates one sequence of each validation clip.
+
+    It is always the same sequence, so that the results are comparable.
+    """
 
     def __init__(self, windows: Windows, clips: pd.DataFrame, trainer: Trainer) -> None:
         """`windows` are those of the training."""
@@ -59,6 +62,9 @@ class Validation:
             step_input = StepInput(step, Batch.of(windows[number], step, windows.kind, device, 0), carried)
             fake = generate(generator, step_input, self.p)
             carried = carry(fake, carried, [])
-            losses = [part() for part in loss_parts(self.trainer.discriminators, self.trainer.perceptual, step_input, fake, self.p)]
+            losses = [
+                part()
+                for part in loss_parts(self.trainer.discriminators, self.trainer.perceptual, step_input, fake, self.p)
+            ]
             rows.append({name: float(term) for one in losses for name, term in one.generator.items()})
         return rows

@@ -48,7 +48,8 @@ optical_flow               float16 b t h w 2   from each frame to the one before
 confidence                 uint8 b t h w       0 to 255; 0 for a first frame without past frames
 group_flow/STRIDE          float16 b groups 2 h w 2   between the three frames of each group, see `frame_groups`
 label, edge, ...           maps of `real` and of the past frames that the generator sees, see `maps_as_tensors`
-seen, appearance_id        real frames (uint8 b _ h w 3) and instance ids (int32 b _ h w) of all maps; only for `train.appearance`
+seen, appearance_id        real frames (uint8 b _ h w 3) and instance ids (int32 b _ h w) of all maps; only for
+                           `train.appearance`
 faces                      int16 b t 2         (x, y) of the main person's face, -1 if there is none
 extra/NAME                 a further argument of the generator
 """
@@ -100,7 +101,8 @@ class Windows(Dataset[Window]):
     ) -> None:
         """`index` lists the clips, and the first frame (`start`) and length (`num_frames`) of the part to use.
 
-        `past_frames`: number of past frames that the generator sees. `rank` of `world_size`: this process, if several train together.
+        `past_frames`: number of past frames that the generator sees.
+        `rank` of `world_size`: this process, if several train together.
         """
         self.clips, self.optical_flow, self.maps, self.p, self.past_frames = clips, optical_flow, maps, p, past_frames
         self.rank, self.world_size = rank, world_size
@@ -108,7 +110,8 @@ class Windows(Dataset[Window]):
         longest_window, spacing = max(phase.window_frames for phase in p.phases()), min(p.augmentation.spacing)
         if len(index) == 0 or self.num_frames.min() <= (longest_window + past_frames - 1) * spacing:
             raise InputError(
-                f"train.window_frames {longest_window} and generator.past_frames {past_frames} do not fit into the {len(index)} training "
+                f"train.window_frames {longest_window} and generator.past_frames {past_frames} do not fit into the "
+                f"{len(index)} training "
                 f"clips: the shortest has {self.num_frames.min() if len(index) else 0} frames"
             )
         self.median_frames = int(np.sort(self.num_frames)[len(index) // 2])
@@ -135,7 +138,9 @@ class Windows(Dataset[Window]):
         return batch[self.rank * len(batch) // self.world_size : (self.rank + 1) * len(batch) // self.world_size]
 
     def _random_excerpt(self, random: np.random.Generator, step: Step, *, from_nothing: bool) -> Excerpt:
-        """Every possible first frame, in any clip, has the same probability: `chosen` counts through those of all clips."""
+        """Every possible first frame, in any clip, has the same probability: `chosen` counts through those of all
+        clips.
+        """
         needed, augmentation = self.past_frames + step.sequence_frames, self.p.augmentation
         spacing = random_spacing(random, augmentation, self.median_frames, needed)
         possible_starts = np.maximum(self.num_frames - (needed - 1) * spacing, 0)
@@ -147,7 +152,8 @@ class Windows(Dataset[Window]):
         transform = random_transform(random, augmentation, int(clip["height"]), int(clip["width"]))
         dropped = random_dropped_parts(random, augmentation)
         past_frames = past_maps = 0 if from_nothing else self.past_frames
-        # Train single frames both with the maps of earlier frames, which a later frame of a video has, and without them, as for the first.
+        # Train single frames both with the maps of earlier frames, which a later frame of a video has, and without
+        # them, as for the first.
         if step.sequence_frames == 1 and random.random() < 0.5:
             past_maps = self.past_frames
         edgeless = random_classes(random, augmentation, self.kind.num_labels)
@@ -182,20 +188,26 @@ class Windows(Dataset[Window]):
         }
 
     def _flow(self, excerpt: Excerpt, step: Step, strides: Sequence[int]) -> Window:
-        """Reads the optical flow between successive frames, and that between the frames of the discriminators' groups."""
+        """Reads the optical flow between successive frames, and that between the frames of the
+        discriminators' groups.
+        """
         assert self.optical_flow  # only edits have none
         stored = arrays.reading(self.optical_flow / excerpt.clip / "optical_flow.zip")
         end = step.first_frame + step.phase.window_frames
         frames = excerpt.frames(range(step.first_frame, end))
         optical_flow = excerpt.transform.optical_flow(stored[f"optical_flow_{excerpt.spacing}"].take(frames))
         confidence = excerpt.transform.confidence(stored[f"confidence_{excerpt.spacing}"].take(frames), optical_flow)
-        optical_flow, confidence = with_objects(optical_flow, "flow", excerpt.added), with_objects(confidence, "confidence", excerpt.added)
+        optical_flow, confidence = (
+            with_objects(optical_flow, "flow", excerpt.added),
+            with_objects(confidence, "confidence", excerpt.added),
+        )
         if step.starts_sequence and not excerpt.past_frames:
             confidence = np.concatenate([np.zeros_like(confidence[:1]), confidence[1:]])
         window = {"optical_flow": torch.from_numpy(optical_flow), "confidence": torch.from_numpy(confidence)}
         for stride in strides:
             if groups := frame_groups(step, stride):
-                frames = excerpt.frames(end + n for group in groups for n in group[1:])  # the flow leads back from these frames
+                # the flow leads back from these frames
+                frames = excerpt.frames(end + n for group in groups for n in group[1:])
                 flow = excerpt.transform.optical_flow(stored_flow.read(stored, stride * excerpt.spacing, frames))
                 flow = with_objects(flow, "flow", excerpt.added)
                 window[f"group_flow/{stride}"] = torch.from_numpy(flow.reshape(len(groups), 2, *flow.shape[1:]))
@@ -236,28 +248,36 @@ def single_frames(window: Window) -> Window:
 def frame_groups(step: Step, stride: int) -> list[tuple[int, ...]]:
     """The groups of three frames that the video discriminator of this stride sees in this step.
 
-    Frames are counted from the end: -1 is the last frame of the step. Groups may start in earlier steps of the sequence.
+    Frames are counted from the end: -1 is the last frame of the step.
+    Groups may start in earlier steps of the sequence.
     """
     num_frames = min(step.first_frame, 2 * stride) + step.phase.window_frames
     return [tuple(n - num_frames for n in group) for group in temporal_groups(num_frames, stride)]
 
 
 def face_positions(pose: arrays.Clip, frames: Sequence[int]) -> Float[np.ndarray, "t 2"]:
-    """(x, y) in pixels of the face in each of `frames`. NaN if no face is visible, or if the pose was copied from another frame."""
+    """(x, y) in pixels of the face in each of `frames`.
+
+    NaN if no face is visible, or if the pose was copied from another frame.
+    """
     copied = pose.attributes.get("carried", [])
     return np.stack([np.full(2, np.nan) if t in copied else _position(pose, t) for t in frames])
 
 
 def _position(pose: arrays.Clip, t: int) -> Float[np.ndarray, " 2"]:
-    """The middle of the box around the keypoints of head and face. Without such keypoints, the box around DensePose's head.
+    """The middle of the box around the keypoints of head and face.
+    Without such keypoints, the box around DensePose's head.
 
-    `pose` has keypoints (x, y, score) and DensePose's maps, or only one of them. The main person is the first one in both.
+    `pose` has keypoints (x, y, score) and DensePose's maps, or only one of them.
+    The main person is the first one in both.
     """
     points = np.zeros((0, 2))
     if "keypoints" in pose:
         keypoints = pose["keypoints"][t][0]
         head, face = keypoints[[NOSE, *EYES, *EARS]], keypoints[FACE]
-        points = np.concatenate([head[head[:, 2] > LEAST_SCORE, :2], face[face[:, 2] > LEAST_FACE_SCORE, :2]]).astype(np.float64)
+        points = np.concatenate([head[head[:, 2] > LEAST_SCORE, :2], face[face[:, 2] > LEAST_FACE_SCORE, :2]]).astype(
+            np.float64
+        )
     if not len(points) and "iuv" in pose:  # the first channel of `iuv` has the number of the body part
         rows, columns = np.nonzero(np.isin(pose["iuv"][t][..., 0], HEAD_PARTS) & (pose["person"][t] == 1))
         points = np.stack([columns, rows], axis=-1).astype(np.float64)

@@ -35,20 +35,25 @@ SPANNED = 0.4
 NOISE = 8
 """A pixel is unchanged if its brightness differs by less than this."""
 UNCHANGED = 0.8
-"""A plain wall has too few features. Then the camera is taken to stand still if this share of the pixels is unchanged."""
+"""A plain wall has too few features.
+Then the camera is taken to stand still if this share of the pixels is unchanged."""
 MOST_SWAY = 0.15
 """A camera sways if the corners of its picture move by at most this share of the diagonal. Otherwise, it moves."""
 
 
 def camera_motion(before: Grey, now: Grey, scale: float) -> Homography:
-    """Takes frames that were shrunk by `scale`. Returns the homography between the whole ones; the identity if none is found."""
+    """Takes frames that were shrunk by `scale`.
+
+    Returns the homography between the whole ones; the identity if none is found.
+    """
     height, width = now.shape
     start = grid(np.linspace(8, width - 9, 16), np.linspace(8, height - 9, 10)).reshape(-1, 2)
     end, found = _lucas_kanade(before, now, start, winSize=(16, 16), minEigThreshold=1e-3)
     if found.sum() < MIN_QUICK_POINTS:
         return np.eye(3)
     start, end = ((points[found] + 0.5) / scale - 0.5 for points in (start, end))
-    homography, inliers = cv2.findHomography(start, end, cv2.RANSAC, 0.5 / scale, maxIters=200)  # OpenCV's RANSAC has a fixed seed
+    # OpenCV's RANSAC has a fixed seed
+    homography, inliers = cv2.findHomography(start, end, cv2.RANSAC, 0.5 / scale, maxIters=200)
     return np.eye(3) if homography is None or inliers.mean() < 0.25 else homography
 
 
@@ -99,22 +104,30 @@ class Stabilizer:
     def find_beside(self, rgb: Picture, people: Area) -> Homography | None:
         """Like `find`, but ignores only the people, and also holds if they fill most of the picture.
 
-        Features cluster in a few places, so they only give a first guess. Points from all over the picture then correct it.
+        Features cluster in a few places, so they only give a first guess.
+        Points from all over the picture then correct it.
         """
         grey, free = self._scaled(rgb), self._outside(people)
         scale = self._small[0] / self.size[0]
         to_small = np.array([[scale, 0, (scale - 1) / 2], [0, scale, (scale - 1) / 2], [0, 0, 1]])
         matched = self._matched(*self._described(grey, free))
         guess = np.eye(3) if matched is None else to_small @ matched @ np.linalg.inv(to_small)
-        moved, moved_free = (cv2.warpPerspective(one, guess, self._small, borderMode=cv2.BORDER_REPLICATE) for one in (grey, free))
+        moved, moved_free = (
+            cv2.warpPerspective(one, guess, self._small, borderMode=cv2.BORDER_REPLICATE) for one in (grey, free)
+        )
         ends, starts = _background_points(self._grey, moved, (moved_free & self._free) * shown(guess, self._small) == 0)
-        found = _spread_fit(transformed(starts, np.linalg.inv(guess)), ends, grey.size) if len(ends) >= LEAST_MATCHES else None
+        found = (
+            _spread_fit(transformed(starts, np.linalg.inv(guess)), ends, grey.size)
+            if len(ends) >= LEAST_MATCHES
+            else None
+        )
         if found is not None:
             return self._if_sway(np.linalg.inv(to_small) @ found @ to_small)
         return np.eye(3) if self._is_still(grey, free & self._free) else None
 
     def find(self, rgb: Picture, ignored: Float[np.ndarray, "2 2"] | None = None) -> Homography | None:
-        """Returns how pixels move to the reference. None if the camera has moved too far, or the picture has too few features.
+        """Returns how pixels move to the reference.
+        None if the camera has moved too far, or the picture has too few features.
 
         `ignored`: two corners of a box around somebody, whose movement would be taken for that of the camera.
         """
@@ -145,18 +158,27 @@ class Stabilizer:
 
     def _if_sway(self, found: Homography) -> Homography | None:
         corners = np.array([[0.0, 0], [1, 0], [0, 1], [1, 1]]) * self.size
-        return found if np.linalg.norm(transformed(corners, found) - corners, axis=1).mean() <= MOST_SWAY * np.hypot(*self.size) else None
+        return (
+            found
+            if np.linalg.norm(transformed(corners, found) - corners, axis=1).mean() <= MOST_SWAY * np.hypot(*self.size)
+            else None
+        )
 
     def _scaled(self, rgb: Picture) -> np.ndarray:
         return cv2.cvtColor(resized(rgb, self._small), cv2.COLOR_RGB2GRAY)
 
     def _described(self, grey: np.ndarray, mask: np.ndarray | None) -> tuple[np.ndarray, np.ndarray]:
         points, features = cv2.ORB.create(1000, nlevels=3).detectAndCompute(grey, mask)
-        return (np.array([point.pt for point in points]).reshape(-1, 2) + 0.5) * self.size[0] / self._small[0] - 0.5, np.asarray(features)
+        return (np.array([point.pt for point in points]).reshape(-1, 2) + 0.5) * self.size[0] / self._small[
+            0
+        ] - 0.5, np.asarray(features)
 
 
 def _spread_fit(starts: np.ndarray, ends: np.ndarray, pixels: int) -> Homography | None:
-    """Returns a homography if the points that agree with it span the picture. Otherwise, the camera only shifts, turns and zooms."""
+    """Returns a homography if the points that agree with it span the picture.
+
+    Otherwise, the camera only shifts, turns and zooms.
+    """
     found, agree = cv2.findHomography(starts, ends, cv2.USAC_MAGSAC, 2 * INLIER)
     if found is None or agree.sum() < LEAST_MATCHES:
         return None
@@ -168,9 +190,13 @@ def _spread_fit(starts: np.ndarray, ends: np.ndarray, pixels: int) -> Homography
 
 def stabilized(rgb: Picture, homography: Homography, behind: Picture) -> Picture:
     """Where the frame shows nothing, the result is `behind`."""
-    return cv2.warpPerspective(rgb, homography, rgb.shape[1::-1], behind.copy(), cv2.INTER_CUBIC, cv2.BORDER_TRANSPARENT)
+    return cv2.warpPerspective(
+        rgb, homography, rgb.shape[1::-1], behind.copy(), cv2.INTER_CUBIC, cv2.BORDER_TRANSPARENT
+    )
 
 
 def shown(homography: Homography, size: tuple[int, int]) -> UInt8[np.ndarray, "h w"]:
     """1 where a stabilized frame shows something."""
-    return cv2.erode(cv2.warpPerspective(np.ones(size[::-1], np.uint8), homography, size, flags=cv2.INTER_NEAREST), np.ones((5, 5)))
+    return cv2.erode(
+        cv2.warpPerspective(np.ones(size[::-1], np.uint8), homography, size, flags=cv2.INTER_NEAREST), np.ones((5, 5))
+    )

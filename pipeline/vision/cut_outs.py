@@ -15,7 +15,10 @@ BLEED = 4
 
 
 def as_rgba(rgb: np.ndarray, alpha: Mask) -> np.ndarray:
-    """Returns a cut-out, whose colours are not multiplied by alpha. What has been cut away is black, so that nobody can bring it back."""
+    """Returns a cut-out, whose colours are not multiplied by alpha.
+
+    What has been cut away is black, so that nobody can bring it back.
+    """
     rounded = as_levels(rgb)
     edge = np.where((alpha > 0)[..., None], _with_own_colours(rounded, alpha), _bleeding(rounded, alpha))
     return np.dstack([np.where((alpha == 255)[..., None], rgb, edge), alpha])
@@ -27,12 +30,15 @@ def _bleeding(rgb: Picture, alpha: Mask) -> Picture:
     if is_near.any():
         box = Box.of(is_near).slices
         share = cv2.merge([alpha[box].astype(np.float32)] * 3)
-        result[box] = as_levels(smooth(rgb[box] * share, BLEED) / (smooth(share, BLEED) + 1e-6)) * (is_near[box][..., None] > 0)
+        result[box] = as_levels(smooth(rgb[box] * share, BLEED) / (smooth(share, BLEED) + 1e-6)) * (
+            is_near[box][..., None] > 0
+        )
     return result
 
 
 def _with_own_colours(rgb: Picture, alpha: Mask) -> Picture:
-    """Takes the old background out of soft edges, where it would show as a fringe on a new one. With the means around a pixel:
+    """Takes the old background out of soft edges, where it would show as a fringe on a new one.
+    With the means around a pixel:
 
     own = inside + alpha * (rgb - alpha * inside - (1 - alpha) * outside)
     """

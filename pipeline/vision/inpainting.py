@@ -24,12 +24,16 @@ GUESS_WEIGHT = 0.05
 ROUGHNESS_WEIGHT = 3.0
 """How much a difference in roughness counts beside one in colour. Without it, flat patches would always win."""
 DISTANCE_COST = 20.0
-"""In squared levels, for each patch side of distance. A row counts twice, because scenes change more from top to bottom."""
+"""In squared levels, for each patch side of distance.
+A row counts twice, because scenes change more from top to bottom."""
 TILE = 24
 
 
 def smooth_fill(values: Float32[np.ndarray, "h w c"], weight: np.ndarray) -> Float32[np.ndarray, "h w c"]:
-    """Keeps the values with weight 1, and continues them smoothly into those with weight 0 (push-pull). Needs 2 to 4 channels."""
+    """Keeps the values with weight 1, and continues them smoothly into those with weight 0 (push-pull).
+
+    Needs 2 to 4 channels.
+    """
     weight = weight.astype(np.float32)
     if max(weight.shape) <= 2:
         mean = (values * weight[..., None]).sum(axis=(0, 1)) / max(weight.sum(), 1e-12)
@@ -72,7 +76,9 @@ def _plan_copies(canvas: Colours, unknown: Area, usable: Area, *, shrink: int) -
     near_first = np.argsort(distances * np.random.default_rng(0).random(len(corners)), kind="stable")
     corners = corners[near_first[: min(MAX_CANDIDATES, CANDIDATES_A_PIXEL * missing.sum() + PATCH**2)]]
     features = smooth_fill(resized(_features(canvas), size), trusted)
-    candidates = sliding_window_view(features, (PATCH, PATCH, 4))[corners[:, 0], corners[:, 1], 0].reshape(len(corners), -1)
+    candidates = sliding_window_view(features, (PATCH, PATCH, 4))[corners[:, 0], corners[:, 1], 0].reshape(
+        len(corners), -1
+    )
     squares = np.square(candidates).reshape(len(corners), -1, 4).sum(axis=-1)
     copies = []
     while missing.any():
@@ -139,13 +145,17 @@ def tiled_fill(rgb: Picture, hidden: Area) -> Picture:
     for y, x in sorted(corners, key=lambda corner: depth[corner[0] :, corner[1] :][:TILE, :TILE].mean()):
         own, near = around(y, x, TILE // 2), around(y, x, 6 * TILE)
         weights = np.where(left_to_fill[own], 0.2, 1).astype(np.float32)
-        errors = cv2.matchTemplate(result[near].astype(np.float32), result[own].astype(np.float32), cv2.TM_SQDIFF, mask=weights)
+        errors = cv2.matchTemplate(
+            result[near].astype(np.float32), result[own].astype(np.float32), cv2.TM_SQDIFF, mask=weights
+        )
         errors[cv2.matchTemplate(hidden[near].astype(np.float32), np.ones_like(weights), cv2.TM_CCORR) > 0.5] = np.inf
         if np.isfinite(errors).any():
             top, left = np.unravel_index(errors.argmin(), errors.shape)
             tile = np.zeros(hidden.shape, np.float32)
             tile[around(y, x, 3)] = 1
             share = cv2.blur(tile[own] * hidden[own], (5, 5))
-            result[own] = cv2.blendLinear(result[near][top:, left:][: len(share), : share.shape[1]].copy(), result[own], share, 1 - share)
+            result[own] = cv2.blendLinear(
+                result[near][top:, left:][: len(share), : share.shape[1]].copy(), result[own], share, 1 - share
+            )
             left_to_fill[around(y, x, 0)] = False
     return result

@@ -1,4 +1,7 @@
-"""A shot is footage without a cut. What is found out about it is stored under a hash of its pixels, so it is computed only once."""
+"""A shot is footage without a cut.
+
+What is found out about it is stored under a hash of its pixels, so it is computed only once.
+"""
 
 import hashlib
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -16,7 +19,8 @@ Track = dict[str, np.ndarray]
 """Where something is in each frame of a shot, as small arrays by name."""
 
 LOST = 0.5
-"""The confidence of a track is stored and shown as "coverage", from 0 to 1. Below this, somebody should check the frame."""
+"""The confidence of a track is stored and shown as "coverage", from 0 to 1.
+Below this, somebody should check the frame."""
 CHUNK = 24
 """Frames that are in memory at once while a shot is read backwards."""
 
@@ -72,7 +76,9 @@ def save_arrays(store: Store | None, key: str, arrays: dict[str, np.ndarray]) ->
             with store.writing(key) as folder:
                 np.savez_compressed(folder / "track.npz", allow_pickle=False, **arrays)
         except OSError as error:
-            notice(f"{store.root} cannot be written ({error.strerror}), so the next run has to follow the footage again")
+            notice(
+                f"{store.root} cannot be written ({error.strerror}), so the next run has to follow the footage again"
+            )
 
 
 def pixel_hash(image: np.ndarray) -> str:
@@ -80,6 +86,8 @@ def pixel_hash(image: np.ndarray) -> str:
 
 
 def code_of(module: str) -> dict[str, Any]:
-    """Returns a part of a track's key if somebody has edited the code that this module reaches, as for the result of a stage."""
+    """Returns a part of a track's key if somebody has edited the code that this module reaches, as for the result of a
+    stage.
+    """
     edited = fingerprint.edited(fingerprint.reached_modules(module))
     return {"edited": edited} if edited else {}

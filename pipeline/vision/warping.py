@@ -31,7 +31,9 @@ def optical_flow(start: Grey, end: Grey) -> Flow:
     return cv2.DISOpticalFlow.create(cv2.DISOPTICAL_FLOW_PRESET_MEDIUM).calc(start, end, None)  # type: ignore[call-overload]
 
 
-def sampled(image: np.ndarray, points: Points, interpolation: int = cv2.INTER_LINEAR, border: int = cv2.BORDER_REPLICATE) -> np.ndarray:
+def sampled(
+    image: np.ndarray, points: Points, interpolation: int = cv2.INTER_LINEAR, border: int = cv2.BORDER_REPLICATE
+) -> np.ndarray:
     """Returns the value at each of an image of points. By default, the border of the image is repeated."""
     return cv2.remap(image, points, None, interpolation, borderMode=border)  # type: ignore[call-overload]
 
@@ -45,7 +47,10 @@ def warped(image: np.ndarray, flow: Flow, interpolation: int = cv2.INTER_LINEAR)
 
 
 def similarity(one: Grey, other: Grey, *, blur: float, levels: float) -> Weight:
-    """Returns exp(-(difference / levels)^2): 1 where the images are equal. The difference is smoothed over `blur` pixels."""
+    """Returns exp(-(difference / levels)^2): 1 where the images are equal.
+
+    The difference is smoothed over `blur` pixels.
+    """
     difference = cv2.GaussianBlur(cv2.absdiff(one, other).astype(np.float32), (0, 0), blur)
     return np.exp(-np.square(difference / np.float32(levels)))
 
@@ -62,7 +67,10 @@ def pixel_grid(height: int, width: int) -> Flow:
 
 
 def bands(height: int, width: int) -> list[slice]:
-    """Cuts a picture into bands of rows that fit into the processor's cache. Several operations in a row are then much faster."""
+    """Cuts a picture into bands of rows that fit into the processor's cache.
+
+    Several operations in a row are then much faster.
+    """
     rows = max(1, BAND_PIXELS // width)
     return [slice(top, top + rows) for top in range(0, height, rows)]
 

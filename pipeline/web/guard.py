@@ -34,7 +34,8 @@ class Guard(TrustedHostMiddleware):
     def __init__(self, app: ASGIApp) -> None:
         super().__init__(app, allowed_hosts=[HOST, "localhost"])
         self._allowed = deque[Any](maxlen=64)
-        """The addresses of recent connections. Each connection has its own object, so one that takes over a port is checked anew."""
+        """The addresses of recent connections.
+        Each connection has its own object, so one that takes over a port is checked anew."""
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         async def send_unframed(message: Message) -> None:
@@ -72,7 +73,10 @@ class _End(NamedTuple):
 
 
 def is_own_user(client: Address | None, server: Address | None) -> bool:
-    """Returns whether a connection is this user's or root's, which forwards those of Windows in WSL. True if the system does not say."""
+    """Returns whether a connection is this user's or root's, which forwards those of Windows in WSL.
+
+    True if the system does not say.
+    """
     if not client or not server or server[0] != HOST:
         return True
     ours, ends = _written(server), _ends()

@@ -36,7 +36,9 @@ def reading_request() -> AbstractContextManager[None]:
 def _refusal(_request: Request, error: Exception) -> Response:
     if isinstance(error, ValidationError):
         first = error.errors()[0]
-        return PlainTextResponse(first["msg"].removeprefix("Value error, ") + "".join(f" ({part})" for part in first["loc"][:1]), 400)
+        return PlainTextResponse(
+            first["msg"].removeprefix("Value error, ") + "".join(f" ({part})" for part in first["loc"][:1]), 400
+        )
     return PlainTextResponse((storage_problem(error) if isinstance(error, OSError) else None) or str(error), 400)
 
 
@@ -57,4 +59,6 @@ def serve(application: Starlette, listener: socket.socket, does: str, browser: b
     if browser:
         Timer(0.5, webbrowser.open, [address]).start()
     # With proxy headers, a request could name the connection of another user as its own.
-    uvicorn.Server(uvicorn.Config(application, log_level="error", timeout_graceful_shutdown=1, proxy_headers=False)).run(sockets=[listener])
+    uvicorn.Server(
+        uvicorn.Config(application, log_level="error", timeout_graceful_shutdown=1, proxy_headers=False)
+    ).run(sockets=[listener])

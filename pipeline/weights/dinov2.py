@@ -48,7 +48,9 @@ class DinoV2(nn.Module):
         patches = self.patch(image)
         size = patches.shape[-2:]
         patches = patches + F.interpolate(self.positions, size, mode="bicubic", antialias=True)
-        tokens = torch.cat([(self.first + self.first_position).expand(len(image), 1, WIDTH), patches.flatten(2).mT], dim=1)
+        tokens = torch.cat(
+            [(self.first + self.first_position).expand(len(image), 1, WIDTH), patches.flatten(2).mT], dim=1
+        )
         found = []
         for number, layer in enumerate(self.layers):
             tokens = layer(tokens)
@@ -85,5 +87,7 @@ def _renamed(weights: dict[str, Tensor]) -> dict[str, Tensor]:
             named[f"{new}.attention_out.{kind}"] = weights[f"{old}.attention.output.dense.{kind}"] * attention_scale
             named[f"{new}.mlp_in.{kind}"] = weights[f"{old}.mlp.fc1.{kind}"]
             named[f"{new}.mlp_out.{kind}"] = weights[f"{old}.mlp.fc2.{kind}"] * mlp_scale
-            named[f"{new}.norm1.{kind}"], named[f"{new}.norm2.{kind}"] = (weights[f"{old}.norm{n}.{kind}"] for n in (1, 2))
+            named[f"{new}.norm1.{kind}"], named[f"{new}.norm2.{kind}"] = (
+                weights[f"{old}.norm{n}.{kind}"] for n in (1, 2)
+            )
     return named

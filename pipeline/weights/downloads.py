@@ -37,13 +37,16 @@ def arrived_from_hub(url: str) -> int:
 
     owner, model, _ = url.removeprefix(SITE).split("/", 2)
     with suppress(FileNotFoundError):  # it has just finished
-        return sum(file.stat().st_size for file in Path(HF_HUB_CACHE).glob(f"models--{owner}--{model}/blobs/*.incomplete"))
+        return sum(
+            file.stat().st_size for file in Path(HF_HUB_CACHE).glob(f"models--{owner}--{model}/blobs/*.incomplete")
+        )
     return 0
 
 
 def from_address(url: str, file: Path, sha256: str) -> None:
     """Saves the file if its hash begins with `sha256`."""
-    # Importing torch takes seconds. It is imported by name, because stages that only read weights do not compute with torch.
+    # Importing torch takes seconds.
+    # It is imported by name, because stages that only read weights do not compute with torch.
     torch_hub = import_module("torch.hub")
     socket.setdefaulttimeout(TIMEOUT_SECONDS)
     try:
@@ -54,7 +57,10 @@ def from_address(url: str, file: Path, sha256: str) -> None:
 
 @contextmanager
 def one_at_a_time(folder: Path) -> Iterator[None]:
-    """Waits until no other process downloads to the folder. On drives without file locks, two may download the same file, which is safe."""
+    """Waits until no other process downloads to the folder.
+
+    On drives without file locks, two may download the same file, which is safe.
+    """
     with (folder / ".lock").open("a") as file:  # closing the file releases the lock
         with suppress(OSError):
             fcntl.flock(file, fcntl.LOCK_EX)

@@ -10,7 +10,8 @@ from torch.nn import functional as F
 from pipeline import weights
 
 CONVOLUTIONS = (2, 2, 3, 3, 3)
-"""Number of convolutions in each block. The features are the outputs of the blocks: relu1_2, relu2_2, relu3_3, relu4_3 and relu5_3."""
+"""Number of convolutions in each block.
+The features are the outputs of the blocks: relu1_2, relu2_2, relu3_3, relu4_3 and relu5_3."""
 
 MEAN_BGR = (104.00698793, 116.66876762, 122.67891434)
 """Subtracted from the frames, whose colours are 0..255 in the order blue, green, red."""

@@ -1,7 +1,8 @@
 """Models on the Hugging Face hub: finds their commit, size and licence, and downloads them once.
 
-They are segmentation models, which `save_pretrained` of transformers has written, or hf:OWNER/MODEL: a model of vid2vid that somebody
-shares. Settings in params.yaml also name the commit, OWNER/MODEL@COMMIT, so that later runs use the same one.
+They are segmentation models, which `save_pretrained` of transformers has written, or hf:OWNER/MODEL: a model of vid2vid
+that somebody shares. Settings in params.yaml also name the commit, OWNER/MODEL@COMMIT, so that later runs use the same
+one.
 """
 
 import json
@@ -32,7 +33,8 @@ FILES = (
     *("generator.json", "generator.safetensors", "image_generator.json", "image_generator.safetensors", "example.npz"),
     *("finding.json", "usual.npz", "references.npz", "segmentation_model/network.safetensors"),
 )
-"""What is downloaded: first the files of transformers, then those of vid2vid. Other formats of weights can run code when they are read."""
+"""What is downloaded: first the files of transformers, then those of vid2vid.
+Other formats of weights can run code when they are read."""
 
 CONVERTER = "SFconvertbot"
 """The hub's own program. It offers safetensors to the owners of models without them, as a pull request."""
@@ -66,16 +68,23 @@ def find(name: str) -> HubModel:
     from huggingface_hub.errors import RepositoryNotFoundError, RevisionNotFoundError
 
     api, (model, _, revision) = HfApi(), name.removeprefix(SHARED).partition("@")
-    get_session().timeout = TIMEOUT_SECONDS  # for get_repo_discussions, which has no such argument and would wait forever
+    # for get_repo_discussions, which has no such argument and would wait forever
+    get_session().timeout = TIMEOUT_SECONDS
     with unreadable(f"{name}: the Hugging Face hub cannot be asked"):
         try:
             info = api.model_info(model, revision=revision or None, files_metadata=True, timeout=TIMEOUT_SECONDS)
             if not revision and not _has_weights(_files(info)):
-                offers = api.get_repo_discussions(model, author=CONVERTER, discussion_type="pull_request", discussion_status="open")
+                offers = api.get_repo_discussions(
+                    model, author=CONVERTER, discussion_type="pull_request", discussion_status="open"
+                )
                 if offer := next(iter(offers), None):
-                    info = api.model_info(model, revision=offer.git_reference, files_metadata=True, timeout=TIMEOUT_SECONDS)
+                    info = api.model_info(
+                        model, revision=offer.git_reference, files_metadata=True, timeout=TIMEOUT_SECONDS
+                    )
         except (RepositoryNotFoundError, RevisionNotFoundError):
-            raise InputError(f"{name}: there is no such folder, and no such model that everybody may use on the Hugging Face hub") from None
+            raise InputError(
+                f"{name}: there is no such folder, and no such model that everybody may use on the Hugging Face hub"
+            ) from None
     architecture, *_ = (info.config or {}).get("architectures") or [""]
     card: Any = info.card_data or {}
     licence = card.get("license_name") or card.get("license") or "not stated"
@@ -97,9 +106,14 @@ def require_usable(model: object, files: Collection[str], architecture: str) -> 
     """Raises InputError unless the model labels pixels and has safe weights."""
     if not architecture.endswith("ForSemanticSegmentation") and architecture not in OF_QUERIES:
         kind = f"is a {architecture}" if architecture else "is not a model of transformers"
-        raise InputError(f"{model} {kind}: choose a SegFormer, UperNet, DPT, BEiT, MobileViT, MaskFormer or Mask2Former for segmentation")
+        raise InputError(
+            f"{model} {kind}: choose a SegFormer, UperNet, DPT, BEiT, MobileViT, "
+            "MaskFormer or Mask2Former for segmentation"
+        )
     if not _has_weights(files):
-        raise InputError(f"{model} has no weights in the format safetensors, and others are not read, because they can run code")
+        raise InputError(
+            f"{model} has no weights in the format safetensors, and others are not read, because they can run code"
+        )
     if missing := set(SETTINGS) - set(files):
         raise InputError(f"{model} has no {min(missing)}, which says how to prepare frames: choose another model")
 
@@ -113,7 +127,11 @@ def architecture_of(folder: Path) -> str:
 
 
 def _files(info: "ModelInfo") -> dict[str, int]:
-    return {one.rfilename: one.size or 0 for one in info.siblings or [] if any(fnmatch(one.rfilename, pattern) for pattern in FILES)}
+    return {
+        one.rfilename: one.size or 0
+        for one in info.siblings or []
+        if any(fnmatch(one.rfilename, pattern) for pattern in FILES)
+    }
 
 
 def _has_weights(files: Collection[str]) -> bool:

@@ -10,7 +10,10 @@ from pipeline.weights import load_once, path_of
 
 
 def mobilenet_v2() -> nn.Sequential:
-    """Returns the feature layers of torchvision's MobileNetV2, trained on ImageNet. They are frozen and in eval mode."""
+    """Returns the feature layers of torchvision's MobileNetV2, trained on ImageNet.
+
+    They are frozen and in eval mode.
+    """
     loaded = load_once(_load_mobilenet_v2, path_of("mobilenet_v2-imagenet"), torch.get_default_dtype())
     return deepcopy(loaded)  # the caller may change them
 

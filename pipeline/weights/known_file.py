@@ -60,5 +60,6 @@ class KnownFile:
     @property
     def how_to_get_it(self) -> str:
         return (
-            f"download it with `vid2vid weights fetch {self.name}`, or add a file that you have with `vid2vid weights add {self.name} FILE`"
+            f"download it with `vid2vid weights fetch {self.name}`, "
+            f"or add a file that you have with `vid2vid weights add {self.name} FILE`"
         )

@@ -1,6 +1,7 @@
 """Runs the networks of MediaPipe. Only the model files in its package are used; the package is not installed.
 
-Detectors find faces or people in a whole frame. The other networks find the points of one face, body or hand in a square region.
+Detectors find faces or people in a whole frame.
+The other networks find the points of one face, body or hand in a square region.
 """
 
 import os
@@ -47,7 +48,10 @@ class Square:
 
 @contextmanager
 def _hiding(beginning: bytes) -> Iterator[None]:
-    """Hides lines on standard error that begin like this. A library writes them there without Python, and has no setting for it."""
+    """Hides lines on standard error that begin like this.
+
+    A library writes them there without Python, and has no setting for it.
+    """
     with TemporaryFile() as written:
         stderr = os.dup(2)
         os.dup2(written.fileno(), 2)
@@ -81,8 +85,11 @@ class Network:
         self._interpreter.invoke()
         return [self._interpreter.get_tensor(output)[0] for output in self._outputs]
 
-    def points(self, rgb: UInt8[np.ndarray, "h w 3"], region: Square, values: int = 3) -> tuple[Float32[np.ndarray, "n values"], float]:
-        """Returns the points in a region, and the network's score, if it has one: a logit for faces, a probability for bodies and hands.
+    def points(
+        self, rgb: UInt8[np.ndarray, "h w 3"], region: Square, values: int = 3
+    ) -> tuple[Float32[np.ndarray, "n values"], float]:
+        """Returns the points in a region, and the network's score, if it has one: a logit for faces, a probability for
+        bodies and hands.
 
         The first two values of a point are x and y in pixels of the frame.
         """
@@ -91,7 +98,8 @@ class Network:
         found, *scores = self.run(image.astype(np.float32) / 255)
         points = found.reshape(-1, values).copy()
         to_frame = cv2.invertAffineTransform(to_input)
-        points[:, :2] = (points[:, :2] - 0.5) @ to_frame[:, :2].T + to_frame[:, 2]  # networks count from the corner of the first pixel
+        # networks count from the corner of the first pixel
+        points[:, :2] = (points[:, :2] - 0.5) @ to_frame[:, :2].T + to_frame[:, 2]
         return points, float(scores[0].item()) if scores else 1.0
 
 
@@ -108,10 +116,14 @@ class Detector:
     min_score: float
 
     def detect(self, rgb: UInt8[np.ndarray, "h w 3"]) -> list[Float32[np.ndarray, "n 2"]]:
-        """Returns points (x, y) for each object, in pixels: the upper left and lower right corner of its box, then those of the network."""
+        """Returns points (x, y) for each object, in pixels: the upper left and lower right corner of its box, then
+        those of the network.
+        """
         net, (height, width) = network(self.name), rgb.shape[:2]
         scale = net.size / max(height, width)
-        small = cv2.resize(rgb, (max(1, round(width * scale)), max(1, round(height * scale))), interpolation=cv2.INTER_AREA)
+        small = cv2.resize(
+            rgb, (max(1, round(width * scale)), max(1, round(height * scale))), interpolation=cv2.INTER_AREA
+        )
         image = np.zeros((net.size, net.size, 3), np.uint8)
         top, left = (net.size - small.shape[0]) // 2, (net.size - small.shape[1]) // 2
         image[top : top + small.shape[0], left : left + small.shape[1]] = small
@@ -125,12 +137,19 @@ class Detector:
 
     def _cells(self) -> Float[np.ndarray, "n 2"]:
         """Returns the centre of the cell of each detection, from 0 to 1."""
-        centres = [((np.mgrid[:width, :width][::-1].reshape(2, -1).T + 0.5) / width, number) for width, number in self.layers]
+        centres = [
+            ((np.mgrid[:width, :width][::-1].reshape(2, -1).T + 0.5) / width, number) for width, number in self.layers
+        ]
         return np.concatenate([centre.repeat(number, axis=0) for centre, number in centres])
 
 
-def _merged(points: Float32[np.ndarray, "detection n 2"], scores: Float32[np.ndarray, " detection"]) -> list[Float32[np.ndarray, "n 2"]]:
-    """Averages the detections of each object, weighted by their scores. The object with the highest score comes first."""
+def _merged(
+    points: Float32[np.ndarray, "detection n 2"], scores: Float32[np.ndarray, " detection"]
+) -> list[Float32[np.ndarray, "n 2"]]:
+    """Averages the detections of each object, weighted by their scores.
+
+    The object with the highest score comes first.
+    """
     found, order = [], np.argsort(-scores, kind="stable")
     while len(order):
         low, high = points[order, 0], points[order, 1]

@@ -29,7 +29,10 @@ class Block(nn.Module):
 
 
 class ResNet50(nn.Module):
-    """Without the classifier. The names of layers are those in the file. Libraries that have this network take seconds to import."""
+    """Without the classifier. The names of layers are those in the file.
+
+    Libraries that have this network take seconds to import.
+    """
 
     def __init__(self) -> None:
         super().__init__()
@@ -56,7 +59,8 @@ def _load(file: Path, device: str, dtype: torch.dtype) -> ResNet50:
     network = ResNet50().to(dtype)
     weights = load_file(file)
     network.load_state_dict({name: weight for name, weight in weights.items() if not name.startswith("fc.")})
-    network.to(device, memory_format=torch.channels_last)  # type: ignore[call-overload]  # like frames, or each call would convert them
+    # like frames, or each call would convert them
+    network.to(device, memory_format=torch.channels_last)  # type: ignore[call-overload]
     return network.eval().requires_grad_(False)
 
 

@@ -46,7 +46,9 @@ class Run:
     def table(self) -> list[dict[str, Any]]:
         """The table that the UI shows beside the run."""
         with get_client(sync_client=True) as client:
-            artifacts = client.read_artifacts(artifact_filter=ArtifactFilter(flow_run_id={"any_": [self.id]}, type={"any_": ["table"]}))
+            artifacts = client.read_artifacts(
+                artifact_filter=ArtifactFilter(flow_run_id={"any_": [self.id]}, type={"any_": ["table"]})
+            )
         rows: list[dict[str, Any]] = json.loads(artifacts[0].data)
         return rows
 

@@ -61,7 +61,9 @@ def test_runs_for_the_same_data_set_wait_for_each_other(served: Project) -> None
     repro = served.start("dvc", "repro", TRAINING_DATA)
     wait_for_slow_clip(served)
     runs = [start(), start()]  # the server may begin with either
-    wait_for(lambda: any(task.state_name == "AwaitingRetry" for run in runs for task in run.tasks().values()), MAX_SECONDS)
+    wait_for(
+        lambda: any(task.state_name == "AwaitingRetry" for run in runs for task in run.tasks().values()), MAX_SECONDS
+    )
     assert {} in [run.tasks() for run in runs]  # the other one has not begun
     (served.root / "go").touch()
     _, errors = repro.communicate()
@@ -89,7 +91,9 @@ def kill_stage(run: Run) -> None:
         pytest.param(kill_stage, ("FAILED", "CRASHED"), id="kill-stage"),
     ],
 )
-def test_a_cancelled_or_killed_run_ends_all_its_processes_and_keeps_finished_clips(served: Project, end: Any, states: Any) -> None:
+def test_a_cancelled_or_killed_run_ends_all_its_processes_and_keeps_finished_clips(
+    served: Project, end: Any, states: Any
+) -> None:
     write_slow_clip(served)
     run = start()
     wait_for_slow_clip(served)

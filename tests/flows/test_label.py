@@ -29,7 +29,8 @@ def test_other_labels_are_refused(footage):
     new_from_footage.run("own", footage / "drive.mp4", "street", quick=True)
     new_from_footage.run("lines", footage / "drive.mp4", "edges", quick=True)
     new_from_footage.run("street", footage / "painted", "street", quick=True)
-    new_from_footage.run("later", footage / "drive.mp4", "street", quick=True)  # the segmentation model of `street` labels it
+    # the segmentation model of `street` labels it
+    new_from_footage.run("later", footage / "drive.mp4", "street", quick=True)
     for name, sentence in (
         ("nothing", "there is no data set nothing"),
         ("lines", "lines learns without labels: `vid2vid new PATH --task street"),
@@ -38,6 +39,8 @@ def test_other_labels_are_refused(footage):
     ):
         with pytest.raises(InputError, match=sentence):
             label.run(name, None, browser=False)
-    paths.DVC_YAML.write_text(paths.DVC_YAML.read_text().replace("data/${key}.files.csv", "data/${key}/clips/manifest.csv"))
+    paths.DVC_YAML.write_text(
+        paths.DVC_YAML.read_text().replace("data/${key}.files.csv", "data/${key}/clips/manifest.csv")
+    )
     with pytest.raises(InputError, match="run `vid2vid update` first"):
         label.run("own", None, browser=False)

@@ -75,13 +75,17 @@ def test_the_stage_ends_with_the_command(project: Project, number: int) -> None:
     assert len(running) > 1
     assert_ended(running)
     if number == signal.SIGTERM:
-        assert process.returncode == 128 + signal.SIGTERM and said.endswith("To continue, run the same command again.\n")
+        assert process.returncode == 128 + signal.SIGTERM and said.endswith(
+            "To continue, run the same command again.\n"
+        )
 
 
 @pytest.mark.slow
 def test_after_ctrl_c_dvc_can_release_its_locks() -> None:
     command = f"from flows.run import run_to_end; run_to_end([{sys.executable!r}, '-c', {DVC!r}])"
-    with Popen([sys.executable, "-c", command], cwd=REPOSITORY, stdout=PIPE, stderr=PIPE, text=True, start_new_session=True) as process:
+    with Popen(
+        [sys.executable, "-c", command], cwd=REPOSITORY, stdout=PIPE, stderr=PIPE, text=True, start_new_session=True
+    ) as process:
         assert process.stdout
         assert process.stdout.readline() == "started\n"
         os.killpg(process.pid, signal.SIGINT)

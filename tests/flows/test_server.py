@@ -25,7 +25,9 @@ def test_a_port_in_use_is_an_error() -> None:
             main(["server", "--port", str(port)])
 
 
-def test_the_watcher_survives_errors_and_prints_each_once(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_watcher_survives_errors_and_prints_each_once(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
     down, bad, end = DeploymentApplyError("no server"), InputError("params.yaml: bad"), asyncio.CancelledError()
     monkeypatch.setattr(run_deployments, "POLL_SECONDS", 0)
     monkeypatch.setattr(run_deployments, "deploy_new", AsyncMock(side_effect=[down, down, bad, None, bad, end]))
@@ -38,7 +40,10 @@ def test_the_watcher_survives_errors_and_prints_each_once(monkeypatch: pytest.Mo
 def test_the_server_prints_the_address_of_the_ui_and_then_a_command(server: Server) -> None:
     address, command, *_ = server.printed.read_text().splitlines()
     assert address == f"Starting Prefect, which takes a minute or two. Its UI: {server.url}"
-    assert command == f"Ready. In another terminal: PREFECT_API_URL={server.url}/api prefect deployment run preprocess/{DATASET} --watch"
+    assert command == (
+        "Ready. In another terminal: "
+        f"PREFECT_API_URL={server.url}/api prefect deployment run preprocess/{DATASET} --watch"
+    )
 
 
 @pytest.mark.server
@@ -60,9 +65,15 @@ def test_each_data_set_has_its_own_deployments_even_if_it_is_added_later(server:
     def found(name: str) -> httpx.Response:
         return httpx.get(f"{server.url}/api/deployments/name/{name}")
 
-    assert all(found(f"{flow}/{name}").is_success for flow in ("preprocess", "train", "evaluate") for name in (DATASET, IN_CATALOG))
+    assert all(
+        found(f"{flow}/{name}").is_success
+        for flow in ("preprocess", "train", "evaluate")
+        for name in (DATASET, IN_CATALOG)
+    )
     deployment = found(f"preprocess/{DATASET}").json()["id"]
-    refused = httpx.post(f"{server.url}/api/deployments/{deployment}/create_flow_run", json={"parameters": {"dataset": IN_CATALOG}})
+    refused = httpx.post(
+        f"{server.url}/api/deployments/{deployment}/create_flow_run", json={"parameters": {"dataset": IN_CATALOG}}
+    )
     assert refused.status_code == 409 and IN_CATALOG in refused.text
 
     params = server.project.root / "params.yaml"

@@ -42,7 +42,10 @@ def test_a_stage_ends_with_dvc(after: str) -> None:
     command = ["sh", "-c", f"{shlex.join([sys.executable, '-c', STAGE])}{after}"]
     like_dvc = [sys.executable, "-c", f"import subprocess; subprocess.run({command!r})", "repro"]
     dvc = subprocess.Popen(
-        like_dvc, stdout=subprocess.PIPE, text=True, env={**os.environ, "PYTHONPATH": str(REPOSITORY), "DVC_STAGE": "clips@street"}
+        like_dvc,
+        stdout=subprocess.PIPE,
+        text=True,
+        env={**os.environ, "PYTHONPATH": str(REPOSITORY), "DVC_STAGE": "clips@street"},
     )
     assert dvc.stdout is not None
     process = psutil.Process(int(dvc.stdout.readline()))

@@ -90,4 +90,7 @@ def test_a_busy_server_still_learns_how_a_stage_has_ended(monkeypatch, capsys):
     monkeypatch.setattr(Display, "_create", Mock(side_effect=[busy, None]))
     monkeypatch.setattr(Display, "_set_state", set_state := Mock())
     Display("clips", "a", str(request.url)).close(Completed())
-    assert [call.args[0].name for call in set_state.call_args_list] == ["Running", "Completed"] and not capsys.readouterr().err
+    assert [call.args[0].name for call in set_state.call_args_list] == [
+        "Running",
+        "Completed",
+    ] and not capsys.readouterr().err

@@ -18,7 +18,14 @@ def run_stages_before_training(project: Project) -> None:
 def torchrun(project: Project, stage: str) -> tuple[list[int], str]:
     """Runs the same command on both machines. Returns their exit statuses and all that they print."""
     settings = {"nnodes": 2, "nproc-per-node": 1, "rdzv-backend": "c10d", "rdzv-endpoint": f"127.0.0.1:{free_port()}"}
-    command = [*(f"--{name}={value}" for name, value in settings.items()), "-m", "tests.flows.tiny_pipeline", stage, "--dataset", DATASET]
+    command = [
+        *(f"--{name}={value}" for name, value in settings.items()),
+        "-m",
+        "tests.flows.tiny_pipeline",
+        stage,
+        "--dataset",
+        DATASET,
+    ]
     machines = [project.start("torch.distributed.run", *command) for _ in range(2)]
     printed = "".join("".join(machine.communicate(timeout=300)) for machine in machines)
     return [machine.returncode for machine in machines], printed

@@ -30,7 +30,14 @@ def clips(item: Item, root: Path, out: Path) -> None:
         while not Path("go").exists():
             time.sleep(0.1)
     _write(out / item.name, text)
-    row = {"clip": item.name, "split": "train", "sequence": item.name, "first_frame": 0, "num_frames": 1, "frames_per_second": "1/1"}
+    row = {
+        "clip": item.name,
+        "split": "train",
+        "sequence": item.name,
+        "first_frame": 0,
+        "num_frames": 1,
+        "frames_per_second": "1/1",
+    }
     pd.DataFrame([{**row, "width": 1, "height": 1, "labelled": 0}]).to_csv(out / "clips.csv", index=False)
 
 
@@ -49,7 +56,10 @@ def optical_flow(clips: Path, out: Path) -> None:
 
 
 def dataset(segmentation: Path, optical_flow: Path, out: Path) -> None:
-    _write(out, "".join(file.read_text() for folder in (segmentation, optical_flow) for file in sorted(folder.glob("*/text"))))
+    _write(
+        out,
+        "".join(file.read_text() for folder in (segmentation, optical_flow) for file in sorted(folder.glob("*/text"))),
+    )
 
 
 def quality_page(clips: Path, out: Path) -> None:

@@ -44,7 +44,11 @@ class Project:
     def start(self, *module: str, output: IO[str] | None = None) -> subprocess.Popen[str]:
         """Starts `python -m ...` in the project. All output goes to `output`, if given."""
         variables = environment.variables(PYTHONPATH=str(REPOSITORY), **{environment.API_URL: ""}) | self.variables
-        to: Any = {"stdout": output, "stderr": subprocess.STDOUT} if output else {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
+        to: Any = (
+            {"stdout": output, "stderr": subprocess.STDOUT}
+            if output
+            else {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
+        )
         return subprocess.Popen([sys.executable, "-m", *module], cwd=self.root, env=variables, text=True, **to)
 
     def run(self, *module: str) -> subprocess.CompletedProcess[str]:

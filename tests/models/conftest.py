@@ -26,8 +26,13 @@ class Parity:
 
 @pytest.fixture(scope="session")
 def parity() -> Callable[[str], Parity]:
-    """Reads the inputs and outputs of a reference network by their name in index.json. The repository has three of these files."""
-    folder = all_files if (all_files := SHARED / "reference" / "parity").is_dir() else Path(__file__).with_name("parity")
+    """Reads the inputs and outputs of a reference network by their name in index.json.
+
+    The repository has three of these files.
+    """
+    folder = (
+        all_files if (all_files := SHARED / "reference" / "parity").is_dir() else Path(__file__).with_name("parity")
+    )
     index = json.loads((folder / "index.json").read_text())
 
     def read(name: str) -> Parity:

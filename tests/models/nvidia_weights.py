@@ -6,9 +6,13 @@ from models.nvidia_checkpoint import Weights, renamed_layers, without_unused_sta
 def discriminator_weights(published: Weights) -> Weights:
     """An image or video discriminator. Scale 0 is the coarsest in the published weights, but the finest here."""
     published = without_unused_statistics(published)
-    layers = [name.removeprefix("scale").split("_layer") for name in published]  # scale0_layer1.0.weight -> 0, 1.0.weight
+    # scale0_layer1.0.weight -> 0, 1.0.weight
+    layers = [name.removeprefix("scale").split("_layer") for name in published]
     finest = max(int(scale) for scale, _ in layers)
-    return {f"scales.{finest - int(scale)}.layers.{layer}": x for (scale, layer), x in zip(layers, published.values(), strict=True)}
+    return {
+        f"scales.{finest - int(scale)}.layers.{layer}": x
+        for (scale, layer), x in zip(layers, published.values(), strict=True)
+    }
 
 
 def global_image_generator_weights(published: Weights) -> Weights:

@@ -49,7 +49,8 @@ def test_prednet_has_no_errors_where_the_prediction_is_right():
 
 def test_predicted_maps_move_with_the_optical_flow_and_ignore_later_maps():
     predictor = MapPredictor(map_channels=3, past_frames=2, width=4, downsamplings=2)
-    predictor.motion.flow_head[0].bias.data = torch.tensor([2 / predictor.motion.pixels, 0])  # each frame moves 2 pixels to the left
+    # each frame moves 2 pixels to the left
+    predictor.motion.flow_head[0].bias.data = torch.tensor([2 / predictor.motion.pixels, 0])
     predictor.motion.flow_head[0].weight.data.zero_()
     predictor.motion.mask_head[0].bias.data.fill_(-100)
     maps = torch.rand(1, 5, 3, 18, 22)

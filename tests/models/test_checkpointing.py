@@ -39,7 +39,9 @@ def test_checkpointing_changes_neither_frames_nor_gradients(build, settings):
         torch.manual_seed(1)
         generator = build(checkpointing=checkpointing)
         video = generator(*inputs, **settings)
-        loss = video.image.square().mean() + video.raw.abs().mean() + video.optical_flow.abs().mean() + video.mask.mean()
+        loss = (
+            video.image.square().mean() + video.raw.abs().mean() + video.optical_flow.abs().mean() + video.mask.mean()
+        )
         results.append([video.image, *torch.autograd.grad(loss, list(generator.parameters()), allow_unused=True)])
     torch.testing.assert_close(*results, rtol=0, atol=0)
 

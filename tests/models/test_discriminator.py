@@ -9,7 +9,9 @@ from tests.models.nvidia_weights import discriminator_weights
 
 
 @pytest.mark.parametrize("mode", ["eval", "train"])
-@pytest.mark.parametrize("name", ["discriminator_1scales_batch", "discriminator_2scales_batch", "discriminator_3scales_instance"])
+@pytest.mark.parametrize(
+    "name", ["discriminator_1scales_batch", "discriminator_2scales_batch", "discriminator_3scales_instance"]
+)
 def test_features_are_those_of_the_reference(parity, relative_error, name, mode):
     file = parity(name)
     about = file.about
@@ -32,7 +34,9 @@ def test_features_are_those_of_the_reference(parity, relative_error, name, mode)
 def test_discriminators_have_as_many_weights_as_in_the_reference():
     with torch.device("meta"):
         networks = [Discriminator(channels=channels, scales=1, norm="batch") for channels in (39, 13)]
-    assert [sum(p.numel() for p in network.parameters()) / 1e6 for network in networks] == pytest.approx([2.80, 2.78], abs=0.005)
+    assert [sum(p.numel() for p in network.parameters()) / 1e6 for network in networks] == pytest.approx(
+        [2.80, 2.78], abs=0.005
+    )
 
 
 def test_a_halved_image_has_the_features_of_the_coarser_scales():

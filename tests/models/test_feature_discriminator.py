@@ -15,7 +15,8 @@ FRAMES = 6
 def texture(random, size):
     """Has details of all sizes."""
     layers = [
-        F.interpolate(torch.randn(1, 3, size // cell, size // cell, generator=random), size, mode="bicubic") for cell in (2, 4, 8, 16)
+        F.interpolate(torch.randn(1, 3, size // cell, size // cell, generator=random), size, mode="bicubic")
+        for cell in (2, 4, 8, 16)
     ]
     return torch.tanh(sum(layers) / 3)
 
@@ -25,7 +26,9 @@ def video(random):
     right, down = torch.randint(-3, 4, (2,), generator=random).tolist()
     large = texture(random, 128)
     frames = [large[0, :, 32 + t * down :, 32 + t * right :][:, :64, :64] for t in range(FRAMES)]
-    return torch.stack(frames)[None], torch.tensor([right, down]).view(1, 1, 2, 1, 1).expand(1, FRAMES - 1, 2, 64, 64).float()
+    return torch.stack(frames)[None], torch.tensor([right, down]).view(1, 1, 2, 1, 1).expand(
+        1, FRAMES - 1, 2, 64, 64
+    ).float()
 
 
 def boiling(frames, random, strength=0.3):
@@ -84,7 +87,9 @@ def test_single_frames_are_told_apart_after_a_few_steps(network):
     optimizer = torch.optim.Adam(discriminator.parameters(), lr=1e-3, betas=(0.5, 0.999))
     for _ in range(30):
         real, _ = video(random)
-        terms = discriminator_terms([discriminator(network(blurred(real)[0]))], discriminator(network(real[0])), GAN_LOSSES["hinge"])
+        terms = discriminator_terms(
+            [discriminator(network(blurred(real)[0]))], discriminator(network(real[0])), GAN_LOSSES["hinge"]
+        )
         optimizer.zero_grad()
         (terms["real"] + terms["fake"]).backward()
         optimizer.step()

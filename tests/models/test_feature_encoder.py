@@ -13,7 +13,8 @@ def test_features_are_those_of_the_reference(parity, relative_error):
 
 
 def test_instances_of_different_videos_are_averaged_separately():
-    features = torch.tensor([[[[[1.0]]], [[[3.0]]], [[[5.0]]]], [[[[2.0]]], [[[4.0]]], [[[6.0]]]]])  # 2 videos of 3 frames
+    # 2 videos of 3 frames
+    features = torch.tensor([[[[[1.0]]], [[[3.0]]], [[[5.0]]]], [[[[2.0]]], [[[4.0]]], [[[6.0]]]]])
     instance = torch.tensor([[[[7]], [[7]], [[0]]], [[[7]], [[0]], [[0]]]])
     assert instance_means(features, instance).flatten().tolist() == [2, 2, 5, 2, 5, 5]
 

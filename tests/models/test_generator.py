@@ -9,7 +9,13 @@ from models.generator import Features, GeneratorScale, binary
 from models.nvidia_checkpoint import generator_weights
 from models.warp import warp
 
-COARSE = ["coarse_2down_foreground", "coarse_3down_foreground", "coarse_no_foreground", "coarse_no_flow", "coarse_instance_norm"]
+COARSE = [
+    "coarse_2down_foreground",
+    "coarse_3down_foreground",
+    "coarse_no_foreground",
+    "coarse_no_flow",
+    "coarse_instance_norm",
+]
 FINE = ["fine_scale1_foreground", "fine_scale1_no_foreground", "fine_scale1_half_foreground_soft_mask"]
 
 
@@ -34,18 +40,38 @@ def test_outputs_are_those_of_the_reference(parity, relative_error, monkeypatch,
     x, expected = file.under("input"), file.under(mode)
     # Warping random pixels multiplies the rounding errors of the optical flow, so both warp by the same one.
     monkeypatch.setattr("models.generator.warp", lambda image, _optical_flow: warp(image, expected["1"]))
-    coarser = Features(*(x.get(f"coarse_{branch}_features") for branch in ("image", "flow", "foreground"))) if name in FINE else None
+    coarser = (
+        Features(*(x.get(f"coarse_{branch}_features") for branch in ("image", "flow", "foreground")))
+        if name in FINE
+        else None
+    )
     with torch.no_grad():
         frame, features = reference_generator(file, mode)(
             x["maps"], x["previous"], foreground_mask=x.get("mask"), previous=x["previous"][:, -3:], coarser=coarser
         )
-    ours = [frame.image, frame.optical_flow, frame.mask, frame.raw, features.image, features.motion, features.foreground]
+    ours = [
+        frame.image,
+        frame.optical_flow,
+        frame.mask,
+        frame.raw,
+        features.image,
+        features.motion,
+        features.foreground,
+    ]
     errors = {number: relative_error(ours[int(number)], reference) for number, reference in expected.items()}
     assert max(errors.values()) < 1e-4, errors
 
 
 def tiny(**changes) -> GeneratorScale:
-    parts = {"scale": 0, "map_channels": 2, "past_frames": 2, "width": 4, "downsamplings": 2, "blocks": 2, "foreground": True}
+    parts = {
+        "scale": 0,
+        "map_channels": 2,
+        "past_frames": 2,
+        "width": 4,
+        "downsamplings": 2,
+        "blocks": 2,
+        "foreground": True,
+    }
     return GeneratorScale(**{**parts, "warping": True, **changes})
 
 
@@ -62,7 +88,9 @@ def tiny_inputs(*, foreground: float | None) -> dict:
 def test_street_generators_have_as_many_weights_as_in_the_reference(scale, downsamplings, width, millions):
     blocks = 9 if scale == 0 else 3
     with torch.device("meta"):
-        generator = tiny(scale=scale, map_channels=36, width=width, downsamplings=downsamplings, blocks=blocks, norm="batch")
+        generator = tiny(
+            scale=scale, map_channels=36, width=width, downsamplings=downsamplings, blocks=blocks, norm="batch"
+        )
     counted = sum(parameter.numel() for parameter in generator.parameters()) / 1e6
     assert counted == pytest.approx(millions, abs=0.06 if scale == 0 else 0.006)
 
@@ -123,19 +151,28 @@ def test_the_fast_layers_give_the_results_and_gradients_of_plain_ones(images):
     fast = layer(InstanceNorm()(x.contiguous(memory_format=torch.channels_last)))
     plain = F.conv2d(F.instance_norm(x), layer.weight, layer.bias, padding=1)
     torch.testing.assert_close(fast, plain)
-    torch.testing.assert_close(*(torch.autograd.grad(y.sin().sum(), [x, layer.weight, layer.bias]) for y in (fast, plain)))
+    torch.testing.assert_close(
+        *(torch.autograd.grad(y.sin().sum(), [x, layer.weight, layer.bias]) for y in (fast, plain))
+    )
 
 
 def test_a_binary_mask_has_the_gradient_of_the_soft_mask():
     logits = torch.tensor([-3.0, -0.1, 0.2, 40.0], dtype=torch.float64).view(1, 1, 2, 2).requires_grad_()
-    factors, mask, share = torch.tensor([5.0, -2.0, 3.0, 7.0]).view(1, 1, 2, 2), binary(logits.sigmoid()), logits.sigmoid()
+    factors, mask, share = (
+        torch.tensor([5.0, -2.0, 3.0, 7.0]).view(1, 1, 2, 2),
+        binary(logits.sigmoid()),
+        logits.sigmoid(),
+    )
     assert mask.flatten().tolist() == [0, 0, 1, 1]
     torch.testing.assert_close(torch.autograd.grad((factors * mask).sum(), logits)[0], factors * share * (1 - share))
 
 
 def test_autocast_keeps_channels_last_and_returns_frames_in_float32():
     generator = tiny(foreground=False).to(memory_format=torch.channels_last)
-    inputs = {name: x if x is None else x.to(memory_format=torch.channels_last) for name, x in tiny_inputs(foreground=None).items()}
+    inputs = {
+        name: x if x is None else x.to(memory_format=torch.channels_last)
+        for name, x in tiny_inputs(foreground=None).items()
+    }
     with torch.autocast("cpu", dtype=torch.bfloat16):
         frame, features = generator(**inputs)
     assert features.image.is_contiguous(memory_format=torch.channels_last) and features.image.dtype == torch.bfloat16

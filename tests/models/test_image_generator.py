@@ -14,7 +14,9 @@ from tests.models.nvidia_weights import global_image_generator_weights, local_im
 )
 def test_images_are_those_of_the_reference(parity, relative_error, name, build, convert, more):
     file = parity(name)
-    generator = build(map_channels=5, **{key: file.about[key] for key in ("width", "downsamplings", "blocks", "norm", *more)})
+    generator = build(
+        map_channels=5, **{key: file.about[key] for key in ("width", "downsamplings", "blocks", "norm", *more)}
+    )
     generator.load_state_dict(convert(file.under("weights")), strict=True)
     assert relative_error(generator(file.tensors["input.maps"]), file.tensors["train.0"]) < 1e-4
 

@@ -31,12 +31,21 @@ def test_adversarial_terms_are_those_of_the_reference(parity, network, channels)
         real, *fakes = (torch.cat([x["maps"], x[name]], dim=1) for name in ("real", "fake", "fake_raw"))
     else:
         reference, prefix = file.about["temporal_values"], "T_"
-        real, *fakes = (video_input(x[f"temporal_{name}"], [(0, 1, 2)], x["temporal_flow"][:, None]) for name in ("real", "fake"))
+        real, *fakes = (
+            video_input(x[f"temporal_{name}"], [(0, 1, 2)], x["temporal_flow"][:, None]) for name in ("real", "fake")
+        )
     features = [discriminator(fake) for fake in fakes], discriminator(real)
     terms = {**generator_terms(*features, GAN_LOSSES["lsgan"]), **discriminator_terms(*features, GAN_LOSSES["lsgan"])}
     terms["feature_matching"] *= 10
-    names = {"gan": f"G_{prefix}GAN", "feature_matching": f"G_{prefix}GAN_Feat", "real": f"D_{prefix}real", "fake": f"D_{prefix}fake"}
-    assert {name: term.item() for name, term in terms.items()} == pytest.approx({n: reference[r] for n, r in names.items()}, rel=1e-4)
+    names = {
+        "gan": f"G_{prefix}GAN",
+        "feature_matching": f"G_{prefix}GAN_Feat",
+        "real": f"D_{prefix}real",
+        "fake": f"D_{prefix}fake",
+    }
+    assert {name: term.item() for name, term in terms.items()} == pytest.approx(
+        {n: reference[r] for n, r in names.items()}, rel=1e-4
+    )
 
 
 def test_motion_terms_are_those_of_the_reference(parity):
@@ -52,7 +61,9 @@ def test_motion_terms_are_those_of_the_reference(parity):
 
 def test_lsgan_and_hinge_losses_of_a_few_scores():
     score = torch.tensor([-2.0, 0.0, 0.5, 3.0])
-    values = {name: [f(score).mean().item() for f in (gan.real, gan.fake, gan.generator)] for name, gan in GAN_LOSSES.items()}
+    values = {
+        name: [f(score).mean().item() for f in (gan.real, gan.fake, gan.generator)] for name, gan in GAN_LOSSES.items()
+    }
     assert values["lsgan"] == pytest.approx([(9 + 1 + 0.25 + 4) / 4, (4 + 0 + 0.25 + 9) / 4, (9 + 1 + 0.25 + 4) / 4])
     assert values["hinge"] == pytest.approx([(3 + 1 + 0.5 + 0) / 4, (0 + 1 + 1.5 + 4) / 4, -(-2 + 0 + 0.5 + 3) / 4])
 
@@ -60,7 +71,9 @@ def test_lsgan_and_hinge_losses_of_a_few_scores():
 def test_the_flow_term_does_not_depend_on_the_image_size():
     frame, flow, ones = torch.rand(1, 3, 4, 4), torch.rand(1, 2, 4, 4), torch.ones(1, 1, 4, 4)
     shared = {"real": frame, "real_previous": frame, "reference": 0 * flow, "mask": ones, "confidence": ones}
-    coarse, fine = (warping_terms(**shared, predicted=flow * scales, scales=scales)["optical_flow"].item() for scales in (1, 2))
+    coarse, fine = (
+        warping_terms(**shared, predicted=flow * scales, scales=scales)["optical_flow"].item() for scales in (1, 2)
+    )
     assert coarse == pytest.approx(fine)
 
 
@@ -83,7 +96,9 @@ def test_reconstruction_and_perceptual_terms_are_summed_over_fakes():
     real = torch.zeros(1, 3, 2, 2048)
     assert reconstruction_term([real + 0.25, real - 0.5], real).item() == pytest.approx(0.75)
     features = [network(shrink(image)) for image in (real, real + 1, real + 2)]
-    assert perceptual_term(network, features[1:], features[0]).item() == pytest.approx(3 * (1 / 32 + 1 / 16 + 1 / 8 + 1 / 4 + 1))
+    assert perceptual_term(network, features[1:], features[0]).item() == pytest.approx(
+        3 * (1 / 32 + 1 / 16 + 1 / 8 + 1 / 4 + 1)
+    )
     assert set(widths) == {1024}  # wider images are halved
 
 

@@ -16,7 +16,9 @@ from pipeline.weights import imagenet
 @pytest.mark.parametrize("imagenet_norm", [True, False])
 def test_vgg19_features_are_those_of_torchvision(relative_error, imagenet_norm):
     features, frames, seen = make_layers(cfgs["E"]).requires_grad_(False), torch.rand(2, 3, 32, 48) * 2 - 1, []
-    hooks = [features[layer].register_forward_hook(lambda _, __, out: seen.append(out.clone())) for layer in VGG19_LAYERS]
+    hooks = [
+        features[layer].register_forward_hook(lambda _, __, out: seen.append(out.clone())) for layer in VGG19_LAYERS
+    ]
     transform = VGG19_Weights.IMAGENET1K_V1.transforms()
     features(normalize((frames + 1) / 2, mean=transform.mean, std=transform.std) if imagenet_norm else frames)
     for hook in hooks:
@@ -51,5 +53,7 @@ def test_blur_has_a_larger_perceptual_distance_than_a_shift():
     frame = frames_to_tensor(rgb)[None]
     shifted, blurred = frame.roll(1, -1), F.avg_pool2d(F.pad(frame, (4, 4, 4, 4), mode="reflect"), 9, stride=1)
     blurred = frame + (shifted - frame).abs().mean() / (blurred - frame).abs().mean() * (blurred - frame)
-    same, to_shifted, to_blurred = (network.distance(network(x), network(frame)).item() for x in (frame, shifted, blurred))
+    same, to_shifted, to_blurred = (
+        network.distance(network(x), network(frame)).item() for x in (frame, shifted, blurred)
+    )
     assert same == 0 and to_blurred > 1.4 * to_shifted

@@ -5,7 +5,15 @@ from models.video_generator import VideoGenerator
 
 
 def generator(architecture: str) -> VideoGenerator:
-    sizes = {"map_channels": 3, "width": 8, "downsamplings": 2, "blocks": 2, "fine_blocks": 1, "scales": 2, "past_frames": 2}
+    sizes = {
+        "map_channels": 3,
+        "width": 8,
+        "downsamplings": 2,
+        "blocks": 2,
+        "fine_blocks": 1,
+        "scales": 2,
+        "past_frames": 2,
+    }
     return VideoGenerator(**sizes, foreground=False, warping=True, architecture=architecture)
 
 

@@ -11,7 +11,15 @@ PARTS = ("image", "raw", "optical_flow", "mask")
 
 
 def tiny(**changes) -> VideoGenerator:
-    parts = {"map_channels": 3, "width": 8, "downsamplings": 2, "blocks": 2, "fine_blocks": 1, "scales": 2, "past_frames": 2}
+    parts = {
+        "map_channels": 3,
+        "width": 8,
+        "downsamplings": 2,
+        "blocks": 2,
+        "fine_blocks": 1,
+        "scales": 2,
+        "past_frames": 2,
+    }
     return VideoGenerator(**{**parts, "foreground": True, "warping": True, **changes})
 
 
@@ -34,7 +42,9 @@ def reference_generator(file) -> VideoGenerator:
     about = file.about
     sizes = {name: about[name] for name in ("width", "downsamplings", "blocks", "norm")}
     generator = tiny(map_channels=5, fine_blocks=about["local_blocks"], **sizes)
-    generator.load_state_dict(video_generator_weights([file.under("weights.G0"), file.under("weights.G1")]), strict=True)
+    generator.load_state_dict(
+        video_generator_weights([file.under("weights.G0"), file.under("weights.G1")]), strict=True
+    )
     return generator
 
 
@@ -43,9 +53,13 @@ def errors_of_step(relative_error, file, chunk: str, t: int, past: torch.Tensor 
     generator = reference_generator(file)
     maps = reference_maps(file, chunk)[:, t : t + 3]
     with torch.no_grad():
-        frame, state = generator.step(maps, foreground_mask(maps, [2])[:, -1], past if isinstance(past, State) else generator.start(past))
+        frame, state = generator.step(
+            maps, foreground_mask(maps, [2])[:, -1], past if isinstance(past, State) else generator.start(past)
+        )
     names = {"image": "fake", "raw": "fake_raw", "optical_flow": "flow", "mask": "mask"}
-    return [relative_error(getattr(frame, ours), file.tensors[f"{chunk}.{name}"][:, t]) for ours, name in names.items()], state
+    return [
+        relative_error(getattr(frame, ours), file.tensors[f"{chunk}.{name}"][:, t]) for ours, name in names.items()
+    ], state
 
 
 def test_a_frame_after_real_frames_is_that_of_the_reference(parity, relative_error):
@@ -56,10 +70,15 @@ def test_a_frame_after_real_frames_is_that_of_the_reference(parity, relative_err
 
 @pytest.mark.parametrize("t", range(5))
 def test_a_frame_after_generated_frames_and_its_state_are_those_of_the_reference(parity, relative_error, t):
-    """Each frame continues the reference's own frames, because errors of rounding grow tenfold a frame with these random weights."""
+    """Each frame continues the reference's own frames, because errors of rounding grow tenfold a frame with these
+    random weights.
+    """
     file = parity("sequence")
-    history = [file.tensors[f"chunk0.carried_scale{scale}"] for scale in (0, 1)]  # the last 2 frames of chunk0, then the 5 of chunk1
-    errors, state = errors_of_step(relative_error, file, "chunk1", t, State(tuple(frames[:, t : t + 2] for frames in history)))
+    # the last 2 frames of chunk0, then the 5 of chunk1
+    history = [file.tensors[f"chunk0.carried_scale{scale}"] for scale in (0, 1)]
+    errors, state = errors_of_step(
+        relative_error, file, "chunk1", t, State(tuple(frames[:, t : t + 2] for frames in history))
+    )
     errors += [relative_error(past, frames[:, t + 1 : t + 3]) for past, frames in zip(state.past, history, strict=True)]
     assert max(errors) < 1e-4, errors
 
@@ -76,7 +95,9 @@ def test_a_video_can_be_generated_in_steps_or_parts(size, from_nothing):
     for t in range(4):
         frame, state = generator.step(maps[:, t : t + 3], foreground[:, t + 2], state)
         frames.append(frame)
-    assert_same_video(Generated(*(torch.stack([getattr(frame, part) for frame in frames], 1) for part in PARTS), state), whole)
+    assert_same_video(
+        Generated(*(torch.stack([getattr(frame, part) for frame in frames], 1) for part in PARTS), state), whole
+    )
 
     first = generator(maps[:, :4], foreground[:, :4], past)
     second = generator(maps[:, 2:], foreground[:, 2:], first.state)
@@ -104,7 +125,10 @@ def test_only_finest_trains_only_the_finest_scale():
     maps, foreground, past = tiny_inputs(num_frames=2)
     video = generator(maps, foreground, past, only_finest=True)
     video.image.sum().backward()
-    assert all(p.grad is None for p in generator.scales[0].parameters()) and generator.scales[1].head[1].weight.grad is not None
+    assert (
+        all(p.grad is None for p in generator.scales[0].parameters())
+        and generator.scales[1].head[1].weight.grad is not None
+    )
     assert_same_video(video, generator(maps, foreground, past))
 
 

@@ -29,17 +29,23 @@ def test_storage_problem(error, sentence):
     assert storage_problem(error, "here") == f"{sentence}; finished work is kept"
 
 
-@pytest.mark.parametrize("error", [KeyError("a"), FileNotFoundError(errno.ENOENT, "No such file", "x"), caused_by(KeyError("a"))])
+@pytest.mark.parametrize(
+    "error", [KeyError("a"), FileNotFoundError(errno.ENOENT, "No such file", "x"), caused_by(KeyError("a"))]
+)
 def test_other_errors_are_no_storage_problem(error):
     assert storage_problem(error, "here") is None
 
 
-@pytest.mark.parametrize(("error", "line"), [(RuntimeError("a\n b  c"), "a b c"), (KeyError(), "KeyError"), ("x" * 201, "x" * 197 + "...")])
+@pytest.mark.parametrize(
+    ("error", "line"), [(RuntimeError("a\n b  c"), "a b c"), (KeyError(), "KeyError"), ("x" * 201, "x" * 197 + "...")]
+)
 def test_one_line(error, line):
     assert one_line(error) == line
 
 
-@pytest.mark.parametrize("fault", [OSError(errno.EIO, "Input/output error"), MemoryError(), torch.OutOfMemoryError("CUDA")], ids=repr)
+@pytest.mark.parametrize(
+    "fault", [OSError(errno.EIO, "Input/output error"), MemoryError(), torch.OutOfMemoryError("CUDA")], ids=repr
+)
 @pytest.mark.parametrize(
     ("opened_by", "read"),
     [

@@ -75,7 +75,9 @@ def test_only_edited_modules_are_listed(monkeypatch):
     assert {"pipeline.conditions.tensors", "models.generator"} <= set(modules)
     assert {"torch", "numpy"} <= library_versions(modules).keys()
     monkeypatch.setattr(
-        fingerprint, "_released", lambda: {name: fingerprint.module_hash(name) for name in modules if name != "models.warp"}
+        fingerprint,
+        "_released",
+        lambda: {name: fingerprint.module_hash(name) for name in modules if name != "models.warp"},
     )
     assert edited(modules) == {"models.warp": fingerprint.module_hash("models.warp")}
 

@@ -4,7 +4,8 @@
 2. edit.py takes the keyframes of a shot apart, and builds the layers in their order: start there.
 3. layers.py draws them over the footage. They are in things/, removal/, look/, grade.py and paint/.
 
-These know no stage. new.py, clips.py, training.py, model.py, scores.py and report.py join them to the pipeline. page/ is `vid2vid edit`.
+These know no stage. new.py, clips.py, training.py, model.py, scores.py and report.py join them to the pipeline. page/
+is `vid2vid edit`.
 """
 
 from pipeline import params

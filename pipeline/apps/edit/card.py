@@ -8,8 +8,14 @@ from pipeline.report.model_card import licence_id
 
 def write(dataset: str, folder: Path, licence: str | None) -> None:
     """An edit has no maps or scores to show, so it only gets a card for its licence."""
-    about = "An edit, made with vid2vid. It holds frames of the footage. Apply it with `vid2vid synthesize --model FOLDER --video VIDEO`."
+    about = (
+        "An edit, made with vid2vid. It holds frames of the footage. "
+        "Apply it with `vid2vid synthesize --model FOLDER --video VIDEO`."
+    )
     if licence:
         with outputs.replacing(folder / "README.md") as card:
-            card.write_text(f"---\nlicense: {licence_id(licence)}\n---\n\n# {dataset}\n\n{about}\n\nLicence: {licence}\n", encoding="utf-8")
+            card.write_text(
+                f"---\nlicense: {licence_id(licence)}\n---\n\n# {dataset}\n\n{about}\n\nLicence: {licence}\n",
+                encoding="utf-8",
+            )
     print(f"{folder} is ready. It holds the keyframes and any masks, so whoever gets it can see these original frames.")

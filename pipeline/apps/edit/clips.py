@@ -1,9 +1,11 @@
 """A video, or a folder of its frames, with edited keyframes and marked things, or with an edited copy of all frames.
 
-Each keyframe of a look is a training clip of one frame: frames.zip has the edit, and picture.zip the frame as it was filmed,
-both at the size of the clips. need.zip says where to train most. Paint and grades need no training, and so have no training clips.
+Each keyframe of a look is a training clip of one frame: frames.zip has the edit, and picture.zip the frame as it was
+filmed, both at the size of the clips. need.zip says where to train most. Paint and grades need no training, and so have
+no training clips.
 
-Test clips are shots, or the parts between the keyframes of a look (stored_parts.py). They have frames only if there is a truth.
+Test clips are shots, or the parts between the keyframes of a look (stored_parts.py).
+They have frames only if there is a truth.
 In settings and stored files, keyframes are called `keys`, and the limits of painted regions `places`.
 """
 
@@ -44,9 +46,14 @@ def items(source: params.Edit, files: list[str]) -> list[Item]:
     keyframes = images_among([file.removeprefix("/keys/") for file in files if file.startswith("/keys/")])
     truth = files_of([file.removeprefix("/truth/") for file in files if file.startswith("/truth/")])
     parameters = source.model_dump(include={"truth_keys", "frames_per_second", "scene_threshold"})
-    parameters |= source.model_dump(include={"accurate_colours", "ignore_flashes", "carry", "carry_at", "places"}, exclude_defaults=True)
+    parameters |= source.model_dump(
+        include={"accurate_colours", "ignore_flashes", "carry", "carry_at", "places"}, exclude_defaults=True
+    )
     parameters |= {"files": own, "keys": keyframes if source.keys else None, "truth": truth if source.truth else None}
-    hashed = {"keys": dict(enumerate(f"/keys/{name}" for name in keyframes)), "truth": dict(enumerate(f"/truth/{name}" for name in truth))}
+    hashed = {
+        "keys": dict(enumerate(f"/keys/{name}" for name in keyframes)),
+        "truth": dict(enumerate(f"/truth/{name}" for name in truth)),
+    }
     hashed |= {"drafts": {0: f"/keys/{DRAFTS}"}} if f"/keys/{DRAFTS}" in files else {}
     if masks := images_among([file.removeprefix("/things/") for file in files if file.startswith("/things/")]):
         parameters["masks"] = masks
@@ -54,7 +61,11 @@ def items(source: params.Edit, files: list[str]) -> list[Item]:
     if source.things:
         parameters["things"] = [(name, thing.counted()) for name, thing in source.things.items()]
     roots = {setting: folders.root(path).absolute() for setting, path in params.other_paths(source).items()}
-    return [Item(item_name(Path(source.path).stem), source.kind, tuple(own), parameters, hashed, folders=roots)] if own else []
+    return (
+        [Item(item_name(Path(source.path).stem), source.kind, tuple(own), parameters, hashed, folders=roots)]
+        if own
+        else []
+    )
 
 
 def run_item(item: Item, root: Path, out: Path, p: params.Clips, made_by: dict[str, Any]) -> None:
@@ -63,14 +74,19 @@ def run_item(item: Item, root: Path, out: Path, p: params.Clips, made_by: dict[s
     accurate, is_pair = settings.get("accurate_colours", False), settings["keys"] is None
     recording, truth = open_recording(root, item.files, accurate=accurate), None
     if settings["truth"] is not None:
-        truth = require_same_frames(open_recording(item.folders["truth"], settings["truth"], accurate=accurate), recording)
+        truth = require_same_frames(
+            open_recording(item.folders["truth"], settings["truth"], accurate=accurate), recording
+        )
     keyframe_times, read_keyframe_at, notices = _keyframes(item, recording, truth)
     masks, actions = settings.get("masks", []), dict(settings.get("things", []))
     things, about_things = read_things(item.folders.get("things", Path()), masks, actions, recording)
     notice_all(about_things)
     numbers = [recording.numbers[t] for t in keyframe_times]
     if unknown := sorted(settings.get("carry_at", {}).keys() - {*numbers}):
-        raise InputError(f"source.carry_at names frame {unknown[0]}, which has no keyframe: these are at {', '.join(map(str, numbers))}")
+        raise InputError(
+            f"source.carry_at names frame {unknown[0]}, which has no keyframe: "
+            f"these are at {', '.join(map(str, numbers))}"
+        )
     survey = stored_survey(recording, settings["scene_threshold"], settings.get("ignore_flashes", False))
 
     shared = {"files": item.files, "side": max(p.width, p.height), "keys": keyframe_times, "is_pair": is_pair}
@@ -86,7 +102,9 @@ def run_item(item: Item, root: Path, out: Path, p: params.Clips, made_by: dict[s
                 clips.write_part(held_out, {})
         elif things or (own and _has_layers(settings)):
             keyframes = {t: with_settings(read_keyframe_at(t), t, settings, recording) for t in own}
-            clips.write_shot(keyframes, stored_parts.shot_of(recording, shot, survey.content(shot), made_by.get("device", "cpu")))
+            clips.write_shot(
+                keyframes, stored_parts.shot_of(recording, shot, survey.content(shot), made_by.get("device", "cpu"))
+            )
         else:
             clips.write_look(own, read_keyframe_at, shot)
     rows = sorted(clips.rows, key=lambda row: row["split"] == "test")
@@ -96,7 +114,9 @@ def run_item(item: Item, root: Path, out: Path, p: params.Clips, made_by: dict[s
 
 def _has_layers(settings: dict[str, Any]) -> bool:
     """Returns False for a data set that takes all its keyframes for a look."""
-    return bool(settings.keys() & {"carry", "carry_at", "things", "places"}) or any(map(are_strokes, settings["keys"] or ()))
+    return bool(settings.keys() & {"carry", "carry_at", "things", "places"}) or any(
+        map(are_strokes, settings["keys"] or ())
+    )
 
 
 @dataclass
@@ -117,7 +137,9 @@ class _Clips:
 
     def write_shot(self, keyframes: dict[int, Keyframe], shot: Shot) -> None:
         """Writes the test clip of a shot, and training clips for its look."""
-        edit = Edit.of(keyframes, shot, things=[FollowedThing(thing, shot) for thing in self.marked.things] if self.marked else ())
+        edit = Edit.of(
+            keyframes, shot, things=[FollowedThing(thing, shot) for thing in self.marked.things] if self.marked else ()
+        )
         edit.things.require_colours()
         found = [f"the keyframe at frame {shot.numbers[t]} has {edit.described(t)}" for t in keyframes]
         notice_all(found)
@@ -126,7 +148,9 @@ class _Clips:
         self.write_keyframes([*edit.look_keyframes], edit.look_keyframes.__getitem__, shot.frames)
         self.write_part(shot.frames, keyframes, content=shot.content, found=found)
 
-    def write_look(self, keyframe_times: list[int], keyframe_at: Callable[[int], Keyframe], shot: range, **attributes: Any) -> None:
+    def write_look(
+        self, keyframe_times: list[int], keyframe_at: Callable[[int], Keyframe], shot: range, **attributes: Any
+    ) -> None:
         self.write_keyframes(keyframe_times, keyframe_at, shot)
         for part in parts_of(shot, keyframe_times):
             self.write_part(part.frames, {t: keyframe_at(t) for t in part.keyframes}, **attributes)
@@ -148,9 +172,14 @@ class _Clips:
         stays = not keyframes and not self.shared["is_pair"] and not self.marked
         if stays:
             first, last = self.recording.numbers[frames[0]], self.recording.numbers[frames[-1]]
-            notice(f"frames {first} to {last} stay as they are, because their shot has no keyframe: `vid2vid keys` writes one")
+            notice(
+                f"frames {first} to {last} stay as they are, because their shot has no keyframe: "
+                "`vid2vid keys` writes one"
+            )
         folder, attributes = self._begin("test", frames, self.recording.size)
-        stored_parts.write(folder, frames, keyframes, {**attributes, **self.shared, "stays": stays, **more}, self.marked)
+        stored_parts.write(
+            folder, frames, keyframes, {**attributes, **self.shared, "stays": stays, **more}, self.marked
+        )
         if self.truth is not None:
             pictures = track(self.truth.read(frames), "storing the truth", len(frames))
             arrays.write(folder / "frames.zip", attributes, rgb=(resized(rgb, self.recording.size) for rgb in pictures))
@@ -158,9 +187,17 @@ class _Clips:
     def _begin(self, split: str, frames: range, size: tuple[int, int]) -> tuple[Path, dict[str, Any]]:
         """Returns the folder of a new clip, and the attributes of its files."""
         is_video = isinstance(self.recording, Video)
-        own_rate = str(self.recording.frames_per_second) if is_video else rate(self.item.parameters["frames_per_second"])
+        own_rate = (
+            str(self.recording.frames_per_second) if is_video else rate(self.item.parameters["frames_per_second"])
+        )
         name = f"{self.item.name}_{'key_' if split == 'train' else ''}{frames.start:06d}"
-        row = {"clip": name, "split": split, "sequence": self.item.name, "first_frame": frames.start, "num_frames": len(frames)}
+        row = {
+            "clip": name,
+            "split": split,
+            "sequence": self.item.name,
+            "first_frame": frames.start,
+            "num_frames": len(frames),
+        }
         row |= {"frames_per_second": own_rate, "labelled": 0, "width": size[0], "height": size[1]}
         self.rows.append(row)
         (self.out / name).mkdir()
@@ -176,7 +213,9 @@ def require_same_frames(truth: Recording, recording: Recording) -> Recording:
     (width, height), name = recording.size, truth.path
     if len(truth) != len(recording) or abs(truth.size[0] * height / (truth.size[1] * width) - 1) > 0.01:
         found = [f"{len(one)} frames of {one.size[0]}x{one.size[1]}" for one in (truth, recording)]
-        raise InputError(f"{name} has {found[0]}, but the footage has {found[1]}: save both with the same frames and shape")
+        raise InputError(
+            f"{name} has {found[0]}, but the footage has {found[1]}: save both with the same frames and shape"
+        )
     if len(truth) < 2:
         raise InputError(f"{name} has a single frame, but a pair of videos needs one to learn from and one to score")
     return truth
@@ -186,11 +225,15 @@ def _first_held_out(num_frames: int) -> int:
     return num_frames * 4 // 5
 
 
-def _keyframes(item: Item, recording: Recording, truth: Recording | None) -> tuple[list[int], Callable[[int], Keyframe], list[str]]:
+def _keyframes(
+    item: Item, recording: Recording, truth: Recording | None
+) -> tuple[list[int], Callable[[int], Keyframe], list[str]]:
     """Returns the frames that have a keyframe, a function that reads one, and notices."""
     if item.parameters["keys"] is None:
         assert truth is not None
-        spread = np.unique(np.linspace(0, _first_held_out(len(recording)) - 1, item.parameters["truth_keys"]).round().astype(int)).tolist()
+        spread = np.unique(
+            np.linspace(0, _first_held_out(len(recording)) - 1, item.parameters["truth_keys"]).round().astype(int)
+        ).tolist()
         return spread, lambda t: _keyframe_of_pair(recording, truth, t), []
     folder = item.folders.get("keys", Path())
     files, notices = find_keyframes(folder, item.parameters["keys"], recording)
@@ -200,7 +243,9 @@ def _keyframes(item: Item, recording: Recording, truth: Recording | None) -> tup
         raise InputError(f"{folder} has no edited frame yet: edit at least one of them, save it there, and run again")
 
     def keyframe_at(t: int) -> Keyframe:
-        keyframe = read_keyframe(files[t], recording, t).keyframe if t in files else Keyframe.unedited(frame_at(recording, t))
+        keyframe = (
+            read_keyframe(files[t], recording, t).keyframe if t in files else Keyframe.unedited(frame_at(recording, t))
+        )
         return replace(keyframe, strokes=read_strokes(strokes[t], recording.size)) if t in strokes else keyframe
 
     return sorted({*files, *strokes}), keyframe_at, notices

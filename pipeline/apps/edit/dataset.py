@@ -14,6 +14,8 @@ def run(split: str, clips: Path, out: Path, p: params.Dataset, **others: Any) ->
     if not manifest.clips(clips, split):
         pd.DataFrame({"clip": []}).to_parquet(out / f"{split}.parquet", index=False)
     elif split == "test":  # the parts of an edit have no files to check
-        pd.DataFrame(included_clips(clips, split, p.exclude)).assign(start=0).to_parquet(out / f"{split}.parquet", index=False)
+        pd.DataFrame(included_clips(clips, split, p.exclude)).assign(start=0).to_parquet(
+            out / f"{split}.parquet", index=False
+        )
     else:
         run_split(split, clips, out=out, p=p, **others)

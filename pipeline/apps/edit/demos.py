@@ -18,7 +18,10 @@ def add(name: str, path: Path) -> None:
 
 
 def _add_colouring(name: str, path: Path) -> None:
-    """Writes a grey copy of the video, and three of its frames in colour as the keyframes. The video itself only scores the result."""
+    """Writes a grey copy of the video, and three of its frames in colour as the keyframes.
+
+    The video itself only scores the result.
+    """
     coloured, grey = video.Video(path), path.with_suffix(".grey.mp4")
     frames = (cv2.cvtColor(cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY), cv2.COLOR_GRAY2RGB) for rgb in coloured)
     video.write_mp4(grey, frames, str(coloured.frames_per_second), crf=12)

@@ -1,4 +1,5 @@
-"""Builds the layers of a shot from its things and keyframes. Each part of a keyframe gets the simplest layer that reproduces it.
+"""Builds the layers of a shot from its things and keyframes.
+Each part of a keyframe gets the simplest layer that reproduces it.
 
 A grade is a LUT. A local change is paint if it can be followed as a surface. Only the rest needs the look's network.
 """
@@ -28,9 +29,11 @@ from pipeline.vision.masks import Mask
 from pipeline.vision.shots import Shot, Track
 
 SAME_GRADE = 0.5
-"""In levels of 255. Keyframes share one LUT if its mean error on each is at most this much above that of its own LUT."""
+"""In levels of 255.
+Keyframes share one LUT if its mean error on each is at most this much above that of its own LUT."""
 MAX_INVERSE_ERROR = 6.0
-"""In levels. The grade is applied after the look, so the look cannot produce every colour, such as red on black and white.
+"""In levels.
+The grade is applied after the look, so the look cannot produce every colour, such as red on black and white.
 
 A region whose colours it would miss by more is paint.
 """
@@ -59,31 +62,46 @@ class Edit:
     things: Things = field(default_factory=Things)
 
     @classmethod
-    def of(cls, keyframes: Keyframes, shot: Shot, cut_off: Sequence[Keyframe] = (), things: Sequence[FollowedThing] = ()) -> "Edit":
+    def of(
+        cls, keyframes: Keyframes, shot: Shot, cut_off: Sequence[Keyframe] = (), things: Sequence[FollowedThing] = ()
+    ) -> "Edit":
         """Follows the local changes through the shot, to see which are paint.
 
-        `cut_off`: keyframes of this shot whose frames are missing in a trimmed copy. Their grade and their look still apply.
+        `cut_off`: keyframes of this shot whose frames are missing in a trimmed copy.
+        Their grade and their look still apply.
         """
-        edited = {t: keyframe for t, keyframe in keyframes.items() if keyframe.strokes is None or keyframe.changed.any()}
+        edited = {
+            t: keyframe for t, keyframe in keyframes.items() if keyframe.strokes is None or keyframe.changed.any()
+        }
         return cls._without_strokes(edited, shot, cut_off, Things(things)).with_strokes(keyframes)
 
     @classmethod
     def _without_strokes(cls, keyframes: Keyframes, shot: Shot, cut_off: Sequence[Keyframe], things: Things) -> "Edit":
         keyframes = things.taken_from(keyframes)
-        splits, looks = _split_all({**{-1 - n: keyframe for n, keyframe in enumerate(cut_off) if keyframe.changed.any()}, **keyframes})
+        splits, looks = _split_all(
+            {**{-1 - n: keyframe for n, keyframe in enumerate(cut_off) if keyframe.changed.any()}, **keyframes}
+        )
         own = {t: one for t, one in splits.items() if t in keyframes}
         edit = cls(shot, luts=_luts(own) or _luts(splits), things=things)
         edit.look_keyframes = {t: keyframe for t, keyframe in looks.items() if t in keyframes}
-        edit.incomplete = {t for t, one in own.items() if not one.is_explained or (one.regions and one.keyframe.carry == "grade")}
+        edit.incomplete = {
+            t for t, one in own.items() if not one.is_explained or (one.regions and one.keyframe.carry == "grade")
+        }
         candidates = [region for t, one in own.items() for region in edit._candidates(t, one)]
         tracks = follow_regions(candidates, shot)
         for region in candidates:
             ungraded = edit._ungraded(region)
-            if keyframes[region.t].carry == "paint" or ungraded is None or is_surface(region, tracks[region.name], shot):
+            if (
+                keyframes[region.t].carry == "paint"
+                or ungraded is None
+                or is_surface(region, tracks[region.name], shot)
+            ):
                 edit.regions.append(region)
             else:
                 edit._add_to_look(region, ungraded)
-        edit.look_keyframes = {t: edit._without_paint(t, keyframe, tracks) for t, keyframe in sorted(edit.look_keyframes.items())}
+        edit.look_keyframes = {
+            t: edit._without_paint(t, keyframe, tracks) for t, keyframe in sorted(edit.look_keyframes.items())
+        }
         edit.has_look = bool(looks or edit.look_keyframes)
         return edit
 
@@ -98,8 +116,21 @@ class Edit:
                 edited = with_strokes(below, keyframe.strokes)
                 for mask in regions_in(keyframe.strokes[..., 3] > 0):
                     name = _name(mask, t, self.shot, regions)
-                    regions.append(Region(name, t, keyframe.source, below, edited, mask, is_stroke=True, alpha=keyframe.strokes[..., 3]))
-        limited = [_limited(region, keyframes[region.t].limits) if region.t in keyframes else region for region in regions]
+                    regions.append(
+                        Region(
+                            name,
+                            t,
+                            keyframe.source,
+                            below,
+                            edited,
+                            mask,
+                            is_stroke=True,
+                            alpha=keyframe.strokes[..., 3],
+                        )
+                    )
+        limited = [
+            _limited(region, keyframes[region.t].limits) if region.t in keyframes else region for region in regions
+        ]
         return replace(self, regions=limited)
 
     @property
@@ -107,7 +138,10 @@ class Edit:
         return not self.luts and not self.regions and not self.things.followed
 
     def render(self, network: Network, frames: range) -> Iterator[Drawn]:
-        """Does the slow steps, or finds their results in the store, and yields these frames. `network` is only called for a look."""
+        """Does the slow steps, or finds their results in the store, and yields these frames.
+
+        `network` is only called for a look.
+        """
         layers = self.layers(
             fill=Background(self.things.hole(), self.shot).fill if self.things.removed else None,
             look=Look(network, self.look_keyframes, self.shot) if self.has_look else None,
@@ -116,9 +150,11 @@ class Edit:
         return render(layers, self.shot, frames)
 
     def layers(self, *, fill: Fill | None, look: Layer | None, tracks: Mapping[str, Track]) -> list[Layer]:
-        """Returns the layers from the bottom to the top. The arguments come from slow steps; the page passes what it has so far.
+        """Returns the layers from the bottom to the top.
+        The arguments come from slow steps; the page passes what it has so far.
 
-        `fill` puts in the background behind removed things. `tracks` are those of the paint. Paint without one is left out.
+        `fill` puts in the background behind removed things. `tracks` are those of the paint.
+        Paint without one is left out.
         """
         layers: list[Layer | None] = [
             Mattes(self.things.followed),
@@ -145,8 +181,14 @@ class Edit:
             return f"{sentence}; {ON_REMOVED}"
         if t in self.incomplete:
             return f"{sentence}; your setting drops its other changes"
-        is_painted_without_look = count and t not in self.look_keyframes and any(map(_is_global, self.look_keyframes.values()))
-        return f"{sentence}, which keeps its own colours and does not get the look" if is_painted_without_look else sentence
+        is_painted_without_look = (
+            count and t not in self.look_keyframes and any(map(_is_global, self.look_keyframes.values()))
+        )
+        return (
+            f"{sentence}, which keeps its own colours and does not get the look"
+            if is_painted_without_look
+            else sentence
+        )
 
     def is_on_removed(self, region: Region) -> bool:
         overlaps = (cv2.countNonZero(thing.mask(region.t) & region.mask) for thing in self.things.removed)
@@ -167,7 +209,10 @@ class Edit:
         return regions
 
     def _without_paint(self, t: int, keyframe: Keyframe, tracks: Mapping[str, Track]) -> Keyframe:
-        """A corrected draft shows the paint of other keyframes. The look must not learn it, so the look around it is continued there."""
+        """A corrected draft shows the paint of other keyframes.
+
+        The look must not learn it, so the look around it is continued there.
+        """
         others = [region for region in self.regions if region.t != t]
         if not others or not _is_global(keyframe):
             return keyframe
@@ -193,12 +238,19 @@ class Edit:
     def _add_to_look(self, region: Region, ungraded: Picture) -> None:
         earlier = self.look_keyframes[region.t].edited if region.t in self.look_keyframes else region.source
         edited = np.where(region.mask[..., None] > 0, ungraded, earlier)
-        self.look_keyframes[region.t] = Keyframe(region.source, edited, with_margin((edited != region.source).any(axis=-1)))
+        self.look_keyframes[region.t] = Keyframe(
+            region.source, edited, with_margin((edited != region.source).any(axis=-1))
+        )
 
 
 def lut_for_other_footage(keyframes: Keyframes) -> LUT | None:
     """Returns the first grade of these keyframes. Unlike paint, it needs no frame of theirs."""
-    return next(iter(_luts(_split_all({t: keyframe for t, keyframe in keyframes.items() if keyframe.changed.any()})[0]).values()), None)
+    return next(
+        iter(
+            _luts(_split_all({t: keyframe for t, keyframe in keyframes.items() if keyframe.changed.any()})[0]).values()
+        ),
+        None,
+    )
 
 
 def _split_all(keyframes: Keyframes) -> tuple[dict[int, SplitKeyframe], dict[int, Keyframe]]:
@@ -208,7 +260,11 @@ def _split_all(keyframes: Keyframes) -> tuple[dict[int, SplitKeyframe], dict[int
     if any(_is_global(keyframe) for t, keyframe in keyframes.items() if t not in splits):
         # That look has its own colours, and a LUT on top of it would change them twice.
         splits = {t: one for t, one in splits.items() if not one.lut or one.keyframe.carry != "auto"}
-    return splits, {t: Keyframe(keyframe.source, keyframe.edited, keyframe.changed) for t, keyframe in keyframes.items() if t not in splits}
+    return splits, {
+        t: Keyframe(keyframe.source, keyframe.edited, keyframe.changed)
+        for t, keyframe in keyframes.items()
+        if t not in splits
+    }
 
 
 def _is_global(keyframe: Keyframe) -> bool:
@@ -218,7 +274,10 @@ def _is_global(keyframe: Keyframe) -> bool:
 def _luts(splits: Mapping[int, SplitKeyframe]) -> dict[int, LUT]:
     """Keyframes with the same grade get one LUT, which has seen the colours of all of them."""
     graded = {t: one for t, one in splits.items() if one.lut or one.keyframe.carry == "grade"}
-    unpainted = {t: (one.keyframe, outside(one.regions if one.lut and one.is_explained else [], one.keyframe)) for t, one in graded.items()}
+    unpainted = {
+        t: (one.keyframe, outside(one.regions if one.lut and one.is_explained else [], one.keyframe))
+        for t, one in graded.items()
+    }
     luts = {t: one.lut or fit_lut([unpainted[t]]) for t, one in graded.items()}
     if len(luts) < 2:
         return luts
@@ -239,7 +298,9 @@ def _name(mask: Mask, t: int, shot: Shot, others: Sequence[Region]) -> str:
 
 
 def has_paint_at(region: Region, x: int, y: int) -> bool:
-    return bool(region.mask[max(y - LIMIT_REACH, 0) : y + LIMIT_REACH + 1, max(x - LIMIT_REACH, 0) : x + LIMIT_REACH + 1].any())
+    return bool(
+        region.mask[max(y - LIMIT_REACH, 0) : y + LIMIT_REACH + 1, max(x - LIMIT_REACH, 0) : x + LIMIT_REACH + 1].any()
+    )
 
 
 def _limited(region: Region, limits: Sequence[Limit]) -> Region:

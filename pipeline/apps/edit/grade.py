@@ -1,4 +1,7 @@
-"""A grade: one change of colours for the whole frame, as a 3D lookup table (LUT). It needs no training, and cannot flicker."""
+"""A grade: one change of colours for the whole frame, as a 3D lookup table (LUT).
+
+It needs no training, and cannot flicker.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
@@ -19,9 +22,11 @@ NODES = np.stack(np.meshgrid(*[np.linspace(0, 255, SIZE, dtype=np.float32)] * 3,
 CURVE_KNOTS, GRID_KNOTS = 33, 7
 """A grade is fitted as a matrix, tone curves with this many knots, and a coarse grid for what these two miss."""
 CURVE_STIFFNESS, GRID_STIFFNESS, GRID_DECAY = 3.0, 0.3, 0.02
-"""Weights of the penalties for bent curves, for a bent grid, and for a grid far from 0, as if they were that many samples each."""
+"""Weights of the penalties for bent curves, for a bent grid, and for a grid far from 0, as if they were that many
+samples each."""
 OUTLIER = 3.0
-"""In levels of 255. Samples with a much larger error hardly count, so that paint on top of a grade does not change the LUT."""
+"""In levels of 255.
+Samples with a much larger error hardly count, so that paint on top of a grade does not change the LUT."""
 CLIPPED = 0.5
 """In levels. A sample this near to black or white only says that the true value is at least that far out."""
 FEW_SAMPLES = 1.0
@@ -57,7 +62,10 @@ class LUT:
         return cls(_tabulated(solution))
 
     def refined(self, before: Float[np.ndarray, "n 3"], after: Float[np.ndarray, "n 3"]) -> "LUT":
-        """Moves each entry by the mean error of the samples around it. This adds sharp turns, as when only one hue is changed."""
+        """Moves each entry by the mean error of the samples around it.
+
+        This adds sharp turns, as when only one hue is changed.
+        """
         error = after - self(before[:, None])[:, 0]
         position = np.minimum(before * ((SIZE - 1) / 255), SIZE - 1.001)
         lower = position.astype(int)
@@ -67,7 +75,9 @@ class LUT:
             entry = np.ravel_multi_index((lower + corner).T, (SIZE,) * 3)
             count += np.bincount(entry, weight, SIZE**3)
             total += np.column_stack([np.bincount(entry, weight * channel, SIZE**3) for channel in error.T])
-        return LUT(self.entries + (total / (count[:, None] + FEW_SAMPLES)).reshape(self.entries.shape).astype(np.float32))
+        return LUT(
+            self.entries + (total / (count[:, None] + FEW_SAMPLES)).reshape(self.entries.shape).astype(np.float32)
+        )
 
     def __call__(self, colours: np.ndarray) -> Float32[np.ndarray, "h w 3"]:
         """Returns an image with the new colours, not rounded. It takes levels of 255, which may be floats."""
@@ -75,7 +85,8 @@ class LUT:
             return np.concatenate([self(rows) for rows in np.array_split(colours, len(colours) // TALLEST + 1)])
         red, green, blue = cv2.split(np.clip(colours, 0, 255).astype(np.float32) * np.float32((SIZE - 1) / 255))
         lower = np.minimum(np.floor(red), SIZE - 2)
-        # OpenCV interpolates green and blue in the two slices around red. It rounds coordinates to 1/32, which is a quarter of a level.
+        # OpenCV interpolates green and blue in the two slices around red.
+        # It rounds coordinates to 1/32, which is a quarter of a level.
         rows = lower * SIZE + green
         below = cv2.remap(self._slices, blue, rows, cv2.INTER_LINEAR, borderMode=cv2.BORDER_REPLICATE)
         above = cv2.remap(self._slices, blue, rows + SIZE, cv2.INTER_LINEAR, borderMode=cv2.BORDER_REPLICATE)
@@ -93,9 +104,14 @@ class LUT:
         return LUT((self.entries + share * (other.entries - self.entries)).astype(np.float32))
 
     def as_cube(self) -> str:
-        """Returns the text of a .cube file, in which red changes fastest. Entries may lie beyond 0 and 1: only results are clipped."""
+        """Returns the text of a .cube file, in which red changes fastest.
+
+        Entries may lie beyond 0 and 1: only results are clipped.
+        """
         rows = self.entries.transpose(2, 1, 0, 3).reshape(-1, 3) / 255
-        return f"LUT_3D_SIZE {SIZE}\n" + "".join(f"{red:.5f} {green:.5f} {blue:.5f}\n" for red, green, blue in rows.tolist())
+        return f"LUT_3D_SIZE {SIZE}\n" + "".join(
+            f"{red:.5f} {green:.5f} {blue:.5f}\n" for red, green, blue in rows.tolist()
+        )
 
     @cached_property
     def _slices(self) -> Float32[np.ndarray, "rows blue 3"]:
@@ -121,14 +137,18 @@ class Grade:
 
 
 def at_full_depth(drawn: Drawn, colours: Float32[np.ndarray, "h w 3"]) -> np.ndarray:
-    """Returns a result whose grade has not been rounded to 8 bits. `colours` is the filmed frame with all its bits, in levels of 255."""
+    """Returns a result whose grade has not been rounded to 8 bits.
+
+    `colours` is the filmed frame with all its bits, in levels of 255.
+    """
     if drawn.grade is None:
         return drawn.rgb
     in_range = colours.clip(0, 255)  # colours beyond it get the same change, and are not clipped
     exact_change = drawn.grade(in_range) - in_range
     rounded_change = as_levels(drawn.grade(drawn.filmed)).astype(np.float32) - drawn.filmed
     exact = drawn.rgb + exact_change - rounded_change
-    return exact if drawn.hidden is None else np.where(drawn.hidden[..., None], drawn.rgb, exact)  # both changes have the footage's detail
+    # both changes have the footage's detail
+    return exact if drawn.hidden is None else np.where(drawn.hidden[..., None], drawn.rgb, exact)
 
 
 def _terms(colours: Float[np.ndarray, "n 3"]) -> Float32[np.ndarray, "n terms"]:
@@ -144,10 +164,15 @@ def _terms_without_grid(colours: Float[np.ndarray, "n 3"]) -> Float32[np.ndarray
 
 
 def _tabulated(solution: Float[np.ndarray, "terms 3"]) -> Float32[np.ndarray, "red green blue 3"]:
-    """Returns the entries of the LUT. The grid is enlarged along one axis after the other, which is faster than `_terms`."""
+    """Returns the entries of the LUT.
+
+    The grid is enlarged along one axis after the other, which is faster than `_terms`.
+    """
     others, grid = np.split(solution, [-(GRID_KNOTS**3)])
     weights = _knot_weights(NODES[:, 0, 0, 0], GRID_KNOTS)
-    of_grid = np.einsum("ri,gj,bk,ijkc->rgbc", weights, weights, weights, grid.reshape(*[GRID_KNOTS] * 3, 3), optimize=True)
+    of_grid = np.einsum(
+        "ri,gj,bk,ijkc->rgbc", weights, weights, weights, grid.reshape(*[GRID_KNOTS] * 3, 3), optimize=True
+    )
     of_others = _terms_without_grid(NODES.reshape(-1, 3)) @ others
     return (NODES + of_grid + of_others.reshape(NODES.shape)).astype(np.float32)
 
@@ -161,7 +186,10 @@ def _penalty() -> Float[np.ndarray, "terms terms"]:
     """Returns the matrix P of the penalty x' P x for parameters x, in the order of `_terms`."""
     curve = CURVE_STIFFNESS * _bending(CURVE_KNOTS)
     bending, same = _bending(GRID_KNOTS), np.eye(GRID_KNOTS)
-    along_axes = sum(np.kron(np.kron(*axes[:2]), axes[2]) for axes in ((bending, same, same), (same, bending, same), (same, same, bending)))
+    along_axes = sum(
+        np.kron(np.kron(*axes[:2]), axes[2])
+        for axes in ((bending, same, same), (same, bending, same), (same, same, bending))
+    )
     blocks = [np.zeros((4, 4)), *[curve] * 4, GRID_STIFFNESS * along_axes + GRID_DECAY * np.eye(GRID_KNOTS**3)]
     penalty, start = 1e-4 * np.eye(sum(map(len, blocks))), 0
     for block in blocks:

@@ -1,4 +1,6 @@
-"""Training windows of an edit: small crops of its keyframes, turned and scaled at random, so that few keyframes show many views."""
+"""Training windows of an edit: small crops of its keyframes, turned and scaled at random, so that few keyframes show
+many views.
+"""
 
 from functools import cached_property
 
@@ -21,12 +23,17 @@ class KeyframeCrops(Windows):
         """The frame, its edit, and where the network is needed."""
         stored = {"picture": "picture", "frames": "rgb", "need": "need"}
         folders = [self.clips / clip for clip in self.index["clip"]]
-        return [tuple(arrays.reading(folder / f"{file}.zip")[name][0] for file, name in stored.items()) for folder in folders]
+        return [
+            tuple(arrays.reading(folder / f"{file}.zip")[name][0] for file, name in stored.items())
+            for folder in folders
+        ]
 
     def __getitem__(self, number: int) -> Window:
         random = np.random.Generator(np.random.Philox(key=[self.p.seed, number]))
         crops = [self._crop(random) for _ in range(self.schedule[number].phase.batch_size)]
-        picture, real = (torch.from_numpy(np.stack(images))[:, None] for images in zip(*self.own_part(crops), strict=True))
+        picture, real = (
+            torch.from_numpy(np.stack(images))[:, None] for images in zip(*self.own_part(crops), strict=True)
+        )
         return single_frames({"picture": picture, "real": real})
 
     def _crop(self, random: np.random.Generator) -> list[np.ndarray]:
@@ -35,9 +42,16 @@ class KeyframeCrops(Windows):
         crop = np.array(self.p.augmentation.crop or size)
         centre = random.uniform(crop / 4, size - crop / 4)
         if random.random() < NEEDED:
-            row, column = divmod(int(np.searchsorted(need.cumsum(dtype=np.float64), random.random() * need.sum())), need.shape[1])
+            row, column = divmod(
+                int(np.searchsorted(need.cumsum(dtype=np.float64), random.random() * need.sum())), need.shape[1]
+            )
             centre = (np.array([column, row]) + random.uniform(-1, 2, 2)) * size / need.shape[::-1]
-        matrix = cv2.getRotationMatrix2D(centre.tolist(), random.uniform(-DEGREES, DEGREES), ZOOM ** random.uniform(-1, 1))
+        matrix = cv2.getRotationMatrix2D(
+            centre.tolist(), random.uniform(-DEGREES, DEGREES), ZOOM ** random.uniform(-1, 1)
+        )
         matrix[:, 2] = matrix[:, 2] + crop / 2 - centre
-        crops = [cv2.warpAffine(image, matrix, crop.tolist(), flags=cv2.INTER_CUBIC, borderMode=cv2.BORDER_REFLECT) for image in images]
+        crops = [
+            cv2.warpAffine(image, matrix, crop.tolist(), flags=cv2.INTER_CUBIC, borderMode=cv2.BORDER_REFLECT)
+            for image in images
+        ]
         return [one[:, ::-1] for one in crops] if random.random() < self.p.augmentation.flip else crops

@@ -1,4 +1,7 @@
-"""The model of an edit. It uses its keyframes where it recognizes their frames, and only the network and the grade in other videos."""
+"""The model of an edit.
+
+It uses its keyframes where it recognizes their frames, and only the network and the grade in other videos.
+"""
 
 from collections.abc import Callable, Iterable, Iterator, Sequence, Sized
 from dataclasses import replace
@@ -44,7 +47,9 @@ class EditModel(Model):
     shows_footage = True
 
     def write_clip(self, clip: StoredClip, out: Path, p: params.Synthesize, made_by: dict[str, Any]) -> None:
-        """Writes `frames.zip` at the size of the footage, with each thing's matte and the confidence, and a .cube file for each grade."""
+        """Writes `frames.zip` at the size of the footage, with each thing's matte and the confidence, and a .cube file
+        for each grade.
+        """
         part = StoredPart(clip.folder)
         shot, network = part.shot(clip.root, self.device), self.network(part.attributes["side"])
         edit = Edit.of(part.keyframes(), shot, things=[FollowedThing(thing, shot) for thing in part.things()])
@@ -66,7 +71,9 @@ class EditModel(Model):
                 attributes["invented"] = invented
             if edit.regions or edit.things.followed:
                 attributes["warnings"] = [*warnings]
-                attributes["coverage_of"] = {name: [one[name] for one in coverage] for name in coverage[0] if name != "grade"}
+                attributes["coverage_of"] = {
+                    name: [one[name] for one in coverage] for name in coverage[0] if name != "grade"
+                }
         for t, lut in edit.luts.items():
             if not any(lut is other for earlier, other in edit.luts.items() if earlier < t):
                 (out / f"grade_{shot.numbers[t]:04d}.cube").write_text(lut.as_cube())
@@ -82,17 +89,25 @@ class EditModel(Model):
         else:
             both = zip(self._drawn(recording), recording.stored(), strict=True)
             results = ((at_full_depth(drawn, image.colours()), drawn) for drawn, (_, image) in both)
-        return (with_hidden(rgb if drawn.alpha is None else as_rgba(rgb, drawn.alpha), drawn.hidden) for rgb, drawn in results)
+        return (
+            with_hidden(rgb if drawn.alpha is None else as_rgba(rgb, drawn.alpha), drawn.hidden)
+            for rgb, drawn in results
+        )
 
     def _translate(self, frames: Iterable[Picture], options: Options) -> Iterator[Picture]:
         """What is cut out is shown on black."""
-        return (with_hidden(one.rgb if one.alpha is None else on_black(one.rgb, one.alpha), one.hidden) for one in self._drawn(frames))
+        return (
+            with_hidden(one.rgb if one.alpha is None else on_black(one.rgb, one.alpha), one.hidden)
+            for one in self._drawn(frames)
+        )
 
     def _drawn(self, frames: Iterable[Picture]) -> Iterator[Drawn]:
         """Yields each frame edited, at its own size."""
         settings = self.folder.preprocessing(self.kind)
         if not settings:
-            raise InputError(f"{self.name} is not complete ({PREPROCESSING_FILE} is missing): export it again with `vid2vid export`")
+            raise InputError(
+                f"{self.name} is not complete ({PREPROCESSING_FILE} is missing): export it again with `vid2vid export`"
+            )
         stored = self.folder.training_statistics(self.kind)
         keyframes, marked = from_arrays(stored), MarkedFootage.from_arrays(stored)
         network = self.network(max(settings.width, settings.height))
@@ -101,22 +116,34 @@ class EditModel(Model):
             if found:
                 notice(f"keyframes that are used: {len(found)} of {len(keyframes)}, in frames {format_frames(found)}")
             elsewhere = None if found or things else self._for_other_footage(keyframes, shots[0])
-            missing = [keyframe for keyframe in keyframes.values() if not any(keyframe is one for one in found.values())]
+            missing = [
+                keyframe for keyframe in keyframes.values() if not any(keyframe is one for one in found.values())
+            ]
             for shot in shots:
-                own_keyframes = {t: keyframe.transferred_to(shot.frame(t)) for t, keyframe in found.items() if t in shot.frames}
+                own_keyframes = {
+                    t: keyframe.transferred_to(shot.frame(t)) for t, keyframe in found.items() if t in shot.frames
+                }
                 if found and not own_keyframes and not things:
-                    notice(f"frames {shot.frames[0]} to {shot.frames[-1]} stay as they are, because their shot has no keyframe")
+                    notice(
+                        f"frames {shot.frames[0]} to {shot.frames[-1]} stay as they are, "
+                        "because their shot has no keyframe"
+                    )
                 original_shots = {keyframe.shot for keyframe in own_keyframes.values() if keyframe.shot >= 0}
                 cut_off = [keyframe for keyframe in missing if keyframe.shot in original_shots]
                 followed = [FollowedThing(thing, shot) for thing in things]
                 edit = replace(elsewhere, shot=shot) if elsewhere else Edit.of(own_keyframes, shot, cut_off, followed)
-                for t, drawn in zip(shot.frames, _rendered(edit, network, shot.frames, Warnings(followed)), strict=True):
+                for t, drawn in zip(
+                    shot.frames, _rendered(edit, network, shot.frames, Warnings(followed)), strict=True
+                ):
                     yield replace(drawn, hidden=hidden_by(things, drawn.mattes, t))
 
     def _survey(
         self, frames: Iterable[Picture], keyframes: Keyframes, settings: Preprocessing, marked: MarkedFootage | None
     ) -> tuple[list[Shot], dict[int, Keyframe], Sequence[Thing]]:
-        """Reads a video once. Returns its shots, and the keyframes and things in its frames. Tracks are only stored in a project."""
+        """Reads a video once. Returns its shots, and the keyframes and things in its frames.
+
+        Tracks are only stored in a project.
+        """
         search = KeyframeSearch(keyframes)
         shown = track(frames, "finding keyframes and cuts", len(frames) if isinstance(frames, Sized) else None)
         survey = Survey.of(search.comparing(checked_frames(shown)), settings.scene_threshold, settings.ignore_flashes)
@@ -125,7 +152,10 @@ class EditModel(Model):
             marked = marked.found_in(survey.thumbnails, next(iter(read(range(1)))).shape[1::-1], self.name)
         store = Store(paths.store()) if paths.store().is_dir() else None
         numbers = frames.numbers if isinstance(frames, Recording) else ()
-        shots = [Shot(span, read, True, numbers, store, survey.content(span), self.device) for span in (marked or survey).shots]
+        shots = [
+            Shot(span, read, True, numbers, store, survey.content(span), self.device)
+            for span in (marked or survey).shots
+        ]
         return shots, search.found(), marked.things if marked else ()
 
     def _for_other_footage(self, keyframes: Keyframes, shot: Shot) -> Edit:
@@ -136,12 +166,17 @@ class EditModel(Model):
             edit.luts = {0: lut}
             applied.append("the grade is applied, but no paint")
         if not applied:
-            raise InputError(f"{self.name} has only paint, which needs the frames of its keyframes, but the video has none of them")
+            raise InputError(
+                f"{self.name} has only paint, which needs the frames of its keyframes, but the video has none of them"
+            )
         notice(f"the video has none of the frames of the keyframes, so {' and '.join(applied)}")
         return edit
 
     def network(self, side: int) -> Network:
-        """Returns the network of the look. It is loaded at its first call. `side`: the longer side of the frames of the training."""
+        """Returns the network of the look. It is loaded at its first call.
+
+        `side`: the longer side of the frames of the training.
+        """
 
         def change(rgb: Picture) -> Change:
             from pipeline.apps.edit.look.network import LookNetwork  # imports torch

@@ -1,4 +1,7 @@
-"""`vid2vid new PATH --task edit` adds the data set of an edit, and writes frames to edit. `vid2vid keys` writes more of them."""
+"""`vid2vid new PATH --task edit` adds the data set of an edit, and writes frames to edit.
+
+`vid2vid keys` writes more of them.
+"""
 
 import json
 import shutil
@@ -42,7 +45,8 @@ def run(
     truth: Path | None = None,
     masks: Mapping[str, Sequence[Path]] | None = None,
 ) -> None:
-    """`edited`: a folder of keyframes, or all frames after the edit. `truth`: all frames after the edit, only to score the result.
+    """`edited`: a folder of keyframes, or all frames after the edit.
+    `truth`: all frames after the edit, only to score the result.
 
     `masks`: the masks of things, by what is done with them.
     """
@@ -61,7 +65,9 @@ def run(
         about_keyframes = _choose_keyframes(paths.keys(name), recording)
     elif edited.is_file() or _is_edited_throughout(open_footage(edited), recording):
         if things:
-            raise InputError(f"--edited {edited} has all frames, but things only mix with keyframes: leave one of them out")
+            raise InputError(
+                f"--edited {edited} has all frames, but things only mix with keyframes: leave one of them out"
+            )
         require_same_frames(open_footage(edited), recording)
         folder, truth = None, edited
         about_keyframes = "the first four fifths of the pair are learned from, and the rest is scored"
@@ -69,7 +75,9 @@ def run(
         about_keyframes = _copy_keyframes(edited, paths.keys(name), recording)
 
     recipe = recipes.QUICK_EDIT if quick else recipes.GOOD_EDIT
-    source = _source(path, folder, truth, recipe) | ({"things": {name: thing.settings for name, thing in things.items()}} if things else {})
+    source = _source(path, folder, truth, recipe) | (
+        {"things": {name: thing.settings for name, thing in things.items()}} if things else {}
+    )
     about_things = new_things.copy(things, paths.things(name), recording) if things else ""
     new_dataset.add(name, _settings(name, source, recipe, fitting_size(recording.size, recipe.side)))
     if not quick:
@@ -81,13 +89,20 @@ def run(
     if things:
         return print(f"  things    {about_things}")
     time = recipes.expected_edit_time(recipe.train, len(recording), recording.size)
-    print(f"  time      {time}" + (" for a look, such as colouring; paint and grades need no training" if folder else ""))
+    print(
+        f"  time      {time}" + (" for a look, such as colouring; paint and grades need no training" if folder else "")
+    )
 
 
 def add_empty(name: str, path: Path) -> None:
     """Adds a data set without keyframes or things, and reads only the first frame. `vid2vid edit` fills it."""
     recording, recipe = open_footage(path), recipes.QUICK_EDIT
-    new_dataset.add(name, _settings(name, _source(path, paths.keys(name), None, recipe), recipe, fitting_size(recording.size, recipe.side)))
+    new_dataset.add(
+        name,
+        _settings(
+            name, _source(path, paths.keys(name), None, recipe), recipe, fitting_size(recording.size, recipe.side)
+        ),
+    )
     paths.keys(name).mkdir(parents=True, exist_ok=True)
 
 
@@ -144,7 +159,10 @@ def _is_edited_throughout(edited: Recording, recording: Recording) -> bool:
     if len(edited) != len(recording) or len(edited) <= len(POSITIONS):
         return False
     some = [round(share * (len(edited) - 1)) for share in (0.13, 0.37, 0.61, 0.83, 0.94)]
-    return sum(bool(read_keyframe(edited.path / edited.files[t], recording, t).keyframe.changed.any()) for t in some) > len(some) / 2
+    return (
+        sum(bool(read_keyframe(edited.path / edited.files[t], recording, t).keyframe.changed.any()) for t in some)
+        > len(some) / 2
+    )
 
 
 def _choose_keyframes(folder: Path, recording: Recording) -> str:
@@ -152,9 +170,16 @@ def _choose_keyframes(folder: Path, recording: Recording) -> str:
     is_clear = trimming.find(track(recording, "finding fades", len(recording))).kept
     if not is_clear.any():
         is_clear = ~is_clear
-    shots = [[t for t in shot if is_clear[t]] for shot in stored_survey(recording, SCENE_THRESHOLD, ignore_flashes=True).shots]
+    shots = [
+        [t for t in shot if is_clear[t]]
+        for shot in stored_survey(recording, SCENE_THRESHOLD, ignore_flashes=True).shots
+    ]
     shots = [shot for shot in shots if shot]
-    chosen = [shot[round(share * (len(shot) - 1))] for shot in shots for share in (POSITIONS if len(shot) >= SHORT_SHOT else [0.5])]
+    chosen = [
+        shot[round(share * (len(shot) - 1))]
+        for shot in shots
+        for share in (POSITIONS if len(shot) >= SHORT_SHOT else [0.5])
+    ]
     names = [_write_frame(folder, recording, t).name for t in chosen]
     listed = ", ".join(names) if len(names) <= 6 else f"{len(names)} frames of {len(shots)} shots"
     return f"{folder}/ has {listed}: edit one or more in any program, and save them there"
@@ -164,7 +189,9 @@ def _copy_keyframes(edited: Path, folder: Path, recording: Recording) -> str:
     files, notices = find_keyframes(edited, files_of(raw_files.names(edited)), recording)
     notice_all(notices)
     if not files:
-        raise InputError(f"--edited: {edited} has no edited frame of this footage, with the number of its frame in its name")
+        raise InputError(
+            f"--edited: {edited} has no edited frame of this footage, with the number of its frame in its name"
+        )
     if folder.resolve() != edited.resolve():
         outputs.require_new_folder("the folder for the keyframes", folder)
         with outputs.replacing(folder) as unfinished:
@@ -198,18 +225,29 @@ def _parts(dataset: str) -> list[StoredPart]:
 def _result_at(dataset: str, t: int) -> Picture | None:
     for part in _parts(dataset):
         if t in part.frames:
-            return arrays.reading(paths.stage(dataset, "synthesize") / part.folder.name / "frames.zip")["rgb"][t - part.frames.start]
+            return arrays.reading(paths.stage(dataset, "synthesize") / part.folder.name / "frames.zip")["rgb"][
+                t - part.frames.start
+            ]
     return None
 
 
 def keys(dataset: str, add: int, frames: list[int]) -> None:
-    """Writes the frames that the keyframes cover worst, or those that are named, with the result so far. Also lists the keyframes."""
+    """Writes the frames that the keyframes cover worst, or those that are named, with the result so far.
+
+    Also lists the keyframes.
+    """
     load(paths.PARAMS).require(dataset)
     source = load(paths.PARAMS).entry(dataset).source
     if not isinstance(source, params.Edit) or not source.keys:
         raise InputError(f"{dataset} has no keyframes: `vid2vid new VIDEO --task edit` makes a data set with some")
-    folder, recording = Path(source.keys).expanduser(), open_footage(Path(source.path).expanduser(), accurate=source.accurate_colours)
-    numbers, names = recording.numbers, [name for name in images_among(raw_files.names(folder)) if not are_strokes(name)]
+    folder, recording = (
+        Path(source.keys).expanduser(),
+        open_footage(Path(source.path).expanduser(), accurate=source.accurate_colours),
+    )
+    numbers, names = (
+        recording.numbers,
+        [name for name in images_among(raw_files.names(folder)) if not are_strokes(name)],
+    )
     if add < 0 or not all(number in numbers for number in frames):
         raise InputError(f"--add must be 0 or more, and --frame one of {numbers[0]} to {numbers[-1]}")
     taken = [numbers.index(number) for name in names for number in likeliest_numbers(name)[:1] if number in numbers]
@@ -217,7 +255,10 @@ def keys(dataset: str, add: int, frames: list[int]) -> None:
     if add:
         metrics = paths.stage(dataset, "evaluate") / "metrics.json"
         if not metrics.is_file():
-            raise InputError(f"--add needs a result to see which frames are covered worst: first `vid2vid run {dataset}`, or use --frame")
+            raise InputError(
+                "--add needs a result to see which frames are covered worst: "
+                f"first `vid2vid run {dataset}`, or use --frame"
+            )
         coverage = dict(json.loads(metrics.read_text())["coverage"])
         keyframe_times = (parts[0].attributes["keys"] if (parts := _parts(dataset)) else taken) or [0]
         waiting = {*taken, *chosen}  # some of them may not be edited yet
@@ -229,6 +270,8 @@ def keys(dataset: str, add: int, frames: list[int]) -> None:
     for t in chosen:
         result = _result_at(dataset, t)
         advice = "" if result is None else "; delete it first to get the result so far"
-        print(f"{_write_frame(folder, recording, t, result)}: {f'it is there already{advice}' if t in taken else 'new'}")
+        print(
+            f"{_write_frame(folder, recording, t, result)}: {f'it is there already{advice}' if t in taken else 'new'}"
+        )
     if chosen:
         print(f"Edit the new frames, then: vid2vid run {dataset}")

@@ -32,25 +32,34 @@ class NewThing:
 
 
 def find(given: Mapping[str, Sequence[Path]], recording: Recording) -> dict[str, NewThing]:
-    """`given`: the masks or folders of masks for each action. Files of one folder that differ only in number are one thing."""
+    """`given`: the masks or folders of masks for each action.
+
+    Files of one folder that differ only in number are one thing.
+    """
     things = dict[str, NewThing]()
     for do, path in ((do, path.expanduser()) for do, listed in given.items() for path in listed):
         option = f"--{do.replace('_', '-')}"
         if not path.exists():
             raise InputError(f"{option} {path}: no such folder or file")
-        files = [path / name for name in images_among(folders.files(path)) if "/" not in name] if path.is_dir() else [path]
+        files = (
+            [path / name for name in images_among(folders.files(path)) if "/" not in name] if path.is_dir() else [path]
+        )
         if not images_among([file.name for file in files]):
             raise InputError(f"{option} {path} needs a mask as an image, such as a PNG file, or a folder of them")
         name = _name_of(path)
         thing = things.setdefault(name, NewThing(do, []))
         if thing.do != do or any(file.parent != files[0].parent for file in thing.files):
-            raise InputError(f"{option} {path}: another thing is called {name} already; begin its name with another word")
+            raise InputError(
+                f"{option} {path}: another thing is called {name} already; begin its name with another word"
+            )
         things[name].files.extend(files)
     for name, thing in things.items():
         masks = read_masks(by_frame(thing.files, recording, may_shift=True), recording.size)
         notice_all(too_large(masks, name))
         if not any(mask.any() for mask in masks.values()):
-            raise InputError(f"{thing.files[0]} is empty: make {name} white and all else black, or all else transparent")
+            raise InputError(
+                f"{thing.files[0]} is empty: make {name} white and all else black, or all else transparent"
+            )
     return things
 
 
@@ -62,7 +71,10 @@ def copy(things: Mapping[str, NewThing], folder: Path, recording: Recording) -> 
             for t, file in by_frame(thing.files, recording, may_shift=True).items():
                 number, kept = recording.numbers[t], file.name
                 if likeliest_numbers(file.name)[0] != number:
-                    notice(f"The masks of {name} are counted from another number than the frames, so their copies are numbered anew.")
+                    notice(
+                        f"The masks of {name} are counted from another number than the frames, "
+                        "so their copies are numbered anew."
+                    )
                     kept = f"frame_{number:04d}{file.suffix}"
                 shutil.copyfile(file, unfinished / name / kept)
     listed = ", ".join(f"{name} is {DONE[thing.do]}" for name, thing in things.items())
@@ -73,5 +85,12 @@ def _name_of(path: Path) -> str:
     """horse_0010.png -> horse, and face2_0010.png -> face2"""
     if path.is_dir():
         return item_name(path.resolve().name) or "thing"
-    longest = max(reversed([*re.finditer(r"[ _.-]*(?:frame[ _.-]?)?(\d+)", path.stem)]), key=lambda found: len(found[1]), default=None)
-    return item_name(path.stem[: longest.start()] + path.stem[longest.end() :] if longest else path.stem).strip("_") or "thing"
+    longest = max(
+        reversed([*re.finditer(r"[ _.-]*(?:frame[ _.-]?)?(\d+)", path.stem)]),
+        key=lambda found: len(found[1]),
+        default=None,
+    )
+    return (
+        item_name(path.stem[: longest.start()] + path.stem[longest.end() :] if longest else path.stem).strip("_")
+        or "thing"
+    )

@@ -21,7 +21,8 @@ def _edit_training(plain_steps: int, sharp_steps: int) -> dict[str, Any]:
         "generator": {"width": 24, "blocks": 2, "warping": False},
         "earlier_phases": [{"steps": plain_steps, "decay_from": 0.9, "discriminators": False}] if sharp_steps else [],
         **{"steps": sharp_steps or plain_steps, "discriminators": bool(sharp_steps)},
-        "discriminators_see": "features" if sharp_steps else "maps_and_frames",  # with features, each step would compute them
+        # with features, each step would compute them
+        "discriminators_see": "features" if sharp_steps else "maps_and_frames",
         **{"window_frames": 1, "sequence_frames": 1, "batch_size": 4, "learning_rate": 0.003, "optimizer": "muon"},
         "video_discriminator": {"strides": []},
         "weights": {"perceptual": 5.0 if sharp_steps else 0.0, "image_gan": 0.1},
@@ -35,7 +36,14 @@ GOOD_EDIT = EditRecipe(side=1280, truth_keys=32, train=_edit_training(1500, 700)
 
 
 def expected_edit_time(train: dict[str, Any], num_frames: int, size: tuple[int, int]) -> str:
-    """Two cores take 0.06 seconds for a plain step, and 0.2 with the perceptual loss. Starting the stages takes 40 seconds."""
+    """Two cores take 0.06 seconds for a plain step, and 0.2 with the perceptual loss.
+
+    Starting the stages takes 40 seconds.
+    """
     steps = train["steps"] + sum(phase["steps"] for phase in train["earlier_phases"])
-    seconds = 40 + steps * (0.2 if train["weights"]["perceptual"] else 0.06) + num_frames * (0.3 + 0.25 * size[0] * size[1] / 1e6)
+    seconds = (
+        40
+        + steps * (0.2 if train["weights"]["perceptual"] else 0.06)
+        + num_frames * (0.3 + 0.25 * size[0] * size[1] / 1e6)
+    )
     return on_two_cores(seconds)

@@ -1,4 +1,6 @@
-"""The report of an edit: the whole result, a slider between before and after, and the frames that need a keyframe most."""
+"""The report of an edit: the whole result, a slider between before and after, and the frames that need a
+keyframe most.
+"""
 
 import shutil
 from collections.abc import Mapping
@@ -33,7 +35,16 @@ WORST, WELL_COVERED = 4, 0.99
 OUTLINE_COLOURS = (255, 214, 10), (10, 214, 255), (255, 90, 200), (120, 255, 90)
 
 
-def run(clips: Path, dataset: Path, synthesize: Path, root: Path, out: Path, p: params.Report, dataset_name: str, **others: Any) -> None:
+def run(
+    clips: Path,
+    dataset: Path,
+    synthesize: Path,
+    root: Path,
+    out: Path,
+    p: params.Report,
+    dataset_name: str,
+    **others: Any,
+) -> None:
     """The stage `report`."""
     parts = [clips / name for name in read_index(dataset, "test")["clip"]]
     values = about_scores(others["evaluate"], "truth")
@@ -42,7 +53,9 @@ def run(clips: Path, dataset: Path, synthesize: Path, root: Path, out: Path, p: 
     page.write(out, "apps/edit/report.html.j2", values | {"name": dataset_name, "key": others["made_by"]["key"]})
 
 
-def write_media(clips: list[Path], synthesize: Path, root: Path, scores: dict[str, Any], out: Path, crf: int, name: str) -> dict[str, Any]:
+def write_media(
+    clips: list[Path], synthesize: Path, root: Path, scores: dict[str, Any], out: Path, crf: int, name: str
+) -> dict[str, Any]:
     """Writes the result, the masks and the folder `media`. Returns the values for report.html.j2.
 
     `clips` are the folders of the parts, and `name` is that of the data set.
@@ -71,7 +84,13 @@ def write_media(clips: list[Path], synthesize: Path, root: Path, scores: dict[st
         own = next((thing["marked"] for thing in of_things["things"] if warnings.title(thing["name"]) == name), None)
         marks = [{"number": numbers[t], "x": x_of(t)} for t in (attributes["keys"] if own is None else own)]
         said = format_frames(lost, most=6) if name not in ("", "look") else ""
-        return {"name": name, "points": points, "lost": said, "marks": marks, "marked_by": "keys" if own is None else "masks"}
+        return {
+            "name": name,
+            "points": points,
+            "lost": said,
+            "marks": marks,
+            "marked_by": "keys" if own is None else "masks",
+        }
 
     unedited = [part.frames for part in parts if part.attributes["stays"]]
     return {
@@ -87,13 +106,17 @@ def write_media(clips: list[Path], synthesize: Path, root: Path, scores: dict[st
         "edited_frames": len(frames) - sum(map(len, unedited)),
         "found": list(dict.fromkeys(line for part in parts for line in part.attributes.get("found", []))),
         "grades": _copy_grades(synthesize, out),
-        "coverages": [curve(name, values) for name, values in scores.get("coverage_of", {"": scores["coverage"]}).items()],
+        "coverages": [
+            curve(name, values) for name, values in scores.get("coverage_of", {"": scores["coverage"]}).items()
+        ],
         "worst": [{"frame": t, "number": numbers[t], "coverage": coverage[t]} for t in worst],
     }
 
 
 def _write_videos(result: EditResult, out: Path, *, crf: int, stills: set[int]) -> None:
-    """Writes the result, a smaller copy of the footage with outlines, and pictures of both for the frames in `stills`."""
+    """Writes the result, a smaller copy of the footage with outlines, and pictures of both for the frames
+    in `stills`.
+    """
     media, size = out / "media", fitting_size(result.recording.size, SHOWN_SIDE)
     media.mkdir(exist_ok=True)
 
@@ -116,7 +139,9 @@ def _outlined(rgb: Picture, found: Mapping[str, Mask]) -> Picture:
     rgb = rgb.copy() if found else rgb
     for matte, colour in zip(found.values(), cycle(OUTLINE_COLOURS), strict=False):
         inside = (resized(matte, rgb.shape[1::-1]) > 127).astype(np.uint8)
-        cv2.drawContours(rgb, cv2.findContours(inside, cv2.RETR_LIST, cv2.CHAIN_APPROX_SIMPLE)[0], -1, colour, 2, cv2.LINE_AA)
+        cv2.drawContours(
+            rgb, cv2.findContours(inside, cv2.RETR_LIST, cv2.CHAIN_APPROX_SIMPLE)[0], -1, colour, 2, cv2.LINE_AA
+        )
     return rgb
 
 
@@ -130,7 +155,9 @@ def _about_things(result: EditResult, dataset: str) -> dict[str, Any]:
     if any(thing["do"] == "blur" for thing in things):
         lines.append(warnings.ORIGINALS.format(dataset=dataset))
     shares = np.array([share for file in result.files for share in file.attributes.get("invented", [])])
-    invented = {"mean": shares.mean(), "most": shares.max(), "number": numbers[int(shares.argmax())]} if shares.any() else None
+    invented = (
+        {"mean": shares.mean(), "most": shares.max(), "number": numbers[int(shares.argmax())]} if shares.any() else None
+    )
     return {"things": things, "warnings": lines, "invented": invented}
 
 

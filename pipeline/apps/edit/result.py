@@ -1,4 +1,6 @@
-"""The result of an edit: joins the parts that the stage `synthesize` has drawn, and writes them as a video like the footage."""
+"""The result of an edit: joins the parts that the stage `synthesize` has drawn, and writes them as a video like the
+footage.
+"""
 
 from collections.abc import Callable, Iterator
 from contextlib import nullcontext
@@ -45,19 +47,33 @@ class EditResult:
             yield Drawn(filmed, file["rgb"][n], mattes=mattes, alpha=file["alpha"][n] if self.has_alpha else None)
 
     def timing(self) -> dict[str, Any]:
-        """Returns options for `writing_video`. Of a pair of videos, only the end is edited, so it cannot have their sound."""
+        """Returns options for `writing_video`.
+
+        Of a pair of videos, only the end is edited, so it cannot have their sound.
+        """
         is_whole_video = isinstance(self._accurate, Video) and len(self.frames) == len(self._accurate)
-        return {"like": self._accurate} if is_whole_video else {"frames_per_second": self.parts[0].attributes["frames_per_second"]}
+        return (
+            {"like": self._accurate}
+            if is_whole_video
+            else {"frames_per_second": self.parts[0].attributes["frames_per_second"]}
+        )
 
     def write(self, out: Path, crf: int, on_frame: Callable[[int, Drawn], None]) -> None:
-        """Writes result.mp4, result.mov if something is cut out, and the masks. `on_frame` gets each frame of result.mp4."""
+        """Writes result.mp4, result.mov if something is cut out, and the masks.
+
+        `on_frame` gets each frame of result.mp4.
+        """
         has_look = bool(manifest.clips(self.parts[0].folder.parent, "train"))
         options = {**self.timing(), "crf": crf, "generated": has_look, "edited": True}
         with (
             writing_video(out / "result.mp4", **options) as append,
-            writing_video(out / "result.mov", **options | {"like": self._accurate}) if self.has_alpha else nullcontext() as append_cut_out,
+            writing_video(out / "result.mov", **options | {"like": self._accurate})
+            if self.has_alpha
+            else nullcontext() as append_cut_out,
         ):
-            for t, frame in zip(track(self.frames, "result.mp4", len(self.frames)), ahead(self._for_writing()), strict=True):
+            for t, frame in zip(
+                track(self.frames, "result.mp4", len(self.frames)), ahead(self._for_writing()), strict=True
+            ):
                 if append_cut_out and frame.alpha is not None:
                     rgba = as_rgba(frame.rgb, frame.alpha)
                     append_cut_out(with_hidden(rgba, frame.hidden))
@@ -67,7 +83,10 @@ class EditResult:
                 on_frame(t, frame)
 
     def _for_writing(self) -> Iterator[Drawn]:
-        """Sets `hidden`, the pixels that are blurred, removed or cut away. Also corrects frames that were read too dark."""
+        """Sets `hidden`, the pixels that are blurred, removed or cut away.
+
+        Also corrects frames that were read too dark.
+        """
         things = self.parts[0].things()
         accurate = None if self._accurate is self.recording else self._accurate.read(self.frames)
         for t, frame in zip(self.frames, self, strict=True):

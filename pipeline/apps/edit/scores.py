@@ -1,4 +1,6 @@
-"""Scores an edit: how much it flickers, how well the keyframes cover each frame, and how near it is to the truth, if there is one."""
+"""Scores an edit: how much it flickers, how well the keyframes cover each frame, and how near it is to the truth, if
+there is one.
+"""
 
 import json
 from collections import defaultdict
@@ -35,13 +37,17 @@ def score(clips: list[Path], synthesize: Path, root: Path) -> dict[str, Any]:
     result = EditResult(clips, synthesize, root)
     parts = result.parts
     keyframes = parts[0].attributes["keys"]
-    coverage = dict(zip(result.frames, (value for file in result.files for value in file.attributes["coverage"]), strict=True))
+    coverage = dict(
+        zip(result.frames, (value for file in result.files for value in file.attributes["coverage"]), strict=True)
+    )
     measured = defaultdict[tuple[str, str], list[float]](list)  # by method and name
     before: dict[str, Picture] = {}
     for t, videos in track(ahead(_frames(result)), "scores", len(coverage)):
         if REAL in videos and all(abs(t - keyframe) > NEAR_KEYFRAME for keyframe in keyframes):
             for method, rgb in videos.items():
-                measured[method, "squared_error"].append(cv2.norm(rgb, videos[REAL], cv2.NORM_L2SQR) / rgb.size / 255**2)
+                measured[method, "squared_error"].append(
+                    cv2.norm(rgb, videos[REAL], cv2.NORM_L2SQR) / rgb.size / 255**2
+                )
         size = fitting_size(videos[UNEDITED].shape[1::-1], warping.SIDE)
         small = {method: resized(rgb, size) for method, rgb in videos.items()}
         if before:  # at a cut, the flow is wrong, so that it does not count
@@ -73,12 +79,15 @@ def _frames(result: EditResult) -> Iterator[tuple[int, dict[str, Picture]]]:
 
 
 def flicker(now: dict[str, Picture], before: dict[str, Picture]) -> dict[tuple[str, str], float]:
-    """Compares two successive frames of each method along the motion of the unedited ones, where that motion is right."""
+    """Compares two successive frames of each method along the motion of the unedited ones, where that
+    motion is right.
+    """
     grey, earlier = warping.small_grey(now[UNEDITED]), warping.small_grey(before[UNEDITED])
     back = warping.optical_flow(grey, earlier)
     right = warping.flow_is_right(warping.warped(earlier, back), grey) > 0.5
     steps = {method: now[method] - warping.warped(before[method].astype(np.float32), back) for method in now}
-    steps = {method: step.reshape(-1, 3).compress(right.ravel(), axis=0) / 255 for method, step in steps.items()}  # a faster step[right]
+    # a faster step[right]
+    steps = {method: step.reshape(-1, 3).compress(right.ravel(), axis=0) / 255 for method, step in steps.items()}
     found = {(method, "warping_error"): step for method, step in steps.items()}
     found |= {(method, "change_flicker"): step - steps[UNEDITED] for method, step in steps.items()}
     return {keyframe: float(np.square(step).mean()) for keyframe, step in found.items() if step.size}

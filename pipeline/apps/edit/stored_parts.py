@@ -1,4 +1,7 @@
-"""The test clips of an edit. In place of frames, each has part.zip: its keyframes and masks, and which frames it stands for."""
+"""The test clips of an edit.
+
+In place of frames, each has part.zip: its keyframes and masks, and which frames it stands for.
+"""
 
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -7,7 +10,14 @@ from typing import Any
 import numpy as np
 
 from pipeline import params, paths
-from pipeline.apps.edit.keyframes.keyframe import ARRAYS, Keyframe, Keyframes, as_arrays, paint_arrays, with_paint_arrays
+from pipeline.apps.edit.keyframes.keyframe import (
+    ARRAYS,
+    Keyframe,
+    Keyframes,
+    as_arrays,
+    paint_arrays,
+    with_paint_arrays,
+)
 from pipeline.apps.edit.things.footage import MarkedFootage
 from pipeline.apps.edit.things.thing import Thing, from_json, masks_of, to_json
 from pipeline.errors import InputError
@@ -19,8 +29,11 @@ from pipeline.vision.shots import Shot
 FILE = "part.zip"
 
 
-def write(clip: Path, frames: range, keyframes: Keyframes, attributes: dict[str, Any], marked: MarkedFootage | None = None) -> None:
-    """A part of a look has the keyframe at its first frame and that after its last frame. Any other part is a shot with all its keyframes.
+def write(
+    clip: Path, frames: range, keyframes: Keyframes, attributes: dict[str, Any], marked: MarkedFootage | None = None
+) -> None:
+    """A part of a look has the keyframe at its first frame and that after its last frame.
+    Any other part is a shot with all its keyframes.
 
     `marked`: the things of the whole footage, if it has any.
     """
@@ -58,10 +71,15 @@ class StoredPart:
         file = arrays.reading(self.folder / FILE)
 
         def keyframe(name: str, n: int, carry: str, shot: int = -1) -> Keyframe:
-            return Keyframe(file[f"{name}_source"][n], file[f"{name}_edited"][n], file[f"{name}_changed"][n], carry, shot)
+            return Keyframe(
+                file[f"{name}_source"][n], file[f"{name}_edited"][n], file[f"{name}_changed"][n], carry, shot
+            )
 
         if "carry" in self.attributes:
-            keyframes = {t: keyframe("keys", n, carry, self.frames.start) for n, (t, carry) in enumerate(self.attributes["carry"])}
+            keyframes = {
+                t: keyframe("keys", n, carry, self.frames.start)
+                for n, (t, carry) in enumerate(self.attributes["carry"])
+            }
             return with_paint_arrays(keyframes, {name: file[name] for name in file.names()})
         names = {self.frames.start: "first", self.frames.stop: "following"}
         return {t: keyframe(name, 0, "look") for t, name in names.items() if f"{name}_source" in file}
@@ -89,8 +107,15 @@ def shot_of(recording: Recording, frames: range, content: str, device: str = "cp
 
 
 def all_keyframes(clips: Path) -> dict[int, Keyframe]:
-    """Returns the keyframes of a data set by their frame. `clips` is the folder of that stage. A pair of videos has none."""
-    return {t: keyframe for row in manifest.clips(clips, "test") for t, keyframe in StoredPart(clips / row["clip"]).keyframes().items()}
+    """Returns the keyframes of a data set by their frame.
+
+    `clips` is the folder of that stage. A pair of videos has none.
+    """
+    return {
+        t: keyframe
+        for row in manifest.clips(clips, "test")
+        for t, keyframe in StoredPart(clips / row["clip"]).keyframes().items()
+    }
 
 
 def marked_footage(clips: Path) -> MarkedFootage | None:

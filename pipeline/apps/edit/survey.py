@@ -1,4 +1,7 @@
-"""Reads the footage of an edit once, to find its shots. The page, the stage and the model get the same, and so share their tracks."""
+"""Reads the footage of an edit once, to find its shots.
+
+The page, the stage and the model get the same, and so share their tracks.
+"""
 
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
@@ -32,7 +35,9 @@ class Survey:
     """One hash and one thumbnail for each frame."""
 
     @classmethod
-    def of(cls, frames: Iterable[Picture], threshold: float | None, ignore_flashes: bool, known_cuts: Iterable[int] = ()) -> "Survey":
+    def of(
+        cls, frames: Iterable[Picture], threshold: float | None, ignore_flashes: bool, known_cuts: Iterable[int] = ()
+    ) -> "Survey":
         hashes, thumbnails = [], []
 
         def noted() -> Iterator[Picture]:
@@ -53,8 +58,13 @@ class Survey:
         return fingerprint.key_of({"frames": self.hashes[frames.start : frames.stop].tolist()})
 
 
-def stored_survey(recording: Recording, threshold: float | None, ignore_flashes: bool, progress: Progress | None = None) -> Survey:
-    """Reads the footage, unless the store has a survey of the same files. Each subfolder of a folder of frames begins a shot."""
+def stored_survey(
+    recording: Recording, threshold: float | None, ignore_flashes: bool, progress: Progress | None = None
+) -> Survey:
+    """Reads the footage, unless the store has a survey of the same files.
+
+    Each subfolder of a folder of frames begins a shot.
+    """
     folders = [PurePosixPath(file).parent for file in recording.files] if isinstance(recording, FrameFolder) else []
     new_folders = [t for t in range(1, len(folders)) if folders[t] != folders[t - 1]]
     settings = [threshold, ignore_flashes, recording.accurate, new_folders]
@@ -68,10 +78,14 @@ def stored_survey(recording: Recording, threshold: float | None, ignore_flashes:
 
 
 def files_in(recording: Recording) -> list[Path]:
-    return [recording.path / name for name in recording.files] if isinstance(recording, FrameFolder) else [recording.path]
+    return (
+        [recording.path / name for name in recording.files] if isinstance(recording, FrameFolder) else [recording.path]
+    )
 
 
 def _cache_key(recording: Recording, settings: object) -> str:
     files = [(str(file.resolve()), version_of(file)) for file in files_in(recording) if file.exists()]
     libraries = fingerprint.library_versions(fingerprint.reached_modules(__name__))
-    return fingerprint.key_of({"survey": VERSION, "files": files, "settings": settings, **libraries, **code_of(__name__)})
+    return fingerprint.key_of(
+        {"survey": VERSION, "files": files, "settings": settings, **libraries, **code_of(__name__)}
+    )

@@ -1,4 +1,5 @@
-"""A person who is cut out of their footage, and put back in new poses. With `source.real_pixels`, they are made of real frames.
+"""A person who is cut out of their footage, and put back in new poses.
+With `source.real_pixels`, they are made of real frames.
 
 figure/         finds the person, their outline and their background, for clips.py
 references.py   the real frames, each with its skeleton and its shadow
@@ -13,4 +14,8 @@ from pipeline.apps.person.figure import OUTLINE
 
 
 def needs(source: params.Videos) -> Needs:
-    return Needs(["sam2.1-hiera-tiny", "mediapipe-*"], {"clips": OUTLINE}) if source.real_pixels else Needs(["mediapipe-*"])
+    return (
+        Needs(["sam2.1-hiera-tiny", "mediapipe-*"], {"clips": OUTLINE})
+        if source.real_pixels
+        else Needs(["mediapipe-*"])
+    )

@@ -1,7 +1,8 @@
 """Bends references to a pose, and joins them to one person.
 
-Each reference is bent as a whole: a pixel moves with the bones that are nearest. Then the pixel is carried back, with the bones that are
-nearest in the reference. If it lands elsewhere, it belongs to another limb, and would give a third leg. Another reference is used there.
+Each reference is bent as a whole: a pixel moves with the bones that are nearest.
+Then the pixel is carried back, with the bones that are nearest in the reference.
+If it lands elsewhere, it belongs to another limb, and would give a third leg. Another reference is used there.
 The same holds where a part had to be bent far, and is unlike the soft person.
 
 The soft person shows where no reference does. It is the generated one, or the mannequin if the two differ too much.
@@ -16,7 +17,17 @@ from jaxtyping import Float32, UInt8
 
 from pipeline.apps.person.choice import Choice
 from pipeline.apps.person.figure import boxes, ground, screen
-from pipeline.apps.person.figure.skeleton import HEAD, PARTS, STEP, TORSO, Pixels, Skeleton, enlarged, of_parts, pixels_of
+from pipeline.apps.person.figure.skeleton import (
+    HEAD,
+    PARTS,
+    STEP,
+    TORSO,
+    Pixels,
+    Skeleton,
+    enlarged,
+    of_parts,
+    pixels_of,
+)
 from pipeline.apps.person.mannequin import Layer, Mannequin
 from pipeline.apps.person.references import References
 from pipeline.io.images.pixels import Picture, as_levels, resized
@@ -30,23 +41,34 @@ SPARE = 0.02
 SOFT = 0.01
 """The weight of the soft person."""
 BENT = 0.05
-"""A part at this distance from the pose of its reference must look like the soft person. The nearer it is, the more it may differ."""
+"""A part at this distance from the pose of its reference must look like the soft person.
+The nearer it is, the more it may differ."""
 ALIKE = 30.0
 """In levels: a bent part that differs by this much from the soft person counts a third."""
 LIGHT = 0.5, 0.05
-"""How far the colours go towards those of the soft person, and over what share of the height. References differ in light."""
+"""How far the colours go towards those of the soft person, and over what share of the height.
+References differ in light."""
 FAINT = 60
-"""In levels. Where outlines differ, the matte is between 0 and 255. This near to either, it is rounded, so that no ghosts remain."""
+"""In levels. Where outlines differ, the matte is between 0 and 255.
+This near to either, it is rounded, so that no ghosts remain."""
 PLAUSIBLE = 100.0, 120.0
-"""In levels: the generated person counts fully up to the first mean difference from the mannequin, and not at all from the second."""
+"""In levels: the generated person counts fully up to the first mean difference from the mannequin, and not at all from
+the second."""
 CALM = 0.4
 """How far the shadow, and the trust in the generated person, go towards their new values in each frame."""
 
 
 def film(
-    references: References, scene: screen.Scene, people: Sequence[Skeleton], choices: Sequence[Choice], made: Iterable[Picture]
+    references: References,
+    scene: screen.Scene,
+    people: Sequence[Skeleton],
+    choices: Sequence[Choice],
+    made: Iterable[Picture],
 ) -> Iterator[Picture]:
-    """Yields whole frames, without bars. `people` are in the whole frame, and `made` are the generated pictures of the boxes."""
+    """Yields whole frames, without bars.
+
+    `people` are in the whole frame, and `made` are the generated pictures of the boxes.
+    """
     picture = lru_cache(32)(references.picture)
     mannequin, shadow, trust = Mannequin(references), None, None
     for rgb, box, person, choice in zip(made, scene.boxes, people, choices, strict=False):
@@ -54,7 +76,10 @@ def film(
         whole = ground.shaded(scene.background, shadow, person)
         window = boxes.window(box, whole.shape)
         if window.width and window.height:
-            generated, inside = screen.layer(rgb, box, window, scene.screen), person.moved(1.0, -complex(window.left, window.top))
+            generated, inside = (
+                screen.layer(rgb, box, window, scene.screen),
+                person.moved(1.0, -complex(window.left, window.top)),
+            )
             mirrored = sum(float(weights[TORSO]) for n, weights in choice.weights.items() if n >= len(references))
             stand_in = mannequin.posed(inside, pixels_of(generated.shape, STEP), mirrored)
             trust = _calmly(trust, _plausible(_small(generated), stand_in))
@@ -75,17 +100,22 @@ def _plausible(generated: Layer, mannequin: Layer) -> Float32[np.ndarray, " 1"]:
     return np.interp([difference], PLAUSIBLE, (1, 0)).astype(np.float32)
 
 
-def joined(chosen: Mapping[int, tuple[UInt8[np.ndarray, "_ _ 4"], Skeleton]], choice: Choice, soft: Layer, person: Skeleton) -> Layer:
+def joined(
+    chosen: Mapping[int, tuple[UInt8[np.ndarray, "_ _ 4"], Skeleton]], choice: Choice, soft: Layer, person: Skeleton
+) -> Layer:
     """`chosen` has the picture and the skeleton of each reference of the choice."""
     shape, pixels = soft.shape, pixels_of(soft.shape, STEP)
     moves_with, expected = person.shares(pixels), _small(soft)
     parts = of_parts(moves_with)
-    bent = np.minimum(choice.distances / np.float32(BENT), 1.5) * (np.array(PARTS) != HEAD)  # a real face is always the better one
+    # a real face is always the better one
+    bent = np.minimum(choice.distances / np.float32(BENT), 1.5) * (np.array(PARTS) != HEAD)
     strictness = np.tensordot(bent, parts, 1) / np.float32(ALIKE)
     layers, weights = [], []
     for n, (picture, filmed) in chosen.items():
         source = (moves_with * person.carried(pixels, filmed)).sum(axis=0)
-        astray = (filmed.shares(source) * np.abs(filmed.carried(source, person) - pixels)).sum(axis=0) / np.float32(ASTRAY * person.height)
+        astray = (filmed.shares(source) * np.abs(filmed.carried(source, person) - pixels)).sum(axis=0) / np.float32(
+            ASTRAY * person.height
+        )
         layers.append(_bent(picture, source, shape))
         unlike = strictness * _difference(_small(layers[-1]), expected)
         in_parts = choice.weights[n] + SPARE * choice.weights[n].max()
@@ -112,10 +142,17 @@ def _difference(layer: Layer, expected: Layer) -> Weight:
 
 def _light(layer: Layer, expected: Layer, person: Skeleton) -> Colours:
     """Returns the smooth change that takes the colours towards the expected ones."""
-    change = np.dstack([expected[..., :3] * layer[..., 3:] - layer[..., :3] * expected[..., 3:], layer[..., 3] * expected[..., 3]]) / 255
+    change = (
+        np.dstack(
+            [expected[..., :3] * layer[..., 3:] - layer[..., :3] * expected[..., 3:], layer[..., 3] * expected[..., 3]]
+        )
+        / 255
+    )
     smooth = cv2.GaussianBlur(change, (0, 0), LIGHT[1] * person.height / STEP)
     return LIGHT[0] * 255 * smooth[..., :3] / (smooth[..., 3:] + 5)
 
 
 def _bent(picture: UInt8[np.ndarray, "_ _ 4"], source: Pixels, shape: tuple[int, ...]) -> UInt8[np.ndarray, "_ _ 4"]:
-    return sampled(picture, enlarged(np.dstack([source.real, source.imag]), shape), cv2.INTER_CUBIC, cv2.BORDER_CONSTANT)
+    return sampled(
+        picture, enlarged(np.dstack([source.real, source.imag]), shape), cv2.INTER_CUBIC, cv2.BORDER_CONSTANT
+    )

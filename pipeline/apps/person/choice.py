@@ -1,4 +1,5 @@
-"""Chooses a reference for each part of the body in each frame. The whole film is planned at once, so that they change seldom.
+"""Chooses a reference for each part of the body in each frame.
+The whole film is planned at once, so that they change seldom.
 
 Distances between poses are relative to the height of the person.
 """
@@ -15,7 +16,8 @@ from pipeline.apps.person.references import References
 from pipeline.io.keypoints import HIPS, MIDDLE_OF_HIPS, NECK, SHOULDERS
 
 VIEW, WHOLE = 0.3, 0.6
-"""How much the torso and the whole body count in the choice for a part. So parts come from one reference if they can."""
+"""How much the torso and the whole body count in the choice for a part.
+So parts come from one reference if they can."""
 MIRRORING = 0.03
 """The cost of a mirrored reference: its light comes from the wrong side, and writing is reversed."""
 HIDDEN = 40.0, 0.0006
@@ -67,13 +69,19 @@ def choose(references: References, people: Sequence[Skeleton]) -> list[Choice]:
 
 
 def _described(people: Sequence[Skeleton]) -> list[Complex64[np.ndarray, "n _"]]:
-    """Returns a vector for each part. Vectors are near each other if the part looks alike. Head and torso are weighed by their size."""
+    """Returns a vector for each part. Vectors are near each other if the part looks alike.
+
+    Head and torso are weighed by their size.
+    """
     points = np.stack([one.points / np.float32(one.height) for one in people])
     head, torso = points[:, OF_HEAD], points[:, [*SHOULDERS, *HIPS]]
     centre = head.mean(axis=1, keepdims=True)
     spine = points[:, [NECK]] - points[:, [MIDDLE_OF_HIPS]]
     upright = (torso - torso.mean(axis=1, keepdims=True)) * spine.conj() / (np.abs(spine) + np.float32(1e-6))
-    parts = {HEAD: np.hstack([4 * (head - centre), centre - points[:, [NECK]]]), TORSO: np.hstack([1.5 * upright, spine])}
+    parts = {
+        HEAD: np.hstack([4 * (head - centre), centre - points[:, [NECK]]]),
+        TORSO: np.hstack([1.5 * upright, spine]),
+    }
     limbs = [np.diff(points[:, joints]) for joints in ([2, 3, 4], [5, 6, 7], [9, 10, 11, 22], [12, 13, 14, 19])]
     return [one / np.float32(np.sqrt(one.shape[1])) for one in (parts[HEAD], parts[TORSO], *limbs)]
 
@@ -89,7 +97,9 @@ def _cheapest_paths(costs: Iterable[Float32[np.ndarray, "parts references"]]) ->
     total, came_from = np.zeros((len(PARTS), 1)), []
     for cost in costs:
         total, own = np.broadcast_to(total, cost.shape), np.indices(cost.shape)[1]
-        options = np.stack([own, (own - 1).clip(0), (own + 1).clip(0, own.max()), 0 * own + total.argmin(axis=1)[:, None]])
+        options = np.stack(
+            [own, (own - 1).clip(0), (own + 1).clip(0, own.max()), 0 * own + total.argmin(axis=1)[:, None]]
+        )
         totals = np.take_along_axis(total[None], options, axis=2) + np.array([0, NEXT, NEXT, JUMP])[:, None, None]
         came_from.append(np.take_along_axis(options, totals.argmin(axis=0)[None], axis=0)[0].astype(np.int16))
         total = totals.min(axis=0) + cost

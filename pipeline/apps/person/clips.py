@@ -49,14 +49,22 @@ def _in_boxes(person: CutOut, item: Item, device: str) -> Footage:
 
 
 def given_mask(file: Path, path: Path, footage: Footage) -> Marked:
-    """Returns a frame of the footage, and the mask for it. The name of the file has the number of that frame in the video at `path`."""
+    """Returns a frame of the footage, and the mask for it.
+
+    The name of the file has the number of that frame in the video at `path`.
+    """
     whole, numbers = video.properties(path), footage.numbers or range(footage.num_frames)
     speed = Fraction(footage.frames_per_second) / Fraction(whole.frames_per_second)
     wanted = [round(number * speed) for number in likeliest_numbers(file.name)[:1]]
     if not wanted or wanted[0] >= whole.num_frames * speed:
-        raise InputError(f"{file} needs the number of its frame in its name, 0 to {whole.num_frames - 1}: rename it, as in mask_0012.png")
+        raise InputError(
+            f"{file} needs the number of its frame in its name, 0 to {whole.num_frames - 1}: "
+            "rename it, as in mask_0012.png"
+        )
     if wanted[0] not in numbers:
-        raise InputError(f"{file} is for a frame that source.frame_range or skip_fades leaves out: paint the mask for another frame")
+        raise InputError(
+            f"{file} is for a frame that source.frame_range or skip_fades leaves out: paint the mask for another frame"
+        )
     top, bottom, left, right = footage.bars or (0, 0, 0, 0)
     mask = read_mask(file, (whole.width, whole.height))
     return Marked(numbers.index(wanted[0]), mask[top : whole.height - bottom, left : whole.width - right].copy())

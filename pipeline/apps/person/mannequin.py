@@ -9,7 +9,19 @@ import cv2
 import numpy as np
 from jaxtyping import Complex64, Float32
 
-from pipeline.apps.person.figure.skeleton import END, HEAD, PART, RADIUS, START, STEP, TORSO, Pixels, Skeleton, of_parts, pixels_of
+from pipeline.apps.person.figure.skeleton import (
+    END,
+    HEAD,
+    PART,
+    RADIUS,
+    START,
+    STEP,
+    TORSO,
+    Pixels,
+    Skeleton,
+    of_parts,
+    pixels_of,
+)
 from pipeline.apps.person.references import References
 from pipeline.io.images.pixels import resized
 from pipeline.vision.inpainting import smooth_fill
@@ -30,7 +42,9 @@ ORDER = [8, 6, 10, 9, 7, 11, 14, 15, 12, 13, TORSO, HEAD, 2, 4, 3, 5]
 
 class Mannequin:
     def __init__(self, references: References) -> None:
-        self._pose = max(references.filmed, key=lambda one: np.abs(one.points[END] - one.points[START]).sum() / one.height)
+        self._pose = max(
+            references.filmed, key=lambda one: np.abs(one.points[END] - one.points[START]).sum() / one.height
+        )
         pixels = pixels_of(references.size[::-1], STEP)
         numbers = np.unique(np.linspace(0, len(references) - 1, SAMPLES).astype(int)).tolist()
         sums = reduce(np.add, (self._around_bones(references, n, pixels) for n in numbers)) / len(numbers)
@@ -43,7 +57,9 @@ class Mannequin:
             self._bones.append(np.dstack([colours * matte, 255 * matte]))
 
     def _around_bones(self, references: References, n: int, pixels: Pixels) -> Float32[np.ndarray, "bones _ _ 6"]:
-        """For each bone: the weighted colours of a reference, their weight, the bone's share of the matte, and the matte."""
+        """For each bone: the weighted colours of a reference, their weight, the bone's share of the matte, and the
+        matte.
+        """
         person, rgba = references.filmed[n], resized(references.picture(n), pixels.shape[::-1]).astype(np.float32)
         owned, inside = person.shares(pixels), of_parts((person.distances(pixels) < 0).astype(np.float32)) > 0
         matte, found = rgba[..., 3] / 255, []

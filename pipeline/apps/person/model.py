@@ -1,4 +1,5 @@
-"""The model of a cut-out person. It generates a box around them, before a screen of one colour, and puts that into their scene.
+"""The model of a cut-out person.
+It generates a box around them, before a screen of one colour, and puts that into their scene.
 
 If it has references, real frames replace the generated person: see bending.py.
 """
@@ -109,7 +110,8 @@ class CutOutModel(MapModel):
         choices = choose(self.references, people)
         if soft := [t for t, choice in enumerate(choices) if not choice.is_filmed]:
             notice(
-                f"{len(soft)} of {len(choices)} frames have a pose that was never filmed, so a part of the person is soft there: "
+                f"{len(soft)} of {len(choices)} frames have a pose that was never filmed, "
+                "so a part of the person is soft there: "
                 f"{format_frames(soft, most=10)}"
             )
         return film(self.references, scene, people, choices, chain([first], made))

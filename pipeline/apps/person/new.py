@@ -18,9 +18,11 @@ from pipeline.progress import notice
 from pipeline.project.new_from_footage import add, draft_of, frame_size
 
 BOX_PIXELS = 1.25
-"""The box of a cut-out person may have more pixels than a frame, because the generator has no branch for a background."""
+"""The box of a cut-out person may have more pixels than a frame, because the generator has no branch for a
+background."""
 ARRIVED = 0.85
-"""Somebody is still walking in, or up to the camera, while less than this share of their usual points is in the picture."""
+"""Somebody is still walking in, or up to the camera, while less than this share of their usual points is in the
+picture."""
 
 
 def run(name: str, path: Path, *, mask: Path | None = None, **options: Any) -> None:
@@ -31,7 +33,8 @@ def run(name: str, path: Path, *, mask: Path | None = None, **options: Any) -> N
         draft.footage = {item: trimming.within(one, source.frame_range) for item, one in draft.footage.items()}
         draft.sections |= {
             "clips": {"width": width, "height": height},
-            "pose": {"backend": "given", "carry": 0},  # a frame without the person is an empty screen, so it must get no pose
+            # a frame without the person is an empty screen, so it must get no pose
+            "pose": {"backend": "given", "carry": 0},
             "train": {"generator": {"warping": False}, "optimizer": "muon"},
         }
         draft.results = "made of real frames, which the model holds; the clips show a box around the person"
@@ -41,7 +44,10 @@ def run(name: str, path: Path, *, mask: Path | None = None, **options: Any) -> N
 
 
 def _cut_out(source: params.Source, footage: Sequence[Footage], mask: Path | None) -> params.Videos | None:
-    """Returns the source with the settings for a cut-out person. If the footage has no single background, says so and returns None."""
+    """Returns the source with the settings for a cut-out person.
+
+    If the footage has no single background, says so and returns None.
+    """
     reason = "The footage is not one video without cuts"
     if isinstance(source, params.Videos) and len(footage) == 1:
         path = paths.raw(source.path)
@@ -54,20 +60,39 @@ def _cut_out(source: params.Source, footage: Sequence[Footage], mask: Path | Non
         part = trimming.within(footage[0], frame_range)
         if not part.shots and only_sways(part):
             if not seen:
-                raise InputError(f"{video}: no person was found: use footage that shows one, with their head and their hips")
+                raise InputError(
+                    f"{video}: no person was found: use footage that shows one, with their head and their hips"
+                )
             if frame_range and len(present) == 1:
-                raise InputError(f"{video}: the person was only found near frame {frame_range[0]}: cut the video to the part with them")
+                raise InputError(
+                    f"{video}: the person was only found near frame {frame_range[0]}: "
+                    "cut the video to the part with them"
+                )
             if frame_range:
-                notice(f"Only frames {frame_range[0]} to {frame_range[1]} are used, which show the person: see source.frame_range.")
+                notice(
+                    f"Only frames {frame_range[0]} to {frame_range[1]} are used, which show the person: "
+                    "see source.frame_range."
+                )
             if usual < 1:
-                notice("A part of the person is mostly outside the picture. Results show as much of them as the footage does.")
-            settings = {"cut_out": True, "real_pixels": True, "same_person": True, "mask": mask and str(paths.as_setting(mask))}
+                notice(
+                    "A part of the person is mostly outside the picture. "
+                    "Results show as much of them as the footage does."
+                )
+            settings = {
+                "cut_out": True,
+                "real_pixels": True,
+                "same_person": True,
+                "mask": mask and str(paths.as_setting(mask)),
+            }
             # Later runs need not read the whole video to look for cuts.
             frames = {"frame_range": frame_range, "scene_threshold": None, "restore_bars": source.cut_bars}
             return source.model_copy(update=settings | frames)
         if not part.shots:
             reason = "The camera moves, or the background has too little detail to tell"
-    notice(f"{reason}, so the model will paint the whole picture, at a small size. For the real background, film one shot from one place.")
+    notice(
+        f"{reason}, so the model will paint the whole picture, at a small size. "
+        "For the real background, film one shot from one place."
+    )
     return None
 
 

@@ -38,12 +38,20 @@ class References:
     def of(cls, clips: Sequence[Path]) -> "References | None":
         """Takes the folders of the training clips. Returns None if these have no frame that shows the whole person."""
         files = [clip / PERSON_FILE for clip in clips if (clip / PERSON_FILE).is_file()]
-        frames = [(file, t) for file in files for t, is_whole in enumerate(arrays.reading(file).attributes["is_whole"]) if is_whole]
+        frames = [
+            (file, t)
+            for file in files
+            for t, is_whole in enumerate(arrays.reading(file).attributes["is_whole"])
+            if is_whole
+        ]
         if not frames:
             return None
         rate = Fraction(arrays.reading(clips[0] / "frames.zip").attributes["frames_per_second"])
         frames = frames[: max(len(frames) - round(GAP * rate), len(frames) // 2 + 1)]
-        people = [_skeleton(arrays.reading(file)["points"][t], arrays.reading(file).attributes["heights"][t]) for file, t in frames]
+        people = [
+            _skeleton(arrays.reading(file)["points"][t], arrays.reading(file).attributes["heights"][t])
+            for file, t in frames
+        ]
         chosen = _most_different(people)
         colours, mattes, shadows, means = [], [], [], []
         for n in track(chosen, "references", len(chosen)):
@@ -75,8 +83,13 @@ class References:
 
     def save(self, file: Path) -> None:
         points = np.stack([one.points for one in self.filmed])
-        values = {"points": np.stack([points.real, points.imag], axis=-1), "heights": np.array([one.height for one in self.filmed])}
-        values |= {f"jpeg_{n}": one for n, one in enumerate(self.colours)} | {f"png_{n}": one for n, one in enumerate(self.mattes)}
+        values = {
+            "points": np.stack([points.real, points.imag], axis=-1),
+            "heights": np.array([one.height for one in self.filmed]),
+        }
+        values |= {f"jpeg_{n}": one for n, one in enumerate(self.colours)} | {
+            f"png_{n}": one for n, one in enumerate(self.mattes)
+        }
         np.savez_compressed(file, allow_pickle=False, shadows=self.shadows, unusual=self.unusual, **values)
 
     @classmethod
@@ -93,7 +106,9 @@ def _skeleton(points: Float32[np.ndarray, "25 2"], height: float) -> Skeleton:
 
 def _most_different(people: Sequence[Skeleton]) -> list[int]:
     """Farthest point sampling: always adds the pose that is least like all before."""
-    poses = np.stack([(one.points[skeleton.NEEDED] - one.points[skeleton.NEEDED].mean()) / one.height for one in people])
+    poses = np.stack(
+        [(one.points[skeleton.NEEDED] - one.points[skeleton.NEEDED].mean()) / one.height for one in people]
+    )
     chosen, to_nearest = [0], np.full(len(people), np.inf)
     while len(chosen) < min(MOST, len(people)):
         to_nearest = np.minimum(to_nearest, np.linalg.norm(poses - poses[chosen[-1]], axis=1))

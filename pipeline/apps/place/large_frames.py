@@ -1,7 +1,7 @@
 """large.zip: frames of a clip at the size of the footage, if the data set has `clips.full_size`.
 
-A test clip has its first frames there, up to `clips.large_test_frames`. A training clip has those that can become references:
-see pipeline/apps/place/detail/.
+A test clip has its first frames there, up to `clips.large_test_frames`.
+A training clip has those that can become references: see pipeline/apps/place/detail/.
 """
 
 from collections.abc import Iterator
@@ -39,7 +39,10 @@ def run_item(item: Item, root: Path, out: Path, p: params.Clips, made_by: dict[s
 
 
 def _reference_frames(remaining: list[tuple[str, range]], every: int) -> range:
-    """Returns which frames of the first of these clips are stored at full size. They are counted back from the last training frame."""
+    """Returns which frames of the first of these clips are stored at full size.
+
+    They are counted back from the last training frame.
+    """
     frames_left = sum(len(frames) for split, frames in remaining if split == "train")
     return range((frames_left - 1) % every, len(remaining[0][1]), every)
 

@@ -1,4 +1,5 @@
-"""The model of a street or another place, with `clips.full_size`. Real pixels of its references replace the small frames that it generates.
+"""The model of a street or another place, with `clips.full_size`.
+Real pixels of its references replace the small frames that it generates.
 
 pipeline/apps/place/detail/ has the method.
 """
@@ -82,14 +83,18 @@ class PlaceModel(MapModel):
 
     def _generate_video(self, maps: Maps, seed: int, first_frames: np.ndarray | None) -> Iterator[Picture]:
         filmed = arrays.reading(maps.clip / "frames.zip")["rgb"] if isinstance(maps, MapsOfVideo) else None
-        return self._with_detail(super()._generate_video(maps, seed, first_frames), maps.one_by_one(range(len(maps))), filmed)
+        return self._with_detail(
+            super()._generate_video(maps, seed, first_frames), maps.one_by_one(range(len(maps))), filmed
+        )
 
     def _shown(self, clip: StoredClip, frames: range, made: Iterator[Picture], out: Path) -> Iterator[Picture]:
         """Also stores the large frames without loss, as far as there are real ones to score them with."""
         filmed = arrays.reading(clip.folder / "frames.zip")["rgb"]
         scored = range(len(frames))[: len(large_frames.numbers(clip.folder)) or None]
         with arrays.writing(out / large_frames.FILE, {"frames": list(scored)}, fast=True) as writer:
-            for number, rgb in enumerate(self._with_detail(made, clip.maps.one_by_one(frames), (filmed[t] for t in frames))):
+            for number, rgb in enumerate(
+                self._with_detail(made, clip.maps.one_by_one(frames), (filmed[t] for t in frames))
+            ):
                 if number in scored:
                     writer.append("rgb", rgb)
                 yield rgb
@@ -98,5 +103,8 @@ class PlaceModel(MapModel):
         self, made: Iterable[Picture], maps: Iterable[FrameMaps], filmed: Iterable[Picture] | None = None
     ) -> Iterator[Picture]:
         real: Iterable[Picture | None] = repeat(None) if filmed is None else filmed
-        frames = (SmallFrame(rgb, one["label"], one.get("instance"), seen) for rgb, one, seen in zip(made, maps, real, strict=False))
+        frames = (
+            SmallFrame(rgb, one["label"], one.get("instance"), seen)
+            for rgb, one, seen in zip(made, maps, real, strict=False)
+        )
         return film(self.references, frames)

@@ -18,11 +18,22 @@ LARGE_TEST_FRAMES = 300
 def run(name: str, path: Path, **options: Any) -> None:
     draft = draft_of(name, path, "street", **options)
     clips, test_frames = draft.clips()
-    large, small = tuple(clips.crop or draft.size), (draft.sections["clips"]["width"], draft.sections["clips"]["height"])
+    large, small = (
+        tuple(clips.crop or draft.size),
+        (draft.sections["clips"]["width"], draft.sections["clips"]["height"]),
+    )
     has_labels = draft.sections["segmentation"].get("backend", "trained")
-    if has_labels and min(large[0] / small[0], large[1] / small[1]) >= LEAST_SHRINKING and has_similar_shape(large, small):
+    if (
+        has_labels
+        and min(large[0] / small[0], large[1] / small[1]) >= LEAST_SHRINKING
+        and has_similar_shape(large, small)
+    ):
         width, height = fitting_size(large, LARGEST_RESULT)
         every = ceil(training_frames(draft.for_training, test_frames, clips) / MOST_REFERENCES)
-        draft.sections["clips"] |= {"full_size": [width, height], "reference_every": every, "large_test_frames": LARGE_TEST_FRAMES}
+        draft.sections["clips"] |= {
+            "full_size": [width, height],
+            "reference_every": every,
+            "large_test_frames": LARGE_TEST_FRAMES,
+        }
         draft.results = f"{width}x{height}, made of real pixels of the training frames, which the model holds"
     add(draft)

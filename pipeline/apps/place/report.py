@@ -17,4 +17,9 @@ def _large(videos: tuple[Video, ...], clip: Path, synthesized: Path, first: int)
     made, maps, real = videos
     film, footage = large_frames.read(synthesized), large_frames.read(clip)
     small = Video("small", "the network's own frames", made.frame)
-    return replace(made, frame=lambda t: film[t], num_frames=len(film)), maps, small, replace(real, frame=lambda t: footage[first + t])
+    return (
+        replace(made, frame=lambda t: film[t], num_frames=len(film)),
+        maps,
+        small,
+        replace(real, frame=lambda t: footage[first + t]),
+    )

@@ -15,7 +15,9 @@ from pipeline.io.split_table import read_index
 
 
 def run(clips: Path, dataset: Path, **others: Any) -> None:
-    stored = [row for row in read_index(dataset, "train").to_dict("records") if large_frames.numbers(clips / row["clip"])]
+    stored = [
+        row for row in read_index(dataset, "train").to_dict("records") if large_frames.numbers(clips / row["clip"])
+    ]
     last_of_sequence = {row["sequence"]: row for row in stored}
 
     def large(clip: RealClip) -> RealClip:
@@ -43,4 +45,7 @@ class LargeClip(RealClip):
         """The enlarged frames of the generator, and a frozen frame."""
         small, last = super().synthesized(stage), large_frames.read(self.last_training_clip)[-1]
         size = last.shape[1::-1]
-        return {"enlarged": lambda t: cv2.resize(small(t), size, interpolation=cv2.INTER_CUBIC), "last_training_frame": lambda t: last}
+        return {
+            "enlarged": lambda t: cv2.resize(small(t), size, interpolation=cv2.INTER_CUBIC),
+            "last_training_frame": lambda t: last,
+        }

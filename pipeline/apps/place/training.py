@@ -1,4 +1,6 @@
-"""Collects the references of a model with `clips.full_size`: large training frames, their maps, and what the generator makes of these."""
+"""Collects the references of a model with `clips.full_size`: large training frames, their maps, and what the generator
+makes of these.
+"""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -34,7 +36,9 @@ def run(clips: Path, maps: Maps, dataset: Path, out: Path, p: params.Train, devi
     train.run(clips, maps, dataset=dataset, out=out, p=p, device=device, **others)
     if frames and launch.this_process().rank == 0:
         generator = TrainedGenerator(paths.networks(out), device)
-        collect(frames, clips, maps, generator, device, with_edges=not p.augmentation.drop_edges).save(paths.networks(out) / REFERENCES)
+        collect(frames, clips, maps, generator, device, with_edges=not p.augmentation.drop_edges).save(
+            paths.networks(out) / REFERENCES
+        )
 
 
 def stored_frames(clips: Path, rows: pd.DataFrame) -> list[tuple[str, int]]:
@@ -42,16 +46,25 @@ def stored_frames(clips: Path, rows: pd.DataFrame) -> list[tuple[str, int]]:
     used = {row["clip"]: range(row["start"], row["start"] + row["num_frames"]) for row in rows.to_dict("records")}
     frames = [(name, t) for name in used for t in large_frames.numbers(clips / name) if t in used[name]]
     if not frames and (clips / rows["clip"].iloc[0] / large_frames.FILE).is_file():
-        raise InputError("none of the training clips that are used has a frame at clips.full_size: lower clips.reference_every")
+        raise InputError(
+            "none of the training clips that are used has a frame at clips.full_size: lower clips.reference_every"
+        )
     return frames
 
 
 def collect(
-    frames: list[tuple[str, int]], clips: Path, maps: Maps, generator: TrainedGenerator, device: str, *, with_edges: bool
+    frames: list[tuple[str, int]],
+    clips: Path,
+    maps: Maps,
+    generator: TrainedGenerator,
+    device: str,
+    *,
+    with_edges: bool,
 ) -> References:
     """Takes at most MOST_REFERENCES of the stored frames, evenly spread.
 
-    Pass `with_edges=False` if the training used `drop_edges`. Drawn maps have few edges, so they match such references better.
+    Pass `with_edges=False` if the training used `drop_edges`.
+    Drawn maps have few edges, so they match such references better.
     """
     assert generator.kind.palette
     chosen = [frames[n] for n in np.unique(np.linspace(0, len(frames) - 1, MOST_REFERENCES).round().astype(int))]
@@ -60,11 +73,15 @@ def collect(
         for name, t in track(chosen, "references", len(chosen)):
             seen = list(read_one_by_one(maps.of(name), range(max(0, t - WARM_UP), t + 1), generator))
             if not with_edges:
-                seen = [{name: np.zeros_like(one) if name == "edge" else one for name, one in each.items()} for each in seen]
+                seen = [
+                    {name: np.zeros_like(one) if name == "edge" else one for name, one in each.items()} for each in seen
+                ]
             *_, made = generate(generator, seen, device)
             filmed = arrays.reading(clips / name / "frames.zip")["rgb"]
             picture = large_frames.read(clips / name)[large_frames.numbers(clips / name).index(t)]
             before = max(0, t - 1)
-            yield Example(picture, SmallFrame(made, seen[-1]["label"], seen[-1].get("instance")), filmed[before : before + 2])
+            yield Example(
+                picture, SmallFrame(made, seen[-1]["label"], seen[-1].get("instance")), filmed[before : before + 2]
+            )
 
     return References.of(examples(), generator.kind.palette.things)

@@ -21,7 +21,8 @@ Choice = Float[np.ndarray, "3 3"]
 FADE = np.array([0.15, 0.5, 0.5])
 """How much that share grows in each frame. Lips and eyelids are fast."""
 NEARER = np.array([0.55, 0.7, 0.65])
-"""A reference is kept until another one has only this share of its distance. Always taking the nearest would flicker."""
+"""A reference is kept until another one has only this share of its distance.
+Always taking the nearest would flicker."""
 FAINT = 0.004
 """A picture is left out where its weight is lower."""
 Layers = tuple[list[int], np.ndarray, np.ndarray, np.ndarray]
@@ -56,12 +57,22 @@ class Animation:
 
     @torch.inference_mode()
     def mixed(self, points: Float[np.ndarray, "68 2"], choice: Choice) -> Layers:
-        numbers, shares = choice[:, :2].astype(int).ravel().tolist(), np.stack([1 - choice[:, 2], choice[:, 2]], axis=1).ravel()
+        numbers, shares = (
+            choice[:, :2].astype(int).ravel().tolist(),
+            np.stack([1 - choice[:, 2], choice[:, 2]], axis=1).ravel(),
+        )
         flows = face_shape.flows(points, self.references.points[numbers]).transpose(0, 3, 1, 2)
-        given = face_shape.masks(points, SIDE).transpose(2, 0, 1) / np.float32(255), flows, shares, self.references.varies[None]
+        given = (
+            face_shape.masks(points, SIDE).transpose(2, 0, 1) / np.float32(255),
+            flows,
+            shares,
+            self.references.varies[None],
+        )
         masks, *others = (torch.from_numpy(values).float().to(self._device)[None] for values in given)
         mix = self.network.mix(masks, self._small[[*numbers, -1]][None], *others)
-        flows, weights, added = (part[0].movedim(-3, -1).contiguous().cpu().numpy() for part in (mix.flows, mix.weights, mix.added))
+        flows, weights, added = (
+            part[0].movedim(-3, -1).contiguous().cpu().numpy() for part in (mix.flows, mix.weights, mix.added)
+        )
         return numbers, flows, weights[..., 0], added
 
     def composed(self, numbers: list[int], flows: np.ndarray, weights: np.ndarray, added: np.ndarray) -> Picture:
@@ -72,7 +83,9 @@ class Animation:
             if (part := self._shown(small)) is not None:
                 weight, places = resized(small, size)[part], self._pixels(flow)[part]
                 moved = sampled(self.references.rgb[number], places, cv2.INTER_CUBIC)
-                frame[part] = cv2.blendLinear(frame[part], moved.astype(np.float32), 1000 * covered[part], 1000 * weight)
+                frame[part] = cv2.blendLinear(
+                    frame[part], moved.astype(np.float32), 1000 * covered[part], 1000 * weight
+                )
                 covered[part] += weight
         return as_levels(frame + resized(127.5 * added, size))
 
@@ -80,7 +93,8 @@ class Animation:
         """Returns the rows and columns of the frame in which a weight counts."""
         left, top, width, height = Box.of(weight > FAINT)
         rows, columns = (
-            slice(start * self.side // SIDE, -(-(start + length) * self.side // SIDE)) for start, length in ((top, height), (left, width))
+            slice(start * self.side // SIDE, -(-(start + length) * self.side // SIDE))
+            for start, length in ((top, height), (left, width))
         )
         return (rows, columns) if width else None
 

@@ -1,7 +1,7 @@
 """Gives the movements of another face to a portrait, within what was filmed.
 
-Only a few measures are carried over, such as the turn of the head and the opening of the mouth. A linear model of the footage turns them
-back into landmarks, so the face keeps its own shape, and its jaw fits its mouth.
+Only a few measures are carried over, such as the turn of the head and the opening of the mouth. A linear model of the
+footage turns them back into landmarks, so the face keeps its own shape, and its jaw fits its mouth.
 """
 
 from collections import Counter
@@ -14,7 +14,14 @@ from pipeline.extraction.face_shape import Points
 
 Measures = Float[np.ndarray, "*faces 12"]
 ADVICE = (
-    *("moving from side to side", "moving up and down", "coming nearer and going back", "tilting the head", "turning the head", "nodding"),
+    *(
+        "moving from side to side",
+        "moving up and down",
+        "coming nearer and going back",
+        "tilting the head",
+        "turning the head",
+        "nodding",
+    ),
     *("opening the mouth wide", "smiling", "smiling", "raising the upper lip", "blinking", "raising the brows"),
 )
 """For each measure, what to film to get more of it."""
@@ -33,7 +40,8 @@ FEW_FRAMES = 0.02
 CLOSED = 0.04
 """Closed lips are at most this far apart, in the units of `face_shape.upright`."""
 BLINK = 0.25, 0.5
-"""A blink begins when the landmarks of the eyes have closed by the first share, and is complete at the second: they never close fully."""
+"""A blink begins when the landmarks of the eyes have closed by the first share, and is complete at the second: they
+never close fully."""
 FURTHER = 0.25
 """A driver has gone further than the footage if a measure is outside by this share of its filmed range."""
 
@@ -76,20 +84,27 @@ class Driving:
         self.further = Counter[str]()
         """The same for each ADVICE."""
 
-    def landmarks(self, driver: Float[np.ndarray, "t 12"], known: Float[np.ndarray, "n 12"]) -> Float[np.ndarray, "t 68 2"]:
+    def landmarks(
+        self, driver: Float[np.ndarray, "t 12"], known: Float[np.ndarray, "n 12"]
+    ) -> Float[np.ndarray, "t 68 2"]:
         """`driver`: the measures of the frames to make. `known`: those that show this driver at rest."""
         driver_median = np.median(known, axis=0)
         change = driver - driver_median
         change[:, PLACE] *= np.exp(self.median[SIZE] - driver_median[SIZE])
         wanted = self.median + change
-        wanted[:, GAP] = self.closed + np.maximum(driver[:, GAP] - min(np.quantile(known[:, GAP], CLOSED_QUANTILE), CLOSED), 0)
+        wanted[:, GAP] = self.closed + np.maximum(
+            driver[:, GAP] - min(np.quantile(known[:, GAP], CLOSED_QUANTILE), CLOSED), 0
+        )
         opening = driver[:, EYES] / max(np.quantile(known[:, EYES], OPEN_QUANTILE), 1e-6)
         shut = np.interp(1 - opening, BLINK, (0, 1))
-        wanted[:, EYES] = (1 - shut) * np.maximum(self.median[EYES] * opening, self.lowest[EYES]) + shut * self.lowest[EYES]
+        wanted[:, EYES] = (1 - shut) * np.maximum(self.median[EYES] * opening, self.lowest[EYES]) + shut * self.lowest[
+            EYES
+        ]
 
         within = wanted.clip(self.lowest, self.highest)
         self._count(np.abs(wanted - within) / (self.highest - self.lowest + 0.02))
-        # Each measure of the head may be within its range, but not all of them at once. Far movements slow down gradually.
+        # Each measure of the head may be within its range, but not all of them at once.
+        # Far movements slow down gradually.
         distance = self._distance(wanted)[:, None] / self.reach + 1e-9
         head = self.median[HEAD] + (wanted - self.median)[:, HEAD] / (1 + distance**4) ** 0.25
         within[:, HEAD] = head.clip(self.lowest[HEAD], self.highest[HEAD])
@@ -101,7 +116,10 @@ class Driving:
             return None
         most = " and ".join(what for what, _ in self.further.most_common(2))
         often = f"in {self.frames_further} of {self.frames} frames"
-        return f"{often}, the face goes further than the portrait was filmed, and is held back: next time, also film the person {most}"
+        return (
+            f"{often}, the face goes further than the portrait was filmed, and is held back: "
+            f"next time, also film the person {most}"
+        )
 
     def _count(self, outside: Float[np.ndarray, "t 12"]) -> None:
         self.frames += len(outside)

@@ -44,7 +44,11 @@ class PortraitModel(MapModel):
 
     def generate(self, maps: GivenMaps, *, seed: int = 0, full_size: bool = False) -> Iterator[Picture]:
         """The map of a frame is the person's own 68 landmarks, as x and y in pixels of the result."""
-        each = maps["landmarks"] if isinstance(maps, Mapping) else (one["landmarks"] if isinstance(one, Mapping) else one for one in maps)
+        each = (
+            maps["landmarks"]
+            if isinstance(maps, Mapping)
+            else (one["landmarks"] if isinstance(one, Mapping) else one for one in maps)
+        )
         return self.animation.frames(face_shape.from_pixels(_checked(points), self.animation.side) for points in each)
 
     def _generate_clip(self, clip: StoredClip, frames: range, first_frames: np.ndarray | None) -> Iterator[Picture]:
@@ -56,5 +60,8 @@ class PortraitModel(MapModel):
 
 def _checked(points: np.ndarray) -> np.ndarray:
     if np.shape(points) != (68, 2) or not np.isfinite(points).all():
-        raise InputError(f"a portrait needs 68 landmarks (x, y) for each frame, without NaN, but these have the shape {np.shape(points)}")
+        raise InputError(
+            "a portrait needs 68 landmarks (x, y) for each frame, without NaN, "
+            f"but these have the shape {np.shape(points)}"
+        )
     return np.asarray(points, np.float64)

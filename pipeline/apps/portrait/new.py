@@ -34,7 +34,9 @@ def run(name: str, path: Path, *, quick: bool) -> None:
     source = footage_source.with_face(footage_source.find(name, path, files, "face", all_params)[0], all_params)
     source = source.model_copy(update={"one_crop": True, "restore_bars": source.cut_bars})
     if len(items := items_of(source, files)) > 1:
-        raise InputError(f"{path} has {len(items)} videos, but a portrait is made of one: name that file, or use --task face")
+        raise InputError(
+            f"{path} has {len(items)} videos, but a portrait is made of one: name that file, or use --task face"
+        )
     print("finding the face", flush=True)
     footage, recipe = open_item(items[0], raw_files.root(path)), QUICK_PORTRAIT if quick else GOOD_PORTRAIT
     assert footage.box
@@ -49,7 +51,10 @@ def run(name: str, path: Path, *, quick: bool) -> None:
         "train": recipe.train,
     }
     new_dataset.add(name, settings)
-    print(f"{paths.PARAMS} has {name} now:\n  footage   {footage.num_frames} frames; the last {test_frames} are for testing")
+    print(
+        f"{paths.PARAMS} has {name} now:\n  footage   {footage.num_frames} frames; "
+        f"the last {test_frames} are for testing"
+    )
     seconds = 140 + min(footage.num_frames, recipe.train_frames) * (0.1 + 0.2 * side**2 / 1e6)
     print(f"  result    {side}x{side}\n  time      {recipes.on_two_cores(seconds)}")
     print("A portrait holds photographs of a real person: ask for their consent.")

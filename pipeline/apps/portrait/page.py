@@ -52,7 +52,9 @@ class LivePortrait:
         self.about |= {"people": True, "still": True, "classes": [], "things": 0}
         (folder / "landmarks.bin").write_bytes(zlib.compress(example.tobytes()))
         (folder / "model.json").write_text(json.dumps(self.about))
-        most_typical = animation.references.distances(np.median(animation.references.filmed, axis=0)).sum(axis=0).argmin()
+        most_typical = (
+            animation.references.distances(np.median(animation.references.filmed, axis=0)).sum(axis=0).argmin()
+        )
         visualize.save(folder / "still.png", animation.references.rgb[most_typical])
 
     def frame(self, **maps: np.ndarray) -> Picture:
@@ -67,4 +69,6 @@ class LivePortrait:
             now[HEAD] = STEADY * self._seen[-1][HEAD] + (1 - STEADY) * now[HEAD]
         self._seen.append(now)
         (points,) = self._driving.landmarks(now[None], np.stack(self._seen))
-        return {"landmarks": points}, resized(Landmarks().draw(face_shape.masks(points, 256))[0], (self.animation.side,) * 2)
+        return {"landmarks": points}, resized(
+            Landmarks().draw(face_shape.masks(points, 256))[0], (self.animation.side,) * 2
+        )

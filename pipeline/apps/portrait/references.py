@@ -1,4 +1,7 @@
-"""The real frames that a portrait is made of, and which of them suit given landmarks. They are stored beside the weights."""
+"""The real frames that a portrait is made of, and which of them suit given landmarks.
+
+They are stored beside the weights.
+"""
 
 from dataclasses import dataclass
 from functools import cached_property
@@ -48,7 +51,9 @@ class References:
     @classmethod
     def of(cls, frames: TrainingFrames) -> "References":
         described = describe(frames.points)
-        from_median = np.asarray(sum(np.linalg.norm(region - np.median(region, axis=0), axis=1) for region in described))
+        from_median = np.asarray(
+            sum(np.linalg.norm(region - np.median(region, axis=0), axis=1) for region in described)
+        )
         numbers = _farthest_points(described, first=int(from_median.argmin()))
         rgb = np.stack([frames.rgb(n) for n in numbers.tolist()])
         still, varies = _background(frames)
@@ -61,11 +66,16 @@ class References:
 
     def save(self, folder: Path) -> None:
         values = {field: getattr(self, field) for field in self.__dataclass_fields__}
-        np.savez_compressed(folder / REFERENCES, **{field: value for field, value in values.items() if value is not None})
+        np.savez_compressed(
+            folder / REFERENCES, **{field: value for field, value in values.items() if value is not None}
+        )
 
     @classmethod
     def load(cls, folder: Path) -> "References":
-        with unreadable(f"{folder / REFERENCES} is missing or damaged: export the model again"), np.load(folder / REFERENCES) as file:
+        with (
+            unreadable(f"{folder / REFERENCES} is missing or damaged: export the model again"),
+            np.load(folder / REFERENCES) as file,
+        ):
             return cls(**file)
 
     @cached_property
@@ -78,7 +88,12 @@ class References:
 
     def distances(self, points: Float[np.ndarray, "68 2"]) -> Float[np.ndarray, "3 n"]:
         """For each region, how much each reference differs from these landmarks."""
-        return np.stack([np.linalg.norm(known - own, axis=1) for known, own in zip(self._described, describe(points[None]), strict=True)])
+        return np.stack(
+            [
+                np.linalg.norm(known - own, axis=1)
+                for known, own in zip(self._described, describe(points[None]), strict=True)
+            ]
+        )
 
     def scaled(self, side: int) -> UInt8[np.ndarray, "more s s 3"]:
         """Returns the references, then the background."""
@@ -106,7 +121,8 @@ def _background(frames: TrainingFrames) -> tuple[np.ndarray, np.ndarray]:
 
 
 def describe(points: Points) -> list[Float[np.ndarray, "faces _"]]:
-    """Returns a feature vector for each region: HEAD, MOUTH and EYE. Vectors are near each other if the region looks alike.
+    """Returns a feature vector for each region: HEAD, MOUTH and EYE.
+    Vectors are near each other if the region looks alike.
 
     The factors weigh the features. The head counts a little in all regions, because it changes the view of them.
     """

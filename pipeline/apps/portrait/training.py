@@ -46,7 +46,9 @@ class PortraitWindows(Windows):
 
     def __getitem__(self, number: int) -> Window:
         random = np.random.Generator(np.random.Philox(key=[self.p.seed, number]))
-        return single_frames(default_collate(self.own_part([self._frame(random) for _ in range(self.schedule[number].phase.batch_size)])))
+        return single_frames(
+            default_collate(self.own_part([self._frame(random) for _ in range(self.schedule[number].phase.batch_size)]))
+        )
 
     def _frame(self, random: np.random.Generator) -> dict[str, np.ndarray]:
         t = int(random.integers(len(self.footage)))

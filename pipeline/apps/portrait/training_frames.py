@@ -20,7 +20,8 @@ from pipeline.weights.mediapipe import Square, network
 EVERY = 4
 """Hands are looked for in every fourth frame. The frames around one with a hand are left out, too."""
 PROBES = (-0.3, 0.5, 1.6), (0.3, 0.5, 1.6), (0.0, -0.1, 1.6)
-"""The squares in which hands are looked for: x and y from the middle of the face, and the side, all in widths of the face."""
+"""The squares in which hands are looked for: x and y from the middle of the face, and the side, all in widths of the
+face."""
 HAND = 0.8
 """The least probability of a hand."""
 BLURRED = 0.7
@@ -36,7 +37,9 @@ class TrainingFrames:
 
     @classmethod
     def clear(cls, clips: Path, maps: Maps, index: pd.DataFrame) -> "TrainingFrames":
-        """Returns the frames of these clips without those in which the face is covered, for example by a hand, or blurred."""
+        """Returns the frames of these clips without those in which the face is covered, for example by a hand, or
+        blurred.
+        """
         frames, points = [], []
         for clip, start, length in index[["clip", "start", "num_frames"]].itertuples(index=False):
             file = maps.of(clip).files()["edges"]
@@ -45,7 +48,10 @@ class TrainingFrames:
         whole = cls(frames, np.concatenate(points))
         kept = np.flatnonzero(_is_clear(whole))
         if len(kept) < len(frames):
-            notice(f"{len(frames) - len(kept)} of {len(frames)} frames are not used, because a hand is before the face, or it is blurred")
+            notice(
+                f"{len(frames) - len(kept)} of {len(frames)} frames are not used, because a hand is before the face, "
+                "or it is blurred"
+            )
         return cls([frames[n] for n in kept], whole.points[kept])
 
     def __len__(self) -> int:
@@ -64,7 +70,10 @@ def _is_clear(footage: TrainingFrames) -> Bool[np.ndarray, " n"]:
         hands[n], detail[n] = n % EVERY == 0 and _has_hand(rgb, points), _detail(rgb, points)
     clear = maximum_filter1d(hands, 4 * EVERY + 1) == 0
     if clear.sum() < len(clear) / 20:
-        raise InputError("a hand is before the face in nearly all frames, but a portrait needs frames without one: film the face again")
+        raise InputError(
+            "a hand is before the face in nearly all frames, but a portrait needs frames without one: "
+            "film the face again"
+        )
     return clear & (detail >= BLURRED * np.median(detail[clear]))
 
 
@@ -77,7 +86,10 @@ def _has_hand(rgb: Picture, points: Float[np.ndarray, "68 2"]) -> bool:
 
 def _detail(rgb: Picture, points: Float[np.ndarray, "68 2"]) -> float:
     """The strength of fine edges in the box around the face."""
-    (left, top), (right, bottom) = points.min(axis=0).clip(0, len(rgb) - 2).astype(int), points.max(axis=0).clip(0).astype(int)
+    (left, top), (right, bottom) = (
+        points.min(axis=0).clip(0, len(rgb) - 2).astype(int),
+        points.max(axis=0).clip(0).astype(int),
+    )
     face = cv2.cvtColor(rgb[top : bottom + 2, left : right + 2], cv2.COLOR_RGB2GRAY)
     smaller = resized(face, (min(len(face), 128),) * 2)  # with less noise, which would count as detail
     return float(np.abs(cv2.Laplacian(smaller, cv2.CV_32F)).mean())

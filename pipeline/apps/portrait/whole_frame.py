@@ -22,14 +22,17 @@ FLOW_BLUR = 3
 
 
 def in_whole_frame(frames: Iterable[Picture], references: References) -> Iterator[Picture]:
-    """Near its border, each crop is warped until shoulders and hair meet those of the whole frame, and then faded out."""
+    """Near its border, each crop is warped until shoulders and hair meet those of the whole frame, and then
+    faded out.
+    """
     left, top, side, _ = references.box.tolist()
     box = np.s_[top : top + side, left : left + side]
     background = references.whole[box]
     small_background = _small_grey(background)
 
     inside = _inside(references)
-    warp_strength = (1 - _smooth_step(1.5 * inside - 0.5))[..., None]  # 1 in the outer third of the band, 0 at its inner end
+    # 1 in the outer third of the band, 0 at its inner end
+    warp_strength = (1 - _smooth_step(1.5 * inside - 0.5))[..., None]
     matte = resized(_smooth_step(2.5 * inside), (side, side))  # rises from 0 to 1 in the outer 40 % of the band
 
     flow = None
@@ -48,7 +51,10 @@ def _small_grey(rgb: Picture) -> np.ndarray:
 
 
 def _inside(references: References) -> np.ndarray:
-    """Rises from 0 at the border of the crop to 1 at the end of the band. Where the whole frame ends, too, there is no band."""
+    """Rises from 0 at the border of the crop to 1 at the end of the band.
+
+    Where the whole frame ends, too, there is no band.
+    """
     left, top, side, _ = references.box.tolist()
     height, width = references.whole.shape[:2]
     x, y = cv2.split(face_shape.places(SIDE))  # from -1 to 1

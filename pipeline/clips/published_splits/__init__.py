@@ -36,8 +36,13 @@ def of_files(root: Path, files: Sequence[str], wanted: Sequence[str]) -> dict[st
     listed = _listed(all_lists, in_folders) if all_lists else {}
     found = in_folders | {file: most_held_out([split, in_folders[file]]) for file, split in listed.items()}
     if {*found.values()}.isdisjoint(HELD_OUT):
-        for name in [name for name, columns in all_lists.items() if any(split in HELD_OUT for split, _ in columns[0])][:1]:
-            notice(f"warning: {root / name} names none of the footage, so its split is not used: list a video or folder on each line")
+        for name in [name for name, columns in all_lists.items() if any(split in HELD_OUT for split, _ in columns[0])][
+            :1
+        ]:
+            notice(
+                f"warning: {root / name} names none of the footage, so its split is not used: "
+                "list a video or folder on each line"
+            )
     return found
 
 
@@ -67,7 +72,9 @@ def _listed(all_lists: dict[str, list[lists.Column]], in_folders: dict[str, str]
     folds: dict[str, dict[str, str]] = {}  # by the path of their lists, with a star for the split
     for name, columns in all_lists.items():
         fold = folds.setdefault(WORD.sub("*", name), {})
-        named = [[(split, paths) for split, entry in column if (paths := index.find(entry, name))] for column in columns]
+        named = [
+            [(split, paths) for split, entry in column if (paths := index.find(entry, name))] for column in columns
+        ]
         for split, paths in max(named, key=len):
             for file in (file for path in paths for file in index.files[path]):
                 if len(paths) == 1 or not in_folders[file]:  # train/0002 and test/0002 are different sequences
@@ -100,19 +107,29 @@ class _Index:
                 self._by_ending.setdefault(path[start:], []).append(path)
 
     def find(self, entry: str, list_file: str) -> list[Parts]:
-        """Returns the paths that end with the entry. If there are none, drops its first folders, which may be from another machine."""
+        """Returns the paths that end with the entry.
+
+        If there are none, drops its first folders, which may be from another machine.
+        """
         folder = _parts(list_file)[:-1]
         for parts in _forms(entry):
             if parts in self._by_ending:
                 return self._without_frames(self._by_ending[parts])
-            moved = ((*folder[:depth], *parts[start:]) for start in range(len(parts)) for depth in range(len(folder) + 1))
+            moved = (
+                (*folder[:depth], *parts[start:]) for start in range(len(parts)) for depth in range(len(folder) + 1)
+            )
             if path := next((path for path in moved if path in self.files), None):
                 return [path]
         return []
 
     def _without_frames(self, paths: list[Parts]) -> list[Parts]:
-        """Prefers sequences: 0001 may name both a folder and many frames. Two matching images are a frame and its label image."""
-        sequences = [path for path in paths if len(self.files[path]) > 1 or self.files[path][0].lower().endswith(VIDEOS)]
+        """Prefers sequences: 0001 may name both a folder and many frames.
+
+        Two matching images are a frame and its label image.
+        """
+        sequences = [
+            path for path in paths if len(self.files[path]) > 1 or self.files[path][0].lower().endswith(VIDEOS)
+        ]
         return sequences or (paths if len(paths) <= 2 else [])
 
 

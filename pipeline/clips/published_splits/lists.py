@@ -1,4 +1,7 @@
-"""Reads the lists of a split. A list has the split in its name (val.txt, instances_val.json), in a column, or in its keys."""
+"""Reads the lists of a split.
+
+A list has the split in its name (val.txt, instances_val.json), in a column, or in its keys.
+"""
 
 import csv
 import json
@@ -31,9 +34,12 @@ def read_all(root: Path, files: Sequence[str]) -> Iterator[tuple[str, list[Colum
     for lists in by_folder.values():
         split_of = of_names(path.stem for path in lists)
         for path in lists:
-            is_about_all = len(path.parts) <= 3 and (path.suffix.lower() in (".csv", ".yaml", ".yml") or "split" in path.stem.lower())
+            is_about_all = len(path.parts) <= 3 and (
+                path.suffix.lower() in (".csv", ".yaml", ".yml") or "split" in path.stem.lower()
+            )
             if path.stem in split_of or is_about_all:
-                columns = None if path.stem not in split_of else [{(split_of[path.stem], "")}]  # an unreadable list gets a warning
+                # an unreadable list gets a warning
+                columns = None if path.stem not in split_of else [{(split_of[path.stem], "")}]
                 with suppress(ValueError, csv.Error):
                     columns = _columns(root / path, split_of.get(path.stem, ""))
                 if columns:
@@ -75,7 +81,11 @@ def _records(value: Any) -> Iterator[dict[str, str]]:
         yield {"name": value}
     elif isinstance(value, list):
         for one in value:
-            yield from [{str(key): text for key, text in one.items() if isinstance(text, str)}] if isinstance(one, dict) else _records(one)
+            yield from (
+                [{str(key): text for key, text in one.items() if isinstance(text, str)}]
+                if isinstance(one, dict)
+                else _records(one)
+            )
     elif isinstance(value, dict):
         splits = of_names(key for key in value if isinstance(key, str))
         if {*splits.values()} > {"train"}:

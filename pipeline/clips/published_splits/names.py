@@ -7,7 +7,8 @@ SPLITS = ("", "train", "val", "test")
 HELD_OUT = ("val", "test")
 
 FILLER = (
-    r"sets?|splits?|lists?|data|dataset|images?|imgs?|frames|videos?|clips|seqs?|sequences|labels?|annot\w*|masks?|gt|rgb|challenge|dev"
+    r"sets?|splits?|lists?|data|dataset|images?|imgs?|frames|videos?|clips|seqs?|sequences|"
+    r"labels?|annot\w*|masks?|gt|rgb|challenge|dev"
 )
 WORD = re.compile(
     rf"(?<![a-z])(?:(?P<train>train(?:ing)?)|(?P<val>val(?:id|idation)?|eval(?:uation)?)|(?P<test>test(?:ing)?))(?=$|[^a-z]|{FILLER})",

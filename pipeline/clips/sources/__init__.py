@@ -1,4 +1,5 @@
-"""Reads frames from Cityscapes, a folder of videos and other sources. Each `source.kind` has a module with these functions:
+"""Reads frames from Cityscapes, a folder of videos and other sources.
+Each `source.kind` has a module with these functions:
 
 items(source, files) -> list[Item]      finds the sequences from the names of the files
 open_item(item, root) -> Footage        reads the frames of a sequence one by one
@@ -48,7 +49,8 @@ class Item:
     files: tuple[str, ...]
     """The video, or the images in their order."""
     parameters: dict[str, Any]
-    """`test_frames`: the number of frames at the end that are for testing, or "all". Other parameters depend on the source."""
+    """`test_frames`: the number of frames at the end that are for testing, or "all".
+    Other parameters depend on the source."""
     truth: dict[str, dict[int, str]] = field(default_factory=dict)
     """Files with ground truth: field of SourceFrame -> frame number -> file."""
     problem: str = ""
@@ -97,7 +99,8 @@ class Footage:
     instances_linked: bool = False
     """Whether an instance id means the same object in all frames."""
     crop: Callable[[range], list[Box]] | None = None
-    """Returns how to crop each frame of a clip. All boxes have the same size. Raises InputError if the clip cannot be used."""
+    """Returns how to crop each frame of a clip. All boxes have the same size.
+    Raises InputError if the clip cannot be used."""
     box: Box | None = None
     """The crop, if all clips have the same. It is stored with them, together with one whole frame."""
     write_more: Callable[[Path, range, bool], None] | None = None

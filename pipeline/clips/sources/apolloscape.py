@@ -28,7 +28,8 @@ PUBLISHED_IDS = (
     *((33, 161), (34, 162), (35, 163), (36, 164), (37, 165), (38, 166), (39, 167), (40, 168)),
     *((49,), (50,), (65,), (66,), (67,), (81,), (82,), (83,), (84,), (85,), (86,), (97,), (98,), (99,), (100,), (113,)),
 )
-"""For each class of our palette, in the order of its ids, the ids in the label images. The second one is for groups of objects."""
+"""For each class of our palette, in the order of its ids, the ids in the label images.
+The second one is for groups of objects."""
 
 SINGLE_OBJECTS = range(33_000, 41_000)
 """Instance ids of single objects: 1000 * class id in the label images + n. They differ from frame to frame."""
@@ -46,7 +47,10 @@ def items(source: params.Apolloscape, files: list[str]) -> list[Item]:
 
 
 def open_item(item: Item, root: Path) -> Footage:
-    palette, new_ids = palettes.load("apolloscape"), {old: id_ for id_, group in enumerate(PUBLISHED_IDS) for old in group}
+    palette, new_ids = (
+        palettes.load("apolloscape"),
+        {old: id_ for id_, group in enumerate(PUBLISHED_IDS) for old in group},
+    )
     labels = LabelImages(image_files.truth_files(item, root, "label"), palette, new_ids)
     readers: image_files.Readers = {
         "label": labels.read,
@@ -55,7 +59,9 @@ def open_item(item: Item, root: Path) -> Footage:
     return image_files.footage(item, root, readers)
 
 
-def _item(source: params.Apolloscape, name: str, images: list[re.Match[str]], all_files: set[str], palette: dict[str, object]) -> Item:
+def _item(
+    source: params.Apolloscape, name: str, images: list[re.Match[str]], all_files: set[str], palette: dict[str, object]
+) -> Item:
     truth: dict[str, dict[int, str]] = {"label": {}, "instance": {}}
     for t, image in enumerate(images):
         label = PurePosixPath(image[0].replace("/ColorImage/", "/Label/"))

@@ -1,7 +1,8 @@
-"""The unpacked zip files of Cityscapes: leftImg8bit_sequence, gtFine and the three long videos in leftImg8bit/demoVideo.
+"""The unpacked zip files of Cityscapes: leftImg8bit_sequence, gtFine and the three long videos in
+leftImg8bit/demoVideo.
 
-A snippet has 30 frames; only the 20th has labels and instances. `train` is used for training, `val` and the demo videos for
-testing. `test` has no labels and is not used.
+A snippet has 30 frames; only the 20th has labels and instances.
+`train` is used for training, `val` and the demo videos for testing. `test` has no labels and is not used.
 """
 
 import re
@@ -20,7 +21,8 @@ SNIPPET = 30
 ANNOTATED = 19
 """Index of the annotated frame in its snippet."""
 SINGLE_OBJECTS = range(1000, 2**16)
-"""Instance ids of single objects: 1000 * class id + n. Smaller ids are class ids of groups and of areas such as road."""
+"""Instance ids of single objects: 1000 * class id + n.
+Smaller ids are class ids of groups and of areas such as road."""
 
 TRAIN, VAL, DEMO = "leftImg8bit_sequence/train", "leftImg8bit_sequence/val", "leftImg8bit/demoVideo"
 IMAGE = re.compile(rf"(?:.*/)?({TRAIN}|{VAL}|{DEMO})/(\w+)/(\2_\d{{6}})_(\d{{6}})_leftImg8bit\.png")
@@ -46,18 +48,26 @@ def open_item(item: Item, root: Path) -> Footage:
 
 
 def snippets(files: list[str]) -> list[list[Image]]:
-    """Groups the images into snippets. In some cities, a sequence has many of them, with gaps in the frame numbers between them."""
+    """Groups the images into snippets.
+
+    In some cities, a sequence has many of them, with gaps in the frame numbers between them.
+    """
     images = sorted(Image(m[1], m[3], int(m[4]), file) for file in files if (m := IMAGE.fullmatch(file)))
     # Within a run of consecutive frames, number - position is constant.
     runs = groupby(enumerate(images), key=lambda pair: (pair[1].part, pair[1].sequence, pair[1].number - pair[0]))
     return [[image for _, image in run] for _, run in runs]
 
 
-def _item(source: params.Cityscapes, snippet: list[Image], truth_files: dict[str, str], palette: dict[str, object]) -> Item:
+def _item(
+    source: params.Cityscapes, snippet: list[Image], truth_files: dict[str, str], palette: dict[str, object]
+) -> Item:
     first, is_demo = snippet[0], snippet[0].part == DEMO
     # A snippet is named after its annotated frame, like the files in gtFine. Demo videos have no annotated frame.
     name = f"{first.sequence}_{first.number + (0 if is_demo else ANNOTATED):06d}"
-    found = {field: truth_files.get(f"{name}_gtFine_{kind}.png") for field, kind in (("label", "labelIds"), ("instance", "instanceIds"))}
+    found = {
+        field: truth_files.get(f"{name}_gtFine_{kind}.png")
+        for field, kind in (("label", "labelIds"), ("instance", "instanceIds"))
+    }
     truth = {field: {ANNOTATED: file} for field, file in found.items() if file}
     problem = ""
     if not is_demo and len(snippet) != SNIPPET:

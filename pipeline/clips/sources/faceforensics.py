@@ -1,6 +1,7 @@
 """FaceForensics and FaceForensics++: videos of a single talking person, cropped to the face. No labels.
 
-    original_sequences/youtube/{raw,c23,c40}/videos/NNN.mp4                          FaceForensics++, 1,000 videos; actors/: 363
+    original_sequences/youtube/{raw,c23,c40}/videos/NNN.mp4                          FaceForensics++, 1,000 videos;
+                                                                                     actors/: 363
     {train,val,test}/original/<YouTube id>_<n>_<YouTube id>_<n>.avi                  FaceForensics, 704, 150 and 150
 
 Manipulated videos are not used: they show the face of another person, who may be in the other split.
@@ -40,7 +41,11 @@ def items(source: params.FaceForensics, files: list[str]) -> list[Item]:
     face = source.model_dump(include={"face_every", "face_lost", "face_enlarge", "face_follow"})
     face |= {"one_crop": True} if source.one_crop else {}
     stems = Counter(PurePosixPath(file).stem for file in default)
-    names = {file: path.stem if stems[path.stem] == 1 else str(path.with_suffix("")) for file in default if (path := PurePosixPath(file))}
+    names = {
+        file: path.stem if stems[path.stem] == 1 else str(path.with_suffix(""))
+        for file in default
+        if (path := PurePosixPath(file))
+    }
     return [
         Item(item_name(names[file]), source.kind, (file,), {**videos.parameters(source, file, test_frames), **face})
         for file, test_frames in splits.test_frames(source, default, files).items()
@@ -68,7 +73,9 @@ def _longest_shot(footage: Footage, faces: face_tracking.Faces, item: Item, heig
         raise InputError(f"{item.files[0]}: no face was found, but a portrait needs one")
     if len(shots) > 1:
         first, last = (footage.numbers[t] if footage.numbers else t for t in (shot.start, shot[-1]))
-        notice(f"{item.files[0]} has {len(shots)} shots; a portrait uses the longest with a face, frames {first} to {last}")
+        notice(
+            f"{item.files[0]} has {len(shots)} shots; a portrait uses the longest with a face, frames {first} to {last}"
+        )
     box = crop_boxes(tracks[shot], shot, None, item.parameters["face_enlarge"], height, width)[0]
     box = box._replace(width=box.width // 2 * 2, height=box.height // 2 * 2)  # video needs even sizes
     frames, numbers = islice(footage.frames, shot.start, shot.stop), footage.numbers[shot.start : shot.stop]
@@ -104,12 +111,16 @@ def _originals(source: params.FaceForensics, files: list[str]) -> list[str]:
     return [file for file in inside if MANIPULATED.isdisjoint(PurePosixPath(file).parts)]
 
 
-def crop_boxes(track: face_tracking.Track, frames: range, follow: float | None, enlarge: float, height: int, width: int) -> list[Box]:
+def crop_boxes(
+    track: face_tracking.Track, frames: range, follow: float | None, enlarge: float, height: int, width: int
+) -> list[Box]:
     """Returns a square for each frame, inside the image of `height` x `width` pixels.
 
-    All squares have the same size: `enlarge` times the mean width of the face, but at least as large as the largest face box.
+    All squares have the same size: `enlarge` times the mean width of the face, but at least as large as the largest
+    face box.
 
-    If `follow` is None, the square does not move. Otherwise it follows the face, smoothed by a Gaussian of `follow` frames.
+    If `follow` is None, the square does not move.
+    Otherwise it follows the face, smoothed by a Gaussian of `follow` frames.
     """
     corners = np.array([face.points for face in track.values()])  # frame, corner (upper left, lower right), (x, y)
     sizes = np.ptp(corners, axis=1)

@@ -30,14 +30,21 @@ def items(source: params.Frames, files: list[str]) -> list[Item]:
     images, labels = by_sequence(source, files)
     if missing := [folder for folder in source.test_sequences if folder not in images]:
         there = ", ".join(sorted(images)[:10])
-        raise InputError(f"source.test_sequences: there is no folder {missing[0]} in {source.frames}; there are {there}")
+        raise InputError(
+            f"source.test_sequences: there is no folder {missing[0]} in {source.frames}; there are {there}"
+        )
     palette = palettes.load(source.palette).as_attributes() if source.palette else None
-    common = {"frames_per_second": rate(source.frames_per_second), "scene_threshold": source.scene_threshold, "palette": palette}
+    common = {
+        "frames_per_second": rate(source.frames_per_second),
+        "scene_threshold": source.scene_threshold,
+        "palette": palette,
+    }
     common |= trimming.parameters(source) | ({} if source.background is None else {"background": source.background})
     if source.packing:
         common |= {"packing": source.packing.counted(), "tracked": source.objects_tracked}
     default: dict[str, splits.TestFrames] = {
-        folder: "all" if folder in source.test_sequences else source.test_frames for folder in sorted({**images, **labels})
+        folder: "all" if folder in source.test_sequences else source.test_frames
+        for folder in sorted({**images, **labels})
     }
     own_files = {folder: [*images.get(folder, []), *labels.get(folder, [])] for folder in default}
     made = [
@@ -64,7 +71,9 @@ def by_sequence(source: params.Frames, files: list[str]) -> tuple[Groups, Groups
 
 def _divided(source: params.Frames, files: list[str], images: Groups, labels: Groups) -> tuple[Groups, Groups]:
     """Frames that no list names stay in the sequence of their folder."""
-    split_of = published_splits.of_files(paths.raw(source.path), files, [image for group in images.values() for image in group])
+    split_of = published_splits.of_files(
+        paths.raw(source.path), files, [image for group in images.values() for image in group]
+    )
     new_images, new_labels = Groups(), Groups()
     for folder, group in images.items():
         label_of = pairing.partners(group, labels.get(folder, []))
@@ -78,14 +87,20 @@ def _divided(source: params.Frames, files: list[str], images: Groups, labels: Gr
 
 def _by_folder(source: params.Frames, files: list[str]) -> tuple[Groups, Groups]:
     if source.labels is None or source.masks or source.shapes:
-        return by_folder([file for file in files if not (source.masks and masks.of_label_studio(file))], source.frames), {}
+        return by_folder(
+            [file for file in files if not (source.masks and masks.of_label_studio(file))], source.frames
+        ), {}
     of_frames, of_labels = _outside(files, source.labels, source.frames), _outside(files, source.frames, source.labels)
     return by_folder(of_frames, source.frames), by_folder(of_labels, source.labels, stars=source.frames.count("*"))
 
 
 def _outside(files: list[str], inner: str, outer: str) -> list[str]:
     """Leaves out the files in the folder `inner`, if that lies inside `outer`."""
-    return files if inner == outer or subfolder(inner, outer) is None else [file for file in files if subfolder(file, inner) is None]
+    return (
+        files
+        if inner == outer or subfolder(inner, outer) is None
+        else [file for file in files if subfolder(file, inner) is None]
+    )
 
 
 def open_item(item: Item, root: Path) -> Footage:
@@ -101,7 +116,9 @@ def _with_label_images(item: Item, root: Path) -> Footage:
     background = item.parameters.get("background")
     if of_first := item.parameters.get("masks"):
         item = replace(item, truth={"label": item.truth["label"]})
-        of_path = {root / first: [(root / file, id_) for file, id_ in all_masks] for first, all_masks in of_first.items()}
+        of_path = {
+            root / first: [(root / file, id_) for file, id_ in all_masks] for first, all_masks in of_first.items()
+        }
         readers["label"] = lambda path: masks.read(of_path[path], palettes.VOID if background is None else background)
     if "packing" in item.parameters:
         packing, palette = params.Packing(**item.parameters["packing"]), palettes.Palette(**item.parameters["palette"])
@@ -110,7 +127,10 @@ def _with_label_images(item: Item, root: Path) -> Footage:
         readers = {"label": lambda path: read(path)[0], "instance": lambda path: read(path)[1]}
     footage = replace(image_files.footage(item, root, readers), instances_linked=item.parameters.get("tracked", False))
     if background is not None:  # tools also write label images for the frames that nobody has labelled
-        frames = (one if one.label is None or (one.label != background).any() else replace(one, label=None) for one in footage.frames)
+        frames = (
+            one if one.label is None or (one.label != background).any() else replace(one, label=None)
+            for one in footage.frames
+        )
         footage = replace(footage, frames=frames)
     return footage
 
@@ -122,21 +142,33 @@ def masks_in(root: Path, files: list[str], frames: str, labels: str) -> masks.Ma
 
 
 def _with_masks(item: Item, of_frames: masks.Masks, source: params.Frames) -> Item:
-    """The first mask of a frame stands for its label image. The ground truth `masks` lists all, so that they count in the key."""
+    """The first mask of a frame stands for its label image.
+
+    The ground truth `masks` lists all, so that they count in the key.
+    """
     ids = {tables.comparable(one["name"]): one["id"] for one in item.parameters["palette"]["classes"]}
     own = {t: of_frames[file] for t, file in enumerate(item.files) if file in of_frames}
     every = [mask for found in own.values() for mask in found]
-    problems = [f"{file}: its class {name} is not in the palette {source.palette}: add it there" for file, name in every if name not in ids]
+    problems = [
+        f"{file}: its class {name} is not in the palette {source.palette}: add it there"
+        for file, name in every
+        if name not in ids
+    ]
     if source.labels_cover == "all":
         advice = "if this is intended, set source.labels_cover to some"
         problems += [f"{file}: has no mask; {advice}" for file in item.files if file not in of_frames]
-    truth = {"label": {t: found[0][0] for t, found in own.items()}, "masks": {n: file for n, (file, _) in enumerate(every)}}
+    truth = {
+        "label": {t: found[0][0] for t, found in own.items()},
+        "masks": {n: file for n, (file, _) in enumerate(every)},
+    }
     of_first = {found[0][0]: [(file, ids.get(name)) for file, name in found] for found in own.values()}
     problem = item.problem or next(iter(problems), "")
     return replace(item, truth=truth, parameters=item.parameters | {"masks": of_first}, problem=problem)
 
 
-def _item(source: params.Frames, folder: str, images: list[str], labels: list[str], parameters: dict[str, Any]) -> tuple[Item, list[str]]:
+def _item(
+    source: params.Frames, folder: str, images: list[str], labels: list[str], parameters: dict[str, Any]
+) -> tuple[Item, list[str]]:
     """Also returns the files that are left out, because their frame or their label image is missing."""
     # Without subfolders, the sequence is named after the folder of images.
     name = item_name(folder if folder != "." else PurePosixPath(source.frames).name or Path(source.path).name)
@@ -154,7 +186,10 @@ def _item(source: params.Frames, folder: str, images: list[str], labels: list[st
     label = {t: label_of[image] for t, image in enumerate(order) if image in label_of}
     after_gaps = [t for t in after_gaps if t < len(order)]
     guessed = {} if source.packing else {"label": label}
-    parameters = {**parameters, **image_files.parameters(source.path, order, guessed, parameters["palette"], after_gaps)}
+    parameters = {
+        **parameters,
+        **image_files.parameters(source.path, order, guessed, parameters["palette"], after_gaps),
+    }
     truth = {"label": label, "instance": label} if params.has_objects(source) else {"label": label}
     parameters |= {"pages": pages} if pages else {}
     return Item(name, source.kind, tuple(order), parameters, truth, problem), [] if problem else unpaired
@@ -166,15 +201,24 @@ def _problem(source: params.Frames, folder: str, images: list[str], labels: list
         return f"{folder}: two images differ only in the extension; remove one"
     counts = f"({len(images)} frames, {len(labels)} label images in {folder})"
     if pair := two_for_one_number(images):
-        return f"{pair[0]} and {pair[1]}: most frames have several images; put each camera or kind of image into its own folder"
+        return (
+            f"{pair[0]} and {pair[1]}: most frames have several images; "
+            "put each camera or kind of image into its own folder"
+        )
     alone = sorted({*labels} - {*label_of.values()})
-    are_dropped = len(alone) < len(label_of) and all(re.search(r"\d", stem(label)) for label in alone)  # as cameras drop frames
+    # as cameras drop frames
+    are_dropped = len(alone) < len(label_of) and all(re.search(r"\d", stem(label)) for label in alone)
     if source.use_numbers and are_dropped:
         return pairing.shift_problem(images, labels, label_of)
     if alone:
         return f"{alone[0]}: has no frame with the same name {counts}"
     for image in images:
-        if image not in label_of and source.labels is not None and source.labels_cover == "all" and not (source.masks or source.shapes):
+        if (
+            image not in label_of
+            and source.labels is not None
+            and source.labels_cover == "all"
+            and not (source.masks or source.shapes)
+        ):
             return f"{image}: has no label image {counts}; if this is intended, set source.labels_cover to some"
     return ""
 
@@ -182,4 +226,8 @@ def _problem(source: params.Frames, folder: str, images: list[str], labels: list
 def by_name(files: list[str], below: str) -> dict[str, str]:
     """Returns the images in `below` in their order, by their path in it without the extension."""
     groups = sorted(by_folder(files, below).items())
-    return {tables.comparable(f"{folder}/{stem(file)}".removeprefix("./")): file for folder, group in groups for file in in_order(group)}
+    return {
+        tables.comparable(f"{folder}/{stem(file)}".removeprefix("./")): file
+        for folder, group in groups
+        for file in in_order(group)
+    }

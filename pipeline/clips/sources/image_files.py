@@ -22,9 +22,14 @@ Readers = Mapping[str, Callable[[Path], np.ndarray]]
 
 
 def parameters(
-    folder: str, files: list[str], truth: dict[str, dict[int, str]], palette: dict[str, Any] | None, gaps: Sequence[int] = ()
+    folder: str,
+    files: list[str],
+    truth: dict[str, dict[int, str]],
+    palette: dict[str, Any] | None,
+    gaps: Sequence[int] = (),
 ) -> dict[str, Any]:
-    """Returns the parameters that only some items have. `folder`: path of the source; `files`: in order; `truth`: as in Item.
+    """Returns the parameters that only some items have.
+    `folder`: path of the source; `files`: in order; `truth`: as in Item.
 
     shots        the first frame of each recording, except the first recording, and the frames in `gaps`
     conversion   how files are converted that an earlier release stored wrongly, e.g. images upside down
@@ -34,13 +39,16 @@ def parameters(
     if palette and (labels := [root / file for file in truth.get("label", {}).values()]):
         conversion |= label_files.read_conversion(labels, Palette(**palette))
     if files and "keypoints" in truth:
-        conversion |= keypoint_files.read_conversion([root / file for file in truth["keypoints"].values()], root / files[0])
+        conversion |= keypoint_files.read_conversion(
+            [root / file for file in truth["keypoints"].values()], root / files[0]
+        )
     shots = sorted({*recordings(files), *gaps})
     return {name: value for name, value in (("shots", shots), ("conversion", conversion)) if value}
 
 
 def with_pages(folder: str, files: list[str]) -> tuple[list[str], list[int]]:
-    """Repeats a file with several pages, such as a TIFF stack or an animation, for each of them. Also returns the number of each page.
+    """Repeats a file with several pages, such as a TIFF stack or an animation, for each of them.
+    Also returns the number of each page.
 
     If the first file has a single page, all must have one, and the numbers are an empty list.
     """
@@ -88,7 +96,8 @@ def _frames(item: Item, root: Path, readers: Readers) -> Iterator[SourceFrame]:
             read["instance"] = np.where(read["label"] == VOID, 0, read["instance"]).astype(np.uint16)
         else:
             read.pop("instance", None)  # instances are only used with labels, which tell their classes
-        yield SourceFrame(rgb, **read)  # type: ignore[arg-type]  # `read` has only arrays, not the fields that are dicts
+        # `read` has only arrays, not the fields that are dicts
+        yield SourceFrame(rgb, **read)  # type: ignore[arg-type]
 
 
 def _as_large_as(rgb: UInt8[np.ndarray, "h w 3"], truth: np.ndarray, path: Path) -> np.ndarray:
@@ -98,7 +107,11 @@ def _as_large_as(rgb: UInt8[np.ndarray, "h w 3"], truth: np.ndarray, path: Path)
         return truth
     if _have_same_shape(found, size):
         return cv2.resize(truth, size, interpolation=cv2.INTER_NEAREST_EXACT)
-    advice = "turn it as the frame is shown in a viewer" if _have_same_shape(found[::-1], size) else "crop both in the same way"
+    advice = (
+        "turn it as the frame is shown in a viewer"
+        if _have_same_shape(found[::-1], size)
+        else "crop both in the same way"
+    )
     raise InputError(f"{path}: is {_size(truth)}, but the frame is {_size(rgb)}: {advice}")
 
 

@@ -55,28 +55,41 @@ def _by_task(root: Path, files: list[str], frames: dict[str, str], masks: dict[s
     """Of several annotations of a task, the newest counts."""
     newest = dict(sorted((int(match["task"]), int(match["annotation"])) for match in masks.values()))
     addresses = _addresses(root, files)
-    frame_of = _named_frames(addresses, frames) if addresses else _counted_frames(root, [*frames.values()], sorted(newest))
+    frame_of = (
+        _named_frames(addresses, frames) if addresses else _counted_frames(root, [*frames.values()], sorted(newest))
+    )
     found: Masks = {}
     for file, match in masks.items():
         if (task := int(match["task"])) not in frame_of:
-            raise InputError(f"{file}: the JSON export in {root} does not name exactly one of the frames for task {task}: add or rename it")
+            raise InputError(
+                f"{file}: the JSON export in {root} does not name exactly one of the frames for task {task}: "
+                "add or rename it"
+            )
         if int(match["annotation"]) == newest[task]:
             found.setdefault(frame_of[task], []).append((file, tables.comparable(match["name"])))
     return found
 
 
 def _addresses(root: Path, files: list[str]) -> dict[int, list[str]]:
-    """Returns the texts of each task in Label Studio's exports JSON and JSON-MIN. One of them is the address of its frame."""
+    """Returns the texts of each task in Label Studio's exports JSON and JSON-MIN.
+
+    One of them is the address of its frame.
+    """
     found: dict[int, list[str]] = {}
     for file in (file for file in files if file.lower().endswith(".json")):
         with suppress(ValueError, TypeError, KeyError, AttributeError):  # the file of another program
             for task in json.loads(tables.read_text(root / file)):
-                found[task["id"]] = [unquote(value) for value in task.get("data", task).values() if isinstance(value, str)]
+                found[task["id"]] = [
+                    unquote(value) for value in task.get("data", task).values() if isinstance(value, str)
+                ]
     return found
 
 
 def _named_frames(addresses: dict[int, list[str]], frames: dict[str, str]) -> dict[int, str]:
-    """Leaves out tasks that fit no frame, or several. Uploaded files lose their folder, but those of a storage keep it."""
+    """Leaves out tasks that fit no frame, or several.
+
+    Uploaded files lose their folder, but those of a storage keep it.
+    """
     by_name: dict[str, list[str]] = {}
     for name, file in frames.items():
         by_name.setdefault(_as_uploaded(file), []).append(name)
@@ -84,7 +97,11 @@ def _named_frames(addresses: dict[int, list[str]], frames: dict[str, str]) -> di
     for task, address in ((task, address) for task, texts in addresses.items() for address in texts):
         folder = "/" + str(PurePosixPath(address.rpartition("?d=")[2]).parent)
         same = by_name.get(_as_uploaded(address), [])
-        same = [name for name in same if "/" not in name or "/upload/" in folder or folder.endswith("/" + name.rpartition("/")[0])]
+        same = [
+            name
+            for name in same
+            if "/" not in name or "/upload/" in folder or folder.endswith("/" + name.rpartition("/")[0])
+        ]
         if len(same) == 1:
             found[task] = frames[same[0]]
     return found
@@ -96,7 +113,10 @@ def _as_uploaded(path: str) -> str:
 
 
 def _counted_frames(root: Path, frames: list[str], tasks: list[int]) -> dict[int, str]:
-    """Takes task N for the N-th frame, as in a first project. Refuses tasks without gaps, such as 1 to 3: they may be any three frames."""
+    """Takes task N for the N-th frame, as in a first project.
+
+    Refuses tasks without gaps, such as 1 to 3: they may be any three frames.
+    """
     advice = f"export the project from Label Studio as JSON, too, and put that file into {root}"
     if tasks[0] != 1 or tasks[-1] > len(frames) or len(tasks) == tasks[-1] < len(frames):
         raise InputError(f"{root}: the names of the masks do not say which frames they belong to: {advice}")
@@ -111,9 +131,13 @@ def read(masks: Sequence[tuple[Path, int]], background: int) -> UInt8[np.ndarray
     label = np.full(marked[0][0].shape, background, np.uint8)
     for pixels, id_, path in marked:
         if pixels.shape != label.shape:
-            raise InputError(f"{path}: has another size than {marked[0][2].name}: save all masks of a frame in one size")
+            raise InputError(
+                f"{path}: has another size than {marked[0][2].name}: save all masks of a frame in one size"
+            )
         if (pixels & (label != background) & (label != id_)).mean() > 0.5:
-            raise InputError(f"{path}: this mask and another both cover most of the frame: paint each class white on black")
+            raise InputError(
+                f"{path}: this mask and another both cover most of the frame: paint each class white on black"
+            )
         label[pixels] = id_
     return label
 
@@ -126,9 +150,14 @@ def has_one_class(path: Path) -> bool:
 
 
 def _marked(path: Path) -> np.ndarray:
-    """A mask is light on black, or has any colour on nothing. Its outline may be soft, and its values may be 0 and 1."""
+    """A mask is light on black, or has any colour on nothing.
+
+    Its outline may be soft, and its values may be 0 and 1.
+    """
     rgb, alpha = read_layer(path)
     values = alpha if alpha is not None and alpha.min() < 255 else rgb.max(axis=-1)
     if np.count_nonzero(np.bincount(values.ravel() >> (4 if values.max() > 127 else 0))[1:] > AREA * values.size) > 1:
-        raise InputError(f"{path}: has several colours, but a mask shows one class: if it is a label image, name it like its frame")
+        raise InputError(
+            f"{path}: has several colours, but a mask shows one class: if it is a label image, name it like its frame"
+        )
     return np.asarray(values > values.max() / 2)

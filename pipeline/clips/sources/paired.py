@@ -6,8 +6,8 @@
                                    train_openpose   OpenPose's JSON files
                                    train_densepose  DensePose's images
 
-Each folder has a subfolder for each sequence, or the files of a single sequence. A file belongs to the frame with its number,
-if `source.use_numbers` is on and they share their numbers. Otherwise, the n-th file belongs to the n-th frame.
+Each folder has a subfolder for each sequence, or the files of a single sequence. A file belongs to the frame with its
+number, if `source.use_numbers` is on and they share their numbers. Otherwise, the n-th file belongs to the n-th frame.
 Test sequences without frames are ignored: there is nothing to compare a generated video with.
 """
 
@@ -40,10 +40,15 @@ SETTINGS = "vid2vid.yaml"
 def items(source: params.Paired, files: list[str]) -> list[Item]:
     found = [item for split in ("train", "test") for part in FRAMES for item in _items(source, files, split, part)]
     if not found:
-        raise InputError(f"source.path: there is no train_B, test_B, train_img or test_img with images in {source.path}")
+        raise InputError(
+            f"source.path: there is no train_B, test_B, train_img or test_img with images in {source.path}"
+        )
     pairing.say_gaps([item.files for item in found], use_numbers=source.use_numbers)
     if source.no_instance == NO_OBJECT and no_instance(found, paths.raw(source.path)) == 0:
-        notice("Most pixels of the instance images are 0, and are taken for one object, unless you set source.no_instance to 0")
+        notice(
+            "Most pixels of the instance images are 0, and are taken for one object, "
+            "unless you set source.no_instance to 0"
+        )
     return found
 
 
@@ -54,7 +59,9 @@ def no_instance(found: list[Item], root: Path) -> int:
 
 def open_item(item: Item, root: Path) -> Footage:
     linked, background = item.parameters.get("instances_linked", False), item.parameters.get("no_instance", NO_OBJECT)
-    instances = InstanceImages(image_files.truth_files(item, root, "instance"), zero_is_object=background != 0, exact=linked)
+    instances = InstanceImages(
+        image_files.truth_files(item, root, "instance"), zero_is_object=background != 0, exact=linked
+    )
     return replace(image_files.footage(item, root, {"instance": instances.read}), instances_linked=linked)
 
 
@@ -63,20 +70,26 @@ def _items(source: params.Paired, files: list[str], split: str, part: str) -> li
     frames = by_folder(files, f"{split}_{part}")
     palette = palettes.load(source.palette).as_attributes() if part == "B" and source.palette else None
     folders = FRAMES[part] if part == "img" or palette else ()
-    truth = {folder: by_folder(files, f"{split}_{folder}", ENDINGS.get(folder, IMAGES)) for folder in folders}  # -> sequence -> files
+    # -> sequence -> files
+    truth = {folder: by_folder(files, f"{split}_{folder}", ENDINGS.get(folder, IMAGES)) for folder in folders}
     truth = {folder: found for folder, found in truth.items() if found or folder == "A"}  # only label maps are required
     common: dict[str, Any] = {
         "test_frames": "all" if split == "test" else source.test_frames,
         "frames_per_second": rate(source.frames_per_second),
         "palette": palette,
     }
-    common |= source.model_dump(include={"no_instance", "instances_linked"}, exclude_defaults=True) if "inst" in truth else {}
+    common |= (
+        source.model_dump(include={"no_instance", "instances_linked"}, exclude_defaults=True) if "inst" in truth else {}
+    )
     result, unpaired = [], []
     sequences = {*frames} if split == "test" else {*frames}.union(*truth.values())
     for sequence in sorted(sequences):
         images = in_order(frames.get(sequence, []))
         groups = {folder: in_order(found.get(sequence, [])) for folder, found in truth.items()}
-        pairs = {folder: _pairs(source, f"{split}_{folder}/{sequence}".removesuffix("/."), groups[folder], images) for folder in groups}
+        pairs = {
+            folder: _pairs(source, f"{split}_{folder}/{sequence}".removesuffix("/."), groups[folder], images)
+            for folder in groups
+        }
         problem = next(filter(None, (problem for _, problem in pairs.values())), "")
         if not problem:
             images = [image for image in images if all(image in found for found, _ in pairs.values())]
@@ -85,7 +98,9 @@ def _items(source: params.Paired, files: list[str], split: str, part: str) -> li
             groups = used
         numbered = {TRUTH[folder]: dict(enumerate(group)) for folder, group in groups.items()}
         name = item_name(split if sequence == "." else f"{split}-{sequence}")
-        parameters = common | image_files.parameters(source.path, images, numbered, palette, gaps(images) if source.use_numbers else ())
+        parameters = common | image_files.parameters(
+            source.path, images, numbered, palette, gaps(images) if source.use_numbers else ()
+        )
         result.append(Item(name, source.kind, tuple(images), parameters, numbered, problem))
     pairing.say_unpaired(unpaired)
     return result
@@ -99,7 +114,10 @@ def _pairs(source: params.Paired, folder: str, group: list[str], frames: list[st
         return by_number, shifted
     problem = _problem(folder, group, frames)
     if by_number and by_number != by_order and not (problem or shifted):
-        notice(f"The files in {folder} have other numbers than their frames, but are paired by their order, unless you {pairing.TURN_ON}")
+        notice(
+            f"The files in {folder} have other numbers than their frames, but are paired by their order, "
+            f"unless you {pairing.TURN_ON}"
+        )
     return by_order, problem
 
 
@@ -108,7 +126,8 @@ def _problem(folder: str, group: list[str], frames: list[str]) -> str:
     if len(group) != len(frames):
         return f"{folder} has {len(group)} files for {len(frames)} frames: each frame needs one"
     names, wanted = (
-        {tables.comparable(PurePosixPath(file).stem).removesuffix("_keypoints") for file in files} for files in (group, frames)
+        {tables.comparable(PurePosixPath(file).stem).removesuffix("_keypoints") for file in files}
+        for files in (group, frames)
     )
     if names & wanted and names != wanted:
         return f"{folder}: its file names do not match those of the frames, for example {min(names ^ wanted)}"

@@ -21,10 +21,16 @@ def partners(frames: list[str], others: list[str], *, use_numbers: bool = True) 
 
 
 def shift_problem(frames: list[str], others: list[str], found: dict[str, str]) -> str:
-    """Returns a problem if the other files may only be counted from another number, such as 0 in place of 1. Both lists are in order."""
+    """Returns a problem if the other files may only be counted from another number, such as 0 in place of 1.
+
+    Both lists are in order.
+    """
     if len(frames) != len(others) or not 0 < len(found) < len(frames):
         return ""
-    late, early = (dict(zip(frames[-len(found) :], others, strict=False)), dict(zip(frames, others[-len(found) :], strict=False)))
+    late, early = (
+        dict(zip(frames[-len(found) :], others, strict=False)),
+        dict(zip(frames, others[-len(found) :], strict=False)),
+    )
     if found not in (late, early):
         return ""
     alone = others[-1] if found == late else others[0]
@@ -36,7 +42,10 @@ def shift_problem(frames: list[str], others: list[str], found: dict[str, str]) -
 
 def say_unpaired(files: Sequence[str]) -> None:
     if files:
-        notice(f"{len(files)} files are left out, because another folder has no file with their number; the first is {files[0]}")
+        notice(
+            f"{len(files)} files are left out, because another folder has no file with their number; "
+            f"the first is {files[0]}"
+        )
 
 
 def say_gaps(sequences: Sequence[Sequence[str]], *, use_numbers: bool) -> None:
@@ -44,4 +53,7 @@ def say_gaps(sequences: Sequence[Sequence[str]], *, use_numbers: bool) -> None:
     found = [frames[t] for frames in sequences for t in gaps([*frames])]
     if found:
         effect = "no clip crosses them" if use_numbers else f"clips cross them, unless you {TURN_ON}"
-        notice(f"The numbers of the frames have {len(found)} {'gap' if len(found) == 1 else 'gaps'}, the first before {found[0]}: {effect}")
+        notice(
+            f"The numbers of the frames have {len(found)} {'gap' if len(found) == 1 else 'gaps'}, "
+            f"the first before {found[0]}: {effect}"
+        )

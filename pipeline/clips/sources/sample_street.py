@@ -22,7 +22,9 @@ def items(source: params.SampleStreet, files: list[str]) -> list[Item]:
 def open_item(item: Item, root: Path) -> Footage:
     rendered = sample_world.render(**item.parameters["render"])
     return Footage(
-        frames=(SourceFrame(frame.rgb, frame.label, frame.instance, frame.optical_flow, frame.visible) for frame in rendered),
+        frames=(
+            SourceFrame(frame.rgb, frame.label, frame.instance, frame.optical_flow, frame.visible) for frame in rendered
+        ),
         num_frames=item.parameters["render"]["num_frames"],
         frames_per_second=item.parameters["frames_per_second"],
         truth=frozenset({"label", "instance", "optical_flow"}),

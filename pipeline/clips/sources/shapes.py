@@ -34,7 +34,9 @@ def records(source: params.Frames, files: list[str]) -> dict[str, Record]:
     """Returns the record of each frame that has one."""
     frames = by_folder(files, source.frames)
     if source.shapes == "coco":
-        inside = [file for file in files if file.lower().endswith(".json") and subfolder(file, str(source.labels)) is not None]
+        inside = [
+            file for file in files if file.lower().endswith(".json") and subfolder(file, str(source.labels)) is not None
+        ]
         return in_coco_files(paths.raw(source.path), inside, [frame for group in frames.values() for frame in group])
     texts = by_folder(files, str(source.labels), (".txt",))
     pairs = (pairing.partners(group, texts.get(folder, []), use_numbers=False) for folder, group in frames.items())
@@ -56,22 +58,37 @@ def in_coco_files(root: Path, json_files: list[str], frames: list[str]) -> dict[
             first = found.setdefault(frame, record)
             is_of_same_kind = ("instances" in first.file) == ("instances" in file)
             if first != record and is_of_same_kind and first.read(root) != record.read(root):
-                raise InputError(f"{root}: {first.file} and {file} both label {frame}: merge them, or name one with --labels")
+                raise InputError(
+                    f"{root}: {first.file} and {file} both label {frame}: merge them, or name one with --labels"
+                )
     return found
 
 
 def _frames_of(file: str, images: list[str], by_ending: dict[tuple[str, ...], list[str]]) -> dict[str, str]:
-    """Returns frame -> its name in a COCO file. All names are relative to one folder, or all are from another machine."""
+    """Returns frame -> its name in a COCO file.
+
+    All names are relative to one folder, or all are from another machine.
+    """
     folder, stem = _parts(file)[:-1], PurePosixPath(file).stem
     subset = stem.split("_", 1)[-1]  # as in instances_SUBSET.json
-    tops = [(*folder[:-1], "images", subset), (stem,), (subset,), (*folder, "data"), (*folder, "images"), folder, folder[-1:]]
+    tops = [
+        (*folder[:-1], "images", subset),
+        (stem,),
+        (subset,),
+        (*folder, "data"),
+        (*folder, "images"),
+        folder,
+        folder[-1:],
+    ]
     parts = {image: _parts(image) for image in images}
     ways = [*((top, 0) for top in tops), *(((), start) for start in range(max(map(len, parts.values()), default=0)))]
     for top, start in ways:
         found = {image: by_ending[path] for image, own in parts.items() if (path := (*top, *own[start:])) in by_ending}
         for image, same in found.items():
             if len(same) > 1:
-                raise InputError(f"{file}: {image} can be {same[0]} or {same[1]}: name the folder of the frames with --frames")
+                raise InputError(
+                    f"{file}: {image} can be {same[0]} or {same[1]}: name the folder of the frames with --frames"
+                )
         if found:
             return {same[0]: image for image, same in found.items()}
     return {}
@@ -83,10 +100,16 @@ def _parts(path: str) -> tuple[str, ...]:
 
 def with_records(item: Item, found: dict[str, Record], source: params.Frames) -> Item:
     own = {t: found[file] for t, file in enumerate(item.files) if file in found}
-    about = {"images": [record.image for record in own.values()], "cover": source.labels_cover, "tracked": source.objects_tracked}
+    about = {
+        "images": [record.image for record in own.values()],
+        "cover": source.labels_cover,
+        "tracked": source.objects_tracked,
+    }
     problem = item.problem
     if not own and source.labels_cover == "all":
-        problem = f"{item.name}: no frame has labels in {source.labels}; if this is intended, set source.labels_cover to some"
+        problem = (
+            f"{item.name}: no frame has labels in {source.labels}; if this is intended, set source.labels_cover to some"
+        )
     truth = {name: {t: record.file for t, record in own.items()} for name in ("label", "instance")}
     return replace(item, truth=truth, parameters=item.parameters | {"shapes": about}, problem=problem)
 
@@ -94,7 +117,9 @@ def with_records(item: Item, found: dict[str, Record], source: params.Frames) ->
 def drawn(footage: Footage, item: Item, root: Path) -> Footage:
     """Adds the labels to the frames. If the labels cover all frames, one without shapes shows only the background."""
     about = item.parameters["shapes"]
-    own = {t: Record(file, image) for (t, file), image in zip(item.truth["label"].items(), about["images"], strict=True)}
+    own = {
+        t: Record(file, image) for (t, file), image in zip(item.truth["label"].items(), about["images"], strict=True)
+    }
     ids = ObjectIds() if about["tracked"] else None
 
     def with_labels(t: int, frame: SourceFrame) -> SourceFrame:
@@ -105,8 +130,12 @@ def drawn(footage: Footage, item: Item, root: Path) -> Footage:
         height, width = frame.rgb.shape[:2]
         where = root / own[t].file if t in own else root
         background = item.parameters.get("background", 0)
-        label, instance = shape_files.draw(shapes, (width, height), palette=footage.palette, background=background, ids=ids, where=where)
+        label, instance = shape_files.draw(
+            shapes, (width, height), palette=footage.palette, background=background, ids=ids, where=where
+        )
         return replace(frame, label=label, instance=instance)
 
     frames = (with_labels(t, frame) for t, frame in enumerate(footage.frames))
-    return replace(footage, frames=frames, truth=frozenset({"label", "instance"} if own else ()), instances_linked=about["tracked"])
+    return replace(
+        footage, frames=frames, truth=frozenset({"label", "instance"} if own else ()), instances_linked=about["tracked"]
+    )

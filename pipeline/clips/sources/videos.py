@@ -22,13 +22,19 @@ def items(source: params.Videos, files: list[str]) -> list[Item]:
     for name in source.test_videos:
         if not any(PurePosixPath(file).is_relative_to(name) for file in found):
             there = ", ".join(found[:10]) or "no videos"
-            raise InputError(f"source.test_videos: there is no {name} in {source.path}; there are {there}; set [] for none")
+            raise InputError(
+                f"source.test_videos: there is no {name} in {source.path}; there are {there}; set [] for none"
+            )
 
     test = {file for file in found if any(PurePosixPath(file).is_relative_to(name) for name in source.test_videos)}
     default: dict[str, splits.TestFrames] = {file: "all" if file in test else source.test_frames for file in found}
     if source.cut_out and len(found) > 1:
-        raise InputError(f"source.cut_out is for one video, but {source.path} has {len(found)}: name that file, or set it to false")
-    own = source.model_dump(include={"frame_range", "cut_out", "real_pixels", "same_person", "mask"}, exclude_defaults=True)
+        raise InputError(
+            f"source.cut_out is for one video, but {source.path} has {len(found)}: name that file, or set it to false"
+        )
+    own = source.model_dump(
+        include={"frame_range", "cut_out", "real_pixels", "same_person", "mask"}, exclude_defaults=True
+    )
     hashed = {"mask": dict(enumerate(file for file in files if file.startswith("/mask/")))} if source.mask else {}
     return [
         Item(
@@ -93,5 +99,9 @@ def parameters(source: params.VideoFiles, file: str, test_frames: splits.TestFra
     Only the key of the results needs `conversion`, which says what the first release read wrongly.
     """
     conversion = video.read_conversion(folders.root(paths.raw(source.path)) / file)
-    found = {"test_frames": test_frames, "frames_per_second": source.frames_per_second, "scene_threshold": source.scene_threshold}
+    found = {
+        "test_frames": test_frames,
+        "frames_per_second": source.frames_per_second,
+        "scene_threshold": source.scene_threshold,
+    }
     return {**found, **trimming.parameters(source), **({"conversion": conversion} if conversion else {})}

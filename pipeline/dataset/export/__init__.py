@@ -1,4 +1,5 @@
-"""`vid2vid export-dataset`: writes the frames and maps of a finished data set as ordinary files. docs/guide/export.md shows the layouts.
+"""`vid2vid export-dataset`: writes the frames and maps of a finished data set as ordinary files. docs/guide/export.md
+shows the layouts.
 
 Each layout is a module with a function `write`, which returns the lines to print.
 """
@@ -16,7 +17,9 @@ from pipeline.params.tasks import require_ability
 
 
 @outputs.cleaning_up()
-def run(dataset: str, folder: Path, videos: bool = False, trainer: str | None = None, control: str | None = None) -> None:
+def run(
+    dataset: str, folder: Path, videos: bool = False, trainer: str | None = None, control: str | None = None
+) -> None:
     """With `trainer`, the data set may also be one that `vid2vid get-dataset` has fetched."""
     if control and not trainer:
         raise InputError("--control only works with --for")

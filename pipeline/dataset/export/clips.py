@@ -33,7 +33,8 @@ FILES: dict[str, tuple[str, str, Callable[[Path, np.ndarray], None]]] = {
     "edge": ("edges", ".png", lambda path, edge: visualize.save(path, edge[..., 0])),
     "landmarks": ("keypoints", ".txt", keypoint_files.write_landmarks),
     "keypoints": ("openpose", ".json", keypoint_files.write_openpose),
-    "iuv": ("densepose", ".png", lambda path, iuv: visualize.save(path, iuv[..., ::-1])),  # the part is blue, as DensePose saves it
+    # the part is blue, as DensePose saves it
+    "iuv": ("densepose", ".png", lambda path, iuv: visualize.save(path, iuv[..., ::-1])),
 }
 """Array -> its folder after `train_` or `test_`, the extension of its files, and the function that writes one."""
 
@@ -65,7 +66,10 @@ class Clip:
         return (view[t] for t in self.times)
 
     def write_files(self, out: Path, name: str, values: Iterable[np.ndarray] | None = None, part: str = "") -> str:
-        """Writes a file for each frame of an array, or of `values` in its place. Returns their folder, relative to `out`."""
+        """Writes a file for each frame of an array, or of `values` in its place.
+
+        Returns their folder, relative to `out`.
+        """
         usual_part, ending, write = FILES[name]
         folder = f"{self.row['split']}_{part or usual_part}/{self.name}"
         (out / folder).mkdir(parents=True)
@@ -83,7 +87,9 @@ class Clip:
             for rgb in frames:
                 append(rgb)
         for stage in stages:
-            lossless.write(out / files[stage], map(Maps(**{stage: self.maps.folders[stage]}).picture, self.times), self.rate)
+            lossless.write(
+                out / files[stage], map(Maps(**{stage: self.maps.folders[stage]}).picture, self.times), self.rate
+            )
         return files
 
     def with_background(self, margin: int = 0) -> Iterator[np.ndarray]:
@@ -95,7 +101,10 @@ class Clip:
 
 
 def clips_of(finished: Finished, *, whole: bool) -> list[Clip]:
-    """Raises InputError if a map is missing or out of date. `whole`: also take the frames that show no face or person."""
+    """Raises InputError if a map is missing or out of date.
+
+    `whole`: also take the frames that show no face or person.
+    """
     rows = [row for split in SPLITS for row in finished.clips(split).to_dict("records")]
     stages, clips = [stage for stage in MAPS if finished.has(stage)], []
     for row in rows:
@@ -105,7 +114,9 @@ def clips_of(finished: Finished, *, whole: bool) -> list[Clip]:
         if whole:
             row |= {"start": 0, "num_frames": finished.stored_clips[name]["num_frames"]}
         maps = Maps(**{stage: finished.folder / stage / name for stage in stages})
-        clips.append(Clip(row, range(row["start"], row["start"] + row["num_frames"]), finished.folder / "clips" / name, maps))
+        clips.append(
+            Clip(row, range(row["start"], row["start"] + row["num_frames"]), finished.folder / "clips" / name, maps)
+        )
     return clips
 
 
@@ -130,7 +141,9 @@ class Export:
         """Returns the stage whose maps the trainer gets as its input."""
         there = [stage for stage in preferred if stage in self.clips[0].maps.folders]
         if not there or (chosen and chosen not in there):
-            raise InputError(f"{self.dataset} has no {chosen or 'maps'}: set {chosen or 'edges'}.backend, and run it again")
+            raise InputError(
+                f"{self.dataset} has no {chosen or 'maps'}: set {chosen or 'edges'}.backend, and run it again"
+            )
         return chosen or there[0]
 
     def summary(self) -> str:

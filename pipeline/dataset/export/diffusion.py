@@ -1,4 +1,6 @@
-"""`--for diffusion`: a folder for each split, which DiffSynth-Studio, musubi-tuner and Hugging Face's `videofolder` all read."""
+"""`--for diffusion`: a folder for each split, which DiffSynth-Studio, musubi-tuner and Hugging Face's `videofolder` all
+read.
+"""
 
 import json
 import shlex
@@ -26,8 +28,12 @@ def write(export: Export, control: str | None) -> list[str]:
     for split in {clip.row["split"] for clip in export.clips}:
         own = [row for row, clip in zip(rows, export.clips, strict=True) if clip.row["split"] == split]
         (export.out / split / TABLE).write_text("".join(f"{json.dumps(row)}\n" for row in own))
-        (export.out / split / CONFIG).write_text(_config(folder / split, control, frames=frames, size=[width, height]), encoding="utf-8")
-    files = shlex.join(["--dataset_base_path", str(folder / "train"), "--dataset_metadata_path", str(folder / "train" / TABLE)])
+        (export.out / split / CONFIG).write_text(
+            _config(folder / split, control, frames=frames, size=[width, height]), encoding="utf-8"
+        )
+    files = shlex.join(
+        ["--dataset_base_path", str(folder / "train"), "--dataset_metadata_path", str(folder / "train" / TABLE)]
+    )
     size = f"--width {width} --height {height} --num_frames {frames}"
     return [
         f"{export.summary()}. The control videos are those in {control}/.",
@@ -54,9 +60,15 @@ def _write_clip(out: Path, control: str, clip: Clip) -> dict[str, str]:
 def _config(folder: Path, control: str, *, frames: int, size: list[int]) -> str:
     """For musubi-tuner, which needs absolute paths. `full` also keeps shorter clips."""
     general = {"resolution": size, "caption_extension": ".txt", "batch_size": 1, "enable_bucket": True}
-    folders = {f"{name}_directory": str(folder / part) for name, part in {"video": "video", "control": control, "cache": ".cache"}.items()}
+    folders = {
+        f"{name}_directory": str(folder / part)
+        for name, part in {"video": "video", "control": control, "cache": ".cache"}.items()
+    }
     lines = []
-    for title, values in {"[general]": general, "[[datasets]]": {**folders, "frame_extraction": "full", "max_frames": frames}}.items():
+    for title, values in {
+        "[general]": general,
+        "[[datasets]]": {**folders, "frame_extraction": "full", "max_frames": frames},
+    }.items():
         lines += [title, *(f"{name} = {json.dumps(value, ensure_ascii=False)}" for name, value in values.items()), ""]
     return "\n".join(lines)
 
@@ -66,10 +78,18 @@ def _remarks(export: Export, frames: int) -> Iterator[str]:
     if extra := (frames - 1) % FRAME_STEP:
         yield f"The trainers use {frames - extra} of {frames} frames: set clips.frames to 4 n + 1, such as 49 or 81."
     if first["width"] % SIZE_STEP or first["height"] % SIZE_STEP:
-        yield f"The trainers crop {first['width']}x{first['height']}: set clips.width and clips.height to multiples of {SIZE_STEP}."
+        yield (
+            f"The trainers crop {first['width']}x{first['height']}: "
+            f"set clips.width and clips.height to multiples of {SIZE_STEP}."
+        )
     if shorter := [clip.name for clip in export.clips if clip.row["split"] == "train" and len(clip.times) < frames]:
         yield f"These clips are shorter, because some of their frames show nobody: {some_names(shorter)}."
-    if empty := [clip.name for clip in export.clips if any(file.attributes.get("empty") for file in clip.maps.files().values())]:
+    if empty := [
+        clip.name for clip in export.clips if any(file.attributes.get("empty") for file in clip.maps.files().values())
+    ]:
         yield f"The poses are black where nobody was found, in {some_names(empty)}: dataset.exclude leaves clips out."
     if without := sorted({clip.row["sequence"] for clip in export.clips if not clip.row["caption"]}):
-        yield f"There is no caption for {some_names(without)}: write VIDEO.txt beside each video, and run the stage dataset again."
+        yield (
+            f"There is no caption for {some_names(without)}: "
+            "write VIDEO.txt beside each video, and run the stage dataset again."
+        )

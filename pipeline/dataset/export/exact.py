@@ -31,7 +31,8 @@ def write(export: Export, entry: params.Entry, *, videos: bool) -> list[str]:
         YAML().dump(_settings(entry, first), out / paired.SETTINGS)
     return [
         f"{export.summary()}: {', '.join(files[0])}. {folder / TABLE} lists them.",
-        "Optical flow is not exported." + ("" if videos else f" To read it back: vid2vid new {folder} --like paired --name NAME"),
+        "Optical flow is not exported."
+        + ("" if videos else f" To read it back: vid2vid new {folder} --like paired --name NAME"),
     ]
 
 
@@ -57,16 +58,26 @@ def _write_videos(out: Path, clip: Clip) -> dict[str, str]:
 
 
 def _settings(entry: params.Entry, clip: Clip) -> dict[str, dict[str, Any]]:
-    """Returns what the entry `paired` of the catalog must change to read the images back. Edges are found again in the frames."""
+    """Returns what the entry `paired` of the catalog must change to read the images back.
+
+    Edges are found again in the frames.
+    """
     first, files, palette = clip.row, clip.maps.files(), clip.maps.kind.palette
-    stored = {stage: file.attributes["parameters"]["p"] for stage, file in files.items()}  # params.yaml may have changed since
+    # params.yaml may have changed since
+    stored = {stage: file.attributes["parameters"]["p"] for stage, file in files.items()}
     settings: dict[str, dict[str, Any]] = {
         "source": {
             "palette": palette and (palette.name if palettes.is_built_in(palette) else PALETTE),
             "frames_per_second": float(Fraction(first["frames_per_second"])),
             **({"no_instance": 0, "instances_linked": True} if "instances" in files else {}),
         },
-        "clips": {"width": first["width"], "height": first["height"], "crop": None, "frames": first["num_frames"], "stride": None},
+        "clips": {
+            "width": first["width"],
+            "height": first["height"],
+            "crop": None,
+            "frames": first["num_frames"],
+            "stride": None,
+        },
         **{stage: {"backend": "given" if stage in files else None} for stage in ("segmentation", "instances")},
         **{stage: stored[stage] for stage in ("edges", "pose") if stage in files},
     }

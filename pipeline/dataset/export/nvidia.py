@@ -15,14 +15,17 @@ PAST_FRAMES = 2
 """A sample has this many frames before those that are generated."""
 SAMPLE_FRAMES = 6
 FACE_CROP = 2.5
-"""The loader crops a square of this many widths of the landmarks. If that exceeds the frame, its sketch is wrong, without an error."""
+"""The loader crops a square of this many widths of the landmarks.
+If that exceeds the frame, its sketch is wrong, without an error."""
 STRIP_STEP = 32
 """For poses, the loader keeps a quarter of the width on each side of the middle, rounded down to a multiple of this."""
 BODY_MARGIN = 0.05
 """Around the keypoints, as a share of the frame's height."""
 SIZE_STEP = 64
 """FlowNet2 needs multiples of this."""
-NUMPY_REMARK = "With a current NumPy, NVIDIA's data/keypoint2img.py needs int() around the last argument of np.linspace."
+NUMPY_REMARK = (
+    "With a current NumPy, NVIDIA's data/keypoint2img.py needs int() around the last argument of np.linspace."
+)
 
 
 @dataclass(frozen=True)
@@ -35,19 +38,27 @@ class Mode:
 def write(export: Export, control: str | None) -> list[str]:
     control = export.control(control, ("segmentation", "pose", "edges"))
     is_face = control == "edges" and "landmarks" in export.clips[0].views()
-    clips = [_with_somebody(clip, is_face=is_face) for clip in export.clips] if is_face or control == "pose" else export.clips
+    clips = (
+        [_with_somebody(clip, is_face=is_face) for clip in export.clips]
+        if is_face or control == "pose"
+        else export.clips
+    )
     export = replace(export, clips=[clip for clip in clips if len(clip.times) > PAST_FRAMES])
     lengths = [len(clip.times) for clip in export.clips if clip.row["split"] == "train"]
     if not lengths:
         raise InputError(
-            f"NVIDIA/vid2vid needs {PAST_FRAMES + 1} frames in a row with maps: raise clips.frames, or choose another --control"
+            f"NVIDIA/vid2vid needs {PAST_FRAMES + 1} frames in a row with maps: "
+            "raise clips.frames, or choose another --control"
         )
     mode = _faces(export) if is_face else {"segmentation": _labels, "pose": _poses, "edges": _edges}[control](export)
     lines = [f"{export.summary()}, with the maps of {control}.", *mode.remarks]
     if short := [clip.name for clip in clips if len(clip.times) <= PAST_FRAMES]:
         lines.append(f"These clips are too short or show nobody, and are left out: {some_names(short)}.")
     options = f"{shlex.join(['--name', export.folder.name, '--dataroot', str(export.folder.resolve())])} {mode.options}"
-    lines += ["In NVIDIA/vid2vid:", f"  python train.py {options} --n_frames_total {min(SAMPLE_FRAMES, max(lengths) - PAST_FRAMES)}"]
+    lines += [
+        "In NVIDIA/vid2vid:",
+        f"  python train.py {options} --n_frames_total {min(SAMPLE_FRAMES, max(lengths) - PAST_FRAMES)}",
+    ]
     if len(lengths) < len(export.clips):
         lines.append(f"  python test.py {options}" + ("" if control == "pose" else " --use_real_img"))
     return lines
@@ -100,20 +111,28 @@ def _with_somebody(clip: Clip, *, is_face: bool) -> Clip:
 
 def _faces(export: Export) -> Mode:
     width, height = export.clips[0].row["width"], export.clips[0].row["height"]
-    crop = FACE_CROP * (1 + max(float(np.ptp(points[:, 0])) for clip in export.clips for points in clip.read("landmarks")))
+    crop = FACE_CROP * (
+        1 + max(float(np.ptp(points[:, 0])) for clip in export.clips for points in clip.read("landmarks"))
+    )
     left, top = (max(0, ceil((crop - side) / 2)) for side in (width, height))
 
     def write_clip(clip: Clip) -> None:
         frames = (np.pad(rgb, ((top, top), (left, left), (0, 0)), mode="edge") for rgb in clip.read("rgb"))
         clip.write_files(export.out, "rgb", frames, part="img")
-        clip.write_files(export.out, "landmarks", (points + np.array([left, top], np.float32) for points in clip.read("landmarks")))
+        clip.write_files(
+            export.out, "landmarks", (points + np.array([left, top], np.float32) for points in clip.read("landmarks"))
+        )
 
     export.for_each(write_clip)
     remarks = [NUMPY_REMARK]
     if left or top:
         factor = ceil(10 * crop / min(width, height)) / 10
         advice = f"For real pixels, crop {factor} times as wide: with --task face, that is source.face_enlarge."
-        remarks.insert(0, f"The loader crops more than the frames show, so their border is repeated by {max(left, top)} pixels. {advice}")
+        remarks.insert(
+            0,
+            f"The loader crops more than the frames show, so their border is repeated by {max(left, top)} pixels. "
+            f"{advice}",
+        )
     return Mode(f"--dataset_mode face --input_nc 15 --loadSize {_load_size(crop)}", tuple(remarks))
 
 
@@ -124,7 +143,9 @@ def _poses(export: Export) -> Mode:
     reach = width / 2
     if "keypoints" in kinds:
         seen = (people[people[..., 2] > 0] for clip in export.clips for people in clip.read("keypoints"))
-        reach = min(reach, BODY_MARGIN * height + max(float(np.abs(points[:, 0] - width / 2).max(initial=0)) for points in seen))
+        reach = min(
+            reach, BODY_MARGIN * height + max(float(np.abs(points[:, 0] - width / 2).max(initial=0)) for points in seen)
+        )
     step = STRIP_STEP * height / _load_size(height)  # before the loader scales the frames
     margin = max(0, ceil(2 * ceil(reach / step) * step - width / 2))
 
@@ -132,12 +153,22 @@ def _poses(export: Export) -> Mode:
         clip.write_files(export.out, "rgb", clip.with_background(margin), part="img")
         if "keypoints" in kinds:
             shift = np.array([margin, 0, 0], np.float32)
-            clip.write_files(export.out, "keypoints", (people + shift * (people[..., 2:] > 0) for people in clip.read("keypoints")))
+            clip.write_files(
+                export.out, "keypoints", (people + shift * (people[..., 2:] > 0) for people in clip.read("keypoints"))
+            )
         if "iuv" in kinds:
-            clip.write_files(export.out, "iuv", (np.pad(iuv, ((0, 0), (margin, margin), (0, 0))) for iuv in clip.read("iuv")))
+            clip.write_files(
+                export.out, "iuv", (np.pad(iuv, ((0, 0), (margin, margin), (0, 0))) for iuv in clip.read("iuv"))
+            )
 
     export.for_each(write_clip)
     only = "" if len(kinds) == 2 else " --openpose_only" if "keypoints" in kinds else " --densepose_only"
     size = f"--resize_or_crop scaleHeight --loadSize {_load_size(height)}"
-    widened = [f"The loader keeps only the middle half, so the frames are wider by {margin} pixels on each side."] if margin else []
-    return Mode(f"--dataset_mode pose{only} --input_nc {3 * len(kinds)} {size} --no_first_img", (*widened, NUMPY_REMARK))
+    widened = (
+        [f"The loader keeps only the middle half, so the frames are wider by {margin} pixels on each side."]
+        if margin
+        else []
+    )
+    return Mode(
+        f"--dataset_mode pose{only} --input_nc {3 * len(kinds)} {size} --no_first_img", (*widened, NUMPY_REMARK)
+    )

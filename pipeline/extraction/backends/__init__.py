@@ -49,12 +49,16 @@ def load(section: params.Backend, **passed: Any) -> Any:
     if not section.own_file:
         return built
     # It is imported by name, so that the contracts of other kinds do not count as code of a stage.
-    contract = importlib.import_module(f"{__name__}._contracts").Contract(params.section_name(type(section)), section.own_file)
+    contract = importlib.import_module(f"{__name__}._contracts").Contract(
+        params.section_name(type(section)), section.own_file
+    )
     return getattr(contract, contract.kind)(built)
 
 
 def _build_of(section: params.Backend) -> Any:
-    return (_own_files.imported(section.own_file) if section.own_file else importlib.import_module(module_of(section))).build
+    return (
+        _own_files.imported(section.own_file) if section.own_file else importlib.import_module(module_of(section))
+    ).build
 
 
 def own_hash(section: params.Backend) -> str | None:
@@ -75,7 +79,11 @@ def built_in() -> dict[str, str]:
 
 def raised_versions() -> dict[str, int]:
     """Returns the versions above 1, by the names of `built_in`. A project has them under `versions` in params.yaml."""
-    return {name: version for name, module in built_in().items() if (version := fingerprint.constant(module, "VERSION", 1)) > 1}
+    return {
+        name: version
+        for name, module in built_in().items()
+        if (version := fingerprint.constant(module, "VERSION", 1)) > 1
+    }
 
 
 def chosen(entry: params.Entry) -> list[params.Backend]:
@@ -84,13 +92,18 @@ def chosen(entry: params.Entry) -> list[params.Backend]:
 
 
 def module_of(section: params.Backend) -> str:
-    """Returns the name of the back-end's module; for a user's file, that of its contract. Raises InputError if there is none."""
+    """Returns the name of the back-end's module; for a user's file, that of its contract.
+
+    Raises InputError if there is none.
+    """
     modality = params.section_name(type(section))
     if section.own_file:
         return f"{__name__}.{modality}"
     names = sorted(file.stem for file in (FOLDER / modality).glob("[!_]*.py"))
     if section.backend not in names:
-        raise InputError(f"{modality}.backend is {section.backend!r}: there are {', '.join(names)}; the path of your own ends in .py")
+        raise InputError(
+            f"{modality}.backend is {section.backend!r}: there are {', '.join(names)}; the path of your own ends in .py"
+        )
     return f"pipeline.extraction.backends.{modality}.{section.backend}"
 
 
@@ -98,27 +111,42 @@ def missing_libraries(section: params.Backend) -> list[str]:
     """Returns the missing libraries of the back-end, with how to install them."""
     versions = fingerprint.library_versions(fingerprint.reached_modules(module_of(section)))
     missing = [name for name, version in versions.items() if version == fingerprint.NOT_INSTALLED]
-    return [f"{name}: {'see docs/reference/backends.md' if name in BUILT_FROM_SOURCE else f'pip install {name}'}" for name in missing]
+    return [
+        f"{name}: {'see docs/reference/backends.md' if name in BUILT_FROM_SOURCE else f'pip install {name}'}"
+        for name in missing
+    ]
 
 
 def check_options(section: params.Backend) -> dict[str, Any]:
-    """Returns the options with the types that `build` names, or raises InputError. The libraries of the back-end must be installed."""
+    """Returns the options with the types that `build` names, or raises InputError.
+
+    The libraries of the back-end must be installed.
+    """
     passed = "clips", "device", *PASSED_BY_STAGE.get(params.section_name(type(section)), ())
     try:
         parameters = inspect.signature(_build_of(section), eval_str=True).parameters.values()
     except NameError as error:
         raise InputError(f"{section.backend}: in the annotations of `build`, {error}: import it") from None
     fields: dict[str, Any] = {
-        one.name: (Any if one.annotation is one.empty else one.annotation, ... if one.default is one.empty else one.default)
+        one.name: (
+            Any if one.annotation is one.empty else one.annotation,
+            ... if one.default is one.empty else one.default,
+        )
         for one in parameters
         if one.name not in passed and one.kind not in (one.VAR_POSITIONAL, one.VAR_KEYWORD)
     }
     takes_any = any(one.kind is one.VAR_KEYWORD for one in parameters)
-    config = ConfigDict(extra="allow" if takes_any else "forbid", strict=True, allow_inf_nan=False, arbitrary_types_allowed=True)
+    config = ConfigDict(
+        extra="allow" if takes_any else "forbid", strict=True, allow_inf_nan=False, arbitrary_types_allowed=True
+    )
     options = create_model("Options", __config__=config, **fields)
     try:
         # From JSON, text can become a Path, and a list a tuple.
-        checked = options.model_validate_json(json.dumps(section.options, default=str)) if section.own_file else options(**section.options)
+        checked = (
+            options.model_validate_json(json.dumps(section.options, default=str))
+            if section.own_file
+            else options(**section.options)
+        )
     except ValidationError as error:
         where = f"{params.section_name(type(section))}.options"
         raise InputError("; ".join(format_error(where, problem, list(fields)) for problem in error.errors())) from None

@@ -1,4 +1,7 @@
-"""Checks what a user's back-end returns against the contract in the `__init__.py` of its kind. Tests do that for the built-in ones."""
+"""Checks what a user's back-end returns against the contract in the `__init__.py` of its kind.
+
+Tests do that for the built-in ones.
+"""
 
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
@@ -30,11 +33,17 @@ class Contract:
         def draw(rgb: np.ndarray) -> np.ndarray:
             edges = self._array(built(rgb), "edges", "uint8", (*rgb.shape[:2], 1))
             if edges.max() == 1:
-                notice(f"{self.file} returned edges of only 0 and 1, which the model can hardly see: a line should have 255")
+                notice(
+                    f"{self.file} returned edges of only 0 and 1, which the model can hardly see: "
+                    "a line should have 255"
+                )
             return edges
 
         if isinstance(built, LandmarkDetector):
-            return replace(built, locate=lambda rgb: self._array(built.locate(rgb), "landmarks", "float32", (sum(1 for _ in rgb), 68, 2)))
+            return replace(
+                built,
+                locate=lambda rgb: self._array(built.locate(rgb), "landmarks", "float32", (sum(1 for _ in rgb), 68, 2)),
+            )
         self._instance(built, "the result of `build`", Callable)
         return draw
 
@@ -70,11 +79,16 @@ class Contract:
             found = self._per_frame(built(rgb, labels), Objects, len(rgb))
             for objects in found:
                 self._instance(objects.things, "things", dict)
-                for number in filter(None, np.unique(self._array(objects.instance, "instances", "uint16", rgb.shape[1:3])).tolist()):
+                for number in filter(
+                    None, np.unique(self._array(objects.instance, "instances", "uint16", rgb.shape[1:3])).tolist()
+                ):
                     self._instance(objects.things.get(number), f"things[{number}]", DetectedObject)
             # NumPy's numbers cannot be stored as JSON.
             return [
-                replace(one, things={int(n): DetectedObject(int(x.label), float(x.score)) for n, x in one.things.items()}) for one in found
+                replace(
+                    one, things={int(n): DetectedObject(int(x.label), float(x.score)) for n, x in one.things.items()}
+                )
+                for one in found
             ]
 
         self._instance(built, "the result of `build`", Callable)
@@ -113,4 +127,6 @@ class Contract:
             self._refuse(f"{type(value).__name__} as {what}", "a function" if cls is Callable else f"`{cls.__name__}`")
 
     def _refuse(self, found: str, wanted: str) -> NoReturn:
-        raise InputError(f"{self.file} returned {found}, but the contract of {self.kind} asks for {wanted}: see {GUIDE}")
+        raise InputError(
+            f"{self.file} returned {found}, but the contract of {self.kind} asks for {wanted}: see {GUIDE}"
+        )

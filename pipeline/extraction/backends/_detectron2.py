@@ -21,11 +21,17 @@ OPTIONAL = ("pixel_mean", "pixel_std", "proposal_generator.anchor_generator")
 def load_weights(model: nn.Module, file: Path) -> None:
     """Loads the weights into `model`. Raises InputError if they do not fit."""
     saved = _unpickle(file) if file.suffix == ".pkl" else read_weights(file)
-    weights = {name: torch.as_tensor(value) for name, value in saved.get("model", saved).items() if isinstance(value, np.ndarray | Tensor)}
+    weights = {
+        name: torch.as_tensor(value)
+        for name, value in saved.get("model", saved).items()
+        if isinstance(value, np.ndarray | Tensor)
+    }
     with unreadable(f"{file} does not fit the network"):  # if shapes differ
         result = model.load_state_dict(weights, strict=False)
     for what, names in (("lacks", result.missing_keys), ("has an unknown", result.unexpected_keys)):
-        if wrong := [name for name in names if not name.startswith(OPTIONAL) and not name.endswith("num_batches_tracked")]:
+        if wrong := [
+            name for name in names if not name.startswith(OPTIONAL) and not name.endswith("num_batches_tracked")
+        ]:
             raise InputError(f"{file} does not fit the network: it {what} {wrong[0]}")
 
 

@@ -28,7 +28,9 @@ def takes(file: Path, argument: str) -> bool:
 
 def located(error: Exception, file: Path) -> str:
     """Describes an error, with the last line of the file that led to it."""
-    lines = [frame.lineno for frame in traceback.extract_tb(error.__traceback__) if frame.filename == str(file.absolute())]
+    lines = [
+        frame.lineno for frame in traceback.extract_tb(error.__traceback__) if frame.filename == str(file.absolute())
+    ]
     return (f"{file}, line {lines[-1]}: " if lines else "") + f"{type(error).__name__}: {one_line(error)}"
 
 
@@ -36,19 +38,25 @@ def _read(file: Path) -> bytes:
     try:
         return file.read_bytes()
     except OSError as error:
-        raise InputError(f"the back-end {file} cannot be read ({error.strerror}): give its path from the folder of params.yaml") from None
+        raise InputError(
+            f"the back-end {file} cannot be read ({error.strerror}): give its path from the folder of params.yaml"
+        ) from None
 
 
 def _parsed(file: Path, source: bytes) -> ast.Module:
     try:
         return ast.parse(source)
     except (SyntaxError, ValueError) as error:
-        raise InputError(f"{file}, line {getattr(error, 'lineno', 1) or 1}: {error.args[0]}: correct the back-end") from None
+        raise InputError(
+            f"{file}, line {getattr(error, 'lineno', 1) or 1}: {error.args[0]}: correct the back-end"
+        ) from None
 
 
 @cache
 def _run(file: Path, absolute: Path, source: bytes) -> ModuleType:
-    """Python's own import could take an older version from __pycache__, if an edit keeps the size and the second of the file."""
+    """Python's own import could take an older version from __pycache__, if an edit keeps the size and the second of the
+    file.
+    """
     code = compile(_parsed(file, source), absolute, "exec")
     module = ModuleType(f"own_backend_{hashlib.sha256(source).hexdigest()[:16]}")
     module.__file__ = str(absolute)

@@ -13,7 +13,8 @@ def read(clip: Path, modality: str) -> arrays.Clip:
         raise InputError(f"{clip.name}: the source has no {name} for this clip: choose another {modality}.backend")
     maps = arrays.reading(path)
     num_frames = len(maps[maps.names()[0]])
-    labelled = maps.attributes.get("labelled_frames", range(num_frames))  # without this attribute, all frames have a map
+    # without this attribute, all frames have a map
+    labelled = maps.attributes.get("labelled_frames", range(num_frames))
     if missing := sorted({*range(num_frames)} - {*labelled, *maps.attributes.get("blank_frames", ())}):
         raise InputError(
             f"{clip.name}: the source has no {name} for frame {missing[0]} ({len(missing)} frames have none): "

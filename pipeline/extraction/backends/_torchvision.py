@@ -14,7 +14,8 @@ from pipeline.io.torch_files import load_weights
 def load(file: Path, architecture: str, sides: tuple[int, int], min_score: float, device: str) -> nn.Module:
     """Loads a detector.
 
-    Frames are resized so that their shorter side has `sides[0]` pixels, or fewer if the longer one would exceed `sides[1]`.
+    Frames are resized so that their shorter side has `sides[0]` pixels, or fewer if the longer one would exceed
+    `sides[1]`.
     """
     options = {"min_size": sides[0], "max_size": sides[1], "box_score_thresh": min_score}
     network: nn.Module = getattr(detection, architecture)(weights=None, weights_backbone=None, **options)

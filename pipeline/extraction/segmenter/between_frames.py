@@ -14,8 +14,8 @@ from pipeline.extraction.backends.optical_flow import opencv_dis
 from pipeline.extraction.segmenter import patches
 
 APART = 3
-"""The network sees every n-th frame and the last. At 30 frames a second, a ball in the air then keeps 94 % of its pixels; if the
-scores did not move with the picture, 65 %."""
+"""The network sees every n-th frame and the last. At 30 frames a second, a ball in the air then keeps 94 % of its
+pixels; if the scores did not move with the picture, 65 %."""
 
 Frames = UInt8[np.ndarray, "t h w 3"]
 

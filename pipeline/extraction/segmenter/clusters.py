@@ -1,9 +1,12 @@
-"""Groups the patches of some frames into parts: regions that look alike, and keep their features when the picture moves.
+"""Groups the patches of some frames into parts: regions that look alike, and keep their features when the picture
+moves.
 
-1. A frame is seen in several views: the next frame, the mirrored frame, and the frame with a part cut off. Features that differ between
+1. A frame is seen in several views: the next frame, the mirrored frame, and the frame with a part cut off.
+Features that differ between
    the views say where a patch is, not what it shows, and count less.
 2. Patches with similar features are a part (k-means).
-3. Parts that are taken for each other in the views are joined. Those that an outline separates, such as the road and the pavement, are
+3. Parts that are taken for each other in the views are joined.
+Those that an outline separates, such as the road and the pavement, are
    joined last.
 """
 
@@ -46,7 +49,9 @@ class View:
     features: Float[Tensor, "c rows columns"]
 
 
-def views(backbone: PatchFeatures, frame: int, image: Float[Tensor, "1 3 h w"], following: Float[Tensor, "1 3 h w"]) -> Iterator[View]:
+def views(
+    backbone: PatchFeatures, frame: int, image: Float[Tensor, "1 3 h w"], following: Float[Tensor, "1 3 h w"]
+) -> Iterator[View]:
     """`following` is the next frame of the video."""
     whole, image = slice(None), in_patches(image)
     yield View(frame, whole, whole, backbone(following)["out"][0])
@@ -54,7 +59,9 @@ def views(backbone: PatchFeatures, frame: int, image: Float[Tensor, "1 3 h w"], 
     sides = [side // dinov2.PATCH for side in image.shape[-2:]]
     for rows in _ends(sides[0]):
         for columns in _ends(sides[1]):
-            top, bottom, left, right = (edge * dinov2.PATCH for one in (rows, columns) for edge in (one.start, one.stop))
+            top, bottom, left, right = (
+                edge * dinov2.PATCH for one in (rows, columns) for edge in (one.start, one.stop)
+            )
             yield View(frame, rows, columns, backbone.of_patches(image[..., top:bottom, left:right])[0])
 
 
@@ -93,7 +100,9 @@ def _points(features: Float[Tensor, "c ..."]) -> Float[Tensor, "n c"]:
 
 
 def _steady_axes(points: Float[Tensor, "n c"], differences: Float[Tensor, "m c"]) -> Float[Tensor, "c axes"]:
-    """Returns the combinations of features that differ most between patches, compared with how much they differ between views."""
+    """Returns the combinations of features that differ most between patches, compared with how much they differ between
+    views.
+    """
     between_patches, between_views = torch.cov(points.T), differences.T @ differences / max(1, len(differences))
     floor = between_patches.diagonal().mean() * torch.eye(len(between_patches))
     whitened = torch.linalg.inv(torch.linalg.cholesky(VIEW_WEIGHT * between_views + floor))
@@ -103,7 +112,9 @@ def _steady_axes(points: Float[Tensor, "n c"], differences: Float[Tensor, "m c"]
 def _separations(
     part: Int64[np.ndarray, "t rows columns"], outlines: Sequence[Outlines]
 ) -> tuple[Float[np.ndarray, "k k"], Float[np.ndarray, "k k"]]:
-    """For each two parts, counts their pairs of patches in the same frame, and how often an outline separates such a pair."""
+    """For each two parts, counts their pairs of patches in the same frame, and how often an outline separates such a
+    pair.
+    """
     pairs, separated = np.zeros((2, FIRST_PARTS, FIRST_PARTS))
     for frame, found in zip(part, outlines, strict=True):
         known = frame >= 0
@@ -116,15 +127,24 @@ def _separations(
 
 
 def _joined(
-    confusion: Float[np.ndarray, "k k"], pairs: Float[np.ndarray, "k k"], separated: Float[np.ndarray, "k k"], count: int
+    confusion: Float[np.ndarray, "k k"],
+    pairs: Float[np.ndarray, "k k"],
+    separated: Float[np.ndarray, "k k"],
+    count: int,
 ) -> Int64[np.ndarray, " k"]:
     """Joins the two parts that are most alike, until `count` are left. Returns the part that each belongs to."""
     new = np.arange(len(confusion))
     while (left := pairs.diagonal() > 0).sum() > count:
         # Similarity: how often two parts are confused, relative to the rarer one. Outlines between them lower it.
-        # It is 0 for parts that are empty or already joined. The 1e-9 lets parts that are never confused be joined, too.
+        # It is 0 for parts that are empty or already joined.
+        # The 1e-9 lets parts that are never confused be joined, too.
         seen = confusion.sum(axis=1) + 1e-6
-        alike = (confusion + 1e-9) / np.minimum(seen[:, None], seen) * np.exp(-SEPARATION * separated / (pairs + 1)) * np.outer(left, left)
+        alike = (
+            (confusion + 1e-9)
+            / np.minimum(seen[:, None], seen)
+            * np.exp(-SEPARATION * separated / (pairs + 1))
+            * np.outer(left, left)
+        )
         np.fill_diagonal(alike, 0)
         kept, other = np.unravel_index(alike.argmax(), alike.shape)
         new[new == other] = kept

@@ -6,7 +6,9 @@ from jaxtyping import Float64, Int64, UInt8
 from pipeline.io.palettes import VOID
 
 
-def confusion(truth: UInt8[np.ndarray, "*t h w"], predicted: UInt8[np.ndarray, "*t h w"], num_labels: int) -> Int64[np.ndarray, "n 256"]:
+def confusion(
+    truth: UInt8[np.ndarray, "*t h w"], predicted: UInt8[np.ndarray, "*t h w"], num_labels: int
+) -> Int64[np.ndarray, "n 256"]:
     """Counts pixels by true label (row) and predicted label (column). The matrices of several frames can be added.
 
     Pixels without a true label are ignored.

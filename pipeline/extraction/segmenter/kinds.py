@@ -1,4 +1,7 @@
-"""Gives one object one class. DETR may call a cup a bottle in the next frame, and miss it in the third. Its label would be a patchwork."""
+"""Gives one object one class. DETR may call a cup a bottle in the next frame, and miss it in the third.
+
+Its label would be a patchwork.
+"""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -17,10 +20,12 @@ from pipeline.io.palettes import VOID
 from pipeline.weights import dinov2
 
 ALIKE = 0.8
-"""Cosine similarity of features. One object in two frames has about 0.95, and a person and the ball in their hands 0.4."""
+"""Cosine similarity of features.
+One object in two frames has about 0.95, and a person and the ball in their hands 0.4."""
 
 RARE = 0.5
-"""A name is dropped if it is given less often than this share of the most frequent one. Otherwise both stay: `bottle or cup`."""
+"""A name is dropped if it is given less often than this share of the most frequent one.
+Otherwise both stay: `bottle or cup`."""
 
 
 def joined(outlines: Sequence[Outlines], features: Float[Tensor, "t c rows columns"]) -> list[Outlines]:
@@ -38,7 +43,10 @@ def joined(outlines: Sequence[Outlines], features: Float[Tensor, "t c rows colum
         for group in groups
         for name in group
     }
-    return [replace(found, objects=[replace(obj, name=new.get(obj.name, obj.name)) for obj in found.objects]) for found in outlines]
+    return [
+        replace(found, objects=[replace(obj, name=new.get(obj.name, obj.name)) for obj in found.objects])
+        for found in outlines
+    ]
 
 
 def with_missed_objects(scene: Found, features: Float[Tensor, "t c rows columns"]) -> Found:
@@ -63,11 +71,14 @@ def _centred(features: Float[Tensor, "t c rows columns"]) -> Float[Tensor, "t _ 
     return last - last.mean(dim=(0, 2, 3), keepdim=True)
 
 
-def _appearances(outlines: Sequence[Outlines], features: Float[Tensor, "t c rows columns"]) -> dict[str, Float[Tensor, "_ c"]]:
+def _appearances(
+    outlines: Sequence[Outlines], features: Float[Tensor, "t c rows columns"]
+) -> dict[str, Float[Tensor, "_ c"]]:
     """Returns a unit vector for each object, by its kind."""
     found: dict[str, list[Tensor]] = {}
     for frame, one in zip(features, outlines, strict=True):
         for obj in (obj for obj in one.objects if obj.is_sure):
-            weight = torch.from_numpy(covered(obj.pixels, frame.shape[1:])) ** 2  # patches at the outline also show the background
+            # patches at the outline also show the background
+            weight = torch.from_numpy(covered(obj.pixels, frame.shape[1:])) ** 2
             found.setdefault(obj.name, []).append((frame * weight).sum(dim=(1, 2)))
     return {name: F.normalize(torch.stack(vectors)) for name, vectors in found.items()}

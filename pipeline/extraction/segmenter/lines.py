@@ -16,7 +16,8 @@ WINDOW, SURROUNDINGS, SHORTEST = 9, 15, 5
 """Lengths in a frame of PIXELS pixels; they grow with it. Lines are less than half as wide as WINDOW."""
 
 CONTRAST, TEXTURE = 22, 0.6
-"""A line is lighter than its window by CONTRAST grey levels, plus TEXTURE times the usual difference in its surroundings."""
+"""A line is lighter than its window by CONTRAST grey levels, plus TEXTURE times the usual difference in its
+surroundings."""
 
 
 def with_class(palette: Palette) -> Palette:
@@ -28,7 +29,9 @@ def with_class(palette: Palette) -> Palette:
 
 def find(rgb: UInt8[np.ndarray, "h w 3"]) -> Bool[np.ndarray, "h w"]:
     grey = cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY)
-    window, surroundings, shortest = (round(length * max(1, sqrt(grey.size / PIXELS))) | 1 for length in (WINDOW, SURROUNDINGS, SHORTEST))
+    window, surroundings, shortest = (
+        round(length * max(1, sqrt(grey.size / PIXELS))) | 1 for length in (WINDOW, SURROUNDINGS, SHORTEST)
+    )
     usual = cv2.medianBlur(grey, window)
     is_light = cv2.subtract(grey, usual) > CONTRAST + TEXTURE * cv2.medianBlur(cv2.absdiff(grey, usual), surroundings)
     _, piece, sizes, _ = cv2.connectedComponentsWithStats(is_light.view(np.uint8))

@@ -10,11 +10,15 @@ from pipeline.errors import unreadable
 from pipeline.io.palettes import Palette
 
 METADATA_KEY = "deeplabv3"
-"""The only metadata key of a checkpoint. safetensors writes several keys in random order, so equal networks would give different files."""
+"""The only metadata key of a checkpoint. safetensors writes several keys in random order, so equal networks would give
+different files."""
 
 
 def read_metadata(checkpoint: Path) -> dict[str, Any]:
-    with unreadable(f"{checkpoint} is not a checkpoint of the stage segmentation_model"), safe_open(checkpoint, framework="pt") as file:
+    with (
+        unreadable(f"{checkpoint} is not a checkpoint of the stage segmentation_model"),
+        safe_open(checkpoint, framework="pt") as file,
+    ):
         return dict(json.loads(file.metadata()[METADATA_KEY]))
 
 

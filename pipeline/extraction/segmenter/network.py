@@ -1,4 +1,6 @@
-"""The segmentation network: DeepLabV3, a small trained head on a frozen DINOv2 or EfficientNet-Lite0, or a finished one."""
+"""The segmentation network: DeepLabV3, a small trained head on a frozen DINOv2 or EfficientNet-Lite0, or a finished
+one.
+"""
 
 import json
 from collections.abc import Sequence
@@ -53,7 +55,9 @@ class Head(nn.Module):
         super().__init__()
         # momentum=None: the mean over all batches
         norms = [nn.BatchNorm2d(channels, affine=False, momentum=None) for channels in LEVELS]
-        self.levels = nn.ModuleList([nn.Sequential(norm, nn.Dropout(0.2), nn.Conv2d(norm.num_features, width, 1)) for norm in norms])
+        self.levels = nn.ModuleList(
+            [nn.Sequential(norm, nn.Dropout(0.2), nn.Conv2d(norm.num_features, width, 1)) for norm in norms]
+        )
         self.last = nn.Sequential(nn.BatchNorm2d(width), nn.ReLU(), nn.Conv2d(width, num_classes, 3, padding=1))
 
     def forward(self, features: list[Float[Tensor, "b _ _ _"]]) -> Float[Tensor, "b n h w"]:
@@ -101,11 +105,18 @@ class Segmenter:
         metadata = read_metadata(path)
         if metadata["architecture"] == "transformers":
             pretrained = PretrainedNetwork.unpacked(path, metadata["settings"], metadata["channels"])
-            return cls(pretrained.to(device).requires_grad_(False), Palette(**metadata["palette"]), "transformers", metadata["enlarge"])
+            return cls(
+                pretrained.to(device).requires_grad_(False),
+                Palette(**metadata["palette"]),
+                "transformers",
+                metadata["enlarge"],
+            )
         weights, palette = load_file(path), Palette(**metadata["palette"])
         if metadata["architecture"] == "dinov2":
             side = isqrt(len(weights["bias"]) // len(palette.learned))  # 1 in older checkpoints
-            segmenter = cls.linear(patches.PatchFeatures(), palette, patches.Layer(patches.FEATURES, len(palette.learned), side).to(device))
+            segmenter = cls.linear(
+                patches.PatchFeatures(), palette, patches.Layer(patches.FEATURES, len(palette.learned), side).to(device)
+            )
         else:
             segmenter = cls.untrained(metadata["architecture"], palette, metadata["enlarge"], device)
         segmenter.network.get_submodule(segmenter.saved_part).load_state_dict(weights)
@@ -113,13 +124,21 @@ class Segmenter:
         return segmenter
 
     def start_from(self, path: Path) -> None:
-        """Loads torchvision's weights of a classifier or a DeepLabV3, except for the last layer, which depends on the classes."""
+        """Loads torchvision's weights of a classifier or a DeepLabV3, except for the last layer, which depends on the
+        classes.
+        """
         weights, network, last = read_weights(path), self.network, "classifier.4."
         if any(name.startswith("backbone.") for name in weights):  # a DeepLabV3
-            weights = {name: weight for name, weight in weights.items() if not name.startswith(("aux_classifier.", last))}
+            weights = {
+                name: weight for name, weight in weights.items() if not name.startswith(("aux_classifier.", last))
+            }
         else:  # a classifier
             network = network.backbone  # type: ignore[assignment]
-            weights = {name.removeprefix("features."): w for name, w in weights.items() if not name.startswith(("fc.", "classifier."))}
+            weights = {
+                name.removeprefix("features."): w
+                for name, w in weights.items()
+                if not name.startswith(("fc.", "classifier."))
+            }
         with unreadable(f"{path} does not fit {self.architecture}"):  # if shapes differ
             missing, unexpected = network.load_state_dict(weights, strict=False)
         if wrong := [*unexpected, *(name for name in missing if not name.startswith(last))]:
@@ -135,7 +154,8 @@ class Segmenter:
         save_file(weights, path, metadata={METADATA_KEY: json.dumps(metadata, sort_keys=True)})
 
     def logits(self, rgb: UInt8[np.ndarray, "b h w 3"], *, successive: bool = False) -> Float[Tensor, "b n h w"]:
-        """Returns float32 logits in the original size of the frames. Those of DINOv2 or a PretrainedNetwork can be any scores.
+        """Returns float32 logits in the original size of the frames.
+        Those of DINOv2 or a PretrainedNetwork can be any scores.
 
         `successive`: the frames follow each other in a video, so that DINOv2 need not see all.
         """
@@ -173,7 +193,10 @@ class Segmenter:
 
 
 class PatchSegmenter(Segmenter):
-    """A linear layer on the patches of DINOv2. A checkpoint has only the layer, because DINOv2 is in a file of its own."""
+    """A linear layer on the patches of DINOv2.
+
+    A checkpoint has only the layer, because DINOv2 is in a file of its own.
+    """
 
     saved_part = "classifier"
 
@@ -193,4 +216,8 @@ def normalised(rgb: UInt8[np.ndarray, "b h w 3"], device: torch.device | str) ->
 
 
 def _resized(image: Float[Tensor, "b c h w"], size: Sequence[int]) -> Float[Tensor, "b c height width"]:
-    return image if tuple(image.shape[-2:]) == tuple(size) else F.interpolate(image, size=list(size), mode="bilinear", align_corners=False)
+    return (
+        image
+        if tuple(image.shape[-2:]) == tuple(size)
+        else F.interpolate(image, size=list(size), mode="bilinear", align_corners=False)
+    )

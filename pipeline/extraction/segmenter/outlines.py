@@ -1,6 +1,8 @@
-"""Finds exact outlines in a picture. This takes seconds, so it is only done for a few frames, from which a faster model learns.
+"""Finds exact outlines in a picture.
+This takes seconds, so it is only done for a few frames, from which a faster model learns.
 
-DETR finds cars, people and 78 other kinds of objects, each with a box. SAM 2 finds their outlines, and regions such as the sky or the road.
+DETR finds cars, people and 78 other kinds of objects, each with a box.
+SAM 2 finds their outlines, and regions such as the sky or the road.
 """
 
 from collections.abc import Sequence
@@ -22,10 +24,12 @@ DETR_SIDE = 480
 """The shorter side of the frames that DETR sees."""
 
 SAM_SIDE = 512
-"""Both sides of the frames that SAM sees. It was trained with 1024, which gives nearly the same outlines, and takes four times as long."""
+"""Both sides of the frames that SAM sees.
+It was trained with 1024, which gives nearly the same outlines, and takes four times as long."""
 
 UNSURE, SURE = 0.5, 0.8
-"""Objects and regions count if their score is at least SURE. Objects with a score between UNSURE and SURE stay unlabelled."""
+"""Objects and regions count if their score is at least SURE.
+Objects with a score between UNSURE and SURE stay unlabelled."""
 
 POINTS = 5
 """SAM looks for regions around POINTS x POINTS points."""
@@ -72,14 +76,18 @@ class OutlineFinder:
         return Outlines(self._objects(image, embeddings, size), self._regions(embeddings, size))
 
     def _objects(self, image: Float[Tensor, "1 3 h w"], embeddings: list[Tensor], size: Sequence[int]) -> list[Segment]:
-        detected = self.detr(_resized(image, [round(side * DETR_SIDE / min(image.shape[2:])) for side in image.shape[2:]]))
+        detected = self.detr(
+            _resized(image, [round(side * DETR_SIDE / min(image.shape[2:])) for side in image.shape[2:]])
+        )
         score, kind = detected.logits[0].softmax(dim=-1)[:, :-1].max(dim=-1)
         kept = score >= UNSURE
         if not kept.any():
             return []
         boxes = torchvision.ops.box_convert(detected.pred_boxes[:, kept], "cxcywh", "xyxy") * SAM_SIDE
         found = self.sam(image_embeddings=embeddings, input_boxes=boxes, multimask_output=False)
-        return list(map(Segment, [self.names[n] for n in kind[kept]], score[kept].tolist(), _masks(found.pred_masks, size)))
+        return list(
+            map(Segment, [self.names[n] for n in kind[kept]], score[kept].tolist(), _masks(found.pred_masks, size))
+        )
 
     def _regions(self, embeddings: list[Tensor], size: Sequence[int]) -> list[Bool[np.ndarray, "h w"]]:
         places = (torch.arange(POINTS, device=self.device) + 0.5) * SAM_SIDE / POINTS
@@ -98,7 +106,11 @@ def _trained(network: Any, config: Any, name: str, device: str) -> Any:
 
     logging.set_verbosity_error()
     logging.disable_progress_bar()
-    return network.from_pretrained(None, config=config, state_dict=load_file(weights.path_of(name)), use_kernels=False).to(device).eval()
+    return (
+        network.from_pretrained(None, config=config, state_dict=load_file(weights.path_of(name)), use_kernels=False)
+        .to(device)
+        .eval()
+    )
 
 
 def _resized(image: Float[Tensor, "1 3 h w"], size: list[int]) -> Float[Tensor, "1 3 height width"]:

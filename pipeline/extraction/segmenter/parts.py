@@ -30,7 +30,8 @@ SMALLEST_PART, SMALLEST_KIND = 0.003, 0.0003
 """Smaller parts and kinds of objects are left out. As a share of all pixels."""
 
 LEAST_BACKGROUND = 0.1
-"""If less is left around the objects, as around a face that fills the frames, they are divided into parts themselves."""
+"""If less is left around the objects, as around a face that fills the frames, they are divided into parts
+themselves."""
 
 BACKGROUND = VOID - 1
 """The label of pixels that show no object, until they have a part."""
@@ -58,7 +59,8 @@ def find(
     halo = np.stack([_around_large_objects(one, kinds, features.shape[-2:]) for one in outlines])
     background = (shares_of(label, [BACKGROUND], features.shape[-2:])[:, 0].numpy() > 0.9) & ~halo
     if background.mean() < LEAST_BACKGROUND:
-        return find(features, seen, rgb, [Outlines([], [])] * len(outlines), count)  # no regions either: they would merge the parts
+        # no regions either: they would merge the parts
+        return find(features, seen, rgb, [Outlines([], [])] * len(outlines), count)
     of_patches = clustered(features[:, -dinov2.WIDTH :], seen, outlines, background, count)  # of the last layer
     of_patches[halo] = _nearest(of_patches)[halo]
     label = np.where(label == BACKGROUND, len(kinds) + _in_pixels(of_patches, features, rgb, outlines), label)
@@ -82,13 +84,16 @@ def _kinds(outlines: Sequence[Outlines]) -> list[str]:
 def _objects(outlines: Outlines, kinds: list[str], size: tuple[int, ...]) -> UInt8[np.ndarray, "h w"]:
     """Returns the number of the kind of object that each pixel shows, BACKGROUND, or VOID if it is unsure."""
     label = np.full(size, BACKGROUND, np.uint8)
-    for obj in sorted(outlines.objects, key=lambda one: (one.is_sure, -one.pixels.sum())):  # the smaller one is mostly in front
+    # the smaller one is mostly in front
+    for obj in sorted(outlines.objects, key=lambda one: (one.is_sure, -one.pixels.sum())):
         if obj.name in kinds:
             label[obj.pixels] = kinds.index(obj.name) if obj.is_sure else VOID
     return label
 
 
-def _around_large_objects(outlines: Outlines, kinds: list[str], size: Sequence[int]) -> Bool[np.ndarray, "rows columns"]:
+def _around_large_objects(
+    outlines: Outlines, kinds: list[str], size: Sequence[int]
+) -> Bool[np.ndarray, "rows columns"]:
     """Returns the patches of large objects, and their neighbours, which would become a part of their own."""
     found = np.zeros(size, bool)
     for obj in outlines.objects:
@@ -99,7 +104,9 @@ def _around_large_objects(outlines: Outlines, kinds: list[str], size: Sequence[i
 
 def _nearest(part: Int64[np.ndarray, "t rows columns"]) -> Int64[np.ndarray, "t rows columns"]:
     """Replaces -1 by the nearest part, of the same frame if it has one."""
-    nearest = distance_transform_edt(part < 0, sampling=(sum(part.shape), 1, 1), return_distances=False, return_indices=True)
+    nearest = distance_transform_edt(
+        part < 0, sampling=(sum(part.shape), 1, 1), return_distances=False, return_indices=True
+    )
     return part[tuple(nearest)]
 
 

@@ -1,4 +1,6 @@
-"""Makes a segmentation model on the features of DINOv2: from labelled frames, or from parts that are found without any label."""
+"""Makes a segmentation model on the features of DINOv2: from labelled frames, or from parts that are found without any
+label.
+"""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -29,7 +31,9 @@ VIEWED_EVERY = 3
 """Every n-th of them is also seen in other views."""
 
 
-def from_labels(labelled: Sequence[LabelledFrame | LabelledPicture], palette: Palette, balance: float, device: str) -> Segmenter:
+def from_labels(
+    labelled: Sequence[LabelledFrame | LabelledPicture], palette: Palette, balance: float, device: str
+) -> Segmenter:
     """`balance`: see `segmentation_model.balance`."""
     backbone, features, shares = PatchFeatures().to(device), list[Tensor](), list[Tensor]()
     used = labelled[:: -(-len(labelled) // MOST_LABELLED)]
@@ -53,20 +57,30 @@ def from_frames(clips: Path, count: int, balance: float, device: str, *, join_ki
         shown.append(cv2.resize(rgb, size[::-1], interpolation=cv2.INTER_AREA))
         outlines.append(find_outlines(rgb, size))
     stacked = torch.stack(features).cpu()
-    scene = parts.find(stacked, views, np.stack(shown), kinds.joined(outlines, stacked) if join_kinds else outlines, count)
+    scene = parts.find(
+        stacked, views, np.stack(shown), kinds.joined(outlines, stacked) if join_kinds else outlines, count
+    )
     scene = kinds.with_missed_objects(scene, stacked) if join_kinds else scene
     palette = _palette(scene, np.stack(shown))
     shares = shares_of(scene.label, palette.learned, _size(features[0], CELLS))
-    mirrored = [backbone(normalised(rgb[None], device).flip(-1))["out"][0] for rgb, _ in frames]  # more examples of outlines
+    # more examples of outlines
+    mirrored = [backbone(normalised(rgb[None], device).flip(-1))["out"][0] for rgb, _ in frames]
     return Segmenter.linear(backbone, palette, fitted([*features, *mirrored], [*shares, *shares.flip(-1)], balance))
 
 
 def _palette(scene: parts.Found, rgb: UInt8[np.ndarray, "t h w 3"]) -> Palette:
-    """Parts have no names, so their colours say what they are: the sky is blue, and a lawn is green. Objects stand out."""
+    """Parts have no names, so their colours say what they are: the sky is blue, and a lawn is green.
+
+    Objects stand out.
+    """
     real = [np.median(rgb[scene.label == n], axis=0) for n in range(scene.are_objects.count(False))]
     of_parts = colours.resembling(np.array(real, np.uint8))
-    classes = zip(scene.names, of_parts + colours.distinct(sum(scene.are_objects), of_parts), scene.are_objects, strict=True)
-    return Palette("found", tuple(Class(n, name, colour, thing=obj) for n, (name, colour, obj) in enumerate(classes)), (VOID,))
+    classes = zip(
+        scene.names, of_parts + colours.distinct(sum(scene.are_objects), of_parts), scene.are_objects, strict=True
+    )
+    return Palette(
+        "found", tuple(Class(n, name, colour, thing=obj) for n, (name, colour, obj) in enumerate(classes)), (VOID,)
+    )
 
 
 def _size(features: Float[Tensor, "c rows columns"], side: int) -> list[int]:

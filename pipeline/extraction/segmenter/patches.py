@@ -17,7 +17,8 @@ from pipeline.errors import InputError
 from pipeline.weights import dinov2
 
 PATCHES = 600
-"""About this many patches cover a frame, whatever its size. More keep smaller objects, and the time grows faster than their number."""
+"""About this many patches cover a frame, whatever its size.
+More keep smaller objects, and the time grows faster than their number."""
 
 LAYERS = (8, 11)
 """The ninth and the last layer."""
@@ -28,8 +29,9 @@ STEPS, BATCH_SIZE, LEARNING_RATE, WEIGHT_DECAY = 600, 512, 0.01, 1.0
 """For fitting the layer. A batch consists of patches."""
 
 CELLS, REACH, OUTLINE = 3, 2, 3e-4
-"""A patch has CELLS x CELLS cells. Outlines are found in windows that reach over REACH cells on each side: in smaller ones, labels are
-wider than what they show; in larger ones, signs and people far away are lost. OUTLINE: smallest variance of colours (0..1) that counts."""
+"""A patch has CELLS x CELLS cells. Outlines are found in windows that reach over REACH cells on each side: in smaller
+ones, labels are wider than what they show; in larger ones, signs and people far away are lost. OUTLINE: smallest
+variance of colours (0..1) that counts."""
 
 
 class PatchFeatures(nn.Module):
@@ -60,7 +62,9 @@ def _rows_and_columns(height: int, width: int) -> list[int]:
 
 def cells(height: int, width: int) -> list[int]:
     """Returns the number of rows and columns of cells in an image."""
-    return [min(CELLS * count, side) for count, side in zip(_rows_and_columns(height, width), (height, width), strict=True)]
+    return [
+        min(CELLS * count, side) for count, side in zip(_rows_and_columns(height, width), (height, width), strict=True)
+    ]
 
 
 class Layer(nn.Conv2d):
@@ -74,22 +78,31 @@ class Layer(nn.Conv2d):
         return F.pixel_shuffle(super().forward(input), self.side)
 
 
-def shares_of(label: Integer[np.ndarray, "t h w"], ids: Sequence[int], size: Sequence[int]) -> Float[Tensor, "t k rows columns"]:
+def shares_of(
+    label: Integer[np.ndarray, "t h w"], ids: Sequence[int], size: Sequence[int]
+) -> Float[Tensor, "t k rows columns"]:
     """Divides frames into `size` rows and columns, and returns how much of each rectangle has each id."""
-    return torch.cat([F.interpolate(torch.from_numpy(label == one)[:, None].float(), tuple(size), mode="area") for one in ids], dim=1)
+    return torch.cat(
+        [F.interpolate(torch.from_numpy(label == one)[:, None].float(), tuple(size), mode="area") for one in ids], dim=1
+    )
 
 
-def fitted(features: Sequence[Float[Tensor, "c _ _"]], shares: Sequence[Float[Tensor, "k _ _"]], balance: float) -> Layer:
+def fitted(
+    features: Sequence[Float[Tensor, "c _ _"]], shares: Sequence[Float[Tensor, "k _ _"]], balance: float
+) -> Layer:
     """Fits the layer to some frames by logistic regression. Equal arguments give equal layers.
 
-    `shares`: how much of each cell has each class. Cells without any are ignored. `balance`: see `segmentation_model.balance`.
+    `shares`: how much of each cell has each class. Cells without any are ignored.
+    `balance`: see `segmentation_model.balance`.
     """
     classes, side = len(shares[0]), shares[0].shape[1] // features[0].shape[1]
     points = torch.cat([one.flatten(1).T for one in features])
     truth = torch.cat([F.pixel_unshuffle(one, side).flatten(1).T for one in shares]).to(points.device)
     known = truth.any(dim=1)
     if not known.any():
-        raise InputError("no pixel of the labelled frames has a class that can be learned: check the label images and their palette")
+        raise InputError(
+            "no pixel of the labelled frames has a class that can be learned: check the label images and their palette"
+        )
     points, truth = points[known], truth[known].view(-1, classes, side**2)
     mean, deviation = points.mean(dim=0), points.std(dim=0, correction=0) + 1e-3
     weight, bias = _regression(points.sub_(mean).div_(deviation), truth, (truth.sum(dim=(0, 2)) + 1) ** -(balance / 2))
@@ -98,7 +111,9 @@ def fitted(features: Sequence[Float[Tensor, "c _ _"]], shares: Sequence[Float[Te
     return layer
 
 
-def _regression(points: Float[Tensor, "n c"], truth: Float[Tensor, "n k cells"], importance: Float[Tensor, " k"]) -> tuple[Tensor, Tensor]:
+def _regression(
+    points: Float[Tensor, "n c"], truth: Float[Tensor, "n k cells"], importance: Float[Tensor, " k"]
+) -> tuple[Tensor, Tensor]:
     """Returns the weight and the bias."""
     weight = points.new_zeros(truth[0].numel(), points.shape[1], requires_grad=True)
     bias = points.new_zeros(len(weight), requires_grad=True)
@@ -125,11 +140,15 @@ def sharpened(scores: Float[Tensor, "b k rows columns"], image: Float[Tensor, "b
     mean, mean_score = _blurred(colours), _blurred(scores)
     products = torch.stack([_blurred(colours * colours[:, c, None]) - mean * mean[:, c, None] for c in range(3)], dim=2)
     covariance = products.movedim((1, 2), (-2, -1)) + OUTLINE * torch.eye(3, device=image.device)
-    with_score = torch.stack([_blurred(scores * colours[:, c, None]) - mean_score * mean[:, c, None] for c in range(3)], dim=-1)
+    with_score = torch.stack(
+        [_blurred(scores * colours[:, c, None]) - mean_score * mean[:, c, None] for c in range(3)], dim=-1
+    )
     slope = torch.einsum("bkhwc,bhwcd->dbkhw", with_score, torch.linalg.inv(covariance))
     offset = mean_score - sum(slope[c] * mean[:, c, None] for c in range(3))
     *slopes, offset = (F.interpolate(_blurred(one), image.shape[-2:], mode="bilinear") for one in (*slope, offset))
-    return _blurred(offset + sum(slopes[c] * image[:, c, None] for c in range(3)), reach=max(1, image.shape[-1] // size[1] // 2))
+    return _blurred(
+        offset + sum(slopes[c] * image[:, c, None] for c in range(3)), reach=max(1, image.shape[-1] // size[1] // 2)
+    )
 
 
 def _blurred(values: Float[Tensor, "b c h w"], reach: int = REACH) -> Float[Tensor, "b c h w"]:

@@ -39,5 +39,7 @@ def palette_of(model: str, names: Sequence[str]) -> Palette:
     short = [name.partition(",")[0] for name in names]  # ADE20K has `car, auto, automobile`
     known = {one.name: one for one in palettes.load("cityscapes_train").classes if one.name in short}
     new = iter(colours.distinct(len(short), [one.colour for one in known.values()]))
-    classes = [replace(known[name], id=n) if name in known else Class(n, name, next(new)) for n, name in enumerate(short)]
+    classes = [
+        replace(known[name], id=n) if name in known else Class(n, name, next(new)) for n, name in enumerate(short)
+    ]
     return Palette(model, tuple(classes), (VOID,))

@@ -1,4 +1,6 @@
-"""Segmentation models in the format of transformers, such as SegFormer and Mask2Former, in a folder that `save_pretrained` has written."""
+"""Segmentation models in the format of transformers, such as SegFormer and Mask2Former, in a folder that
+`save_pretrained` has written.
+"""
 
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
@@ -31,10 +33,17 @@ class PretrainedNetwork(nn.Module):
 
         super().__init__()
         of_queries = architecture_of(folder) in OF_QUERIES
-        auto = transformers.AutoModelForUniversalSegmentation if of_queries else transformers.AutoModelForSemanticSegmentation
+        auto = (
+            transformers.AutoModelForUniversalSegmentation
+            if of_queries
+            else transformers.AutoModelForSemanticSegmentation
+        )
         with _quiet(transformers.logging), unreadable(f"{folder}: transformers cannot load this model"):
-            only_data = {"use_safetensors": True, "trust_remote_code": False, "use_kernels": False}  # no code from the hub
-            self.network, found = auto.from_pretrained(folder, dtype=torch.float32, output_loading_info=True, **only_data)
+            # no code from the hub
+            only_data = {"use_safetensors": True, "trust_remote_code": False, "use_kernels": False}
+            self.network, found = auto.from_pretrained(
+                folder, dtype=torch.float32, output_loading_info=True, **only_data
+            )
             self.processor = transformers.AutoImageProcessor.from_pretrained(folder, trust_remote_code=False)
         used = {name for name, _ in self.network.named_parameters() if not any(layer in name for layer in UNUSED)}
         if missing := found["missing_keys"] & used:
@@ -62,12 +71,16 @@ class PretrainedNetwork(nn.Module):
         with TemporaryDirectory() as folder:
             self.network.save_pretrained(folder, max_shard_size="1TB")
             self.processor.save_pretrained(folder)
-            return load_file(Path(folder) / WEIGHTS), {name: (Path(folder) / name).read_text(encoding="utf-8") for name in SETTINGS}
+            return load_file(Path(folder) / WEIGHTS), {
+                name: (Path(folder) / name).read_text(encoding="utf-8") for name in SETTINGS
+            }
 
     def forward(self, rgb: UInt8[np.ndarray, "b h w 3"]) -> Float[Tensor, "b k rows columns"]:
         """Returns scores, in the size of the frames or smaller."""
         device = self.network.device
-        image = self.processor(images=torch.from_numpy(rgb).movedim(-1, 1).to(device), return_tensors="pt")["pixel_values"]
+        image = self.processor(images=torch.from_numpy(rgb).movedim(-1, 1).to(device), return_tensors="pt")[
+            "pixel_values"
+        ]
         found = self.network(pixel_values=image.to(device))
         if "logits" in found:
             return found.logits[:, self.channels]

@@ -19,7 +19,8 @@ NO_OBJECT = 255
 """The value in images of 8 bits for pixels without an object."""
 
 FIRST_OBJECT = 1000
-"""In Cityscapes, single objects have the ids 1000 * class + n. Smaller ids are classes, of areas such as road and of groups."""
+"""In Cityscapes, single objects have the ids 1000 * class + n.
+Smaller ids are classes, of areas such as road and of groups."""
 
 NO_CLASS = range(256, FIRST_OBJECT)
 
@@ -48,7 +49,10 @@ class InstanceImages:
 
 
 def background_of(files: Sequence[Path], default: int = NO_OBJECT) -> int:
-    """Returns which of 0 and 255 stands for "no object" in images of 8 bits: the more frequent one. Reads only a few of them."""
+    """Returns which of 0 and 255 stands for "no object" in images of 8 bits: the more frequent one.
+
+    Reads only a few of them.
+    """
     counts = np.zeros(NO_OBJECT + 1, np.int64)
     with suppress(InputError):  # reading the frames reports it
         for ids in map(_ids, some(files)[::4]):

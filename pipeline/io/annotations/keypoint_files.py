@@ -1,4 +1,6 @@
-"""Reads and writes files with poses and face landmarks: OpenPose's JSON, DensePose's images, and text files with 68 landmarks."""
+"""Reads and writes files with poses and face landmarks: OpenPose's JSON, DensePose's images, and text files with 68
+landmarks.
+"""
 
 import json
 from collections.abc import Sequence
@@ -29,7 +31,10 @@ NO_FRACTION = 2
 
 
 def read_openpose(path: Path) -> Float32[np.ndarray, "person 137 3"]:
-    """Reads OpenPose's JSON (version 1.3, body model BODY_25). Returns x, y and score, all 0 for points that were not found."""
+    """Reads OpenPose's JSON (version 1.3, body model BODY_25).
+
+    Returns x, y and score, all 0 for points that were not found.
+    """
     with unreadable(f"{path}: is not a file of OpenPose"):
         people = [_person(person, path) for person in json.loads(path.read_bytes())["people"]]
     return np.stack(people) if people else np.zeros((0, POINTS, 3), np.float32)
@@ -40,7 +45,9 @@ def _person(person: dict[str, Any], path: Path) -> Float32[np.ndarray, "137 3"]:
     for name, where in OPENPOSE.items():
         numbers = np.array(person[name] if where == BODY else person.get(name, []), np.float32)
         if numbers.size not in (0, keypoints[where].size):
-            raise InputError(f"{path}: {name} has {numbers.size} numbers instead of {keypoints[where].size} (x, y, score; BODY_25)")
+            raise InputError(
+                f"{path}: {name} has {numbers.size} numbers instead of {keypoints[where].size} (x, y, score; BODY_25)"
+            )
         if not np.isfinite(numbers).all():
             raise InputError(f"{path}: {name} has values that are not numbers")
         if numbers.size:
@@ -51,7 +58,10 @@ def _person(person: dict[str, Any], path: Path) -> Float32[np.ndarray, "137 3"]:
 
 @dataclass(frozen=True)
 class OpenPoseFiles:
-    """The poses of a sequence. They may be in pixels, or in fractions of the frame (OpenPose's `--keypoint_scale` 3 and 4)."""
+    """The poses of a sequence.
+
+    They may be in pixels, or in fractions of the frame (OpenPose's `--keypoint_scale` 3 and 4).
+    """
 
     files: Sequence[Path]
     frame: Path
@@ -68,18 +78,24 @@ class OpenPoseFiles:
 
     @cached_property
     def top_left(self) -> int | None:
-        """The coordinate of the left and upper border: 0 or -1, if the right and lower border is 1. None: coordinates are in pixels."""
+        """The coordinate of the left and upper border: 0 or -1, if the right and lower border is 1.
+
+        None: coordinates are in pixels.
+        """
         lowest = None
         for people in map(read_openpose, self.files):
             if np.abs(people[..., :2]).max(initial=0) > NO_FRACTION:
                 return None
             if people.any():
-                lowest = min(lowest or 0, people[:, BODY, :2].min())  # points of hands and faces can lie outside the frame
+                # points of hands and faces can lie outside the frame
+                lowest = min(lowest or 0, people[:, BODY, :2].min())
         return None if lowest is None else -1 if lowest < 0 else 0
 
 
 def read_conversion(files: Sequence[Path], frame: Path) -> dict[str, int]:
-    """Returns a part of the result's key if the poses are fractions of the frame: version 1 of the stage `clips` took these for pixels."""
+    """Returns a part of the result's key if the poses are fractions of the frame: version 1 of the stage `clips` took
+    these for pixels.
+    """
     with suppress(InputError):
         if (top_left := OpenPoseFiles(files, frame).top_left) is not None:
             return {"keypoints": top_left}
@@ -88,7 +104,10 @@ def read_conversion(files: Sequence[Path], frame: Path) -> dict[str, int]:
 
 @dataclass(frozen=True)
 class DensePoseImages:
-    """The DensePose images of a sequence. Their channels are part (0..24), U and V, coordinates on the surface of the body part."""
+    """The DensePose images of a sequence.
+
+    Their channels are part (0..24), U and V, coordinates on the surface of the body part.
+    """
 
     files: Sequence[Path]
 
@@ -98,12 +117,17 @@ class DensePoseImages:
         iuv = np.ascontiguousarray(rgb if self._part_is_red else rgb[..., ::-1])
         if iuv[..., 0].max() > PARTS:
             channel = "red" if self._part_is_red else "blue"
-            raise InputError(f"{path}: its {channel} channel has {iuv[..., 0].max()}, but DensePose's parts are 0..{PARTS}")
+            raise InputError(
+                f"{path}: its {channel} channel has {iuv[..., 0].max()}, but DensePose's parts are 0..{PARTS}"
+            )
         return iuv
 
     @cached_property
     def _part_is_red(self) -> bool:
-        """OpenCV saves the first channel as blue, and other libraries as red. In small or missing people, both may be 0..24."""
+        """OpenCV saves the first channel as blue, and other libraries as red.
+
+        In small or missing people, both may be 0..24.
+        """
         for path in self.files:
             red, _, blue = _read_rgb(path).max(axis=(0, 1)) <= PARTS
             if red != blue:
@@ -116,7 +140,10 @@ def _read_rgb(path: Path) -> UInt8[np.ndarray, "h w 3"]:
 
 
 def read_landmarks(path: Path) -> Float32[np.ndarray, "68 2"]:
-    """Reads a text file with one line `x,y` for each landmark. NaN means not found: `nan,nan`, or `0,0` or `-1,-1` in many lines."""
+    """Reads a text file with one line `x,y` for each landmark.
+
+    NaN means not found: `nan,nan`, or `0,0` or `-1,-1` in many lines.
+    """
     with unreadable(f"{path}: must have lines `x,y`"):
         lines = [line.strip(" ,;\t") for line in tables.read_text(path).split("\n")]
         if not any(lines):
@@ -133,7 +160,10 @@ def read_landmarks(path: Path) -> Float32[np.ndarray, "68 2"]:
             points[places] = np.nan
     known = points[np.isfinite(points)]
     if known.size and np.abs(known).max() <= 1:
-        raise InputError(f"{path}: landmarks are in pixels, but these are fractions of the frame: multiply them by its width and height")
+        raise InputError(
+            f"{path}: landmarks are in pixels, but these are fractions of the frame: "
+            "multiply them by its width and height"
+        )
     return points
 
 
@@ -143,5 +173,9 @@ def write_landmarks(path: Path, points: Float32[np.ndarray, "68 2"]) -> None:
 
 def write_openpose(path: Path, keypoints: Float32[np.ndarray, "person 137 3"]) -> None:
     """Leaves out people without any point."""
-    people = [{name: person[where].ravel().tolist() for name, where in OPENPOSE.items()} for person in keypoints if person.any()]
+    people = [
+        {name: person[where].ravel().tolist() for name, where in OPENPOSE.items()}
+        for person in keypoints
+        if person.any()
+    ]
     path.write_text(json.dumps({"version": 1.3, "people": people}))

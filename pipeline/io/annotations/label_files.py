@@ -1,8 +1,8 @@
 """Reads label images, which have the id or the colour of a class at each pixel.
 
-In an image with a colour table, the indices may be ids. But some programs number the colours of each file anew, and then only the
-colours show the classes. So a few images of the sequence are compared first. Simulators and panoptic data sets have the id in one
-colour channel, and may have the number of the object in the others.
+In an image with a colour table, the indices may be ids. But some programs number the colours of each file anew, and
+then only the colours show the classes. So a few images of the sequence are compared first. Simulators and panoptic data
+sets have the id in one colour channel, and may have the number of the object in the others.
 """
 
 from collections.abc import Iterable, Sequence
@@ -63,7 +63,10 @@ class LabelImages:
     """The colour of each index that was read as an id."""
 
     def read(self, path: Path) -> UInt8[np.ndarray, "h w"]:
-        """Returns ids of the palette. If all pixels are 255, the frame has no labels, whatever 255 means in the palette."""
+        """Returns ids of the palette.
+
+        If all pixels are 255, the frame has no labels, whatever 255 means in the palette.
+        """
         has_channel = read_mode(path) in ("RGB", "RGBA") and self.coding in CHANNELS
         image = _open(path, "RGBA").getchannel(CHANNELS.index(self.coding)) if has_channel else _open(path)
         if image.mode in ("P", "RGB") and (self.coding == "colour" or (self.coding == "index" and image.mode == "RGB")):
@@ -73,8 +76,8 @@ class LabelImages:
 
     @cached_property
     def coding(self) -> str:
-        """What shows the class in coloured images: the `index` in the colour table, a `grey` value that is an id, the `colour`, or the
-        id in one of the CHANNELS."""
+        """What shows the class in coloured images: the `index` in the colour table, a `grey` value that is an id, the
+        `colour`, or the id in one of the CHANNELS."""
         if self.known_coding:
             return self.known_coding
         entries = {(index, colour) for index, colour in self._entries if index not in self.palette.void}
@@ -83,7 +86,8 @@ class LabelImages:
         same_table = have_tables and len(dict(entries)) == len(entries)
         if have_tables and self._are_ids(entries):
             return "index"
-        if same_table and len(colours) < len(entries):  # some classes have the same colour, so only the index tells them apart
+        # some classes have the same colour, so only the index tells them apart
+        if same_table and len(colours) < len(entries):
             return "index"
         if colours - {BLACK} and not self.unknown_colours:
             return "colour"
@@ -91,13 +95,16 @@ class LabelImages:
             return "grey" if have_tables or greys - {0, VOID} else "colour"
         if not have_tables and (channel := self._channel_of_ids(colours)):
             return channel
-        of_other_classes = {colour for index, colour in entries if colour != self._colour_of.get(index)} - self.unknown_colours
+        of_other_classes = {
+            colour for index, colour in entries if colour != self._colour_of.get(index)
+        } - self.unknown_colours
         return "index" if same_table and len(of_other_classes) <= len(colours) / 2 else "colour"
 
     def _channel_of_ids(self, colours: set[Colour]) -> str | None:
         """Returns the channel whose values are ids of the palette, or None.
 
-        Numbers of objects can look like ids, too. But areas such as road have no number, so they show the channel of the classes.
+        Numbers of objects can look like ids, too.
+        But areas such as road have no number, so they show the channel of the classes.
         """
         ids = {*self.palette.names(), *self.palette.void, VOID}
         values = [{colour[n] for colour in colours} for n in range(len(CHANNELS))]
@@ -110,10 +117,13 @@ class LabelImages:
         return CHANNELS[best[0]] if len(best) == 1 else None
 
     def _are_ids(self, entries: set[tuple[int, Colour]]) -> bool:
-        """Returns whether all indices have the colours of their classes, those of Pascal VOC, or evenly spaced greys."""
+        """Returns whether all indices have the colours of their classes, those of Pascal VOC, or evenly
+        spaced greys.
+        """
         step = max([0, *_greys(colour for _, colour in entries)]) / max([1, *(index for index, _ in entries)])
         return all(
-            colour in (self._colour_of.get(index), of_voc(index)) or max(abs(value - index * step) for value in colour) <= 1
+            colour in (self._colour_of.get(index), of_voc(index))
+            or max(abs(value - index * step) for value in colour) <= 1
             for index, colour in entries
         )
 
@@ -135,7 +145,10 @@ class LabelImages:
 
     @cached_property
     def _entries(self) -> set[tuple[int, Colour]]:
-        """The indices that some images use, with their colours. Images without a colour table have the index NO_TABLE."""
+        """The indices that some images use, with their colours.
+
+        Images without a colour table have the index NO_TABLE.
+        """
         coloured = [path for path in self.files if read_mode(path) in ("P", "RGB", "RGBA")]
         compared = coloured if self.compare_all else some(coloured)
         return {entry for path in compared for entry in _colours(_open(path, "RGBA"), path, MOST_OBJECTS)}
@@ -146,15 +159,23 @@ class LabelImages:
         if image.mode in ("P", "RGB"):
             for index, colour in _colours(image, path):
                 if self.coding == "grey" and not _greys([colour]):
-                    raise InputError(f"{path}: {RULE}; other images have grey values that are ids, but this one has the colour {colour}")
+                    raise InputError(
+                        f"{path}: {RULE}; other images have grey values that are ids, "
+                        f"but this one has the colour {colour}"
+                    )
                 if self.coding == "index" and self._table.setdefault(index, colour) != colour:
-                    raise InputError(f"{path}: {RULE}; index {index} is {colour} here, but {self._table[index]} in other files: {ADVICE}")
+                    raise InputError(
+                        f"{path}: {RULE}; index {index} is {colour} here, but {self._table[index]} in other files: "
+                        f"{ADVICE}"
+                    )
             return np.asarray(image.convert("L") if self.coding == "grey" else image)
         ids = np.asarray(image)
         if ids.itemsize > 1:
             ids = np.where(ids == 2**16 - 1, VOID, ids)
         if ids.min() < 0 or ids.max() > VOID:
-            raise InputError(f"{path}: label ids are 0 to {VOID}, but this image has values from {ids.min()} to {ids.max()}")
+            raise InputError(
+                f"{path}: label ids are 0 to {VOID}, but this image has values from {ids.min()} to {ids.max()}"
+            )
         return ids.astype(np.uint8)
 
     def _labels_of_colours(self, image: Image.Image, path: Path) -> UInt8[np.ndarray, "h w"]:
@@ -163,14 +184,19 @@ class LabelImages:
         colours = {colour for _, colour in _colours(image, path)}
         if unknown := colours - label_of.keys():
             number = "" if len(unknown) == 1 else f", like {len(unknown) - 1} others,"
-            raise InputError(f"{path}: {RULE}; the colour {min(unknown)}{number} is not in palette {self.palette.name}: {ADVICE}")
+            raise InputError(
+                f"{path}: {RULE}; the colour {min(unknown)}{number} is not in palette {self.palette.name}: {ADVICE}"
+            )
         order, as_one_number = sorted(colours), np.array([1 << 16, 1 << 8, 1])
         place = np.searchsorted(order @ as_one_number, np.asarray(image.convert("RGB")) @ as_one_number)
         return np.array([label_of[colour] for colour in order], np.uint8)[place]
 
     @cached_property
     def _one_bit(self) -> bool:
-        """Whether all images have one bit. If only some have, a program has made them smaller, and white is still 255."""
+        """Whether all images have one bit.
+
+        If only some have, a program has made them smaller, and white is still 255.
+        """
         return all(read_mode(path) == "1" for path in self.files)
 
 

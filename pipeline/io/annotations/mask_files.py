@@ -35,7 +35,10 @@ def read_masks(files: Mapping[int, Path], size: tuple[int, int]) -> dict[int, Ma
     masks = {t: read_mask(file, size) for t, file in sorted(files.items())}
     whole = [t for t, mask in masks.items() if mask.min() > 127]
     if len(whole) == len(masks):
-        raise InputError(f"{files[whole[0]]} covers the whole frame: make the thing white and all else black, or all else transparent")
+        raise InputError(
+            f"{files[whole[0]]} covers the whole frame: "
+            "make the thing white and all else black, or all else transparent"
+        )
     if whole:  # an empty mask in a colour map has only the colour that is the background of the others
         other = next(file for t, file in files.items() if t not in whole)
         background = _background(images.read_layer(other, use_profile=False)[0], is_lossy=images.is_lossy(other))
@@ -51,7 +54,9 @@ def read_mask(path: Path, size: tuple[int, int], background: Colour | None = Non
     rgb, alpha = images.read_layer(path, use_profile=False)
     height, width = rgb.shape[:2]
     if abs(width * size[1] / (height * size[0]) - 1) > MOST_STRETCHED:
-        raise InputError(f"{path} is {width}x{height}, but the frames are {size[0]}x{size[1]}: save the mask without cropping it")
+        raise InputError(
+            f"{path} is {width}x{height}, but the frames are {size[0]}x{size[1]}: save the mask without cropping it"
+        )
     is_lossy = images.is_lossy(path)
     if alpha is not None and alpha.min() < 128:
         mask = _without_noise(alpha[..., None]) if is_lossy else alpha
@@ -65,12 +70,15 @@ def read_mask(path: Path, size: tuple[int, int], background: Colour | None = Non
     elif mask.any():
         mask = as_levels(mask * np.float32(255 / mask.max()))
     if ((mask > NOISE) & (mask < 255 - NOISE)).mean() > MOST_GREY:
-        raise InputError(f"{path} looks like a photo, not a mask: make the thing white and all else black, or all else transparent")
+        raise InputError(
+            f"{path} looks like a photo, not a mask: make the thing white and all else black, or all else transparent"
+        )
     return resized(mask, size)
 
 
 def _background(rgb: Picture, *, is_lossy: bool) -> Colour:
-    """Returns black if the picture has it, or has only one colour. Otherwise, the colour of its border, or else its darkest area.
+    """Returns black if the picture has it, or has only one colour.
+    Otherwise, the colour of its border, or else its darkest area.
 
     In a grey picture, the border does not count: the lighter area is the thing, as in white on black.
     """
@@ -104,11 +112,15 @@ def _without_noise(difference: UInt8[np.ndarray, "h w c"]) -> Mask:
 
 
 def _has_labels(mask: Mask) -> bool:
-    """Returns whether all values but 0 stand for objects. In a soft mask, values between black and white only lie along the outline."""
+    """Returns whether all values but 0 stand for objects.
+
+    In a soft mask, values between black and white only lie along the outline.
+    """
     if len(np.unique(mask)) > MOST_LABELS:
         return False
     square = np.ones((3, 3), np.uint8)
     in_areas = mask[cv2.erode(mask, square) == cv2.dilate(mask, square)]
     white = mask // np.uint8(255)
-    is_border = cv2.erode(white, np.ones((7, 7), np.uint8)).sum() < white.sum() / 4  # beside a white thing, faint areas are residue
+    # beside a white thing, faint areas are residue
+    is_border = cv2.erode(white, np.ones((7, 7), np.uint8)).sum() < white.sum() / 4
     return bool(not white.any() or ((in_areas > (0 if is_border else NOISE)) & (in_areas < 255)).any())

@@ -37,7 +37,9 @@ class ObjectIds:
             while self._spare in self._taken:
                 self._spare -= 1
             if not self._spare:
-                raise InputError(f"the labels of a sequence have more than {LARGEST} objects: divide it into several folders")
+                raise InputError(
+                    f"the labels of a sequence have more than {LARGEST} objects: divide it into several folders"
+                )
             id_ = number if 0 < number <= LARGEST and number not in self._taken else self._spare
             self._ids[class_id, number] = id_
             self._taken.add(id_)
@@ -57,7 +59,9 @@ class PackedLabels:
             return self.images.read(path), None
         classes, numbers = unpack(*read_values(path, self.packing), self.packing)
         if classes.min() < 0 or classes.max() > VOID:
-            raise InputError(f"{path}: label ids are 0 to {VOID}, but source.packing gives values up to {classes.max()}")
+            raise InputError(
+                f"{path}: label ids are 0 to {VOID}, but source.packing gives values up to {classes.max()}"
+            )
         label = classes.astype(np.uint8)
         if label.min() != VOID:
             label = self.images.palette.store_labels(label, str(path))
@@ -66,7 +70,9 @@ class PackedLabels:
         is_object = (numbers != NO_OBJECT) & np.isin(label, self.images.palette.things)
         pairs, places = np.unique(numbers[is_object] * 256 + label[is_object], return_inverse=True)
         instance = np.zeros(label.shape, np.uint16)
-        instance[is_object] = np.array([self.ids.of(pair % 256, pair // 256) for pair in pairs.tolist()], np.uint16)[places]
+        instance[is_object] = np.array([self.ids.of(pair % 256, pair // 256) for pair in pairs.tolist()], np.uint16)[
+            places
+        ]
         return label, instance
 
 
@@ -91,7 +97,9 @@ def unpack(
         return np.minimum(value, 1), np.where(value > 0, np.where(value == VOID, 1, value), NO_OBJECT)
     value = values[..., CHANNELS.index(packing.classes) if packing.classes in CHANNELS else 0].astype(np.int64)
     if packing.divisor and packing.divide_all:
-        return np.where(value == LARGEST, VOID, value // packing.divisor), np.where(value % packing.divisor, value, NO_OBJECT)
+        return np.where(value == LARGEST, VOID, value // packing.divisor), np.where(
+            value % packing.divisor, value, NO_OBJECT
+        )
     value[value == LARGEST] = VOID
     if packing.divisor:
         is_object = value > VOID

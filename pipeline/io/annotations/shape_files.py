@@ -1,7 +1,8 @@
 """Reads the outlines of objects, and draws them with pycocotools.
 
 COCO    a JSON file for many frames, with polygons in pixels or run-length encoded masks
-YOLO    a text file for each frame, with a line `CLASS X Y X Y ...` for each object, in fractions of the width and height
+YOLO    a text file for each frame, with a line `CLASS X Y X Y ...` for each object, in fractions of the width and
+        height
 """
 
 import json
@@ -67,7 +68,9 @@ def _read_coco(path: Path, version: tuple[int, int]) -> Coco | None:
         attributes = one["attributes"] if isinstance(one.get("attributes"), dict) else {}
         track = one.get("track_id", attributes.get("track_id"))
         size = int(image["width"]), int(image["height"])
-        shapes[image["file_name"]].append(Shape(categories[one["category_id"]], outline, size, None if track is None else int(track)))
+        shapes[image["file_name"]].append(
+            Shape(categories[one["category_id"]], outline, size, None if track is None else int(track))
+        )
     return Coco(categories, shapes) if any(shape.outline for found in shapes.values() for shape in found) else None
 
 
@@ -88,13 +91,24 @@ def read_yolo(path: Path) -> list[Shape]:
 
 
 def draw(
-    shapes: Sequence[Shape], size: tuple[int, int], *, palette: Palette, background: int, ids: ObjectIds | None, where: Path
+    shapes: Sequence[Shape],
+    size: tuple[int, int],
+    *,
+    palette: Palette,
+    background: int,
+    ids: ObjectIds | None,
+    where: Path,
 ) -> Labels:
-    """Where shapes overlap, the smaller one is in front. `size`: width and height. Without `ids`, the objects count from 1."""
+    """Where shapes overlap, the smaller one is in front.
+
+    `size`: width and height. Without `ids`, the objects count from 1.
+    """
     id_of: dict[str | int, int] = {key: one.id for one in palette.classes for key in (one.id, one.name)}
     label = np.full(size[::-1], background, np.uint8)
     instance = np.zeros(size[::-1], np.uint16)
-    with unreadable(f"{where}: a shape does not fit its frame of {size[0]}x{size[1]} pixels; export the labels with their frames"):
+    with unreadable(
+        f"{where}: a shape does not fit its frame of {size[0]}x{size[1]} pixels; export the labels with their frames"
+    ):
         encoded = [(_encoded(shape, *size), shape) for shape in shapes if shape.outline]
         encoded.sort(key=lambda one: -int(coco_mask.area(one[0])))
         for number, (runs, shape) in enumerate(encoded, start=1):

@@ -1,7 +1,7 @@
 """Tells the built-in palettes of streets apart.
 
-They share their small ids: 0 is sky in CamVid, road among the training ids of Cityscapes, and unlabelled among its label ids. But only the
-right palette puts the road at the bottom of the picture, and sky, houses and trees at the top.
+They share their small ids: 0 is sky in CamVid, road among the training ids of Cityscapes, and unlabelled among its
+label ids. But only the right palette puts the road at the bottom of the picture, and sky, houses and trees at the top.
 """
 
 from collections.abc import Sequence
@@ -48,7 +48,9 @@ def the_only(names: Sequence[str], folder: Path) -> str | None:
     """Takes the palettes in which labels look like a street. Raises InputError if there are several."""
     if len(names) > 1:
         choices = " or ".join(f"--palette {name}" for name in names)
-        raise InputError(f"{folder}: the ids of the labels make a street in several palettes: choose one with {choices}")
+        raise InputError(
+            f"{folder}: the ids of the labels make a street in several palettes: choose one with {choices}"
+        )
     return next(iter(names), None)
 
 

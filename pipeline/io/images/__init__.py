@@ -29,16 +29,19 @@ SUBFILE_TYPE, PREVIEW_OR_MASK = 254, 1 | 4
 """A tag in TIFF files, and two of its bits."""
 
 Read = tuple[np.ndarray, UInt8[np.ndarray, "h w"] | None]
-"""The RGB values, which may have more than 8 bits in a grey image, and the opacity if the image has an alpha channel."""
+"""The RGB values, which may have more than 8 bits in a grey image, and the opacity if the image has an alpha
+channel."""
 
 Image.MAX_IMAGE_PIXELS = None  # `_open` checks MOST_PIXELS instead; Pillow would print warnings
 
 
 def read_frames(files: Sequence[Path], pages: Sequence[int] = ()) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
-    """Yields the frames of a recording. `pages`: which page of each file to read. Without it, each file must have a single one.
+    """Yields the frames of a recording. `pages`: which page of each file to read.
+    Without it, each file must have a single one.
 
-    Grey images with more than 8 bits are scaled by the values in the whole recording, because the brightness would flicker if each
-    had its own scale. Colours with 16 bits always have the whole range, and Pillow reads their upper 8 bits.
+    Grey images with more than 8 bits are scaled by the values in the whole recording, because the brightness would
+    flicker if each had its own scale. Colours with 16 bits always have the whole range, and Pillow reads their upper 8
+    bits.
     """
     return ImageSequence(files, pages).read(range(len(files)))
 
@@ -47,7 +50,10 @@ class ImageSequence:
     """The images of a recording. What holds for all of them is found once, when it is first needed."""
 
     def __init__(self, files: Sequence[Path], pages: Sequence[int] = (), *, accurate: bool = False) -> None:
-        """`accurate`: apply colour profiles before 16 bits are reduced to 8. Otherwise, dark colours of linear images get steps."""
+        """`accurate`: apply colour profiles before 16 bits are reduced to 8.
+
+        Otherwise, dark colours of linear images get steps.
+        """
         self._files, self._pages, self._accurate = files, pages, accurate
         self._limits = cache(partial(_limits, files, pages))
         self._any_visible = cache(partial(_any_visible, files, pages))
@@ -75,7 +81,9 @@ class ImageSequence:
         return image if image.alpha is None or self._any_visible() else replace(image, alpha=None)
 
 
-def read_layer(path: Path, *, use_profile: bool = True) -> tuple[UInt8[np.ndarray, "h w 3"], UInt8[np.ndarray, "h w"] | None]:
+def read_layer(
+    path: Path, *, use_profile: bool = True
+) -> tuple[UInt8[np.ndarray, "h w 3"], UInt8[np.ndarray, "h w"] | None]:
     """Returns the colours of an image, and its opacity if it has an alpha channel."""
     ((rgb, alpha),) = _read([path], (), accurate=True, use_profile=use_profile)
     if rgb.dtype.kind == "u":  # 16 bits have their whole range: a single dark image says nothing about the bits in use
@@ -103,7 +111,8 @@ def on_black(rgb: UInt8[np.ndarray, "h w 3"], alpha: UInt8[np.ndarray, "h w"]) -
 def read_exact(path: Path, modes: tuple[str, ...], rule: str) -> Image.Image:
     """Returns an upright image whose values stand for something, such as classes.
 
-    Raises InputError if it has none of these modes of Pillow, or a format that changes values. `rule` is a sentence about the right one.
+    Raises InputError if it has none of these modes of Pillow, or a format that changes values.
+    `rule` is a sentence about the right one.
     """
     if is_lossy(path):
         raise InputError(f"{path}: {rule}; the compression of this file changes these values: save the original as PNG")
@@ -144,7 +153,8 @@ def page_numbers(path: Path) -> list[int]:
     with suppress(InputError), _open(path) as image:  # like viewers, ignores damage after the first page
         count = 1 if image.format == "MPO" else getattr(image, "n_frames", 1)
         if image.format != "TIFF" or count == 1:
-            return [*range(getattr(image, "default_image", False), count)]  # an animated PNG may have a picture for old viewers
+            # an animated PNG may have a picture for old viewers
+            return [*range(getattr(image, "default_image", False), count)]
         size, found = image.size, []
         for page in range(count):
             image.seek(page)
@@ -156,12 +166,14 @@ def page_numbers(path: Path) -> list[int]:
 
 def _require_one_page(path: Path) -> None:
     if (count := len(page_numbers(path))) > 1:
-        raise InputError(f"{path}: has {count} pages, but must be a single image here: save each page as a file of its own")
+        raise InputError(
+            f"{path}: has {count} pages, but must be a single image here: save each page as a file of its own"
+        )
 
 
 def read_conversion(path: Path) -> dict[str, Any]:
-    """Returns what an earlier release did wrongly with a frame, or nothing for others: the number of pages, a colour profile, or EXIF
-    orientation and mode of an image that was stored in another way."""
+    """Returns what an earlier release did wrongly with a frame, or nothing for others: the number of pages, a colour
+    profile, or EXIF orientation and mode of an image that was stored in another way."""
     if (count := len(page_numbers(path))) > 1:
         return {"pages": count}
     with suppress(InputError), _open(path) as image:  # the file may be missing or damaged
@@ -181,7 +193,9 @@ def _open(path: Path) -> Iterator[ImageFile.ImageFile]:
     heartbeat()
     with unreadable(f"{path}: is not a readable image", BadFootage), _identified(path) as image:
         if image.width * image.height > MOST_PIXELS:
-            raise InputError(f"{path}: has {image.width}x{image.height} pixels, more than {MOST_PIXELS:,}: scale it down")
+            raise InputError(
+                f"{path}: has {image.width}x{image.height} pixels, more than {MOST_PIXELS:,}: scale it down"
+            )
         yield image
 
 
@@ -190,7 +204,9 @@ def _identified(path: Path) -> ImageFile.ImageFile:
         return Image.open(path)
     except UnidentifiedImageError:
         if has_float_colours(path):
-            raise InputError(f"{path}: has floating-point colours, whose brightness is not defined: save it with 8 or 16 bits") from None
+            raise InputError(
+                f"{path}: has floating-point colours, whose brightness is not defined: save it with 8 or 16 bits"
+            ) from None
         raise
 
 
@@ -223,7 +239,9 @@ def _orientation(image: Image.Image) -> int:
     return 1
 
 
-def _read(files: Sequence[Path], pages: Sequence[int], *, accurate: bool = False, use_profile: bool = True) -> Iterator[Read]:
+def _read(
+    files: Sequence[Path], pages: Sequence[int], *, accurate: bool = False, use_profile: bool = True
+) -> Iterator[Read]:
     """Opens a file with several pages only once. `accurate`: see ImageSequence."""
     for path, group in groupby(zip(files, pages or [0] * len(files), strict=True), key=lambda one: one[0]):
         if not pages:
@@ -268,5 +286,8 @@ def _limits(files: Sequence[Path], pages: Sequence[int]) -> tuple[float, float]:
 
 
 def _any_visible(files: Sequence[Path], pages: Sequence[int]) -> bool:
-    """Returns False if all frames are transparent everywhere. Some programs write such an alpha channel beside good colours."""
+    """Returns False if all frames are transparent everywhere.
+
+    Some programs write such an alpha channel beside good colours.
+    """
     return any(alpha is None or alpha.any() for _, alpha in _read(files, pages))

@@ -59,7 +59,8 @@ def _from_profile(profile: bytes, mode: str) -> ImageCms.ImageCmsTransform | Non
 
 @dataclass(frozen=True)
 class MatrixProfile:
-    """A profile with a tone curve and a primary for each channel, as working spaces have: Adobe RGB, Display P3, linear sRGB.
+    """A profile with a tone curve and a primary for each channel, as working spaces have: Adobe RGB, Display P3, linear
+    sRGB.
 
     Pillow applies profiles only to 8 bits. This class converts floats from 0 to 1, and keeps colours outside of sRGB.
     """
@@ -75,7 +76,10 @@ class MatrixProfile:
         """Returns None for other kinds of profiles."""
         data = image.info["icc_profile"]
         (count,) = struct.unpack_from(">I", data, 128)  # the table of tags follows the header
-        tags = {name: data[start : start + size] for name, start, size in struct.iter_unpack(">4sII", data[132 : 132 + 12 * count])}
+        tags = {
+            name: data[start : start + size]
+            for name, start, size in struct.iter_unpack(">4sII", data[132 : 132 + 12 * count])
+        }
         if not all(channel + kind in tags for channel in (b"r", b"g", b"b") for kind in (b"TRC", b"XYZ")):
             return None
         curves = np.array([_tone_curve(tags[name]) for name in (b"rTRC", b"gTRC", b"bTRC")])
@@ -83,18 +87,26 @@ class MatrixProfile:
         return cls(data, curves, np.linalg.solve(SRGB_TO_XYZ, primaries.T))
 
     def to_srgb(self, values: Float[np.ndarray, "h w 3"]) -> Float32[np.ndarray, "h w 3"]:
-        light = np.dstack([np.interp(values[..., c], SIGNAL, curve) for c, curve in enumerate(self.curves)]) @ self.matrix.T
-        encoded = np.where(light > 0.0031308, 1.055 * np.abs(light) ** (1 / 2.4) - 0.055, 12.92 * light)  # IEC 61966-2-1
+        light = (
+            np.dstack([np.interp(values[..., c], SIGNAL, curve) for c, curve in enumerate(self.curves)]) @ self.matrix.T
+        )
+        # IEC 61966-2-1
+        encoded = np.where(light > 0.0031308, 1.055 * np.abs(light) ** (1 / 2.4) - 0.055, 12.92 * light)
         return encoded.astype(np.float32)
 
     def from_srgb(self, srgb: Float[np.ndarray, "h w 3"]) -> Float32[np.ndarray, "h w 3"]:
         linear = np.where(srgb > 0.04045, np.abs((srgb + 0.055) / 1.055) ** 2.4, srgb / 12.92)
         light = linear @ np.linalg.inv(self.matrix).T
-        return np.dstack([np.interp(light[..., c], curve, SIGNAL) for c, curve in enumerate(self.curves)]).astype(np.float32)
+        return np.dstack([np.interp(light[..., c], curve, SIGNAL) for c, curve in enumerate(self.curves)]).astype(
+            np.float32
+        )
 
 
 def _tone_curve(tag: bytes) -> Float[np.ndarray, " n"]:
-    """Returns the light at the values of SIGNAL. The tag is a table, an exponent, or the parameters of a function (ICC.1, section 10)."""
+    """Returns the light at the values of SIGNAL.
+
+    The tag is a table, an exponent, or the parameters of a function (ICC.1, section 10).
+    """
     if tag.startswith(b"curv"):
         table = np.frombuffer(tag, ">u2", count=int.from_bytes(tag[8:12]), offset=12)
         if len(table) > 1:

@@ -1,4 +1,7 @@
-"""Reads what Pillow cannot: colours with 16 bits, and DPX. Importing this module lets Pillow open DPX files, with 8 bits."""
+"""Reads what Pillow cannot: colours with 16 bits, and DPX.
+
+Importing this module lets Pillow open DPX files, with 8 bits.
+"""
 
 from io import BytesIO
 from pathlib import Path

@@ -19,8 +19,11 @@ OTHER_IMAGES = (".jfif", ".jpe", ".jp2", ".gif", ".tga", ".exr", ".hdr", ".pgm",
 """A notice says that these are left out."""
 
 
-def by_folder(files: list[str], below: str, endings: tuple[str, ...] = IMAGES, stars: int | None = None) -> dict[str, list[str]]:
-    """Returns the files in each subfolder of `below`. Files in `below` itself have the key `.`. See `subfolder` for `*` and `stars`.
+def by_folder(
+    files: list[str], below: str, endings: tuple[str, ...] = IMAGES, stars: int | None = None
+) -> dict[str, list[str]]:
+    """Returns the files in each subfolder of `below`. Files in `below` itself have the key `.`.
+    See `subfolder` for `*` and `stars`.
 
     Raises InputError for photos that cannot be read, unless there is a copy of the same name.
     """
@@ -49,7 +52,8 @@ def by_folder(files: list[str], below: str, endings: tuple[str, ...] = IMAGES, s
 def subfolder(path: str, below: str, stars: int | None = None) -> str | None:
     """Returns `path` relative to the folder `below`, or None if it is not in it.
 
-    A `*` in `below` stands for the name of a folder or a part of it, which is kept: data/a/rgb/left in data/*/rgb is a/left.
+    A `*` in `below` stands for the name of a folder or a part of it, which is kept: data/a/rgb/left in data/*/rgb is
+    a/left.
     `stars`: how many of these names are kept; None = all.
     """
     path = PurePosixPath(path).as_posix() if path.startswith(".") else path.rstrip("/")

@@ -20,8 +20,9 @@ REPLACED = 32.0
 class HidingFrame(np.ndarray):
     """An edited frame that says where the footage is blurred, removed or cut away.
 
-    A result is the footage plus its change, so it keeps detail that 8-bit RGB lacks, such as text in an over-exposed screen. Where a frame
-    is `hidden`, it is written without the footage. The attribute travels with the array, also through the programs of users.
+    A result is the footage plus its change, so it keeps detail that 8-bit RGB lacks, such as text in an over-exposed
+    screen. Where a frame is `hidden`, it is written without the footage. The attribute travels with the array, also
+    through the programs of users.
     """
 
     hidden: Bool[np.ndarray, "_ _"] | None = None
@@ -77,10 +78,14 @@ def strength(change: np.ndarray) -> Float32[np.ndarray, "h w"]:
     return cv2.max(cv2.max(red, green), blue)
 
 
-def with_change(original: np.ndarray, before: np.ndarray, after: np.ndarray, painted: np.ndarray, rounding: float) -> np.ndarray:
-    """Adds the change `after - before` to `original`, of which `before` is a less exact copy. All are floats, in levels of 255.
+def with_change(
+    original: np.ndarray, before: np.ndarray, after: np.ndarray, painted: np.ndarray, rounding: float
+) -> np.ndarray:
+    """Adds the change `after - before` to `original`, of which `before` is a less exact copy.
+    All are floats, in levels of 255.
 
-    The copy may lack more than `rounding`, for example in clipped highlights. That excess would show through paint, so it is removed:
+    The copy may lack more than `rounding`, for example in clipped highlights.
+    That excess would show through paint, so it is removed:
 
         result = original + (after - before) - painted * excess
 

@@ -44,8 +44,11 @@ class StoredImage:
         opacity = self.opacity()
         return as_levels(self.colours()), None if opacity is None else as_levels(255 * opacity)
 
-    def with_change(self, before: Picture, after: Levels, hidden: Bool[np.ndarray, "h w"] | None = None) -> "StoredImage":
-        """Adds the change of an edit. `before` is this image as it was read: in sRGB, and black where it is transparent.
+    def with_change(
+        self, before: Picture, after: Levels, hidden: Bool[np.ndarray, "h w"] | None = None
+    ) -> "StoredImage":
+        """Adds the change of an edit.
+        `before` is this image as it was read: in sRGB, and black where it is transparent.
 
         Where it is `hidden`, the image is replaced.
         """

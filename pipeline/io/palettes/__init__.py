@@ -65,7 +65,9 @@ class Palette:
     def names(self) -> dict[int, str]:
         return {c.id: c.name for c in self.classes}
 
-    def store_labels(self, ids: UInt8[np.ndarray, "h w"], where: str, new_ids: dict[int, int] | None = None) -> UInt8[np.ndarray, "h w"]:
+    def store_labels(
+        self, ids: UInt8[np.ndarray, "h w"], where: str, new_ids: dict[int, int] | None = None
+    ) -> UInt8[np.ndarray, "h w"]:
         """Converts ids in a label file to those that we store: all void ids become VOID.
 
         `new_ids`: id of a class in the file -> its id in this palette; None = both are the same.
@@ -103,7 +105,9 @@ def load(name: str) -> Palette:
     path = paths.raw(name) if name.lower().endswith((".yaml", ".yml")) else Path(__file__).parent / f"{name}.yaml"
     if not path.is_file():
         built_in = ", ".join(sorted(p.stem for p in Path(__file__).parent.glob("*.yaml")))
-        raise InputError(f"palette {name}: there is no such palette; built in are {built_in}, or give the path of a .yaml file")
+        raise InputError(
+            f"palette {name}: there is no such palette; built in are {built_in}, or give the path of a .yaml file"
+        )
     written = yaml_file.values(tables.read_text(path), path)
     if not isinstance(written, dict) or written.keys() != {"classes", "void"}:
         raise InputError(f"{path}: a palette has the keys classes and void")

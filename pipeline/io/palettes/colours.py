@@ -13,7 +13,9 @@ APART = 28
 
 
 def distinct(count: int, taken: Sequence[Colour] = ()) -> list[Colour]:
-    """Returns colours that people can tell apart, also from those that are `taken` and from black, which stands for "no label"."""
+    """Returns colours that people can tell apart, also from those that are `taken` and from black, which stands for "no
+    label".
+    """
     candidates, lab = _pleasant()
     nearest = np.linalg.norm(lab[:, None] - as_lab(np.array([(0, 0, 0), *taken])), axis=-1).min(axis=1)
     chosen: list[Colour] = []
@@ -26,7 +28,10 @@ def distinct(count: int, taken: Sequence[Colour] = ()) -> list[Colour]:
 
 
 def resembling(real: Integer[np.ndarray, "n 3"]) -> list[Colour]:
-    """Returns colours that people can tell apart, and that remind them of the `real` ones. The first ones come nearest."""
+    """Returns colours that people can tell apart, and that remind them of the `real` ones.
+
+    The first ones come nearest.
+    """
     candidates, lab = _pleasant()
     nearest, chosen = np.full(len(lab), np.inf), list[Colour]()
     for wanted in as_lab(real):

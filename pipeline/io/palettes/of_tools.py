@@ -37,7 +37,10 @@ def read(path: Path, void: Sequence[int] = ()) -> Palette:
         with unreadable(f"{path}: does not have an id up to {VOID} for each name"):
             named = {int(id_): name for name, id_ in json.loads(tables.read_text(path)).items()}
             numbered, things = of_ids(sorted(named), void), _things()
-        return replace(numbered, classes=tuple(replace(one, name=named[one.id], thing=named[one.id] in things) for one in numbered.classes))
+        return replace(
+            numbered,
+            classes=tuple(replace(one, name=named[one.id], thing=named[one.id] in things) for one in numbered.classes),
+        )
     lines = [line for line in map(str.strip, tables.read_text(path).split("\n")) if line and not line.startswith("#")]
     if path.name.lower() == LABELMAP:
         classes = [_class_of(line, n, path) for n, line in enumerate(lines)]
@@ -66,7 +69,9 @@ def _with_own_ids(palette: Palette) -> Palette:
         return palette
     things, pairs = _things(), zip(palette.classes, matches, strict=True)
     classes = (
-        Class(int(match[1]), match[2], one.colour, thing=match[2].lower() in things) for one, match in pairs if int(match[1]) != VOID
+        Class(int(match[1]), match[2], one.colour, thing=match[2].lower() in things)
+        for one, match in pairs
+        if int(match[1]) != VOID
     )
     return replace(palette, classes=tuple(classes))
 
@@ -87,9 +92,13 @@ def of_ids(ids: Sequence[int], void: Sequence[int] = ()) -> Palette:
 def of_objects(id_of: dict[str, int], where: str) -> Palette:
     """For the classes of outlines. They keep their ids if these fit, and the background gets the first free one."""
     if len(id_of) >= VOID:
-        raise InputError(f"{where}: has {len(id_of)} classes, but a palette has at most {VOID} with the background: join some")
+        raise InputError(
+            f"{where}: has {len(id_of)} classes, but a palette has at most {VOID} with the background: join some"
+        )
     if len({*id_of.values()} & {*range(VOID)}) < len(id_of):
-        notice(f"{where}: the ids of the classes repeat or exceed {VOID - 1}, so they are counted anew. Their names stay.")
+        notice(
+            f"{where}: the ids of the classes repeat or exceed {VOID - 1}, so they are counted anew. Their names stay."
+        )
         id_of = {name: id_ for id_, name in enumerate(id_of, start=1)}
     coloured = zip(id_of.items(), colours.distinct(len(id_of)), strict=True)
     classes = [Class(id_, name, colour, thing=name.lower() != BACKGROUND) for (name, id_), colour in coloured]
@@ -105,7 +114,9 @@ def background_of(palette: Palette) -> int | None:
 def _class_of(line: str, number: int, path: Path) -> tuple[str, Colour]:
     match = LINE.fullmatch(line)
     if not match or any(int(value or 0) > 255 for value in match.groups()[1:]):
-        raise InputError(f"{path}: the line {shown(line)} names no class: write NAME:RED,GREEN,BLUE:: with values up to 255")
+        raise InputError(
+            f"{path}: the line {shown(line)} names no class: write NAME:RED,GREEN,BLUE:: with values up to 255"
+        )
     return match[1], (int(match[2]), int(match[3]), int(match[4])) if match[2] else colours.of_voc(number)
 
 
@@ -115,11 +126,18 @@ def _palette(classes: list[tuple[str, Colour]], where: str) -> Palette:
     name_of: dict[Colour, str] = {}
     for name, colour in classes:
         if name_of.setdefault(colour, name) != name:
-            raise InputError(f"{where}: {name_of[colour]} and {name} both have the colour {colour}: change one, and export again")
+            raise InputError(
+                f"{where}: {name_of[colour]} and {name} both have the colour {colour}: change one, and export again"
+            )
     things = _things()
-    made = (Class(id_, name, colour, thing=name.lower() in things, learned=name != "ignored") for id_, (name, colour) in enumerate(classes))
+    made = (
+        Class(id_, name, colour, thing=name.lower() in things, learned=name != "ignored")
+        for id_, (name, colour) in enumerate(classes)
+    )
     return Palette("own", tuple(made), (VOID,))
 
 
 def _things() -> set[str]:
-    return THINGS | {one.name for known in ("camvid", "cityscapes", "voc") for one in palettes.load(known).classes if one.thing}
+    return THINGS | {
+        one.name for known in ("camvid", "cityscapes", "voc") for one in palettes.load(known).classes if one.thing
+    }

@@ -38,7 +38,8 @@ COMPARED = 8
 """The number of frames in which transparent pixels are looked for, when the key of a result is computed."""
 
 REORDERED = 17
-"""Fewer frames than this are shown before a keyframe, but stored after it (an open GOP). They need the keyframe before that one."""
+"""Fewer frames than this are shown before a keyframe, but stored after it (an open GOP).
+They need the keyframe before that one."""
 
 SHORTEST_JUMP = 40
 """In frames. Shorter gaps are decoded, because a jump has to begin at a keyframe."""
@@ -54,7 +55,9 @@ def find_videos(folder: Path, endings: tuple[str, ...]) -> dict[str, Path]:
         if PurePath(file).suffix.lower() in endings:
             clip = PurePath(file).with_suffix("").as_posix().removesuffix("/video")
             if clip in found:
-                raise InputError(f"{folder}: has two videos of {clip}, {found[clip].relative_to(folder)} and {file}: remove one")
+                raise InputError(
+                    f"{folder}: has two videos of {clip}, {found[clip].relative_to(folder)} and {file}: remove one"
+                )
             found[clip] = folder / file
     return found
 
@@ -89,8 +92,11 @@ def properties(path: Path, frames_per_second: float | None = None) -> VideoPrope
     return VideoProperties(sum(selected.copies), height, width, rate, selected.rate_varies)
 
 
-def frames(path: Path, frames_per_second: float | None = None, *, accurate: bool = True) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
-    """Yields all frames. With `frames_per_second`, converts the video to this rate by choosing the frame nearest in time.
+def frames(
+    path: Path, frames_per_second: float | None = None, *, accurate: bool = True
+) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
+    """Yields all frames.
+    With `frames_per_second`, converts the video to this rate by choosing the frame nearest in time.
 
     Without it, a video whose frame rate varies is converted to its usual rate. `accurate`: see `Display.rgb`.
     """
@@ -103,7 +109,9 @@ def frames_at(
 ) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
     """Yields those of `frames` that have these ascending numbers. Jumps over long gaps."""
     with _open(path) as (container, stream):
-        copies = timing.select(path, _read_times(path), frames_per_second, _first(path, _decode(container, stream))).copies
+        copies = timing.select(
+            path, _read_times(path), frames_per_second, _first(path, _decode(container, stream))
+        ).copies
     in_file = np.repeat(np.arange(len(copies)), copies)[list(numbers)]
     whole = Video(path, accurate=accurate)
     for group in filter(len, np.split(in_file, np.flatnonzero(np.diff(in_file) > SHORTEST_JUMP) + 1)):
@@ -113,7 +121,10 @@ def frames_at(
 
 
 class Video:
-    """The RGB frames of a file, each exactly once, also if the frame rate varies. They are decoded again in each loop."""
+    """The RGB frames of a file, each exactly once, also if the frame rate varies.
+
+    They are decoded again in each loop.
+    """
 
     def __init__(self, path: str | Path, *, accurate: bool = True) -> None:
         """`accurate`: see `Display.rgb`."""
@@ -144,22 +155,35 @@ class Video:
         return map(self._rgb, self.decoded())
 
     def read(self, frames: range) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
-        """Yields successive frames. Jumps to the first one if the file allows that, and otherwise decodes all before it."""
+        """Yields successive frames.
+
+        Jumps to the first one if the file allows that, and otherwise decodes all before it.
+        """
         if frames and frames.start and self._can_seek:
             with _open(self.path) as (container, stream):
                 wanted, earlier = self.seconds[frames.start], self.seconds[max(frames.start - REORDERED, 0)]
-                if found := _from_time(container, stream, wanted, wanted) or _from_time(container, stream, wanted, earlier):
-                    yield from map(self._rgb, _checked(self.path, next(found), islice(found, len(frames) - 1), len(frames), frames.start))
+                if found := _from_time(container, stream, wanted, wanted) or _from_time(
+                    container, stream, wanted, earlier
+                ):
+                    yield from map(
+                        self._rgb,
+                        _checked(self.path, next(found), islice(found, len(frames) - 1), len(frames), frames.start),
+                    )
                     return
         yield from self._without_jump(frames)
 
     def _without_jump(self, frames: range) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
-        """Goes on where an earlier call has stopped, so that reading piece by piece decodes each frame once. Threads may share a video."""
+        """Goes on where an earlier call has stopped, so that reading piece by piece decodes each frame once.
+
+        Threads may share a video.
+        """
         position = max((t for t in [*self._paused] if t <= frames.start), default=0)
         decoded = self._paused.pop(position, None)
         if decoded is None:
             position, decoded = 0, self.decoded()
-        for t, frame in enumerate(islice(decoded, frames.start - position, frames.stop - position), start=frames.start + 1):
+        for t, frame in enumerate(
+            islice(decoded, frames.start - position, frames.stop - position), start=frames.start + 1
+        ):
             rgb = self._rgb(frame)
             if t == frames.stop < len(self):  # callers need not ask for more after the last frame
                 self._paused[t] = decoded
@@ -191,21 +215,30 @@ class Video:
         return self.display.rgb(frame, accurate=self.accurate)
 
     def __repr__(self) -> str:
-        return f"<video {self.path}: {len(self)} frames of {self.width}x{self.height} at {float(self.frames_per_second):.4g} frames/s>"
+        return (
+            f"<video {self.path}: "
+            f"{len(self)} frames of {self.width}x{self.height} at {float(self.frames_per_second):.4g} frames/s>"
+        )
 
 
 def _from_time(container: Any, stream: Any, seconds: float, jump: float) -> Iterator[Any] | None:
-    """Returns the frames from the one that is shown at this time, or None if they are not reached from a `jump` to that time."""
-    if not any(name in container.format.name for name in ("mov", "matroska")):  # others have no index, or guess the times
+    """Returns the frames from the one that is shown at this time, or None if they are not reached from a `jump` to that
+    time.
+    """
+    # others have no index, or guess the times
+    if not any(name in container.format.name for name in ("mov", "matroska")):
         return None
     container.seek(round(jump / stream.time_base), stream=stream)
     decoded = _decode(container, stream)
     try:
         keyframe = next(decoded, None)
-        # Recordings of streams refresh each keyframe only in part (intra refresh). They must be decoded from their start.
+        # Recordings of streams refresh each keyframe only in part (intra refresh).
+        # They must be decoded from their start.
         if keyframe is None or keyframe.pict_type in (PictureType.P, PictureType.B):
             return None
-        later = dropwhile(lambda frame: frame.time is not None and frame.time < seconds - 1e-6, chain([keyframe], decoded))
+        later = dropwhile(
+            lambda frame: frame.time is not None and frame.time < seconds - 1e-6, chain([keyframe], decoded)
+        )
         first = next(later, None)
     except av.InvalidDataError:
         return None
@@ -237,21 +270,29 @@ def _display(path: Path, first: Any, stream: Any) -> Display:
 
 
 def _checked(path: Path, first: Any, others: Iterator[Any], num_frames: int, start: int = 0) -> Iterator[Any]:
-    """Yields all frames. Raises InputError if one is damaged, missing or has another size. `start`: the number of the first."""
+    """Yields all frames. Raises InputError if one is damaged, missing or has another size.
+
+    `start`: the number of the first.
+    """
     number = 0
     for number, frame in enumerate(chain([first], others), start=1):
         if frame.is_corrupt or number > num_frames:
             raise BadFootage(f"{path}: frame {start + number - 1} is damaged")
         if (frame.width, frame.height) != (first.width, first.height):
             sizes = f"{frame.width}x{frame.height}, the first frame is {first.width}x{first.height}"
-            raise BadFootage(f"{path}: the frame size changes: frame {start + number - 1} is {sizes}; convert the video to one size")
+            raise BadFootage(
+                f"{path}: the frame size changes: frame {start + number - 1} is {sizes}; convert the video to one size"
+            )
         yield frame
     if number < num_frames:
         raise BadFootage(f"{path}: only {number} of its {num_frames} frames can be decoded")
 
 
 def _any_visible(path: Path) -> bool:
-    """Returns False if all frames are transparent everywhere. Some programs write such an alpha channel beside good colours."""
+    """Returns False if all frames are transparent everywhere.
+
+    Some programs write such an alpha channel beside good colours.
+    """
     with _open(path) as (container, stream):
         return any(opacity(frame).any() for frame in _decode(container, stream))
 
@@ -278,7 +319,11 @@ def _is_partly_transparent(container: Any, stream: Any) -> bool:
     for n in range(COMPARED):
         time = (container.start_time or 0) + (container.duration or 0) * n // COMPARED
         container.seek(time)
-        later = (frame for frame in _decode(container, stream) if frame.pts is None or frame.pts * stream.time_base * av.time_base >= time)
+        later = (
+            frame
+            for frame in _decode(container, stream)
+            if frame.pts is None or frame.pts * stream.time_base * av.time_base >= time
+        )
         for frame in islice(later, 1):
             any_transparent |= bool(opacity(frame).min() < 255)
             any_visible |= bool(opacity(frame).any())
@@ -300,12 +345,17 @@ def _first(path: Path, decoded: Iterator[Any]) -> Any:
 
 
 def _decode(container: Any, stream: Any) -> Iterator[Any]:
-    """Yields the frames. In a video that was cut without re-encoding, the first ones may refer to missing frames: they are left out."""
+    """Yields the frames.
+
+    In a video that was cut without re-encoding, the first ones may refer to missing frames: they are left out.
+    """
     decoder, has_keyframe, start = _decoder(stream), False, None
     for packet in with_heartbeats(container.demux(stream)):
         if packet.is_keyframe and not has_keyframe:
             has_keyframe, start = True, packet.pts
-        is_early = not has_keyframe or (start is not None and packet.size and (packet.pts is None or packet.pts < start))
+        is_early = not has_keyframe or (
+            start is not None and packet.size and (packet.pts is None or packet.pts < start)
+        )
         try:
             yield from decoder.decode(packet)
         except av.InvalidDataError:
@@ -341,16 +391,23 @@ def _open(path: Path) -> Iterator[tuple[Any, Any]]:
                 raise BadFootage(f"{path}: has no video, only a cover picture")
             videos = [one for one in container.streams.video if not one.disposition & Disposition.attached_pic]
             if len(videos) > 1:
-                notice(f"{path}: has {len(videos)} videos; only the one with {stream.width}x{stream.height} pixels is read")
+                notice(
+                    f"{path}: has {len(videos)} videos; only the one with {stream.width}x{stream.height} pixels is read"
+                )
             if stream.codec_context.colorspace not in SUPPORTED:
-                raise BadFootage(f"{path}: stores colours in a rare way that cannot be read; convert it to BT.709 first")
+                raise BadFootage(
+                    f"{path}: stores colours in a rare way that cannot be read; convert it to BT.709 first"
+                )
             stream.codec_context.thread_count = 1
             stream.codec_context.options = strict
             yield container, stream
     except (av.FFmpegError, UnicodeDecodeError) as error:
         if isinstance(error, MemoryError | BlockingIOError):
-            raise InputError(f"{path}: the machine lacks memory or threads to decode it: lower machine.workers") from None
-        if isinstance(error, OSError) and error.errno not in (errno.EIO, errno.EPERM):  # FFmpeg also has these two for damaged files
+            raise InputError(
+                f"{path}: the machine lacks memory or threads to decode it: lower machine.workers"
+            ) from None
+        # FFmpeg also has these two for damaged files
+        if isinstance(error, OSError) and error.errno not in (errno.EIO, errno.EPERM):
             raise _cannot_read(path, error) from None
         try:
             file_sha256(path)  # reads every byte

@@ -21,7 +21,8 @@ BT709 = 1
 """The number of the standard BT.709 for colours in video files."""
 
 UNKNOWN = (0, 2, 3)
-"""Numbers that do not say how a YUV video stores colours. Players then use BT.709 for HD, and BT.601 for smaller videos."""
+"""Numbers that do not say how a YUV video stores colours.
+Players then use BT.709 for HD, and BT.601 for smaller videos."""
 
 SUPPORTED = (*UNKNOWN, BT709, 4, 5, 6, 7, 9)
 
@@ -29,7 +30,8 @@ SD_HEIGHT = 576
 """HD videos have more rows."""
 
 LEAST_STRETCH = 0.02
-"""Pixels count as square if width and height differ by less. When ffmpeg scales a video and rounds its size, it stores such pixels."""
+"""Pixels count as square if width and height differ by less.
+When ffmpeg scales a video and rounds its size, it stores such pixels."""
 
 ACCURATE = Interpolation.ACCURATE_RND | Interpolation.FULL_CHR_H_INT
 """Without these flags, FFmpeg converts YUV to RGB 1 to 2 levels too dark."""
@@ -101,7 +103,10 @@ class Display:
         return resized(turned, (self.width, self.height))
 
     def conversion(self) -> dict[str, Any]:
-        """Returns what the first release did not do. It is a part of the result's key, so that such videos are read again."""
+        """Returns what the first release did not do.
+
+        It is a part of the result's key, so that such videos are read again.
+        """
         a, b, c, d = self.matrix
         found = {"colours": self.colours == BT709 and "BT.709", "width": self.stretched, "mirrored": a * d < b * c}
         return {name: value for name, value in found.items() if value}

@@ -36,7 +36,19 @@ VIDEOS = (
 
 LEFT_OUT = {
     "convert this format to mp4": (".braw", ".r3d", ".ari", ".crm", ".cine", ".gif", ".apng", ".swf"),
-    "only the videos are used": (".jpg", ".jpeg", ".png", ".bmp", ".tif", ".tiff", ".webp", ".heic", ".heif", ".avif", ".dng"),
+    "only the videos are used": (
+        ".jpg",
+        ".jpeg",
+        ".png",
+        ".bmp",
+        ".tif",
+        ".tiff",
+        ".webp",
+        ".heic",
+        ".heif",
+        ".avif",
+        ".dng",
+    ),
 }
 """Reason -> endings of other footage."""
 
@@ -47,7 +59,10 @@ START_OF_MPEG = re.compile(rb"\0\0\x01\xba|(?:G.{187}){4}G|(?:G.{191}){4}G", re.
 
 
 def videos_among(folder: Path, files: list[str]) -> list[str]:
-    """Returns the videos in a list of files, which are relative to `folder`. If there are any, a notice names other footage."""
+    """Returns the videos in a list of files, which are relative to `folder`.
+
+    If there are any, a notice names other footage.
+    """
     starts = {file: _start(folder / file) for file in files if _ending(file) in ALSO_TEXT}
     no_mpeg = {file: start for file, start in starts.items() if start is not None and not START_OF_MPEG.search(start)}
     found = [file for file in files if _ending(file) in VIDEOS and file not in no_mpeg]
@@ -56,7 +71,9 @@ def videos_among(folder: Path, files: list[str]) -> list[str]:
         best.setdefault(str(PurePosixPath(file).with_suffix("")), file)
     copies = {file for file in found if _ending(file) not in COMMON} - {*best.values()}
     say_left_out(folder, sorted(copies), "a video of the same name is used")
-    say_left_out(folder, [file for file, start in no_mpeg.items() if b"\0" in start or not start], "this is no MPEG video")
+    say_left_out(
+        folder, [file for file, start in no_mpeg.items() if b"\0" in start or not start], "this is no MPEG video"
+    )
     for why, endings in LEFT_OUT.items() if found else ():
         say_left_out(folder, [file for file in files if _ending(file) in endings], why)
     return [file for file in found if file not in copies]

@@ -17,6 +17,8 @@ def write(path: Path, frames: Iterable[np.ndarray], rate: Fraction) -> None:
             pixels = "rgb24" if frame.ndim == 3 else "gray" if frame.dtype == np.uint8 else "gray16le"
             if stream is None:
                 codec, options = ("libx264rgb", {"qp": "0"}) if frame.ndim == 3 else ("ffv1", {})
-                stream = file.add_stream(codec, rate, options, height=frame.shape[0], width=frame.shape[1], pix_fmt=pixels)
+                stream = file.add_stream(
+                    codec, rate, options, height=frame.shape[0], width=frame.shape[1], pix_fmt=pixels
+                )
             file.mux(stream.encode(av.VideoFrame.from_ndarray(np.ascontiguousarray(frame), format=pixels)))
         file.mux(stream.encode())

@@ -1,7 +1,8 @@
-"""Adds an edit to frames in the format of their video. Only the change is converted from RGB, so other pixels stay as they were decoded.
+"""Adds an edit to frames in the format of their video.
+Only the change is converted from RGB, so other pixels stay as they were decoded.
 
-A frame has three planes: luma, and two planes of chroma, which may be smaller. Here they are floats in levels of 255, whatever the
-depth and range of the video: luma from 0 for black to 255 for white, and chroma around 0.
+A frame has three planes: luma, and two planes of chroma, which may be smaller. Here they are floats in levels of 255,
+whatever the depth and range of the video: luma from 0 for black to 255 for white, and chroma around 0.
 """
 
 from dataclasses import dataclass, replace
@@ -25,17 +26,26 @@ Hidden = Bool[np.ndarray, "_ _"] | None
 UNSPECIFIED, BT601 = 2, 6
 """Numbers of standards in video files (ITU-T H.273)."""
 
-RED_AND_BLUE = {BT709: (0.2126, 0.0722), 4: (0.3, 0.11), 5: (0.299, 0.114), BT601: (0.299, 0.114), 7: (0.212, 0.087), 9: (0.2627, 0.0593)}
+RED_AND_BLUE = {
+    BT709: (0.2126, 0.0722),
+    4: (0.3, 0.11),
+    5: (0.299, 0.114),
+    BT601: (0.299, 0.114),
+    7: (0.212, 0.087),
+    9: (0.2627, 0.0593),
+}
 """Number of a matrix -> the weights of red and blue in luma."""
 
 SUBSAMPLING = {(1, 1): "444", (2, 1): "422", (2, 2): "420"}
 """How many columns and rows of luma share their chroma -> the name of that."""
 
 ROUNDING = 0.6
-"""In levels. A plane differs by at most this much from the same frame in 8-bit RGB, unless that has clipped or interpolated it."""
+"""In levels.
+A plane differs by at most this much from the same frame in 8-bit RGB, unless that has clipped or interpolated it."""
 
 STRIPE = 32
-"""In rows. Most edits leave most stripes of a frame as they are, and the floats of one stripe fit into the processor's cache."""
+"""In rows.
+Most edits leave most stripes of a frame as they are, and the floats of one stripe fit into the processor's cache."""
 
 
 @dataclass(frozen=True)
@@ -105,7 +115,10 @@ class Format:
         return np.array([luma, ((0, 0, 1) - luma) / (2 - 2 * blue), ((1, 0, 0) - luma) / (2 - 2 * red)], np.float32)
 
     def codes(self) -> list[tuple[float, float]]:
-        """Returns for each plane the stored number that stands for 0, and the step that is one level. That of alpha goes from 0 to 1."""
+        """Returns for each plane the stored number that stands for 0, and the step that is one level.
+
+        That of alpha goes from 0 to 1.
+        """
         scale, highest = 2 ** (self.bits - 8), 2**self.bits - 1
         if self.is_full_range:
             luma, chroma = (0, highest / 255), (128 * scale, highest / 255)
@@ -118,8 +131,13 @@ H264 = Format()
 PRORES = H264.as_prores()
 
 
-def edited_frame(frame: Any, before: Picture, after: Levels, source: Format, result: Format, hidden: Hidden = None) -> Any:
-    """Returns a decoded frame plus the change from `before` to `after`, in the format `result`. `before` is the frame as it was read."""
+def edited_frame(
+    frame: Any, before: Picture, after: Levels, source: Format, result: Format, hidden: Hidden = None
+) -> Any:
+    """Returns a decoded frame plus the change from `before` to `after`, in the format `result`.
+
+    `before` is the frame as it was read.
+    """
     assert source.display
     before, after = source.display.as_stored(before), source.display.as_stored(after)
     hidden = None if hidden is None else source.display.as_stored(hidden.view(np.uint8)) > 0
@@ -130,7 +148,10 @@ def edited_frame(frame: Any, before: Picture, after: Levels, source: Format, res
 
 
 def _edited_in_stripes(frame: Any, before: Picture, after: Levels, format: Format, hidden: Hidden = None) -> Any:
-    """A faster `_edited` for a frame that keeps its format. It copies the frame, and converts only the stripes that have changed."""
+    """A faster `_edited` for a frame that keeps its format.
+
+    It copies the frame, and converts only the stripes that have changed.
+    """
     edited = av.VideoFrame(frame.width, frame.height, format.pixels)
     stored = [_numbers(plane, format) for plane in edited.planes]
     for numbers, plane in zip(stored, frame.planes, strict=True):
@@ -139,7 +160,10 @@ def _edited_in_stripes(frame: Any, before: Picture, after: Levels, format: Forma
         rows = slice(top, top + STRIPE)
         hidden_here = hidden[rows] if hidden is not None and hidden[rows].any() else None
         if hidden_here is not None or not np.array_equal(before[rows], after[rows]):
-            stripes = [numbers[rows.start * len(numbers) // frame.height : rows.stop * len(numbers) // frame.height] for numbers in stored]
+            stripes = [
+                numbers[rows.start * len(numbers) // frame.height : rows.stop * len(numbers) // frame.height]
+                for numbers in stored
+            ]
             _store_edited(stripes, _in_levels(stripes, format), before[rows], after[rows], format, hidden_here)
     return edited
 
@@ -169,7 +193,9 @@ def _edited(planes: list[Plane], before: Picture, after: Levels, result: Format,
     return frame
 
 
-def _store_edited(out: list[np.ndarray], planes: list[Plane], before: Picture, after: Levels, result: Format, hidden: Hidden) -> None:
+def _store_edited(
+    out: list[np.ndarray], planes: list[Plane], before: Picture, after: Levels, result: Format, hidden: Hidden
+) -> None:
     """Writes `planes` plus the change to `out`, which has the numbers of each plane in the format `result`."""
     alpha = planes[3] if result.has_alpha else None
     old, new = (with_even_size(without_black(rgb, alpha)) for rgb in (before, after))
@@ -178,7 +204,9 @@ def _store_edited(out: list[np.ndarray], planes: list[Plane], before: Picture, a
     for number, (zero, step) in enumerate(result.codes()):
         stored = out[number]
         size = stored.shape[::-1]
-        plane = resized(with_even_size(planes[number]) if planes[number].shape == before.shape[:2] else planes[number], size)
+        plane = resized(
+            with_even_size(planes[number]) if planes[number].shape == before.shape[:2] else planes[number], size
+        )
         if number < 3:
             new_plane = resized(new_planes[number], size)
             plane = with_change(plane, resized(old_planes[number], size), new_plane, resized(painted, size), ROUNDING)
@@ -188,7 +216,10 @@ def _store_edited(out: list[np.ndarray], planes: list[Plane], before: Picture, a
 
 
 def as_image(frame: Any, rgb: Picture, display: Display, source: Format) -> StoredImage:
-    """Returns a decoded frame as it is shown, with its alpha channel, and with 16 bits if it has more than 8. `rgb`: as it was read."""
+    """Returns a decoded frame as it is shown, with its alpha channel, and with 16 bits if it has more than 8.
+
+    `rgb`: as it was read.
+    """
     if source.bits <= 8 and not source.has_alpha:
         return StoredImage.of(rgb)
     if source.subsampling:
@@ -204,7 +235,11 @@ def as_image(frame: Any, rgb: Picture, display: Display, source: Format) -> Stor
 def with_even_size(image: np.ndarray) -> np.ndarray:
     """Video needs even sizes. If one is odd, the last row or column is repeated."""
     height, width = image.shape[:2]
-    return cv2.copyMakeBorder(image, 0, height % 2, 0, width % 2, cv2.BORDER_REPLICATE) if height % 2 or width % 2 else image
+    return (
+        cv2.copyMakeBorder(image, 0, height % 2, 0, width % 2, cv2.BORDER_REPLICATE)
+        if height % 2 or width % 2
+        else image
+    )
 
 
 def _read_planes(frame: Any, format: Format) -> list[Plane]:
@@ -216,7 +251,9 @@ def _planar(frame: Any, format: Format) -> Any:
 
 
 def _in_levels(stored: list[np.ndarray], format: Format) -> list[Plane]:
-    return [(numbers.astype(np.float32) - zero) / step for numbers, (zero, step) in zip(stored, format.codes(), strict=True)]
+    return [
+        (numbers.astype(np.float32) - zero) / step for numbers, (zero, step) in zip(stored, format.codes(), strict=True)
+    ]
 
 
 def _numbers(plane: Any, format: Format) -> np.ndarray:

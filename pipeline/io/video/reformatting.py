@@ -17,6 +17,10 @@ _REFORMATTERS = _Reformatters()
 
 
 def reformatted(frame: Any, format: str, **options: Any) -> Any:
-    """Like `frame.reformat`, which sets up a new reformatter for each frame. For small frames, that takes most of the time."""
+    """Like `frame.reformat`, which sets up a new reformatter for each frame.
+
+    For small frames, that takes most of the time.
+    """
     reformatter = _REFORMATTERS.by_format.setdefault(format, VideoReformatter())
-    return reformatter.reformat(frame, format=format, threads=1, **options)  # further threads would be missing after a fork
+    # further threads would be missing after a fork
+    return reformatter.reformat(frame, format=format, threads=1, **options)

@@ -1,6 +1,7 @@
 """Takes the sound tracks and the timecode of one video into another.
 
-A track is copied if the new file can hold it, and otherwise converted. A notice names all that is converted or left out.
+A track is copied if the new file can hold it, and otherwise converted.
+A notice names all that is converted or left out.
 """
 
 import io
@@ -21,7 +22,16 @@ from pipeline.progress import notice
 IN_BOTH = ("aac", "mp3", "ac3", "eac3", "alac")
 PCM = ("pcm_s16le", "pcm_s16be", "pcm_s24le", "pcm_s24be", "pcm_s32le", "pcm_s32be", "pcm_f32le", "pcm_f32be")
 COPIED = {"mp4": (*IN_BOTH, "opus", "flac"), "mov": (*IN_BOTH, *PCM)}
-MOV_LANGUAGES = {"deu": "ger", "fre": "fra", "nld": "dut", "zho": "chi", "ell": "gre", "cze": "ces", "fas": "per", "rum": "ron"}
+MOV_LANGUAGES = {
+    "deu": "ger",
+    "fre": "fra",
+    "nld": "dut",
+    "zho": "chi",
+    "ell": "gre",
+    "cze": "ces",
+    "fas": "per",
+    "rum": "ron",
+}
 """ISO 639-2 has two codes for these languages, and .mov knows only one."""
 
 
@@ -41,10 +51,15 @@ class Sound:
     """All sound tracks of an open container. They are written in step with the frames, so that memory does not grow."""
 
     def __init__(self, path: Path, source: Any, start: float, *, dry_run: bool = False) -> None:
-        """`start`: the time of `source`, in seconds, at which the new video begins. A dry run neither encodes nor prints."""
+        """`start`: the time of `source`, in seconds, at which the new video begins.
+
+        A dry run neither encodes nor prints.
+        """
         self._path, self._source, self._start, self._dry_run = path, source, start, dry_run
         tracks = [track for track in source.streams.audio if _is_known(track)]
-        self._packets: Iterator[Any] = (packet for packet in source.demux(tracks) if packet.size) if tracks else iter(())
+        self._packets: Iterator[Any] = (
+            (packet for packet in source.demux(tracks) if packet.size) if tracks else iter(())
+        )
         self._waiting: Any = None
         self._copies: dict[int, Any] = {}
         self._encoders: dict[int, SoundEncoder] = {}
@@ -78,9 +93,12 @@ class Sound:
                 self._waiting = None
                 self._write(packet)
         except av.FFmpegError as error:
-            if isinstance(error, OSError) and not isinstance(error, av.error.PermissionError):  # a full disk, for example
+            # a full disk, for example
+            if isinstance(error, OSError) and not isinstance(error, av.error.PermissionError):
                 raise
-            raise InputError(f"{self._path}: its sound is damaged ({error.strerror}): convert the video, or remove its sound") from None
+            raise InputError(
+                f"{self._path}: its sound is damaged ({error.strerror}): convert the video, or remove its sound"
+            ) from None
 
     def finish(self) -> None:
         for encoder in self._encoders.values():
@@ -104,7 +122,8 @@ class Sound:
         new.disposition = like.disposition.value
         title = _title(like)
         new.metadata["handler_name"] = _tags(like).get("handler_name", title)
-        new.metadata["title" if title.isascii() else "handler_name"] = title  # FFmpeg garbles other short titles when it reads them
+        # FFmpeg garbles other short titles when it reads them
+        new.metadata["title" if title.isascii() else "handler_name"] = title
         language = like.metadata.get("language", "und")
         new.metadata["language"] = MOV_LANGUAGES.get(language, language) if self._format == "mov" else language
         if language != "und" and not _holds_language(new.metadata["language"], self._format):
@@ -153,13 +172,18 @@ def _tags(track: Any) -> dict[str, str]:
 
 
 def _title(track: Any) -> str:
-    return _tags(track).get("title") or _tags(track).get("name", "")  # FFmpeg reads the title of a .mov or .mp4 as "name"
+    # FFmpeg reads the title of a .mov or .mp4 as "name"
+    return _tags(track).get("title") or _tags(track).get("name", "")
 
 
 def _label(track: Any) -> str:
     """For example: sound track 2 (Mix, eng)."""
     number = [other.index for other in track.container.streams if other.type == track.type].index(track.index) + 1
     name = _title(track) or _tags(track).get("handler_name", "")
-    details = [text for text in (name, track.metadata.get("language")) if text and text != "und" and not text.endswith("Handler")]
+    details = [
+        text
+        for text in (name, track.metadata.get("language"))
+        if text and text != "und" and not text.endswith("Handler")
+    ]
     kind = "sound" if track.type == "audio" else track.type
     return f"{kind} track {number} ({', '.join(details)})" if details else f"{kind} track {number}"

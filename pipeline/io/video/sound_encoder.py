@@ -13,7 +13,8 @@ MIN_RATE_FOR_LFE = 22_050
 OPUS_RATE, BITS_PER_CHANNEL = 48_000, 128_000
 """Per second."""
 FRAME_SIZE = 1024
-"""In samples. Encoders get frames of this size, because some decoders give frames that are too short to have distinct times."""
+"""In samples.
+Encoders get frames of this size, because some decoders give frames that are too short to have distinct times."""
 
 
 class SoundEncoder:
@@ -21,8 +22,9 @@ class SoundEncoder:
 
     def __init__(self, track: Any, container: Any, format_name: str) -> None:
         decoder = track.codec_context
-        # PyAV frees the table of a custom channel order (7.1 in a .mov has one) whenever `layout` or `channels` is read, or a frame is
-        # decoded. That corrupts the heap. So read the layout once, and give the decoder one without a table.
+        # PyAV frees the table of a custom channel order (7.1 in a .mov has one) whenever `layout` or `channels` is
+        # read, or a frame is decoded. That corrupts the heap. So read the layout once, and give the decoder one without
+        # a table.
         old = decoder.layout
         decoder.layout = f"{old.nb_channels} channels"
         codec, layout, rate = _choose_codec(old, decoder.rate, format_name)
@@ -45,7 +47,9 @@ class SoundEncoder:
             return self._encode_resampled(frame)
         packets = self._encode_resampled(None)  # the format of a broadcast can change at any time
         layout = frame.layout if frame.layout.nb_channels == self.stream.channels else self.stream.layout
-        fill_gaps = {"async": "1"} if self._end is None else {"async": "1", "first_pts": str(round(self._end * frame.rate))}
+        fill_gaps = (
+            {"async": "1"} if self._end is None else {"async": "1", "first_pts": str(round(self._end * frame.rate))}
+        )
         self._resampler = av.AudioResampler("dbl", layout, self.stream.rate, FRAME_SIZE, options=fill_gaps)
         self._input = given
         return packets + self._encode_resampled(frame)
@@ -56,7 +60,8 @@ class SoundEncoder:
     def _encode_resampled(self, frame: Any) -> list[Any]:
         packets = []
         for old in self._resampler.resample(frame):
-            new = av.AudioFrame.from_ndarray(old.to_ndarray(), "dbl", self.stream.layout)  # a resampler would mix channels to relabel them
+            # a resampler would mix channels to relabel them
+            new = av.AudioFrame.from_ndarray(old.to_ndarray(), "dbl", self.stream.layout)
             new.rate, new.pts, new.time_base = old.rate, old.pts, Fraction(1, old.rate)
             self._end = (old.time or 0) + old.samples / old.rate
             packets += self.stream.encode(new)

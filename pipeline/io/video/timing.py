@@ -91,7 +91,13 @@ def read(path: Path, container: Any, stream: Any, decode: Callable[[Any, Any], I
     rate, is_vp8 = float((rates or [1])[0]), stream.codec_context.name == "vp8"
     packets = [
         # In VP8, a bit of the first byte says whether the frame is shown.
-        _Packet(p.pts, p.duration or 0, p.is_keyframe, not p.is_corrupt, not (p.is_discard or (is_vp8 and not bytes(p)[0] & 16)))
+        _Packet(
+            p.pts,
+            p.duration or 0,
+            p.is_keyframe,
+            not p.is_corrupt,
+            not (p.is_discard or (is_vp8 and not bytes(p)[0] & 16)),
+        )
         for p in with_heartbeats(container.demux(stream))
         if p.size
     ]
@@ -109,11 +115,15 @@ def read(path: Path, container: Any, stream: Any, decode: Callable[[Any, Any], I
     known = [time for time in times if time is not None]
     if len(known) < len(times):
         return Times([t / rate for t in range(len(times))], 0, rates)
-    return Times(sorted(time * unit for time in known), 0 if keyframe is None else sum(time < keyframe for time in known), rates)
+    return Times(
+        sorted(time * unit for time in known), 0 if keyframe is None else sum(time < keyframe for time in known), rates
+    )
 
 
 def _stores_fields(container: Any, stream: Any, decode: Callable[[Any, Any], Iterator[Any]]) -> bool:
-    """Returns whether two packets may make a frame, as in an mp4 file to which an AVCHD video was copied without encoding it again."""
+    """Returns whether two packets may make a frame, as in an mp4 file to which an AVCHD video was copied without
+    encoding it again.
+    """
     if stream.codec_context.name != "h264" or (stream.average_rate or 0) < FIELDS_PER_SECOND:
         return False
     first = next(decode(container, stream), None)
@@ -138,7 +148,9 @@ def _count(container: Any, stream: Any, decode: Callable[[Any, Any], Iterator[An
 
 
 def _ascending(times: list[float | None], rate: float, codec: str) -> list[float]:
-    """Replaces the times by those of a constant frame rate if some are missing, or begin again as in joined recordings."""
+    """Replaces the times by those of a constant frame rate if some are missing, or begin again as in joined
+    recordings.
+    """
     known = [time for time in times if time is not None]
     is_whole = len(known) == len(times) and all(a < b for a, b in pairwise(known))
     # FFmpeg guesses most times of MPEG-1 and MPEG-2, and often leaves a gap of one frame.
@@ -148,7 +160,10 @@ def _ascending(times: list[float | None], rate: float, codec: str) -> list[float
 
 
 def _promised(path: Path, container: Any, stream: Any) -> int:
-    """Returns the number of frames that the file should have. AVI stores nothing for a frame that repeats the one before."""
+    """Returns the number of frames that the file should have.
+
+    AVI stores nothing for a frame that repeats the one before.
+    """
     return stream.frames if container.format.name == "avi" and _ends_early(path) else len(stream.index_entries)
 
 
@@ -168,13 +183,17 @@ def _duration(stream: Any) -> float:
     return int(written[1]) * 3600 + int(written[2]) * 60 + float(written[3]) if written else 0.0
 
 
-def select(path: Path, times: Times, frames_per_second: float | None, first: Any, *, as_filmed: bool = False) -> Selection:
-    """Selects the frames nearest in time. Without `frames_per_second`, all frames are used if the frame rate is constant.
+def select(
+    path: Path, times: Times, frames_per_second: float | None, first: Any, *, as_filmed: bool = False
+) -> Selection:
+    """Selects the frames nearest in time.
+    Without `frames_per_second`, all frames are used if the frame rate is constant.
 
     `first`: the first frame that can be decoded. `as_filmed`: use each frame once, even if the frame rate varies.
     """
     lost = times.before_keyframe if first.key_frame else 0
-    if first.pict_type == PictureType.P and first.time is not None:  # with intra refresh, the first frames only build the picture up
+    # with intra refresh, the first frames only build the picture up
+    if first.pict_type == PictureType.P and first.time is not None:
         lost = sum(time < first.time - TIME_TOLERANCE for time in times.seconds)
     selection = _select(path, times.seconds[lost:], times.rates, frames_per_second, as_filmed)
     changes = []
@@ -185,9 +204,13 @@ def select(path: Path, times: Times, frames_per_second: float | None, first: Any
     return replace(selection, changes=(*changes, *selection.changes))
 
 
-def _select(path: Path, seconds: list[float], rates: list[Fraction], frames_per_second: float | None, as_filmed: bool) -> Selection:
+def _select(
+    path: Path, seconds: list[float], rates: list[Fraction], frames_per_second: float | None, as_filmed: bool
+) -> Selection:
     if len(seconds) < 2:
-        return Selection([1] * len(seconds), _fraction(frames_per_second) if frames_per_second else (rates or [Fraction(1)])[0])
+        return Selection(
+            [1] * len(seconds), _fraction(frames_per_second) if frames_per_second else (rates or [Fraction(1)])[0]
+        )
     intervals = np.diff(seconds)
     median = float(np.median(intervals))
     is_usual = np.abs(intervals - median) <= MAX_JITTER * median
@@ -201,17 +224,22 @@ def _select(path: Path, seconds: list[float], rates: list[Fraction], frames_per_
             return Selection([1] * len(seconds), rate)
         frames_per_second = float(rate)
     elif frames_per_second * median > 1.01:
-        raise BadFootage(f"{path}: source.frames_per_second is {frames_per_second:g}, but the video has only {1 / median:.4g}")
+        raise BadFootage(
+            f"{path}: source.frames_per_second is {frames_per_second:g}, but the video has only {1 / median:.4g}"
+        )
     count = int((seconds[-1] - seconds[0] + TIME_TOLERANCE) * frames_per_second) + 1
     if count > MAX_REPEATS * len(seconds):
-        raise BadFootage(f"{path}: has only {len(seconds)} frames in {seconds[-1] - seconds[0]:.0f} s: cut out the longest pause")
+        raise BadFootage(
+            f"{path}: has only {len(seconds)} frames in {seconds[-1] - seconds[0]:.0f} s: cut out the longest pause"
+        )
     new_times = seconds[0] + np.arange(count) / frames_per_second
     halfway = (np.array(seconds[1:]) + seconds[:-1]) / 2
     nearest = np.searchsorted(halfway, new_times - TIME_TOLERANCE)  # the frame nearest to each new time
     copies = np.bincount(nearest, minlength=len(seconds))
     change = (
         f"its frame rate varies, {1 / intervals.max():.3g} to {min(1 / max(intervals.min(), 1e-9), 999):.3g} frames/s: "
-        f"at {frames_per_second:g} frames/s, {(copies[copies > 1] - 1).sum()} frames are repeated and {(copies == 0).sum()} are left out"
+        f"at {frames_per_second:g} frames/s, "
+        f"{(copies[copies > 1] - 1).sum()} frames are repeated and {(copies == 0).sum()} are left out"
     )
     return Selection(copies.tolist(), _fraction(frames_per_second), rate_varies, (change,) if rate_varies else ())
 

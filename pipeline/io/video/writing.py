@@ -1,4 +1,6 @@
-"""Writes a result that fits the footage that it was made from: in its format, with each frame at the same time, and with its sound."""
+"""Writes a result that fits the footage that it was made from: in its format, with each frame at the same time, and
+with its sound.
+"""
 
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
@@ -40,9 +42,11 @@ def write_video(
 ) -> None:
     """Writes RGB frames as H.264 (.mp4) or ProRes (.mov), and says in the metadata that they are generated.
 
-    `like`: the video whose times, sound and colours to use. Frames of its size are written as this video plus their change.
+    `like`: the video whose times, sound and colours to use.
+    Frames of its size are written as this video plus their change.
     `frames_per_second` replaces its times; the sound is left out if the length changes.
-    `crf`: the quality of H.264; lower values give better and larger files. If this is interrupted, `path` does not change.
+    `crf`: the quality of H.264; lower values give better and larger files.
+    If this is interrupted, `path` does not change.
     """
     with writing_video(path, like=like, frames_per_second=frames_per_second, crf=crf) as append:
         for rgb in checked_frames(frames):
@@ -61,7 +65,8 @@ def writing_video(
     shows_original: bool = True,
     fast: bool = False,
 ) -> Iterator[Callable[[np.ndarray], None]]:
-    """Yields a function that appends a frame: see `write_video`. `shows_original`: false if the frames are no edit of `like`.
+    """Yields a function that appends a frame: see `write_video`.
+    `shows_original`: false if the frames are no edit of `like`.
 
     An edit may be RGBA. A .mov file keeps its alpha channel, and an .mp4 file shows it on black.
     """
@@ -81,13 +86,17 @@ def writing_video(
             if not written:  # the format depends on the size of the frames
                 format, convert = _conversion(path, original, rgb.shape, shows_original)
                 options: dict[str, Any] = {"generated": generated, "edited": edited, "fast": fast}
-                encode = stack.enter_context(encoding(unfinished, rate, crf, format=format, seconds=seconds, sound=tracks, **options))
+                encode = stack.enter_context(
+                    encoding(unfinished, rate, crf, format=format, seconds=seconds, sound=tracks, **options)
+                )
             encode(convert(rgb))
             written += 1
 
         yield append
         if original is not None and written != len(original):
-            notice(f"{path} has {written} frames, but {original.path} has {len(original)}: they only match at the start")
+            notice(
+                f"{path} has {written} frames, but {original.path} has {len(original)}: they only match at the start"
+            )
         elif tracks:
             tracks.write_until(inf)
 
@@ -101,13 +110,18 @@ def _rate(path: Path, given: SupportsFloat | str | None, original: Recording | N
         ntsc = round(rate / NTSC) * NTSC
         if 0 < rate <= 1000:
             return ntsc if rate.denominator > 1 and abs(ntsc - rate) < 1e-5 * rate else rate.limit_denominator(1001)
-    raise InputError(f"{path} needs a frame rate: give another video as `like`, or `frames_per_second` above 0 and up to 1000")
+    raise InputError(
+        f"{path} needs a frame rate: give another video as `like`, or `frames_per_second` above 0 and up to 1000"
+    )
 
 
 def _conversion(
     path: Path, original: Recording | None, shape: tuple[int, ...], shows_original: bool
 ) -> tuple[Format, Callable[[np.ndarray], Any]]:
-    """Returns the format of the result, and a function that prepares each frame for the encoder. `shape`: that of the frames."""
+    """Returns the format of the result, and a function that prepares each frame for the encoder.
+
+    `shape`: that of the frames.
+    """
     is_prores, size = path.suffix.lower() == ".mov", shape[:2]
     if shape[2] == 4:
         return _conversion_with_alpha(path, original, size)
@@ -128,15 +142,21 @@ def _conversion(
     return replace(plain, primaries=primaries, transfer=transfer), as_levels
 
 
-def _conversion_with_alpha(path: Path, original: Recording | None, size: tuple[int, ...]) -> tuple[Format, Callable[[np.ndarray], Any]]:
+def _conversion_with_alpha(
+    path: Path, original: Recording | None, size: tuple[int, ...]
+) -> tuple[Format, Callable[[np.ndarray], Any]]:
     assert original is not None and size == (original.height, original.width)
     if path.suffix.lower() != ".mov":
         notice(f"{path.name} shows what is cut out on black: a .mov file keeps the alpha channel")
         format, convert = _conversion(path, original, (*size, 3), True)
-        return format, lambda rgba: convert(with_hidden(rgba[..., :3] * (rgba[..., 3:] / np.float32(255)), hidden_in(rgba)))
+        return format, lambda rgba: convert(
+            with_hidden(rgba[..., :3] * (rgba[..., 3:] / np.float32(255)), hidden_in(rgba))
+        )
     result = replace(original.format, has_alpha=True).as_prores()
     add_changes = _adding_changes(original, result)
-    return result, lambda rgba: planes.with_opacity(add_changes(with_hidden(rgba[..., :3], hidden_in(rgba))), rgba[..., 3], result)
+    return result, lambda rgba: planes.with_opacity(
+        add_changes(with_hidden(rgba[..., :3], hidden_in(rgba))), rgba[..., 3], result
+    )
 
 
 def _adding_changes(original: Recording, result: Format) -> Callable[[Levels], Any]:
@@ -159,7 +179,10 @@ def _adding_changes(original: Recording, result: Format) -> Callable[[Levels], A
 
 
 def losses(original: Recording, *, is_prores: bool) -> list[str]:
-    """Returns a sentence for each thing that a result cannot keep of this footage. Raises InputError if its sound is damaged."""
+    """Returns a sentence for each thing that a result cannot keep of this footage.
+
+    Raises InputError if its sound is damaged.
+    """
     of_sound = sound.notices(original.path, prores=is_prores) if isinstance(original, Video) else []
     return [*lost_in_picture(original, is_prores=is_prores), *of_sound]
 
@@ -169,29 +192,49 @@ def lost_in_picture(original: Recording, *, is_prores: bool) -> Iterator[str]:
     if isinstance(original, Video) and original.display.curve:
         yield f"{name} is HDR ({original.display.curve}), but results are SDR, with 8 bits a colour"
     elif source.bits > 8 and not is_prores:
-        yield f"{name} has more than 8 bits a colour, but an .mp4 file gets 8: `vid2vid synthesize` keeps more in .mov or PNG files"
+        yield (
+            f"{name} has more than 8 bits a colour, but an .mp4 file gets 8: "
+            "`vid2vid synthesize` keeps more in .mov or PNG files"
+        )
     if source.has_alpha and not is_prores:
-        yield f"{name} has an alpha channel, but an .mp4 file shows it on black: `vid2vid synthesize` keeps it in .mov or PNG files"
+        yield (
+            f"{name} has an alpha channel, but an .mp4 file shows it on black: "
+            "`vid2vid synthesize` keeps it in .mov or PNG files"
+        )
 
 
-def saving_images(folder: Path, frames: Iterable[np.ndarray], original: Recording | None, *, is_edit: bool) -> Iterator[np.ndarray]:
+def saving_images(
+    folder: Path, frames: Iterable[np.ndarray], original: Recording | None, *, is_edit: bool
+) -> Iterator[np.ndarray]:
     """Yields the frames, and saves each as a PNG file. Those of a folder of frames keep their names.
 
-    `is_edit`: save the frames of `original` plus their change, which keeps their depth, alpha channel and colour profile.
+    `is_edit`: save the frames of `original` plus their change, which keeps their depth, alpha channel and colour
+    profile.
     """
     originals = original.stored() if original is not None and is_edit else None
     for t, rgb in enumerate(frames):
         before, image = next(originals) if originals else (rgb, StoredImage.of(rgb))
-        name = PurePosixPath(original.files[t]).with_suffix(".png") if isinstance(original, FrameFolder) else f"{t:06d}.png"
+        name = (
+            PurePosixPath(original.files[t]).with_suffix(".png")
+            if isinstance(original, FrameFolder)
+            else f"{t:06d}.png"
+        )
         image = image.with_change(before, np.asarray(rgb[..., :3]), hidden_in(rgb) if originals else None)
         (image.with_opacity(rgb[..., 3]) if rgb.shape[2] == 4 else image).save(folder / name)
         yield rgb
 
 
 def _times_and_sound(original: Video, new_rate: Fraction | None, stack: ExitStack) -> tuple[list[float], Sound | None]:
-    """Returns the times of the frames in the new file. They begin after 0 if the sound of the original begins earlier."""
+    """Returns the times of the frames in the new file.
+
+    They begin after 0 if the sound of the original begins earlier.
+    """
     source = stack.enter_context(av.open(str(original.path.absolute()), metadata_errors="replace"))
-    starts = [float(track.start_time * track.time_base) for track in source.streams.audio if track.start_time and track.time_base]
+    starts = [
+        float(track.start_time * track.time_base)
+        for track in source.streams.audio
+        if track.start_time and track.time_base
+    ]
     has_sound_from_zero = len(starts) < len(source.streams.audio)
     start = min([original.seconds[0], *(max(one, 0) for one in starts), *([0.0] if has_sound_from_zero else [])])
     seconds = [time - start for time in original.seconds]
@@ -199,7 +242,10 @@ def _times_and_sound(original: Video, new_rate: Fraction | None, stack: ExitStac
         length = seconds[-1] - seconds[0] + 1 / original.frames_per_second
         if abs(len(seconds) / new_rate - length) > 0.5 / new_rate:
             if source.streams.audio:
-                notice(f"the sound of {original.path} is left out, because {float(new_rate):g} frames/s change the length of the video")
+                notice(
+                    f"the sound of {original.path} is left out, "
+                    f"because {float(new_rate):g} frames/s change the length of the video"
+                )
             return [], None
         seconds = seconds[:1]
     return seconds, Sound(original.path, source, start)
@@ -212,7 +258,9 @@ def checked_frames(frames: Iterable[np.ndarray]) -> Iterator[UInt8[np.ndarray, "
         rgb = np.asarray(given)
         shape = shape or rgb.shape
         if rgb.dtype != np.uint8 or rgb.ndim != 3 or rgb.shape[2] != 3 or rgb.shape != shape:
-            raise InputError(f"frame {t} is {rgb.dtype} {rgb.shape}, but frames must be uint8 arrays (height, width, 3) of one size")
+            raise InputError(
+                f"frame {t} is {rgb.dtype} {rgb.shape}, but frames must be uint8 arrays (height, width, 3) of one size"
+            )
         yield given if isinstance(given, HidingFrame) else rgb
     if shape is None:
         raise InputError("there are no frames: those of `translate` and `generate` can only be read once")

@@ -1,6 +1,7 @@
 """Finds out which folders of a data set have its frames, and which its label images.
 
-Label images are known by their pixels: they consist of flat areas. Their frames are in the nearest folder with the same names or numbers.
+Label images are known by their pixels: they consist of flat areas.
+Their frames are in the nearest folder with the same names or numbers.
 """
 
 import re
@@ -33,7 +34,8 @@ FLAT = 0.8
 """In a label image, more than this share of the pixels equal both their right and their lower neighbour."""
 
 MOST_SEARCHES = 20
-"""The number of label folders for which all other folders are compared. The rest is expected to lie as one of these does."""
+"""The number of label folders for which all other folders are compared.
+The rest is expected to lie as one of these does."""
 
 MANY_FOLDERS = 50
 """More folders than this in one place are sequences, not kinds of images."""
@@ -55,7 +57,10 @@ class Layout:
 
 
 def find(root: Path, files: list[str], chosen: Layout, *, needs_labels: bool, has_videos: bool) -> Layout:
-    """`chosen`: what the user has named. Raises InputError if there are several possibilities, or if labels would become footage."""
+    """`chosen`: what the user has named.
+
+    Raises InputError if there are several possibilities, or if labels would become footage.
+    """
     folders: Folders = {}
     for file in (file for file in files if file.lower().endswith(IMAGES)):
         folders.setdefault(tuple(file.split("/")[:-1]), []).append(file)
@@ -73,7 +78,8 @@ def find(root: Path, files: list[str], chosen: Layout, *, needs_labels: bool, ha
         return Layout("", layout.labels or PurePosixPath(*next(iter(labels))).as_posix())
     if footage and labels and not layout.frames and not layout.labels:
         raise InputError(
-            f"{root.joinpath(*next(iter(labels)))} has label images, but no frames have their names or numbers: name each like its frame, "
+            f"{root.joinpath(*next(iter(labels)))} has label images, but no frames have their names or numbers: "
+            "name each like its frame, "
             "or name the folder of the footage with --frames"
         )
     _say_left_out(layout, labels, footage)
@@ -81,7 +87,10 @@ def find(root: Path, files: list[str], chosen: Layout, *, needs_labels: bool, ha
 
 
 def _label_folders(root: Path, folders: Folders, chosen: Layout) -> Folders:
-    """Returns the folders of label images. Checks a sample of similar folders, and all of them only if the sample is mixed."""
+    """Returns the folders of label images.
+
+    Checks a sample of similar folders, and all of them only if the sample is mixed.
+    """
     paths = {folder[:depth] for folder in folders for depth in range(1, len(folder) + 1)}
     num_children = Counter(path[:-1] for path in paths)
     groups: dict[tuple[object, ...], list[Parts]] = {}
@@ -108,7 +117,9 @@ def _has_labels(root: Path, folder: Parts, images: list[str], chosen: Layout) ->
     are_flat = {group[0]: all(_is_flat(root / group[n]) for n in (len(group) // 2, 0, -1)) for group in groups}
     if len({*are_flat.values()}) > 1:
         frame, label = sorted(are_flat, key=are_flat.__getitem__)[:: len(are_flat) - 1]
-        raise InputError(f"{root / label} is a label image among frames such as {frame}: give each kind a folder, or use --frames")
+        raise InputError(
+            f"{root / label} is a label image among frames such as {frame}: give each kind a folder, or use --frames"
+        )
     return all(are_flat.values())
 
 
@@ -139,11 +150,15 @@ def _by_names(files: list[str]) -> Layout:
 
 def named(folders: Collection[str], names: Sequence[str]) -> str:
     """Returns the folder with the first of these names, or an empty string."""
-    return next((folder for name in names for folder in sorted(folders) if PurePosixPath(folder).name.lower() == name), "")
+    return next(
+        (folder for name in names for folder in sorted(folders) if PurePosixPath(folder).name.lower() == name), ""
+    )
 
 
 def _is_paired(root: Path, files: list[str], layout: Layout) -> bool:
-    """Returns whether the label images have the names of frames, or are masks of single classes that belong to frames."""
+    """Returns whether the label images have the names of frames, or are masks of single classes that belong
+    to frames.
+    """
     if not (layout.frames and layout.labels):
         return False
     if have_same_names(files, layout.frames, layout.labels):
@@ -193,7 +208,9 @@ def _all_splits(layouts: Collection[Layout]) -> list[Layout]:
 
 
 def _nearest(folder: Parts, labels: list[str], footage: Folders) -> list[Parts]:
-    """Returns the folders that may have the frames of these labels: their paths are most alike, and their files agree best."""
+    """Returns the folders that may have the frames of these labels: their paths are most alike, and their files agree
+    best.
+    """
     likeness = {other: (sum(_shared(folder, other)), _same_split(folder, other)) for other in footage}
     most = max(likeness.values(), default=None)
     counts = {other: len(pairing.partners(footage[other], labels)) for other in footage if likeness[other] == most}
@@ -202,7 +219,10 @@ def _nearest(folder: Parts, labels: list[str], footage: Folders) -> list[Parts]:
 
 
 def _same_split(labels: Parts, frames: Parts) -> tuple[bool, bool]:
-    """Returns whether both paths name the same split, and whether both or neither name test. Frames of val may be among those of train."""
+    """Returns whether both paths name the same split, and whether both or neither name test.
+
+    Frames of val may be among those of train.
+    """
     of_labels, of_frames = ({word.lastgroup for word in WORD.finditer("/".join(path))} for path in (labels, frames))
     return of_labels == of_frames, ("test" in of_labels) == ("test" in of_frames)
 
@@ -218,7 +238,8 @@ def _equal_start(a: Parts, b: Parts) -> int:
 
 
 def _generalised(frames: Parts, folder: Parts, labels: Folders, footage: Folders) -> tuple[Layout, dict[Parts, Parts]]:
-    """Takes one folder of frames and that of its labels. Returns the layout of all that lie like them, and their pairs: labels -> frames.
+    """Takes one folder of frames and that of its labels.
+    Returns the layout of all that lie like them, and their pairs: labels -> frames.
 
     data/a/origin with data/a/mask, and data/b/origin with data/b/mask, give data/*/origin with data/*/mask.
     """

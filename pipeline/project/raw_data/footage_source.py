@@ -1,4 +1,6 @@
-"""Finds out what a folder of footage contains: videos, images, or images with labels; and whether it has bars and fades."""
+"""Finds out what a folder of footage contains: videos, images, or images with labels; and whether it has bars and
+fades.
+"""
 
 import re
 from itertools import islice
@@ -58,7 +60,9 @@ def find(
     if damaged and not trims:
         raise InputError("\n".join(damaged.values()))
     has_fades = any(trim.kept.any() for trim in trims) and not all(trim.kept.all() for trim in trims)
-    return source.model_copy(update={"cut_bars": any(trim.picture != trim.whole for trim in trims), "skip_fades": has_fades}), damaged
+    return source.model_copy(
+        update={"cut_bars": any(trim.picture != trim.whole for trim in trims), "skip_fades": has_fades}
+    ), damaged
 
 
 def _trim_of(item: Item, root: Path, bar: str) -> trimming.Trim:
@@ -67,7 +71,10 @@ def _trim_of(item: Item, root: Path, bar: str) -> trimming.Trim:
     trim = trimming.find(track(footage.pictures(), bar, footage.num_frames))
     if trim.other_bars:
         frames = format_frames(trim.other_bars, most=10)
-        notice(f"{item.name}: black bars stay in frames {frames}, because others have none: save these shots as a file of their own")
+        notice(
+            f"{item.name}: black bars stay in frames {frames}, because others have none: "
+            "save these shots as a file of their own"
+        )
     if _is_flat(next(trimming.cropped(islice(footage.pictures(), int(trim.kept.argmax()), None), trim.picture))):
         notice(
             f"{item.name} has a few flat colours, as label images do, but is taken for footage. "
@@ -76,7 +83,9 @@ def _trim_of(item: Item, root: Path, bar: str) -> trimming.Trim:
     return trim
 
 
-def _files_of(name: str, path: Path, files: list[str], task: Task, all_params: Params, choices: Choices) -> params.Videos | params.Frames:
+def _files_of(
+    name: str, path: Path, files: list[str], task: Task, all_params: Params, choices: Choices
+) -> params.Videos | params.Frames:
     videos = [] if choices.frames else video_files(files, raw_files.root(path))
     known, layout = None, Layout()
     if task == "street" or not videos:
@@ -86,10 +95,15 @@ def _files_of(name: str, path: Path, files: list[str], task: Task, all_params: P
         option = f"--palette {choices.palette}" if choices.palette else "--packing"
         raise InputError(f"{option}: {path} has no frames with label images, or --task is not street")
     if task == "street" and not has_labels and (unread := [file for file in files if OTHER_LABELS.search(file)]):
-        notice(f"{unread[0]} is not read. If it has labels, export them as masks or polygons with their frames: see docs/guide/labels.md.")
+        notice(
+            f"{unread[0]} is not read. If it has labels, export them as masks or polygons with their frames: "
+            "see docs/guide/labels.md."
+        )
     if videos and not has_labels:
         if task == "street" and layout.labels:
-            notice(f"The labels in {layout.labels} are not used, because their frames are missing: put these into images/.")
+            notice(
+                f"The labels in {layout.labels} are not used, because their frames are missing: put these into images/."
+            )
         return _of_videos(name, path, files, videos, all_params, choices)
     settings = {
         "path": str(path),
@@ -100,7 +114,9 @@ def _files_of(name: str, path: Path, files: list[str], task: Task, all_params: P
         "palette": choices.palette or None,
         "packing": choices.packing,
         "use_numbers": True,
-        "scene_threshold": None if known and known.packing else _from_catalog(params.Videos, "videos", all_params).scene_threshold,
+        "scene_threshold": None
+        if known and known.packing
+        else _from_catalog(params.Videos, "videos", all_params).scene_threshold,
         "ignore_flashes": True,
     }
     if rate := choices.frames_per_second or (known.frames_per_second if known else None):
@@ -113,7 +129,9 @@ def _files_of(name: str, path: Path, files: list[str], task: Task, all_params: P
     return frames_source.completed(name, source, files, choices=choices, known=known, uses_labels=has_labels)
 
 
-def _layout(path: Path, files: list[str], choices: Choices, *, needs_labels: bool, has_videos: bool) -> tuple[Known | None, Layout]:
+def _layout(
+    path: Path, files: list[str], choices: Choices, *, needs_labels: bool, has_videos: bool
+) -> tuple[Known | None, Layout]:
     """Label images come before outlines."""
     root, chosen = raw_files.root(path), Layout(_inside(choices.frames, path), _inside(choices.labels, path))
     known, published = known_datasets.find(files)
@@ -133,7 +151,8 @@ def _layout(path: Path, files: list[str], choices: Choices, *, needs_labels: boo
 def _folder_of_frames(path: Path, files: list[str], layout: Layout, task: Task) -> str:
     if not layout.frames and (alone := layout.labels or named(by_folder(files, "."), LABELS)):
         raise InputError(
-            f"{path}: {alone} has label images, but their frames were not found: put them into images/ and the labels into labels/, "
+            f"{path}: {alone} has label images, but their frames were not found: "
+            "put them into images/ and the labels into labels/, "
             "with a subfolder for each recording"
         )
     if task != "face" and (layout.frames or by_folder(files, ".")):
@@ -144,19 +163,27 @@ def _folder_of_frames(path: Path, files: list[str], layout: Layout, task: Task) 
     raise InputError(f"{path}: there are no videos (mp4, mov, mkv, avi, webm, mts and others){images}")
 
 
-def _of_videos(name: str, path: Path, files: list[str], videos: list[str], all_params: Params, choices: Choices) -> params.Videos:
+def _of_videos(
+    name: str, path: Path, files: list[str], videos: list[str], all_params: Params, choices: Choices
+) -> params.Videos:
     root = raw_files.root(path)
     rows = [Row(video, split) for video, split in published_splits.of_files(root, files, videos).items()]
     table = sequence_table.choose(name, rows, path, is_chosen=False, few=choices.few_sequences)
     rate = choices.frames_per_second or rate_to_use([root / row.sequence for row in rows if row.split != "none"])
     better = {"accurate_colours": True, "ignore_flashes": True}  # a project may have an older catalog of its own
-    return _from_catalog(params.Videos, "videos", all_params, path=str(path), frames_per_second=rate, sequences=table, **better)
+    return _from_catalog(
+        params.Videos, "videos", all_params, path=str(path), frames_per_second=rate, sequences=table, **better
+    )
 
 
 def _inside(folder: str, path: Path) -> str:
     """Returns a folder relative to `path`. A shell completes it with `path` in front."""
     typed, top = Path(folder).expanduser().absolute(), path.absolute()
-    return (typed.relative_to(top) if typed.is_relative_to(top) and top != Path.cwd() else Path(folder)).as_posix() if folder else ""
+    return (
+        (typed.relative_to(top) if typed.is_relative_to(top) and top != Path.cwd() else Path(folder)).as_posix()
+        if folder
+        else ""
+    )
 
 
 def _is_flat(rgb: UInt8[np.ndarray, "h w 3"]) -> bool:

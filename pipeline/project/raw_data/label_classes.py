@@ -21,7 +21,9 @@ from pipeline.project.raw_data.label_values import Survey
 
 TELLING_COLOURS = 3
 """It takes this many colours to identify a palette. Fewer can match by chance."""
-TO_NAME = f"put {of_tools.CLASS_NAMES} beside the folder of the labels, with a name on each line from id 0, or use --palette"
+TO_NAME = (
+    f"put {of_tools.CLASS_NAMES} beside the folder of the labels, with a name on each line from id 0, or use --palette"
+)
 
 
 @dataclass(frozen=True)
@@ -62,7 +64,8 @@ def has_colours_of(path: Path, survey: Survey) -> bool:
 def of_street(survey: Survey, packing: params.Packing | None) -> Reading | None:
     """Returns the built-in palette whose colours the labels have, or in which they show a street."""
     streets = {}
-    has_voc_colours = _has_colours(palettes.load("voc"), survey)  # tools use them for any classes, and CamVid has some of them
+    # tools use them for any classes, and CamVid has some of them
+    has_voc_colours = _has_colours(palettes.load("voc"), survey)
     are_telling = len(survey.colours - {BLACK}) >= TELLING_COLOURS and not has_voc_colours
     for name in STREETS:
         with suppress(InputError):
@@ -73,7 +76,10 @@ def of_street(survey: Survey, packing: params.Packing | None) -> Reading | None:
             if is_street:
                 streets[name] = reading
     if chosen := the_only([*streets], survey.examples[0].parent):
-        notice(f"The labels show a street in the palette {chosen}, so the classes get its names. For other names, {TO_NAME}.")
+        notice(
+            f"The labels show a street in the palette {chosen}, so the classes get its names. "
+            f"For other names, {TO_NAME}."
+        )
         return streets[chosen]
     return None
 
@@ -87,7 +93,9 @@ def by_id(survey: Survey, packing: params.Packing | None, void: Sequence[int] = 
         if packing or survey.greys or len(survey.colours) >= VOID:
             raise InputError(f"{error}; --packing says how classes and objects are stored") from None
         colours = enumerate(sorted(survey.colours))
-        classes = tuple(Class(id_, f"colour {red} {green} {blue}", (red, green, blue)) for id_, (red, green, blue) in colours)
+        classes = tuple(
+            Class(id_, f"colour {red} {green} {blue}", (red, green, blue)) for id_, (red, green, blue) in colours
+        )
         reading = with_palette(Palette("own", classes, (VOID,)), survey, params.Packing(classes="colour"))
     ids, in_areas, square = set[int](), set[int](), np.ones((3, 3), np.uint8)
     for label, _ in reading.read([*survey.examples, *some(survey.readable)]):
@@ -99,7 +107,9 @@ def by_id(survey: Survey, packing: params.Packing | None, void: Sequence[int] = 
     if len(classes) < 2:
         problem = f"the label images have {len(classes)} (255 means no label)"
         raise InputError(f"{folder}: too few classes to choose a palette: {problem}; name one with --palette")
-    notice(f"Nothing names the classes, so they are named by their values; 255 means no label. To name them, {TO_NAME}.")
+    notice(
+        f"Nothing names the classes, so they are named by their values; 255 means no label. To name them, {TO_NAME}."
+    )
     return replace(reading, palette=replace(reading.palette, classes=classes))
 
 
@@ -110,4 +120,6 @@ def with_things(reading: Reading, survey: Survey) -> Palette:
     for label, instance in replace(reading, palette=all_things).read(survey.examples):
         if instance is not None:
             numbered.update(np.unique(label[instance > 0]).tolist())
-    return replace(reading.palette, classes=tuple(replace(one, thing=one.id in numbered) for one in reading.palette.classes))
+    return replace(
+        reading.palette, classes=tuple(replace(one, thing=one.id in numbered) for one in reading.palette.classes)
+    )

@@ -20,7 +20,8 @@ from pipeline.project.raw_data.label_classes import Reading
 from pipeline.project.raw_data.label_values import Survey
 
 DROPPED = 40
-"""If at most one of this many frames lacks its label image, these frames are left out. Otherwise, a model labels them."""
+"""If at most one of this many frames lacks its label image, these frames are left out.
+Otherwise, a model labels them."""
 
 
 @dataclass(frozen=True)
@@ -43,17 +44,24 @@ def sequences(source: params.Frames, files: list[str], *, needs_labels: bool) ->
     root = Path(source.path)
     file_of: dict[str, str] = {}
     if source.shapes:
-        file_of = {frame: record.file for frame, record in shapes.records(source, files).items() if record.has_shapes(root)}
+        file_of = {
+            frame: record.file for frame, record in shapes.records(source, files).items() if record.has_shapes(root)
+        }
     elif source.masks:
         file_of = {frame: own[0][0] for frame, own in masks_in(root, files, source.frames, str(source.labels)).items()}
     found = {name: Labelled([], [], is_complete=False) for name in labels}
     for name, own in frames.items():
-        paired = [file_of[frame] for frame in own if frame in file_of] or [*pairing.partners(own, labels.get(name, [])).values()]
-        is_complete = 2 * len(paired) > len(own) if source.shapes else _is_complete(own, labels.get(name, paired), len(paired))
+        paired = [file_of[frame] for frame in own if frame in file_of] or [
+            *pairing.partners(own, labels.get(name, [])).values()
+        ]
+        is_complete = (
+            2 * len(paired) > len(own) if source.shapes else _is_complete(own, labels.get(name, paired), len(paired))
+        )
         found[name] = Labelled(own, paired, is_complete)
     if needs_labels and source.labels and not any(one.labels for one in found.values()):
         raise InputError(
-            f"{Path(source.path, source.labels)}: 0 of {sum(map(len, labels.values()))} label images have the name or number of a frame: "
+            f"{Path(source.path, source.labels)}: "
+            f"0 of {sum(map(len, labels.values()))} label images have the name or number of a frame: "
             "name each like its frame, or if each shows one class, CLASS/FRAME.png"
         )
     return dict(sorted(found.items()))
@@ -66,18 +74,33 @@ def with_masks(name: str, source: params.Frames, files: list[str], used: list[La
 
 
 def with_images(
-    name: str, source: params.Frames, files: list[str], *, used: list[Labelled], unused: list[Labelled], known: Known | None
+    name: str,
+    source: params.Frames,
+    files: list[str],
+    *,
+    used: list[Labelled],
+    unused: list[Labelled],
+    known: Known | None,
 ) -> params.Frames:
-    """Sets the palette and packing, unless `source` has them. Reads all `used` label images, and one per `unused` sequence."""
+    """Sets the palette and packing, unless `source` has them.
+
+    Reads all `used` label images, and one per `unused` sequence.
+    """
     root = Path(source.path)
     labels = [file for one in used for file in one.labels]
-    survey = label_values.survey([root / file for file in (*labels, *(one.labels[len(one.labels) // 2] for one in unused if one.labels))])
+    survey = label_values.survey(
+        [root / file for file in (*labels, *(one.labels[len(one.labels) // 2] for one in unused if one.labels))]
+    )
     named = source.palette or _file_of_classes(root, files, [one.labels[0] for one in used if one.labels], survey)
     reading, known = _reading(survey, named, source.packing, known)
     are_blank = [label.min() == VOID for label, _ in reading.read(some(survey.readable))]
     is_complete = all(one.is_complete for one in used) and 2 * sum(are_blank) < len(are_blank)
     tracked = reading.packing.classes == "mask" or bool(known and known.tracked)
-    settings = {"packing": reading.packing, "objects_tracked": tracked, "labels_cover": "all" if is_complete else "some"}
+    settings = {
+        "packing": reading.packing,
+        "objects_tracked": tracked,
+        "labels_cover": "all" if is_complete else "some",
+    }
     source = source.model_copy(update=settings)
     if named.lower().endswith((".yaml", ".yml")) or (palettes.is_built_in(reading.palette) and named != "voc"):
         return source.model_copy(update={"palette": named or reading.palette.name})
@@ -87,7 +110,9 @@ def with_images(
     return _with_background(source, files, expected=len(labels) if is_complete else -1)
 
 
-def _reading(survey: Survey, named: str, packing: params.Packing | None, known: Known | None) -> tuple[Reading, Known | None]:
+def _reading(
+    survey: Survey, named: str, packing: params.Packing | None, known: Known | None
+) -> tuple[Reading, Known | None]:
     """Also returns the data set whose row the labels fit. `named`: a built-in palette, or a file with the classes."""
     is_mask = label_values.packing_of(survey) == params.Packing(classes="mask")
     if known and known.palette == "object" and named and not is_mask:  # its folders are also used for classes
@@ -120,7 +145,10 @@ def _saved(name: str, source: params.Frames, palette: Palette) -> params.Frames:
 
 
 def _with_background(source: params.Frames, files: list[str], *, expected: int) -> params.Frames:
-    """Labelling tools fill the frames that nobody has labelled with the background. `expected`: the count if all have labels."""
+    """Labelling tools fill the frames that nobody has labelled with the background.
+
+    `expected`: the count if all have labels.
+    """
     background = of_tools.background_of(palettes.load(str(source.palette)))
     if background is None and "segmentationclass" not in str(source.labels).lower():
         return source
@@ -129,24 +157,36 @@ def _with_background(source: params.Frames, files: list[str], *, expected: int) 
 
 
 def _is_complete(frames: list[str], labels: list[str], paired: int) -> bool:
-    """Returns whether all frames were meant to have labels. Each camera of a simulator may drop some, and about equally many."""
+    """Returns whether all frames were meant to have labels.
+
+    Each camera of a simulator may drop some, and about equally many.
+    """
     return paired > 0 and len(frames) - paired <= len(frames) // DROPPED + 2 * (len(labels) - paired)
 
 
 def _file_of_classes(root: Path, files: list[str], labels: list[str], survey: Survey) -> str:
-    """Returns the nearest file that names the classes, or an empty string. `labels`: one of each sequence, which must all agree."""
+    """Returns the nearest file that names the classes, or an empty string.
+
+    `labels`: one of each sequence, which must all agree.
+    """
     by_folder: dict[str, dict[str, str]] = {name: {} for name in ("palette.yaml", *of_tools.LISTS)}
     for file in files:
         folder, _, name = file.rpartition("/")
         by_folder.get(name.lower(), {})[folder or "."] = file
     for name, found in by_folder.items():
-        nearest = (next((found[folder] for folder in map(str, PurePosixPath(label).parents) if folder in found), "") for label in labels)
+        nearest = (
+            next((found[folder] for folder in map(str, PurePosixPath(label).parents) if folder in found), "")
+            for label in labels
+        )
         different = [*{_classes_in(root / file): file for file in sorted({*nearest} - {""})}.values()]
         if len(different) > 1:
             raise InputError(
-                f"{root}: {different[0]} and {different[1]} have different classes: export all with one list, or use --palette"
+                f"{root}: {different[0]} and {different[1]} have different classes: "
+                "export all with one list, or use --palette"
             )
-        if different and (name not in of_tools.COLOUR_LISTS or label_classes.has_colours_of(root / different[0], survey)):
+        if different and (
+            name not in of_tools.COLOUR_LISTS or label_classes.has_colours_of(root / different[0], survey)
+        ):
             return str(root / different[0])
     return ""
 
@@ -169,7 +209,8 @@ def of_masks(source: params.Frames, files: list[str]) -> Palette | None:
         if are_tasks:
             raise
         return None
-    return of_tools.of_names(sorted(names), str(root / folder)) if len(names) > 1 or are_tasks else None  # `mask` in FRAME_mask is no class
+    # `mask` in FRAME_mask is no class
+    return of_tools.of_names(sorted(names), str(root / folder)) if len(names) > 1 or are_tasks else None
 
 
 def _count_labelled(source: params.Frames, files: list[str]) -> int:
@@ -179,5 +220,7 @@ def _count_labelled(source: params.Frames, files: list[str]) -> int:
         frames = track(open_item(item, Path(source.path)).frames, "reading the labels", len(item.files))
         count += sum(frame.label is not None and bool(frame.label.min() != VOID) for frame in frames)
     if not count:
-        raise InputError(f"{source.path}: the label images show only the background: label at least one frame, and export again")
+        raise InputError(
+            f"{source.path}: the label images show only the background: label at least one frame, and export again"
+        )
     return count

@@ -52,7 +52,9 @@ def survey(files: Sequence[Path]) -> Survey:
     found = Survey()
     with ThreadPoolExecutor(machine.threads()) as threads:
         for path, values in zip(
-            files, track(threads.map(_values, files), "reading the labels" * (len(files) > MANY_FILES), len(files)), strict=True
+            files,
+            track(threads.map(_values, files), "reading the labels" * (len(files) > MANY_FILES), len(files)),
+            strict=True,
         ):
             if not values <= found.values:
                 found.examples.append(path)
@@ -103,7 +105,8 @@ def _with_divisor(values: list[int], small: set[int]) -> params.Packing | None:
     for divisor in DIVISORS:
         classes, numbers = np.divmod(values, divisor)
         starts = [numbers[classes == id_].min() for id_ in np.unique(classes)]
-        are_counted = min(starts) < SMALL_IDS if divisor >= 1000 else max(starts) <= 1  # with a small divisor, they may be ids above 255
+        # with a small divisor, they may be ids above 255
+        are_counted = min(starts) < SMALL_IDS if divisor >= 1000 else max(starts) <= 1
         if classes.min() > 0 and classes.max() <= VOID and are_counted and numbers.max() < min(divisor / 2, 1000):
             num_areas = len({*classes} - {*classes[numbers > 0]})
             are_of_class_0 = small == {*range(1, len(small) + 1)}
@@ -112,7 +115,10 @@ def _with_divisor(values: list[int], small: set[int]) -> params.Packing | None:
 
 
 def _in_channels(values: np.ndarray) -> params.Packing | None:
-    """Numbers of objects can look like classes. But areas such as road have no number, so they show the channel of the classes."""
+    """Numbers of objects can look like classes.
+
+    But areas such as road have no number, so they show the channel of the classes.
+    """
     used = [n for n in range(len(CHANNELS)) if np.ptp(values[:, n]) > 0]
     candidates = []
     for n in used:
@@ -129,4 +135,6 @@ def _in_channels(values: np.ndarray) -> params.Packing | None:
     if not candidates:
         return None
     best = -max(candidates)[2]
-    return params.Packing.model_validate({"classes": CHANNELS[best], "objects": [CHANNELS[n] for n in used if n != best]})
+    return params.Packing.model_validate(
+        {"classes": CHANNELS[best], "objects": [CHANNELS[n] for n in used if n != best]}
+    )

@@ -35,7 +35,10 @@ class Row:
 
 
 def choose(name: str, rows: Sequence[Row], path: Path, *, is_chosen: bool, few: bool) -> str | None:
-    """Sets the split of the rows. Returns the setting `source.sequences`: None for ordinary footage, which needs no table."""
+    """Sets the split of the rows.
+
+    Returns the setting `source.sequences`: None for ordinary footage, which needs no table.
+    """
     _split_as_published(rows, path, is_chosen=is_chosen)
     if few:
         _keep_few(rows)
@@ -46,7 +49,10 @@ def choose(name: str, rows: Sequence[Row], path: Path, *, is_chosen: bool, few: 
 
 
 def _split_as_published(rows: Sequence[Row], path: Path, *, is_chosen: bool) -> None:
-    """Tests on test, or on val if test is missing or left out. `is_chosen`: the user has named the folder of the frames."""
+    """Tests on test, or on val if test is missing or left out.
+
+    `is_chosen`: the user has named the folder of the frames.
+    """
     usable = [row for row in rows if row.split != "none"]
     names = {row.published for row in usable}
     tested = published_splits.most_held_out(names)
@@ -55,8 +61,15 @@ def _split_as_published(rows: Sequence[Row], path: Path, *, is_chosen: bool) -> 
     if names <= {*HELD_OUT}:
         if is_chosen:
             return
-        way = "name the folder of the videos as PATH" if usable[0].num_frames is None else "name the folder of the frames with --frames"
-        problem = f"its folders or lists put frames of every sequence into the split {' or '.join(sorted(names))}, which is not trained on"
+        way = (
+            "name the folder of the videos as PATH"
+            if usable[0].num_frames is None
+            else "name the folder of the frames with --frames"
+        )
+        problem = (
+            f"its folders or lists put frames of every sequence into the split {' or '.join(sorted(names))}, "
+            "which is not trained on"
+        )
         raise InputError(f"{path}: {problem}: add sequences for training, or to train on these all the same, {way}")
     for row in usable:
         if row.published == tested:
@@ -68,7 +81,10 @@ def _split_as_published(rows: Sequence[Row], path: Path, *, is_chosen: bool) -> 
 
 
 def _keep_few(rows: Sequence[Row]) -> None:
-    """For --quick. Without a published split, whole sequences are tested on: the ends of all would be too many frames."""
+    """For --quick.
+
+    Without a published split, whole sequences are tested on: the ends of all would be too many frames.
+    """
     usable = [row for row in rows if row.split != "none"]
     if len(usable) > sum(QUICK_SEQUENCES.values()) and all(row.split == "train" for row in usable):
         for row in _spread(usable, QUICK_SEQUENCES["test"], prefer_labels=False):
@@ -103,7 +119,11 @@ def described(table: str) -> Iterator[str]:
     groups: dict[tuple[int, str], list[str]] = {}
     for row in tables.read(Path(table), COLUMNS):
         published = f", published as {row['published']}" if row["published"] else ""
-        uses = {"train": f"for training{published}", "test": f"for testing{published}", "none": f"left out, {row['reason']}"}
+        uses = {
+            "train": f"for training{published}",
+            "test": f"for testing{published}",
+            "none": f"left out, {row['reason']}",
+        }
         groups.setdefault(([*uses].index(row["split"]), uses[row["split"]]), []).append(row["sequence"])
     yield from (f"{len(names)} {use}: {some_names(names, most=3)}" for (_, use), names in sorted(groups.items()))
     yield f"you can change this in {table}"

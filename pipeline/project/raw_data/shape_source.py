@@ -23,8 +23,13 @@ def find(root: Path, files: list[str], chosen: Layout) -> Layout | None:
     others = [file for file in files if not chosen.labels or subfolder(file, chosen.labels) is not None]
     json_files = [file for file in others if file.lower().endswith(".json")]
     if frames and json_files and (records := shapes.in_coco_files(root, json_files, frames)):
-        return Layout(chosen.frames or _common(records), chosen.labels or _common({record.file for record in records.values()}), "coco")
-    texts, all_files = dict[str, tuple[str, ...]](), set(others)  # label file -> the folder that has images/ and labels/
+        return Layout(
+            chosen.frames or _common(records),
+            chosen.labels or _common({record.file for record in records.values()}),
+            "coco",
+        )
+    # label file -> the folder that has images/ and labels/
+    texts, all_files = dict[str, tuple[str, ...]](), set(others)
     for frame in frames:
         top, separator, inside = f"/{frame}".rpartition("/images/")
         if separator and (text := f"{top}/labels/{inside.rpartition('.')[0]}.txt"[1:]) in all_files:
@@ -47,7 +52,9 @@ def _has_outlines(path: Path) -> bool:
     return False
 
 
-def with_shapes(name: str, source: params.Frames, files: list[str], frames: list[list[str]], palette: str) -> params.Frames:
+def with_shapes(
+    name: str, source: params.Frames, files: list[str], frames: list[list[str]], palette: str
+) -> params.Frames:
     """Writes the palette of the data set, unless `palette` names one. `frames`: those of each sequence that is used."""
     root, records = Path(source.path), shapes.records(source, files)
     used = [frame for own in frames for frame in own if frame in records]
@@ -57,11 +64,17 @@ def with_shapes(name: str, source: params.Frames, files: list[str], frames: list
         notice(f"{boxes} of {len(every)} objects have a box but no outline, and are left out.")
     categories = {shape.category for shape in every}
     if not palette:
-        classes = _of_coco(root, records.values()) if source.shapes == "coco" else _of_yolo(root, files, {*map(int, categories)})
+        classes = (
+            _of_coco(root, records.values())
+            if source.shapes == "coco"
+            else _of_yolo(root, files, {*map(int, categories)})
+        )
         palettes.save(of_tools.of_objects(classes, str(root / str(source.labels))), paths.palette(name))
         palette = paths.palette(name).as_posix()
     if (background := of_tools.background_of(palettes.load(palette))) is None:
-        raise InputError(f"--palette {palette}: outlines need a class named background: add one, or leave the option out")
+        raise InputError(
+            f"--palette {palette}: outlines need a class named background: add one, or leave the option out"
+        )
     # Tools export the frames that nobody has labelled, too. If these are few, they show no object.
     labelled = [sum(bool(found.get(frame)) for frame in own) for own in frames]
     are_listed = source.shapes == "yolo" or len(used) == sum(map(len, frames))
@@ -69,7 +82,12 @@ def with_shapes(name: str, source: params.Frames, files: list[str], frames: list
     if is_complete and (empty := sum(map(len, frames)) - sum(labelled)):
         notice(f"{empty} frames have no outlines, so they are all background.")
     tracked = all(shape.track is not None for shape in every if shape.outline)
-    settings = {"palette": palette, "background": background, "labels_cover": "all" if is_complete else "some", "objects_tracked": tracked}
+    settings = {
+        "palette": palette,
+        "background": background,
+        "labels_cover": "all" if is_complete else "some",
+        "objects_tracked": tracked,
+    }
     return source.model_copy(update=settings)
 
 
@@ -84,12 +102,17 @@ def _of_yolo(root: Path, files: list[str], used: set[int]) -> dict[str, int]:
     for file in sorted((file for file in files if file.lower().endswith((".yaml", ".yml"))), key=len):
         content = yaml_file.read(root / file)
         if isinstance(content, dict) and "kpt_shape" in content:
-            raise InputError(f"{root / file}: these labels are keypoints, not outlines: name the folder of the images as PATH")
+            raise InputError(
+                f"{root / file}: these labels are keypoints, not outlines: name the folder of the images as PATH"
+            )
         if isinstance(content, dict) and isinstance(listed := content.get("names"), list | dict):
             pairs = listed.items() if isinstance(listed, dict) else enumerate(listed)
             for id_, name in ((int(id_), str(name)) for id_, name in pairs if str(id_).isdigit()):
                 if names.setdefault(id_, name) != name:
-                    raise InputError(f"{root / file}: class {id_} is {name}, but {names[id_]} in another file: export all with one list")
+                    raise InputError(
+                        f"{root / file}: class {id_} is {name}, but {names[id_]} in another file: "
+                        "export all with one list"
+                    )
     names = {id_: f"class {id_}" for id_ in used} | names
     all_names = [*names.values()]
     return {name if all_names.count(name) == 1 else f"{name} {id_}": id_ for id_, name in names.items()}

@@ -1,4 +1,5 @@
-"""`vid2vid export MODEL FOLDER --onnx`: the step of a generator as ONNX, its description, an example, and the web page that runs it.
+"""`vid2vid export MODEL FOLDER --onnx`: the step of a generator as ONNX, its description, an example, and the web page
+that runs it.
 
 first.onnx, next.onnx   the step for a video's first frame, and for all others
 model.json              the inputs and their order, classes, and the frame rate
@@ -36,10 +37,13 @@ APPEARANCES = 6
 """Number of appearances to choose from."""
 
 
-def write(generator: TrainedGenerator, example: Example, folder: Path, about: dict[str, Any], *, fast: bool = False) -> None:
+def write(
+    generator: TrainedGenerator, example: Example, folder: Path, about: dict[str, Any], *, fast: bool = False
+) -> None:
     """Writes the model and its example. `about` is added to the description.
 
-    `fast`: for this computer's processor, and not for browsers. Frames look the same, but are not exactly those of PyTorch.
+    `fast`: for this computer's processor, and not for browsers.
+    Frames look the same, but are not exactly those of PyTorch.
     """
     arrays = describe(generator, example, folder, about)
     write_steps(generator, {name: torch.from_numpy(values[0]) for name, values in arrays.items()}, folder, fast)
@@ -51,13 +55,18 @@ def write(generator: TrainedGenerator, example: Example, folder: Path, about: di
     shutil.copyfile(Path(__file__).with_name("run_model.py"), folder / "run_model.py")
 
 
-def describe(generator: TrainedGenerator, example: Example, folder: Path, about: dict[str, Any]) -> dict[str, np.ndarray]:
+def describe(
+    generator: TrainedGenerator, example: Example, folder: Path, about: dict[str, Any]
+) -> dict[str, np.ndarray]:
     """Writes all but the model itself, which takes no time. Returns the maps of the example."""
     folder.mkdir(parents=True, exist_ok=True)
     arrays = {name: as_input(values) for name, values in example.maps.items()}
     if generator.mixtures:
         arrays["looks"] = appearance_tables(generator.mixtures, generator.kind.num_labels, APPEARANCES)
-    inputs = {name: {"type": values.dtype.name, "count": len(values), "shape": values.shape[1:]} for name, values in arrays.items()}
+    inputs = {
+        name: {"type": values.dtype.name, "count": len(values), "shape": values.shape[1:]}
+        for name, values in arrays.items()
+    }
     for name, values in arrays.items():
         _write_array(values, folder / f"{name}.bin")
     for name, values in example.objects.items():
@@ -102,7 +111,9 @@ def write_steps(generator: TrainedGenerator, inputs: dict[str, torch.Tensor], fo
     for name in step_files(generator):
         step = Step(generator, first=name == "first.onnx")
         given = inputs | dict(zip(step.state(), (x.clone() for x in state), strict=True))
-        step.network = with_exported_norms(copy.deepcopy(generator.network).to(memory_format=torch.contiguous_format), fast=fast)
+        step.network = with_exported_norms(
+            copy.deepcopy(generator.network).to(memory_format=torch.contiguous_format), fast=fast
+        )
         with warnings.catch_warnings(action="ignore"):  # about the exporter's own code
             program = torch.onnx.export(
                 step,

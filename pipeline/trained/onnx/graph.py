@@ -16,7 +16,10 @@ class ExportedNorm(nn.Module):
     """Instance normalization for ONNX Runtime."""
 
     def __init__(self, norm: InstanceNorm | nn.BatchNorm2d, *, fast: bool) -> None:
-        """`fast`: use ONNX Runtime's own operator. It adds up all pixels in one float32 sum, which is less exact than PyTorch."""
+        """`fast`: use ONNX Runtime's own operator.
+
+        It adds up all pixels in one float32 sum, which is less exact than PyTorch.
+        """
         super().__init__()
         self.fast = fast
         self.affine = (norm.weight, norm.bias) if isinstance(norm, nn.BatchNorm2d) else None
@@ -39,7 +42,10 @@ def _mean(x: Float[Tensor, "1 c h w"]) -> Float[Tensor, "1 c 1 1"]:
 
 
 def with_exported_norms(network: VideoGenerator, *, fast: bool) -> VideoGenerator:
-    """Replaces the normalizations of `network`. Those of published weights use the statistics of the frame, like instance norms."""
+    """Replaces the normalizations of `network`.
+
+    Those of published weights use the statistics of the frame, like instance norms.
+    """
     for module in list(network.modules()):
         for name, child in list(module.named_children()):
             if isinstance(child, InstanceNorm) or (isinstance(child, nn.BatchNorm2d) and child.training):
@@ -50,7 +56,8 @@ def with_exported_norms(network: VideoGenerator, *, fast: bool) -> VideoGenerato
 def join_convolutions(path: Path) -> None:
     """Replaces the convolutions of an ONNX file that have the same input by one.
 
-    ONNX Runtime computes 8 or 16 output channels at once. So the heads for the picture, the flow and the mask together take as long as one.
+    ONNX Runtime computes 8 or 16 output channels at once.
+    So the heads for the picture, the flow and the mask together take as long as one.
     """
     import onnx  # slow to import
 
@@ -59,7 +66,12 @@ def join_convolutions(path: Path) -> None:
     nodes, alike = list(model.graph.node), defaultdict(list)
     for node in nodes:
         has_groups = any(one.name == "group" and one.i > 1 for one in node.attribute)
-        if node.op_type == "Conv" and not has_groups and len(node.input) == 3 and all(name in stored for name in node.input[1:]):
+        if (
+            node.op_type == "Conv"
+            and not has_groups
+            and len(node.input) == 3
+            and all(name in stored for name in node.input[1:])
+        ):
             alike[node.input[0], stored[node.input[1]].shape[1:], str(node.attribute)].append(node)
     for group in (group for group in alike.values() if len(group) > 1):
         first, name = group[0], f"{group[0].output[0]}_joined"
@@ -72,5 +84,7 @@ def join_convolutions(path: Path) -> None:
         nodes.insert(nodes.index(first) + 1, split)
     used = {name for node in nodes for name in node.input}
     constants = [onnx.numpy_helper.from_array(values, name) for name, values in stored.items() if name in used]
-    model.graph.CopyFrom(onnx.helper.make_graph(nodes, model.graph.name, model.graph.input, model.graph.output, constants))
+    model.graph.CopyFrom(
+        onnx.helper.make_graph(nodes, model.graph.name, model.graph.input, model.graph.output, constants)
+    )
     onnx.save(model, path)

@@ -1,6 +1,7 @@
 """Makes an exported model faster: its encoders and residual blocks compute with 8-bit integers.
 
-They are about two thirds of the work. The layers that enlarge the picture stay in float32, because their rounding errors would be visible.
+They are about two thirds of the work.
+The layers that enlarge the picture stay in float32, because their rounding errors would be visible.
 """
 
 import re
@@ -22,10 +23,12 @@ CHANNEL_MULTIPLE = 8
 """ONNX Runtime's fast 8-bit kernels need a multiple of this number of input channels."""
 
 CALIBRATION_FRAMES = 8
-"""The ranges of values are measured in this many frames of the example. Models with a shorter example stay in float32."""
+"""The ranges of values are measured in this many frames of the example.
+Models with a shorter example stay in float32."""
 
 MIN_PSNR = 38.0
-"""A model stays in float32 if its quantized example has a lower PSNR. At this PSNR, colours differ by about 3 of 255."""
+"""A model stays in float32 if its quantized example has a lower PSNR.
+At this PSNR, colours differ by about 3 of 255."""
 
 Arrays = dict[str, np.ndarray]
 
@@ -44,7 +47,9 @@ def quantize(folder: Path) -> None:
         _write_quantized(step, nodes, _calibration_inputs(model, maps), quantized)
         candidate.steps[-1] = onnxruntime.InferenceSession(quantized, model.steps[-1].get_session_options())
         model.state = {}
-        error = np.mean([np.square(candidate.frame(**one).astype(np.float32) - model.frame(**one)).mean() for one in maps])
+        error = np.mean(
+            [np.square(candidate.frame(**one).astype(np.float32) - model.frame(**one)).mean() for one in maps]
+        )
         if error <= 255**2 / 10 ** (MIN_PSNR / 10):
             quantized.replace(step)
 
@@ -57,7 +62,10 @@ def _example(folder: Path, model: Model) -> Iterator[Arrays]:
 
 
 def _calibration_inputs(model: Model, maps: list[Arrays]) -> Iterator[Arrays]:
-    """Yields the maps and states of frames that are spread over the example. The maps jump between them, as when somebody draws."""
+    """Yields the maps and states of frames that are spread over the example.
+
+    The maps jump between them, as when somebody draws.
+    """
     for before, now in pairwise(np.linspace(0, len(maps) - 1, CALIBRATION_FRAMES + 1).astype(int)):
         model.frame(**maps[before])
         yield maps[now] | model.state
@@ -68,8 +76,14 @@ def _nodes(step: Path) -> list[str]:
     import onnx  # slow to import
 
     graph = onnx.load(step).graph
-    wide = {weight.name for weight in graph.initializer if len(weight.dims) == 4 and weight.dims[1] % CHANNEL_MULTIPLE == 0}
-    return [node.name for node in graph.node if node.op_type == "Conv" and node.input[1] in wide and QUANTIZED.search(node.input[1])]
+    wide = {
+        weight.name for weight in graph.initializer if len(weight.dims) == 4 and weight.dims[1] % CHANNEL_MULTIPLE == 0
+    }
+    return [
+        node.name
+        for node in graph.node
+        if node.op_type == "Conv" and node.input[1] in wide and QUANTIZED.search(node.input[1])
+    ]
 
 
 def _write_quantized(step: Path, nodes: list[str], inputs: Iterator[Arrays], out: Path) -> None:

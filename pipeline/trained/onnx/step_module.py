@@ -35,13 +35,19 @@ class Step(nn.Module):
         """The names of the tensors that one step hands to the next."""
         if self.network.each_alone:
             return []
-        return [f"past_{name}" for name in [*self.maps, *(f"frames_{scale}" for scale in range(len(self.network.scales)))]]
+        return [
+            f"past_{name}" for name in [*self.maps, *(f"frames_{scale}" for scale in range(len(self.network.scales)))]
+        ]
 
     def forward(self, *inputs: Tensor) -> tuple[UInt8[Tensor, "h w 3"], *tuple[Tensor, ...]]:
         given = dict(zip(self.inputs(), inputs, strict=True))
         past = None if self.first else {name: given[f"past_{name}"] for name in self.maps}
         window = next_window(self.network, {name: given[name] for name in self.maps}, past)
-        appearances = {"appearance": from_table(given["looks"], window["label"], window["instance"])} if self.has_appearances else {}
+        appearances = (
+            {"appearance": from_table(given["looks"], window["label"], window["instance"])}
+            if self.has_appearances
+            else {}
+        )
         frames = None if self.first else tuple(given[name] for name in self.state()[len(self.maps) :])
         rgb, state = step(self.network, self.kind, window | appearances, State(frames))
         return rgb, *([] if self.network.each_alone else [*(maps[1:] for maps in window.values()), *(state.past or ())])

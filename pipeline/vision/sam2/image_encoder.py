@@ -11,7 +11,8 @@ from torch.nn import functional as F
 from pipeline.vision.sam2.layers import Conv2d, Int8Linear, apply_2d, sequential
 
 STAGES = {96: (8,), 192: (8, 4), 384: (4, 14, 0, 14, 0, 14, 0), 768: (14, 7)}
-"""The channels of each stage, and the side of the attention windows in each of its blocks, in tokens. 0 means global attention."""
+"""The channels of each stage, and the side of the attention windows in each of its blocks, in tokens.
+0 means global attention."""
 
 HEAD_CHANNELS = 96
 
@@ -63,7 +64,9 @@ class HieraBlock(nn.Module):
         self.proj = Int8Linear(in_channels, channels) if channels > in_channels else None
         self.attn = WindowAttention(in_channels, channels, window)
         self.layer_norm2 = nn.LayerNorm(channels, eps=1e-6)
-        self.mlp = nn.ModuleDict({"proj_in": Int8Linear(channels, 4 * channels), "proj_out": Int8Linear(4 * channels, channels)})
+        self.mlp = nn.ModuleDict(
+            {"proj_in": Int8Linear(channels, 4 * channels), "proj_out": Int8Linear(4 * channels, channels)}
+        )
 
     def forward(self, x: Float[Tensor, "h w c"]) -> Float[Tensor, "y x d"]:
         normed = self.layer_norm1(x)
@@ -86,7 +89,8 @@ class WindowAttention(nn.Module):
     def forward(self, x: Float[Tensor, "h w c"]) -> Float[Tensor, "y x d"]:
         height, width = x.shape[:2]
         qkv = self.qkv(x)
-        if self.window and (height % self.window or width % self.window):  # pad to whole windows; the projection of zeros is the bias
+        # pad to whole windows; the projection of zeros is the bias
+        if self.window and (height % self.window or width % self.window):
             padded = self.qkv.bias.repeat(height + -height % self.window, width + -width % self.window, 1)
             padded[:height, :width] = qkv
             qkv = padded
@@ -102,7 +106,9 @@ class WindowAttention(nn.Module):
 
 def _partition(x: Float[Tensor, "h w c"], rows: int, columns: int) -> Float[Tensor, "windows heads tokens d"]:
     """Cuts a feature map into rows and columns of windows."""
-    x = rearrange(x, "(rows h) (columns w) (heads d) -> (rows columns) (h w) heads d", rows=rows, columns=columns, d=HEAD_CHANNELS)
+    x = rearrange(
+        x, "(rows h) (columns w) (heads d) -> (rows columns) (h w) heads d", rows=rows, columns=columns, d=HEAD_CHANNELS
+    )
     return x.transpose(1, 2)
 
 

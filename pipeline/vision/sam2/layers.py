@@ -12,7 +12,8 @@ from torch.nn import functional as F
 
 HAS_INT8 = platform.machine() in ("x86_64", "AMD64") and torch.backends.mkldnn.is_available()  # type: ignore[no-untyped-call]
 HAS_INT8 &= hasattr(torch.ops.onednn, "qlinear_prepack") and hasattr(torch.ops.onednn, "qlinear_pointwise")
-"""Whether oneDNN can multiply 8-bit integers on this CPU. Its operators are private, so a later PyTorch may lack them."""
+"""Whether oneDNN can multiply 8-bit integers on this CPU.
+Its operators are private, so a later PyTorch may lack them."""
 
 MIN_INT8_CHANNELS = 192  # with fewer input channels, quantizing takes more time than it saves
 
@@ -30,11 +31,16 @@ class Int8Linear(nn.Linear):
         x = x.mul(1 / scale).add_(zero_point + 0.5)
         x = x.to(torch.int32).to(torch.uint8)
         activation = ("gelu", (), "none") if gelu else ("none", (), "")
-        return torch.ops.onednn.qlinear_pointwise(x, scale, zero_point, *self._int8_weight, self.bias, 1.0, 0, torch.float32, *activation)
+        return torch.ops.onednn.qlinear_pointwise(
+            x, scale, zero_point, *self._int8_weight, self.bias, 1.0, 0, torch.float32, *activation
+        )
 
     @cached_property
     def _int8_weight(self) -> tuple[Tensor, Tensor, Tensor]:
-        """The packed integers, and the scale and zero point of each row. They have 7 bits, because 8 overflow in AVX2's sums."""
+        """The packed integers, and the scale and zero point of each row.
+
+        They have 7 bits, because 8 overflow in AVX2's sums.
+        """
         scales = self.weight.abs().amax(dim=1).clamp(min=1e-9) / 63
         integers = torch.round(self.weight / scales[:, None]).to(torch.int8)
         return torch.ops.onednn.qlinear_prepack(integers, None), scales, torch.zeros(len(scales), dtype=torch.int64)

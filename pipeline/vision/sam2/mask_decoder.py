@@ -48,8 +48,13 @@ class MaskDecoder(nn.Module):
         self.iou_prediction_head = mlp(4)
         self.pred_obj_score_head = mlp(1)
 
-    def forward(self, features: ImageFeatures, positions: ImageTokens, prompt: Tokens, *, to_pointer: nn.Module) -> MaskCandidates:
-        """`features.coarse` must include the dense prompt. `to_pointer` projects a mask's output token to its object pointer."""
+    def forward(
+        self, features: ImageFeatures, positions: ImageTokens, prompt: Tokens, *, to_pointer: nn.Module
+    ) -> MaskCandidates:
+        """`features.coarse` must include the dense prompt.
+
+        `to_pointer` projects a mask's output token to its object pointer.
+        """
         tokens = torch.cat([self.obj_score_token.weight, self.iou_token.weight, self.mask_tokens.weight, prompt])
         tokens, image = self.transformer(tokens, features.coarse.flatten(0, 1), positions)
         score_token, iou_token, mask_tokens = tokens[0], tokens[1], tokens[2:6]
@@ -57,7 +62,9 @@ class MaskDecoder(nn.Module):
         x = F.gelu(self.upscale_layer_norm(x))
         x = apply_2d(self.upscale_conv2, x) + features.fine
         x = F.gelu(x)
-        filters = torch.stack([head(token) for head, token in zip(self.output_hypernetworks_mlps, mask_tokens, strict=True)])
+        filters = torch.stack(
+            [head(token) for head, token in zip(self.output_hypernetworks_mlps, mask_tokens, strict=True)]
+        )
         return MaskCandidates(
             logits=(x @ filters.T).permute(2, 0, 1),
             iou=self.iou_prediction_head(iou_token).sigmoid(),
@@ -93,7 +100,9 @@ class TwoWayBlock(nn.Module):
         self.cross_attn_image_to_token = Attention(128)
         self.layer_norm1, self.layer_norm2, self.layer_norm3, self.layer_norm4 = (nn.LayerNorm(256) for _ in range(4))
 
-    def forward(self, tokens: Tokens, image: ImageTokens, *, token_pos: Tokens, image_pos: ImageTokens) -> tuple[Tokens, ImageTokens]:
+    def forward(
+        self, tokens: Tokens, image: ImageTokens, *, token_pos: Tokens, image_pos: ImageTokens
+    ) -> tuple[Tokens, ImageTokens]:
         if self.is_first:
             tokens = self.self_attn(tokens, tokens, tokens)
         else:
@@ -113,7 +122,9 @@ class Attention(nn.Module):
         self.q_proj, self.k_proj, self.v_proj = (nn.Linear(256, inner_channels) for _ in range(3))
         self.o_proj = nn.Linear(inner_channels, 256)
 
-    def forward(self, query: Float[Tensor, "n 256"], key: Float[Tensor, "m 256"], value: Float[Tensor, "m 256"]) -> Float[Tensor, "n 256"]:
+    def forward(
+        self, query: Float[Tensor, "n 256"], key: Float[Tensor, "m 256"], value: Float[Tensor, "m 256"]
+    ) -> Float[Tensor, "n 256"]:
         projected = self.q_proj(query), self.k_proj(key), self.v_proj(value)
         query, key, value = (x.view(1, len(x), 8, -1).transpose(1, 2) for x in projected)  # 8 heads
         x = F.scaled_dot_product_attention(query, key, value)

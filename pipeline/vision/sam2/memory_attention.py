@@ -13,7 +13,10 @@ from pipeline.vision.sam2.position_encodings import rope, sine_encoding_2d
 
 @dataclass(frozen=True)
 class MemoryTokens:
-    """The keys include position encodings. The values are the tokens of the memories and then of the pointers, without them."""
+    """The keys include position encodings.
+
+    The values are the tokens of the memories and then of the pointers, without them.
+    """
 
     memory_keys: Float[Tensor, "frames n 64"]
     pointer_keys: Float[Tensor, "p 64"]
@@ -60,11 +63,14 @@ class RopeAttention(nn.Module):
         self.q_proj, self.o_proj = (nn.Linear(256, 256) for _ in range(2))
         self.k_proj, self.v_proj = (nn.Linear(key_channels, 256) for _ in range(2))
 
-    def forward(self, query: Float[Tensor, "n 256"], key: Tensor, value: Tensor, *, pointer_keys: Tensor | None = None) -> Tensor:
+    def forward(
+        self, query: Float[Tensor, "n 256"], key: Tensor, value: Tensor, *, pointer_keys: Tensor | None = None
+    ) -> Tensor:
         query = rope(self.q_proj(query)) / math.sqrt(256)
         key = rope(self.k_proj(key)).flatten(0, -2)
         if pointer_keys is not None:
             key = torch.cat([key, self.k_proj(pointer_keys)])
         weights = torch.softmax(query @ key.T, dim=1)
-        x = self.v_proj(weights @ value)  # projecting after averaging gives the same, and a memory has a quarter of the channels
+        # projecting after averaging gives the same, and a memory has a quarter of the channels
+        x = self.v_proj(weights @ value)
         return self.o_proj(x)

@@ -22,7 +22,11 @@ __all__ = ["MAX_POINTERS", "MEAN", "STD", "Click", "ImageFeatures", "MaskCandida
 MEAN = np.array([123.675, 116.28, 103.53], np.float32)
 STD = np.array([58.395, 57.12, 57.375], np.float32)
 MAX_POINTERS = 16  # SAM was trained with the object pointers of this many frames
-UNUSED_WEIGHTS = ("no_memory_positional_encoding", "occlusion_spatial_embedding_parameter", "shared_image_embedding.positional_embedding")
+UNUSED_WEIGHTS = (
+    "no_memory_positional_encoding",
+    "occlusion_spatial_embedding_parameter",
+    "shared_image_embedding.positional_embedding",
+)
 
 
 class Sam2(nn.Module):
@@ -62,12 +66,17 @@ class Sam2(nn.Module):
         return self.memory_encoder(features.coarse, mask).flatten(0, 1)
 
     def track(self, features: ImageFeatures, memories: Sequence[Tensor], pointers: Sequence[Tensor]) -> MaskCandidates:
-        """Finds the object in a square image. Both sequences start with the prompted frame, and go on from the latest to the oldest."""
+        """Finds the object in a square image.
+
+        Both sequences start with the prompted frame, and go on from the latest to the oldest.
+        """
         memory = self._memory_tokens(torch.stack([*memories]), torch.stack([*pointers]), side=len(features.coarse))
         conditioned = self.memory_attention(features.coarse, memory)
         return self._decode(replace(features, coarse=conditioned), [], None)
 
-    def segment(self, features: ImageFeatures, clicks: Sequence[Click], logits: Float[Tensor, "h w"] | None = None) -> MaskCandidates:
+    def segment(
+        self, features: ImageFeatures, clicks: Sequence[Click], logits: Float[Tensor, "h w"] | None = None
+    ) -> MaskCandidates:
         """Finds an object without memories. `logits` is an earlier mask to correct, at 1/4 of the image's size."""
         unconditioned = features.coarse + self.no_memory_embedding[0]
         return self._decode(replace(features, coarse=unconditioned), clicks, logits)
@@ -81,10 +90,19 @@ class Sam2(nn.Module):
         best = 1 + int(candidates.iou[1:].argmax())
         return candidates.object_pointers[best]
 
-    def _memory_tokens(self, memories: Float[Tensor, "frames n 64"], pointers: Float[Tensor, "p 256"], *, side: int) -> MemoryTokens:
-        """Adds the position encodings. The prompted frame counts as the oldest, and each pointer is split into four tokens."""
+    def _memory_tokens(
+        self, memories: Float[Tensor, "frames n 64"], pointers: Float[Tensor, "p 256"], *, side: int
+    ) -> MemoryTokens:
+        """Adds the position encodings.
+
+        The prompted frame counts as the oldest, and each pointer is split into four tokens.
+        """
         memory_ages = [-1, *range(len(memories) - 1)]
-        memory_keys = memories + sine_encoding_2d(side, 64, memories.device) + self.memory_temporal_positional_encoding[memory_ages, 0]
+        memory_keys = (
+            memories
+            + sine_encoding_2d(side, 64, memories.device)
+            + self.memory_temporal_positional_encoding[memory_ages, 0]
+        )
         pointer_ages = torch.tensor([len(pointers), *range(1, len(pointers))], device=self.device) / (MAX_POINTERS - 1)
         pointer_positions = self.temporal_positional_encoding_projection_layer(sine_encoding_1d(pointer_ages))
         pointer_tokens = pointers.view(-1, 64)
@@ -92,7 +110,9 @@ class Sam2(nn.Module):
         values = torch.cat([memories.flatten(0, 1), pointer_tokens])
         return MemoryTokens(memory_keys, pointer_keys, values)
 
-    def _decode(self, features: ImageFeatures, clicks: Sequence[Click], logits: Float[Tensor, "h w"] | None) -> MaskCandidates:
+    def _decode(
+        self, features: ImageFeatures, clicks: Sequence[Click], logits: Float[Tensor, "h w"] | None
+    ) -> MaskCandidates:
         sparse_prompt = self.prompt_encoder.encode_clicks(clicks)
         dense_prompt = self.prompt_encoder.encode_mask(logits)
         positions = self.prompt_encoder.image_positions(*features.coarse.shape[:2])

@@ -27,7 +27,9 @@ def sine_encoding_1d(positions: Float[Tensor, " n"]) -> Float[Tensor, "n 256"]:
 
 
 def rope(x: Float[Tensor, "*frames n 256"]) -> Float[Tensor, "*frames n 256"]:
-    """Rotary position embedding (RoPE) of a square of tokens: rotates each pair of channels in proportion to the column or row."""
+    """Rotary position embedding (RoPE) of a square of tokens: rotates each pair of channels in proportion to the column
+    or row.
+    """
     pairs = torch.view_as_complex(x.view(*x.shape[:-1], 128, 2))
     rotated = pairs * _rotations(math.isqrt(x.shape[-2]), x.device)
     return torch.view_as_real(rotated).flatten(-2)

@@ -35,7 +35,11 @@ class CoarseMask:
 
     def enlarged(self) -> Float[np.ndarray, "h w"]:
         """The logit of each pixel of the window."""
-        return cv2.resize(self.logits.astype(np.float32) / STEPS, (self.window.width, self.window.height), interpolation=cv2.INTER_CUBIC)
+        return cv2.resize(
+            self.logits.astype(np.float32) / STEPS,
+            (self.window.width, self.window.height),
+            interpolation=cv2.INTER_CUBIC,
+        )
 
     def pixels(self, shape: Sequence[int]) -> Bool[np.ndarray, "h w"]:
         pixels = np.zeros(shape[:2], bool)

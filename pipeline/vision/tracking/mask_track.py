@@ -1,7 +1,9 @@
 """The outline of an object in each frame of a shot, from masks in one or more frames.
 
-From each mask, one sweep goes forwards and one backwards. A sweep ends halfway to the next mask, or at the end of the shot.
-An empty mask says that the object is not there. It starts no sweep, and the sweep of its neighbour goes all the way up to it.
+From each mask, one sweep goes forwards and one backwards.
+A sweep ends halfway to the next mask, or at the end of the shot.
+An empty mask says that the object is not there.
+It starts no sweep, and the sweep of its neighbour goes all the way up to it.
 """
 
 from collections.abc import Iterator, Mapping
@@ -50,14 +52,19 @@ class Sweep:
 
 class MaskTrack:
     def __init__(self, masks: Mapping[int, Mask], shot: Shot, *, still: bool = False) -> None:
-        """`masks` are by frame, counted from the start of the footage. With `still`, each frame has its nearest mask as it is."""
+        """`masks` are by frame, counted from the start of the footage.
+
+        With `still`, each frame has its nearest mask as it is.
+        """
         assert masks and all(t in shot.frames for t in masks)
         self._masks = dict(sorted(masks.items()))
         self._shot = shot
         self._shape = next(iter(masks.values())).shape
         self._sweeps = [] if still else _plan(self._masks, shot.frames)
         followed = {t for sweep in self._sweeps for t in sweep.frames}
-        self._known: dict[int, Mask | CoarseMask] = {t: self._masks[self._nearest(t)] for t in shot.frames if t not in followed}
+        self._known: dict[int, Mask | CoarseMask] = {
+            t: self._masks[self._nearest(t)] for t in shot.frames if t not in followed
+        }
 
     def follow(self) -> Iterator[int]:
         """Yields each frame of the shot once it is known: first those that need no work, then outwards from the masks.
@@ -97,7 +104,9 @@ class MaskTrack:
     def _advance(self, sweep: Sweep) -> Iterator[int]:
         """Follows the next chunk of a sweep. The sweep is in a valid state whenever this reads a frame or yields."""
         if sweep.tracker is None:
-            sweep.tracker = start_tracker(self._shot.frame(sweep.marked), _inside(self._masks[sweep.marked]), self._shot.device)
+            sweep.tracker = start_tracker(
+                self._shot.frame(sweep.marked), _inside(self._masks[sweep.marked]), self._shot.device
+            )
         chunk = sweep.frames[sweep.steps : sweep.steps + CHUNK]
         for _, rgb in zip(chunk, self._shot.in_order(chunk), strict=True):
             found = sweep.tracker.step(rgb)
@@ -139,7 +148,8 @@ class MaskTrack:
     def _load(self, sweep: Sweep) -> None:
         """Loads a stored sweep, or the start of a longer one.
 
-        The longer one is not used if our last frame is visible but unsure: it may come from tracking backwards after a redetection.
+        The longer one is not used if our last frame is visible but unsure: it may come from tracking backwards after a
+        redetection.
         """
         tracks = (load_arrays(self._shot.store, key) for key in self._keys(sweep))
         if self._shot.store and (track := next(filter(None, tracks), None)):
@@ -150,7 +160,10 @@ class MaskTrack:
 
 
 def start_tracker(rgb: Picture, pixels: Bool[np.ndarray, "h w"], device: str) -> Any:
-    """The module is imported by its name, like a back-end. So PyTorch and the device only count in the keys of data sets with things."""
+    """The module is imported by its name, like a back-end.
+
+    So PyTorch and the device only count in the keys of data sets with things.
+    """
     return import_module(TRACKER).Tracker(rgb, pixels, device)
 
 

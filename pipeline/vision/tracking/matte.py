@@ -74,7 +74,10 @@ def _alpha(rgb: Picture, pixels: Bool[np.ndarray, "h w"], band: float) -> Float[
 def _local_colours(
     rgb: Picture, weight: Float[np.ndarray, "h w"], at: tuple[np.ndarray, np.ndarray], band: float
 ) -> tuple[Float[np.ndarray, "n 3"], Float[np.ndarray, " n"]]:
-    """Returns the weighted mean and variance of the colours around these rows and columns. They are smooth, so a coarse grid will do."""
+    """Returns the weighted mean and variance of the colours around these rows and columns.
+
+    They are smooth, so a coarse grid will do.
+    """
     step = max(round(band / 2), 2)
     colours = np.ascontiguousarray(rgb[::step, ::step]).astype(np.float32)
     weight = weight[::step, ::step, None] + np.float32(1e-9)
@@ -85,8 +88,12 @@ def _local_colours(
     return mean, np.maximum(local[:, 3] / local[:, 4] - np.einsum("nc,nc->n", mean, mean), 0)
 
 
-def without_specks(logits: Float[np.ndarray, "h w"], clicked: Sequence[tuple[float, float]] = ()) -> Float[np.ndarray, "h w"]:
-    """Removes tiny parts and fills tiny holes, except at the clicked points, which are in fractions of the width and height."""
+def without_specks(
+    logits: Float[np.ndarray, "h w"], clicked: Sequence[tuple[float, float]] = ()
+) -> Float[np.ndarray, "h w"]:
+    """Removes tiny parts and fills tiny holes, except at the clicked points, which are in fractions of the width and
+    height.
+    """
     height, width = logits.shape
     smallest = SPECK * np.count_nonzero(logits > 0)
     for sign in (1, -1):

@@ -69,7 +69,9 @@ class MemoryBank:
         candidates = self._model.track(features, [self._marked, *self._recent], [self._marked_pointer, *self._pointers])
         best = 1 + int(candidates.iou[1:].argmax())
         logits = candidates.logits[best].contiguous().cpu().numpy()
-        return Prediction(logits, candidates.object_score, float(candidates.iou[best]), features, candidates.object_pointers[best])
+        return Prediction(
+            logits, candidates.object_score, float(candidates.iou[best]), features, candidates.object_pointers[best]
+        )
 
     @torch.inference_mode()
     def after(self, prediction: Prediction) -> "MemoryBank":

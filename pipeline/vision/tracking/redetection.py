@@ -15,19 +15,22 @@ from pipeline.vision.tracking import memory_bank
 from pipeline.vision.tracking.coarse_mask import CoarseMask
 
 GROWTH, ROOM, FRAME_ROOM = 1.25, 0.2, 0.08
-"""A side of a window is GROWTH times the object's, plus ROOM times its longer side, plus FRAME_ROOM times the frame's longer side."""
+"""A side of a window is GROWTH times the object's, plus ROOM times its longer side, plus FRAME_ROOM times the frame's
+longer side."""
 TILE = 3.0
 """SAM still notices an object in a tile whose sides are this many times those of its own window."""
 HINT_SCORE = -1.0
 """From this score, what SAM notices in a tile gets a closer look."""
 FOUND_SCORE, FOUND_IOU = 3.0, 0.7
-"""A lost object is found from these scores. They are strict, because SAM tends to take whatever is in the middle of a window."""
+"""A lost object is found from these scores.
+They are strict, because SAM tends to take whatever is in the middle of a window."""
 LARGEST_RETURN = 4.0
 """An object comes back with sides of at most this many times their earlier length."""
 REJECTED = 8
 """The search by colours leaves out this many places that SAM has rejected last."""
 TEMPLATE_SIDE, LARGEST_SCALE = 16, 0.5
-"""That search shrinks the object to this many pixels, and the frame with it. Frames are at least halved, which limits the time."""
+"""That search shrinks the object to this many pixels, and the frame with it.
+Frames are at least halved, which limits the time."""
 
 
 @dataclass(frozen=True)
@@ -62,7 +65,10 @@ def detect(memory: memory_bank.MemoryBank, rgb: Picture, window: Box, *, least_s
 
 
 class Template:
-    """Searches a frame for a small object by its colours. That is quick but often wrong, so it only tells SAM where to search."""
+    """Searches a frame for a small object by its colours.
+
+    That is quick but often wrong, so it only tells SAM where to search.
+    """
 
     def __init__(self, rgb: Picture, pixels: Bool[np.ndarray, "h w"]) -> None:
         self.box = Box.of(pixels)
@@ -85,10 +91,16 @@ class Template:
 
 
 class Redetector:
-    """Each frame gets a look at one tile, or at the last place. For a small object, it also gets one where the colours fit best."""
+    """Each frame gets a look at one tile, or at the last place.
+
+    For a small object, it also gets one where the colours fit best.
+    """
 
     def __init__(self, memory: memory_bank.MemoryBank, template: Template, *, last: Box, shape: Sequence[int]) -> None:
-        """`memory` and `template` are of the whole object. SAM does not recognise it by the sliver that was seen last."""
+        """`memory` and `template` are of the whole object.
+
+        SAM does not recognise it by the sliver that was seen last.
+        """
         self.memory = memory
         self.best_confidence = 0.0
         """Of the closer looks at the latest frame."""

@@ -19,10 +19,12 @@ SELECTION_PIXELS = 1024 * 576
 PLAUSIBLE = 0.15
 """One click selects the largest candidate whose expected IoU is at least this share of the best.
 
-For a click on a shirt, SAM expects 0.9 for the shirt and 0.3 for the person. For a ball in a hand, it expects less than 0.1 for the person.
+For a click on a shirt, SAM expects 0.9 for the shirt and 0.3 for the person.
+For a ball in a hand, it expects less than 0.1 for the person.
 """
 ONE_PIECE = 0.8
-"""A candidate is in one piece if its largest component has this share of its area. This rejects masks such as a face and two hands."""
+"""A candidate is in one piece if its largest component has this share of its area.
+This rejects masks such as a face and two hands."""
 MASK_LOGIT = 3.0
 """How sure SAM is told to be of a mask that a click corrects. With more, it ignores the click."""
 CRUMB = 0.05
@@ -54,7 +56,10 @@ class Selector:
 
     @torch.inference_mode()
     def corrected(self, mask: Mask, x: float, y: float) -> Mask:
-        """A click outside the mask adds to it, and one inside takes away. Only the piece at the click changes: corrections stay."""
+        """A click outside the mask adds to it, and one inside takes away.
+
+        Only the piece at the click changes: corrections stay.
+        """
         pixel = _pixel(mask, x, y)
         if not mask.any():
             candidate = self(x, y)
@@ -72,16 +77,24 @@ class Selector:
 
     @torch.inference_mode()
     def smaller(self, mask: Mask, x: float, y: float) -> Mask:
-        """Returns the largest of SAM's candidates at this pixel that is only a part of the mask, such as a face. It may be empty."""
+        """Returns the largest of SAM's candidates at this pixel that is only a part of the mask, such as a face.
+
+        It may be empty.
+        """
         pixel = _pixel(mask, x, y)
         candidates = self._model.segment(self._features, [self._click(x, y)])
         parts = (np.minimum(mask, _without_holes(self._matte(logits))) for logits in candidates.logits)
         pieces = (part * _piece_at(part > 127, pixel) for part in parts)
-        smaller = (piece for piece in pieces if np.count_nonzero(piece > 127) < LARGEST_PART * np.count_nonzero(mask > 127))
+        smaller = (
+            piece for piece in pieces if np.count_nonzero(piece > 127) < LARGEST_PART * np.count_nonzero(mask > 127)
+        )
         return max(smaller, key=np.count_nonzero, default=np.zeros_like(mask))
 
     def _part_at(self, inside: Bool[np.ndarray, "h w"], pixel: tuple[int, int]) -> Bool[np.ndarray, "h w"]:
-        """Returns the best of SAM's candidates that is only a part of the mask. If there is none, all that is connected to the click."""
+        """Returns the best of SAM's candidates that is only a part of the mask.
+
+        If there is none, all that is connected to the click.
+        """
         candidates = self._model.segment(self._features, [self._click(pixel[1], pixel[0])])
         small = resized_by_side(inside.astype(np.uint8), *candidates.logits.shape[:0:-1]) > 0
         for n in 1 + candidates.iou[1:].cpu().numpy().argsort()[::-1]:
@@ -130,7 +143,10 @@ def _without_crumbs(mask: Mask, where: Bool[np.ndarray, "h w"]) -> Mask:
 
 
 def _piece_at(pixels: Bool[np.ndarray, "h w"], pixel: tuple[int, int]) -> Bool[np.ndarray, "h w"]:
-    """Returns the connected pixels around one, with their soft edge. Thin lines, as between two nearly equal outlines, connect nothing."""
+    """Returns the connected pixels around one, with their soft edge.
+
+    Thin lines, as between two nearly equal outlines, connect nothing.
+    """
     kernel = np.ones((3, 3), np.uint8)
     _, labels = cv2.connectedComponents(cv2.morphologyEx(pixels.astype(np.uint8), cv2.MORPH_OPEN, kernel))
     return cv2.dilate(((labels == labels[pixel]) & (labels > 0)).astype(np.uint8), kernel, iterations=3) > 0

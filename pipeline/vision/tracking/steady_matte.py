@@ -25,7 +25,8 @@ SAME_COLOUR = 12.0
 NOISE_BLUR = 1.5
 """In pixels: the standard deviation of the area in which colours are compared."""
 MOST_SHIFT = 0.002
-"""As a share of the longer side. An edge moves no further, so a white thing that crosses a white wall leaves no trail."""
+"""As a share of the longer side.
+An edge moves no further, so a white thing that crosses a white wall leaves no trail."""
 
 
 def frames_around(t: int, shot: Shot) -> range:

@@ -1,7 +1,8 @@
 """Follows an object from one mask, frame by frame.
 
-SAM sees only a window around the object, which is many times faster than the whole frame. A lost object is searched for in the
-whole frame. Once it is found, it is followed backwards through the last frames, in which it was only partly visible.
+SAM sees only a window around the object, which is many times faster than the whole frame.
+A lost object is searched for in the whole frame.
+Once it is found, it is followed backwards through the last frames, in which it was only partly visible.
 """
 
 from collections.abc import Sequence
@@ -20,7 +21,8 @@ from pipeline.vision.tracking.redetection import Candidate, Redetector, Template
 SHRINKING = 0.93
 """A window keeps at least this share of its size from frame to frame, because the object may be partly hidden."""
 SLACK = 0.03
-"""A window stays where it is until an edge should move by this share of its side. Each move makes SAM's outline jitter."""
+"""A window stays where it is until an edge should move by this share of its side.
+Each move makes SAM's outline jitter."""
 FORGETTING = 0.98
 """The factor by which the full size of an object shrinks in each frame in which it looks smaller."""
 JUMP = 2.5
@@ -51,7 +53,9 @@ class TrackerState:
         """Unsure frames are not remembered: they would teach SAM the wrong object."""
         memory = self.memory.after(found.prediction) if found.confidence >= LOST else self.memory
         velocity = (self.velocity + found.box.centre - self.box.centre) / 2
-        return TrackerState(memory, found.box, found.window, velocity, np.maximum(found.box.size, FORGETTING * self.full_size))
+        return TrackerState(
+            memory, found.box, found.window, velocity, np.maximum(found.box.size, FORGETTING * self.full_size)
+        )
 
     def next_window(self, shape: Sequence[int]) -> Box:
         size = np.maximum(window_size(self.box, shape), SHRINKING * self.window.size)
@@ -59,7 +63,10 @@ class TrackerState:
         return self.window if (np.abs(wanted.gaps(self.window)) < SLACK * np.tile(wanted.size, 2)).all() else wanted
 
     def is_leaving(self, frame: Box) -> bool:
-        """Whether it is at a border, and most of it will be outside. Touching is not enough: a portrait always touches the bottom."""
+        """Whether it is at a border, and most of it will be outside.
+
+        Touching is not enough: a portrait always touches the bottom.
+        """
         outwards = np.maximum(np.concatenate([-self.velocity, self.velocity]), 0)
         gaps = self.box.gaps(frame) - 2 * outwards
         is_mostly_outside = gaps + np.tile(self.box.size, 2) <= np.tile(self.full_size, 2) / 2
@@ -101,7 +108,8 @@ class Tracker:
 
     def _track(self, state: TrackerState, rgb: Picture) -> Candidate | None:
         found = detect(state.memory, rgb, state.next_window(self._shape))
-        if found and ((found.box.gaps(found.window) == 0) & (found.window.gaps(self._frame) > 0)).any():  # the window cuts it off
+        # the window cuts it off
+        if found and ((found.box.gaps(found.window) == 0) & (found.window.gaps(self._frame) > 0)).any():
             return detect(state.memory, rgb, window_around(found.box, self._shape)) or found
         return found
 
@@ -113,7 +121,10 @@ class Tracker:
         return found.as_mask(coverage)
 
     def _resume(self, memory: memory_bank.MemoryBank, found: Candidate) -> list[CoarseMask]:
-        """Goes on with an object that was found again. It may be another one, so the frames in which it comes back are unsure."""
+        """Goes on with an object that was found again.
+
+        It may be another one, so the frames in which it comes back are unsure.
+        """
         self._state = state = replace(self._state, memory=memory, box=found.box, velocity=np.zeros(2)).after(found)
         masks = [*self.finish(), found.as_mask(UNSURE)]
         for index in reversed(range(len(self._waiting))):

@@ -1,7 +1,7 @@
 """Labels follow the strokes of a person: patches that look like those under a stroke get its class.
 
-This is the regression of a Gaussian process: the found labels are its mean, and the strokes are what has been observed. Where somebody
-confirms a label, it also holds against strokes elsewhere.
+This is the regression of a Gaussian process: the found labels are its mean, and the strokes are what has been observed.
+Where somebody confirms a label, it also holds against strokes elsewhere.
 """
 
 import numpy as np
@@ -15,7 +15,8 @@ from pipeline.extraction.segmenter.patches import CELLS, PatchFeatures, fitted, 
 from pipeline.weights import dinov2
 
 REACH = 0.25
-"""How different patches may look that a stroke still changes. With a larger value, fewer strokes are needed, but more go too far."""
+"""How different patches may look that a stroke still changes.
+With a larger value, fewer strokes are needed, but more go too far."""
 
 NOISE = 0.1
 """How far labels may differ from a stroke, as a variance."""
@@ -24,10 +25,12 @@ COVERED = 0.15
 """A stroke counts in patches of which it covers at least this share."""
 
 LEAST_GAIN = 0.1
-"""A pixel only changes to a class whose score the strokes have raised by this much. So other labels keep their fine outlines."""
+"""A pixel only changes to a class whose score the strokes have raised by this much.
+So other labels keep their fine outlines."""
 
 NEARBY = 0.05
-"""Where a class already has this share, it only grows into classes that a stroke crosses. Otherwise, one stroke would widen all cars."""
+"""Where a class already has this share, it only grows into classes that a stroke crosses.
+Otherwise, one stroke would widen all cars."""
 
 BALANCE = 0.5
 """For the labels of a new picture: see `segmentation_model.balance`."""
@@ -49,8 +52,15 @@ class Follower:
         self.points = F.normalize(points - points.mean(dim=0), dim=1)
 
     def add(self, rgb: UInt8[np.ndarray, "h w 3"], labels: UInt8[np.ndarray, "n h w"]) -> UInt8[np.ndarray, "h w"]:
-        """Adds a picture, and returns its labels. They are learned from the `labels` of the others, with all corrections so far."""
-        features, colours, ids = self._features(rgb), torch.from_numpy(rgb[None]).movedim(-1, 1) / 255, np.unique(labels)
+        """Adds a picture, and returns its labels.
+
+        They are learned from the `labels` of the others, with all corrections so far.
+        """
+        features, colours, ids = (
+            self._features(rgb),
+            torch.from_numpy(rgb[None]).movedim(-1, 1) / 255,
+            np.unique(labels),
+        )
         shares = shares_of(labels, ids.tolist(), [CELLS * side for side in self.size])
         scores = fitted(list(self.features), list(shares), BALANCE)(features).softmax(dim=1)
         self._store(torch.cat([self.features, features]), torch.cat([self.colours, colours]))
@@ -73,7 +83,10 @@ class Follower:
         change = torch.linalg.solve(alike[seen] + uncertainty, strokes[seen] / covered[seen, None] - shares[seen])
         before, added = (one.unflatten(0, (len(found), *self.size)).movedim(-1, 1) for one in (shares, alike @ change))
         best = sharpened(before + added, self.colours).argmax(dim=1, keepdim=True)
-        nearby, gain = (F.interpolate(one, found.shape[1:], mode="bilinear").gather(1, best)[:, 0].numpy() for one in (before, added))
+        nearby, gain = (
+            F.interpolate(one, found.shape[1:], mode="bilinear").gather(1, best)[:, 0].numpy()
+            for one in (before, added)
+        )
         changes = (gain > LEAST_GAIN) & ((nearby < NEARBY) | np.isin(found, found[is_drawn]))
         return np.where(is_drawn, drawn, np.where(changes, ids[best[:, 0].numpy()], found))
 

@@ -1,4 +1,7 @@
-"""Any frame of the footage, as the clips would show it. The clips leave out some frames, and most of those of a long video."""
+"""Any frame of the footage, as the clips would show it.
+
+The clips leave out some frames, and most of those of a long video.
+"""
 
 from functools import cached_property
 from pathlib import Path
@@ -19,7 +22,10 @@ class Frames:
 
     def __init__(self, source: params.Videos | params.Frames, clips: params.Clips) -> None:
         path = paths.raw(source.path)
-        self.clips, self.sequences = clips, [_Sequence(item, raw_files.root(path)) for item in items_of(source, raw_files.names(path))]
+        self.clips, self.sequences = (
+            clips,
+            [_Sequence(item, raw_files.root(path)) for item in items_of(source, raw_files.names(path))],
+        )
         self.starts = np.cumsum([0, *map(len, self.sequences)]).tolist()
 
     def __len__(self) -> int:
@@ -41,12 +47,20 @@ class _Sequence:
         return len(self.item.files if self.video is None else self.video)
 
     def frame(self, t: int) -> UInt8[np.ndarray, "h w 3"]:
-        return next(trimming.cropped([self._whole(t)], self._picture)) if self.item.parameters.get("cut_bars") else self._whole(t)
+        return (
+            next(trimming.cropped([self._whole(t)], self._picture))
+            if self.item.parameters.get("cut_bars")
+            else self._whole(t)
+        )
 
     def _whole(self, t: int) -> UInt8[np.ndarray, "h w 3"]:
         if self.video is not None:
             return next(self.video.read(range(t, t + 1)))
-        return next(image_files.sequence(self.root, self.item.files[t : t + 1], self.item.parameters.get("pages", ())[t : t + 1]))
+        return next(
+            image_files.sequence(
+                self.root, self.item.files[t : t + 1], self.item.parameters.get("pages", ())[t : t + 1]
+            )
+        )
 
     @cached_property
     def _picture(self) -> Box:

@@ -1,4 +1,6 @@
-"""The pictures of `vid2vid label`: frames that differ, with the labels that were found in them, or that somebody has saved."""
+"""The pictures of `vid2vid label`: frames that differ, with the labels that were found in them, or that somebody has
+saved.
+"""
 
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -38,7 +40,9 @@ def found(clips: Path, segmentation_model: Path) -> Pictures:
 
 def saved(folder: Path) -> Pictures:
     pictures, palette = labelled_pictures(folder)
-    return Pictures(np.stack([one.rgb() for one in pictures]), np.stack([one.label() for one in pictures]), palette.classes)
+    return Pictures(
+        np.stack([one.rgb() for one in pictures]), np.stack([one.label() for one in pictures]), palette.classes
+    )
 
 
 def save(pictures: Pictures, folder: Path) -> None:
@@ -71,7 +75,9 @@ def _candidates(clips: Path) -> UInt8[np.ndarray, "n h w 3"]:
 
 def different(rgb: UInt8[np.ndarray, "n h w 3"]) -> UInt8[np.ndarray, "m h w 3"]:
     """Begins with the frame in the middle, and adds the one that differs most from all chosen ones."""
-    small = np.stack([cv2.resize(one, (16, 16), interpolation=cv2.INTER_AREA).ravel() for one in rgb]).astype(np.float32)
+    small = np.stack([cv2.resize(one, (16, 16), interpolation=cv2.INTER_AREA).ravel() for one in rgb]).astype(
+        np.float32
+    )
     chosen, distance = [len(rgb) // 2], np.full(len(rgb), np.inf, np.float32)
     while len(chosen) < min(COUNT, len(rgb)):
         distance = np.minimum(distance, np.linalg.norm(small - small[chosen[-1]], axis=1))

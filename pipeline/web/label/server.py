@@ -28,18 +28,34 @@ KNOWN = ("camvid", "cityscapes_train")
 """Palettes whose names of classes are suggested."""
 
 
-def application(name: str, pictures: Pictures, after: str, save: Callable[[Pictures], str], frames: Frames | None = None) -> Starlette:
-    """`after` says what `vid2vid run` then does. `save` returns a sentence for the page. `frames` can be added to the pictures."""
+def application(
+    name: str, pictures: Pictures, after: str, save: Callable[[Pictures], str], frames: Frames | None = None
+) -> Starlette:
+    """`after` says what `vid2vid run` then does.
+
+    `save` returns a sentence for the page. `frames` can be added to the pictures.
+    """
     follower, (height, width) = Follower(pictures.rgb), pictures.label.shape[1:]
     known = {one.name: one.thing for palette in KNOWN for one in palettes.load(palette).classes if one.learned}
-    things = {name for name, thing in known.items() if thing} | {one.name for one in pictures.classes if one.thing} | of_tools.THINGS
+    things = (
+        {name for name, thing in known.items() if thing}
+        | {one.name for one in pictures.classes if one.thing}
+        | of_tools.THINGS
+    )
 
     def about(_request: Request) -> Response:
         taken = {one.id: one.colour for one in pictures.classes}
         ids = [id_ for id_ in range(VOID) if id_ not in taken][: MOST_CLASSES - len(taken)]
         free = zip(ids, colours.distinct(len(ids), list(taken.values())), strict=True)
         answer = {
-            **{"name": name, "width": width, "height": height, "names": sorted(known), "run": f"vid2vid run {name}", "after": after},
+            **{
+                "name": name,
+                "width": width,
+                "height": height,
+                "names": sorted(known),
+                "run": f"vid2vid run {name}",
+                "after": after,
+            },
             "frames": len(frames or ()),
             "classes": [_described(one.id, one.colour, name=one.name) for one in pictures.classes],
             "free": [_described(id_, colour) for id_, colour in free],
@@ -55,15 +71,20 @@ def application(name: str, pictures: Pictures, after: str, save: Callable[[Pictu
         if not frames or request.path_params["number"] >= len(frames):
             return Response("The footage has no such frame.", 404)
         rgb = cv2.resize(
-            await run_in_threadpool(frames.__getitem__, request.path_params["number"]), (width, height), interpolation=cv2.INTER_AREA
+            await run_in_threadpool(frames.__getitem__, request.path_params["number"]),
+            (width, height),
+            interpolation=cv2.INTER_AREA,
         )
         if request.method == "GET":
             return _png(rgb)
         with reading_request():
             ids = np.frombuffer(await request.body(), np.uint8).reshape(pictures.label.shape)
         label = await run_in_threadpool(follower.add, rgb, ids)
-        known_label = np.where(np.isin(label, [one.id for one in pictures.classes]), label, np.uint8(VOID))  # if the page is loaded again
-        pictures = replace(pictures, rgb=np.concatenate([pictures.rgb, [rgb]]), label=np.concatenate([pictures.label, [known_label]]))
+        # if the page is loaded again
+        known_label = np.where(np.isin(label, [one.id for one in pictures.classes]), label, np.uint8(VOID))
+        pictures = replace(
+            pictures, rgb=np.concatenate([pictures.rgb, [rgb]]), label=np.concatenate([pictures.label, [known_label]])
+        )
         return Response(label.tobytes())
 
     async def labels(request: Request) -> Response:
@@ -78,7 +99,9 @@ def application(name: str, pictures: Pictures, after: str, save: Callable[[Pictu
         with reading_request():
             given = await request.json()
             label = np.array(given["ids"], np.uint8).reshape(pictures.label.shape)
-            classes = tuple(Class(**one, thing=one["name"].lower() in things) for one in given["classes"] if one["id"] in label)
+            classes = tuple(
+                Class(**one, thing=one["name"].lower() in things) for one in given["classes"] if one["id"] in label
+            )
         return Response(await run_in_threadpool(save, replace(pictures, label=label, classes=classes)))
 
     routes = [

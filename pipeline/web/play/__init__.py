@@ -1,1 +1,3 @@
-"""A trained model that people can touch: a web page with the model running, and the same page as a folder for any web server."""
+"""A trained model that people can touch: a web page with the model running, and the same page as a folder for any web
+server.
+"""

@@ -1,4 +1,6 @@
-"""A trained model as `vid2vid play` needs it: with an example, a camera, and a copy in ONNX that is kept between runs."""
+"""A trained model as `vid2vid play` needs it: with an example, a camera, and a copy in ONNX that is kept
+between runs.
+"""
 
 import json
 import shutil
@@ -36,9 +38,14 @@ class TrainedModel:
         self.model = load(name)
         self.folder, self.task = self.model.folder, self.model.task
         self.entry, self.name, self.networks = self.folder.entry, self.folder.name, self.folder.networks
-        self.shared = None if self.entry or size or not (self.networks / examples.FILE).is_file() else Example.load(self.networks)
+        self.shared = (
+            None if self.entry or size or not (self.networks / examples.FILE).is_file() else Example.load(self.networks)
+        )
         if self.entry and size:
-            raise InputError(f"--size: {self.name} is played at {self.entry.clips.width}x{self.entry.clips.height}, the size of its clips")
+            raise InputError(
+                f"--size: {self.name} is played at {self.entry.clips.width}x{self.entry.clips.height}, "
+                "the size of its clips"
+            )
         self.generator = self.model.generator
         self.kind: MapKind = self.generator.kind
         require_ability(self.task, ability, self.name)
@@ -63,11 +70,18 @@ class TrainedModel:
         return self.shared or examples.without_dataset(self.kind, *self.size)
 
     def _about(self) -> dict[str, Any]:
-        return {"name": self.name, "people": self.kind.shows_person, "canny": self._canny(), "own": self.entry is not None}
+        return {
+            "name": self.name,
+            "people": self.kind.shows_person,
+            "canny": self._canny(),
+            "own": self.entry is not None,
+        }
 
     def _canny(self) -> list[float] | None:
         """The thresholds with which a browser can find the edges of a camera picture by itself."""
-        section = self._camera_preprocessing(Edges(), *self.size).section(Edges.stage) if self.kind.only == Edges() else None
+        section = (
+            self._camera_preprocessing(Edges(), *self.size).section(Edges.stage) if self.kind.only == Edges() else None
+        )
         if not section or section.backend != "canny":
             return None
         return [section.options.get("low", 100.0), section.options.get("high", 200.0)]
@@ -76,12 +90,20 @@ class TrainedModel:
         """Returns how the maps of a camera are found."""
         if self.preprocessing:
             return self.preprocessing.model_copy(update={"width": width, "height": height})
-        notice(f"{self.name} does not say how its {only.title} are found, so a camera uses {only.finder}: export it again to change that")
-        section = load_or_released().shared(params.SECTIONS[only.stage]).model_dump() | {"backend": only.finder, "options": {}}
+        notice(
+            f"{self.name} does not say how its {only.title} are found, so a camera uses {only.finder}: "
+            "export it again to change that"
+        )
+        section = load_or_released().shared(params.SECTIONS[only.stage]).model_dump() | {
+            "backend": only.finder,
+            "options": {},
+        }
         return Preprocessing(width=width, height=height, face_crop=None, stages={only.stage: section})
 
     def exported(self) -> Path | None:
-        """Returns the folder with the exported model, or None if the model, its size or the code that exports it has changed since."""
+        """Returns the folder with the exported model, or None if the model, its size or the code that exports it has
+        changed since.
+        """
         folder = paths.weights() / "played" / self.name
         return folder if (folder / "key").is_file() and (folder / "key").read_text() == self._key() else None
 
@@ -96,7 +118,10 @@ class TrainedModel:
         return folder
 
     def _key(self) -> str:
-        code = {module: fingerprint.module_hash(module) for module in fingerprint.reached_modules("pipeline.trained.onnx.export")}
+        code = {
+            module: fingerprint.module_hash(module)
+            for module in fingerprint.reached_modules("pipeline.trained.onnx.export")
+        }
         used = ("generator.json", "generator.safetensors", *([examples.FILE] if self.shared else []))
         files = {name: fingerprint.file_sha256(self.networks / name) for name in used}
         return fingerprint.key_of({**code, **files, "size": self.size, "about": self._about()})

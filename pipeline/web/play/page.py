@@ -17,7 +17,9 @@ STATIC = Path(__file__).with_name("static"), Path(__file__).parents[1] / "static
 RUNTIME = "onnxruntime-web@1.31.1"
 """ONNX Runtime for browsers. No Python package has it, so npm downloads it."""
 RUNTIME_FILES = [
-    f"{name}{ending}" for name in ("ort-wasm-simd-threaded", "ort-wasm-simd-threaded.asyncify") for ending in (".mjs", ".wasm")
+    f"{name}{ending}"
+    for name in ("ort-wasm-simd-threaded", "ort-wasm-simd-threaded.asyncify")
+    for ending in (".mjs", ".wasm")
 ] + ["ort.wasm.min.mjs", "ort.webgpu.min.mjs"]
 """For WebAssembly, and with `asyncify` or `webgpu` in their names for WebGPU."""
 
@@ -31,7 +33,8 @@ def write(folder: Path) -> None:
     except InputError as problem:
         print(
             f"The web page is not complete ({problem}). Install npm and export again, "
-            f"or copy {', '.join(RUNTIME_FILES)} from the folder dist of the npm package {RUNTIME} to {folder.name}/ort. "
+            f"or copy {', '.join(RUNTIME_FILES)} from the folder dist of the npm package {RUNTIME} "
+            f"to {folder.name}/ort. "
             "Then rename them: .mjs becomes .js."
         )
 
@@ -39,7 +42,8 @@ def write(folder: Path) -> None:
 def _copy(runtime: Path, ort: Path) -> None:
     """Copies ONNX Runtime Web in a form that every web host can serve.
 
-    Many send .mjs files with a type that browsers refuse, and some take no files above 25 MiB, so .wasm files are compressed by zlib.
+    Many send .mjs files with a type that browsers refuse, and some take no files above 25 MiB, so .wasm files are
+    compressed by zlib.
     """
     ort.mkdir()
     for name in RUNTIME_FILES:

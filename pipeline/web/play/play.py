@@ -46,13 +46,15 @@ def play(model: str, size: str | None, port: int | None, browser: bool) -> None:
 
 
 def _convert(player: Player, model: str, size: tuple[int, int] | None) -> None:
-    """Gives the player the exported model as soon as it is written. Another process writes it, so that the video goes on.
+    """Gives the player the exported model as soon as it is written.
+    Another process writes it, so that the video goes on.
 
     It starts after the first frame, which would have to wait for it.
     """
     player.has_begun.wait()
     resource_tracker.ensure_running()  # its start would unblock the signal
-    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGINT])  # the process inherits this, and prints no traceback after Ctrl-C
+    # the process inherits this, and prints no traceback after Ctrl-C
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGINT])
     writing = get_context("spawn").Process(target=_export, args=(model, size, os.getpid()), daemon=True)
     writing.start()
     writing.join()

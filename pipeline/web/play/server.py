@@ -1,4 +1,6 @@
-"""The local web server of `vid2vid play`: the page, the exported model's files, and the model itself, run by ONNX Runtime."""
+"""The local web server of `vid2vid play`: the page, the exported model's files, and the model itself, run by ONNX
+Runtime.
+"""
 
 from collections.abc import Callable, Iterator
 from fractions import Fraction
@@ -31,7 +33,10 @@ class Player:
     """Runs one step after another, for several pages."""
 
     def __init__(self, model: Any, finish: Callable[[np.ndarray], np.ndarray] | None = None) -> None:
-        """`model` has `about`, `state` and `frame`, as in run_model.py. `finish` changes each frame before it is shown."""
+        """`model` has `about`, `state` and `frame`, as in run_model.py.
+
+        `finish` changes each frame before it is shown.
+        """
         self.model, self.finish, self.lock = model, finish, Lock()
         self.states: dict[str, dict[str, np.ndarray]] = {}
         """By video."""
@@ -62,8 +67,11 @@ def rendered(place: trained.Model, maps: np.ndarray, frames_per_second: float, s
         yield file.read_bytes()
 
 
-def application(folder: Path, camera: Camera | None, player: Player | None = None, place: trained.Model | None = None) -> Starlette:
-    """`folder` has an exported model, or only its description if there is a `player`, whose model can change at any time.
+def application(
+    folder: Path, camera: Camera | None, player: Player | None = None, place: trained.Model | None = None
+) -> Starlette:
+    """`folder` has an exported model, or only its description if there is a `player`, whose model can change at any
+    time.
 
     `place`: the trained model, if it can render a film at the size of its footage.
     """
@@ -72,19 +80,26 @@ def application(folder: Path, camera: Camera | None, player: Player | None = Non
     inputs = np.dtype([(name, one["type"], tuple(one["shape"])) for name, one in described.items()])
 
     def about(_request: Request) -> Response:
-        return JSONResponse({**player.model.about, "server": True, "camera": camera is not None, "full_size": place and place.full_size})
+        return JSONResponse(
+            {**player.model.about, "server": True, "camera": camera is not None, "full_size": place and place.full_size}
+        )
 
     async def frame(request: Request) -> Response:
         """Takes the maps of a frame in the order of model.json. Returns the frame."""
         try:
             (maps,) = np.frombuffer(await request.body(), inputs)
         except ValueError:
-            return Response("The page and the model do not fit together: reload the page, or export the model again.", 400)
+            return Response(
+                "The page and the model do not fit together: reload the page, or export the model again.", 400
+            )
         given = {name: maps[name] for name in described}
         return Response(await run_in_threadpool(player.frame, request.query_params.get("video", ""), given))
 
     async def picture(request: Request) -> Response:
-        """Takes an RGBA picture of a camera. Returns the frame, then a drawing of the maps that were found in the picture."""
+        """Takes an RGBA picture of a camera.
+
+        Returns the frame, then a drawing of the maps that were found in the picture.
+        """
         assert camera is not None
         with reading_request():
             rgba = np.frombuffer(await request.body(), np.uint8).reshape(int(request.query_params["height"]), -1, 4)
@@ -92,12 +107,16 @@ def application(folder: Path, camera: Camera | None, player: Player | None = Non
             maps, drawing = await run_in_threadpool(camera, np.ascontiguousarray(rgba[..., :3]))
         except InputError as problem:
             return Response(str(problem), 422)
-        return Response(await run_in_threadpool(player.frame, request.query_params.get("video", ""), maps) + drawing.tobytes())
+        return Response(
+            await run_in_threadpool(player.frame, request.query_params.get("video", ""), maps) + drawing.tobytes()
+        )
 
     async def film(request: Request) -> Response:
         """Takes the maps of all frames, one after the other. Returns what `rendered` yields."""
         if not place:
-            raise InputError("this model holds no real frames, so it has no film at the size of its footage: see clips.full_size")
+            raise InputError(
+                "this model holds no real frames, so it has no film at the size of its footage: see clips.full_size"
+            )
         with reading_request():
             maps, look = np.frombuffer(await request.body(), inputs), abs(int(request.query_params["look"]))
         if not len(maps):
@@ -106,6 +125,11 @@ def application(folder: Path, camera: Camera | None, player: Player | None = Non
             rendered(place, maps, player.model.about["frames_per_second"], look), media_type="application/octet-stream"
         )
 
-    answers = [Route("/model.json", about), *(Route(f"/{one.__name__}", one, methods=["POST"]) for one in (frame, picture, film))]
-    files = StaticFiles(directory=folder, packages=[("pipeline.web.play", "static"), ("pipeline.web", "static")], html=True)
+    answers = [
+        Route("/model.json", about),
+        *(Route(f"/{one.__name__}", one, methods=["POST"]) for one in (frame, picture, film)),
+    ]
+    files = StaticFiles(
+        directory=folder, packages=[("pipeline.web.play", "static"), ("pipeline.web", "static")], html=True
+    )
     return guarded([*answers, Mount("/", files)])

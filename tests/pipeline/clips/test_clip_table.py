@@ -34,7 +34,9 @@ def test_describe(mine):
     folder = paths.stage("mine", "dataset")
     folder.mkdir(parents=True)
     for split, shares in {"train": [0.25, 0.75, 0.0], "test": [0.5, 0.5, 0.0]}.items():
-        pd.DataFrame({"class": ["NA", "007", "void"], "share": shares}).to_csv(folder / f"{split}_classes.csv", index=False)
+        pd.DataFrame({"class": ["NA", "007", "void"], "share": shares}).to_csv(
+            folder / f"{split}_classes.csv", index=False
+        )
     lines = clip_table.described("mine").splitlines()
     assert [line.split() for line in lines[-2:]] == [["007", "0.7500", "0.5000"], ["NA", "0.2500", "0.5000"]]
 

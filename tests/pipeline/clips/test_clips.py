@@ -49,7 +49,9 @@ def test_too_short_sequence_raises(num_frames, test_frames, shots, problem):
         plan_cuts(Footage(iter(()), num_frames, "15/1", shots=shots), test_frames, clips(8), "a")
 
 
-@pytest.mark.parametrize(("size", "box"), [((32, 20), Box(0, 0, 96, 66)), ((48, 96), Box(7, 3, 60, 61)), ((130, 100), Box(10, 5, 70, 50))])
+@pytest.mark.parametrize(
+    ("size", "box"), [((32, 20), Box(0, 0, 96, 66)), ((48, 96), Box(7, 3, 60, 61)), ((130, 100), Box(10, 5, 70, 50))]
+)
 def test_points_are_cropped_and_scaled_like_images(size, box):
     """Compares each point with the centre of a bright square around it."""
     x, y = 41.0, 29.0
@@ -60,7 +62,10 @@ def test_points_are_cropped_and_scaled_like_images(size, box):
     landmarks = np.full((68, 2), (x, y), np.float32)
     shown = fit(SourceFrame(rgb, rgb[..., 0], landmarks=landmarks, keypoints=keypoints), box, *size)
     light = shown.rgb[..., 0].astype(float)
-    centre = (light.sum(axis=0) @ np.arange(size[0]) / light.sum(), light.sum(axis=1) @ np.arange(size[1]) / light.sum())
+    centre = (
+        light.sum(axis=0) @ np.arange(size[0]) / light.sum(),
+        light.sum(axis=1) @ np.arange(size[1]) / light.sum(),
+    )
     np.testing.assert_allclose(shown.landmarks[3], centre, atol=0.05)
     np.testing.assert_allclose(shown.keypoints[0, 5], (*centre, 0.5), atol=0.05)
     assert np.count_nonzero(shown.keypoints) == 3  # points that were not found stay 0
@@ -69,7 +74,10 @@ def test_points_are_cropped_and_scaled_like_images(size, box):
 
 
 def test_optical_flow_is_scaled_and_not_visible_outside_the_crop():
-    """Enlarges columns 2 to 5 of 8 by a factor of two. The flow is two columns to the right. Column 3 is not visible."""
+    """Enlarges columns 2 to 5 of 8 by a factor of two.
+
+    The flow is two columns to the right. Column 3 is not visible.
+    """
     columns = np.broadcast_to(np.arange(8, dtype=np.uint8), (16, 8))
     flow = np.full((16, 8, 2), [2, 0], np.float32)
     frame = SourceFrame(columns[..., None].repeat(3, -1), columns, None, {1: flow}, {1: columns != 3})

@@ -29,5 +29,7 @@ def test_moving_crop_follows_the_face():
 def test_moving_crop_is_smoothed():
     random = np.random.default_rng(0)
     person = {t: face(100 + random.normal(0, 5), 60, 20) for t in range(60)}
-    shakes = [np.std([box.left for box in crop_boxes(person, range(60), follow, 2.5, 200, 300)]) for follow in (0.3, 10.0)]
+    shakes = [
+        np.std([box.left for box in crop_boxes(person, range(60), follow, 2.5, 200, 300)]) for follow in (0.3, 10.0)
+    ]
     assert shakes[0] > 3 * shakes[1]

@@ -14,8 +14,10 @@ def face(left: float, top: float, size: float) -> Face:
 @pytest.mark.parametrize(
     ("seen", "lefts"),
     [
-        ([[(100, 40), (20, 30)], [(22, 50), (103, 40)], [(106, 40), (24, 30)]], [100, 103, 106]),  # the largest on average, in any order
-        ([[(0, 20), (33, 19)], [(20, 20), (53, 19)], [(40, 20), (73, 19)]], [0, 20, 40]),  # moves by its own width, next to another
+        # the largest on average, in any order
+        ([[(100, 40), (20, 30)], [(22, 50), (103, 40)], [(106, 40), (24, 30)]], [100, 103, 106]),
+        # moves by its own width, next to another
+        ([[(0, 20), (33, 19)], [(20, 20), (53, 19)], [(40, 20), (73, 19)]], [0, 20, 40]),
         ([[(0, 24), (22, 20)], [(22, 20)], [(21, 20)]], [22, 22, 21]),  # the larger neighbour leaves
         ([[(0, 20)], [], [(4, 20)], [(5, 20)]], [0, 4, 5]),  # lost once
     ],
@@ -27,7 +29,9 @@ def test_largest_face_is_tracked(seen, lefts):
 
 def test_clip_without_a_face_raises():
     seen = {0: [face(0, 0, 20)], 5: [face(0, 0, 20)], 10: [face(100, 0, 20)], 15: [face(100, 0, 20)], 20: []}
-    with pytest.raises(InputError, match="frames 0 to 19: a face was found in 2 of 4 searched frames, but source.face_lost is 1"):
+    with pytest.raises(
+        InputError, match="frames 0 to 19: a face was found in 2 of 4 searched frames, but source.face_lost is 1"
+    ):
         track_in_clip(seen, range(20), 1)
     with pytest.raises(InputError, match="found in 0 of 1 searched frames"):
         track_in_clip(seen, range(16, 24), 9)

@@ -23,7 +23,17 @@ def test_short_gaps_are_interpolated():
     np.testing.assert_allclose(fill_gaps(moving(9, 3, 4, 7), 2), moving(9), rtol=1e-6)
     at_the_ends = fill_gaps(moving(6, 0, 4, 5), 2)
     np.testing.assert_array_equal(at_the_ends, moving(6)[[1, 1, 2, 3, 3, 3]])
-    assert present(fill_gaps(moving(9, 1, 3, 4, 5), 2)).tolist() == [True, True, True, False, False, False, True, True, True]
+    assert present(fill_gaps(moving(9, 1, 3, 4, 5), 2)).tolist() == [
+        True,
+        True,
+        True,
+        False,
+        False,
+        False,
+        True,
+        True,
+        True,
+    ]
     assert not present(fill_gaps(moving(2, 0, 1), 5)).any()
 
 
@@ -31,5 +41,7 @@ def test_smoothing_does_not_cross_gaps():
     """A Gaussian of deviation d reduces the deviation of white noise by the factor sqrt(2 d sqrt(pi))."""
     noise = np.random.default_rng(0).normal(50, 1, (4000, 1, 2)).astype(np.float32)
     assert smoothed(noise, 2.0).std() == pytest.approx(1 / np.sqrt(4 * np.sqrt(np.pi)), rel=0.05)
-    steps = np.concatenate([np.zeros((5, 1, 2)), np.full((1, 1, 2), np.nan), np.full((5, 1, 2), 100)]).astype(np.float32)
+    steps = np.concatenate([np.zeros((5, 1, 2)), np.full((1, 1, 2), np.nan), np.full((5, 1, 2), 100)]).astype(
+        np.float32
+    )
     np.testing.assert_array_equal(smoothed(steps, 3.0), steps)

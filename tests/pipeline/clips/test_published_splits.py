@@ -55,7 +55,12 @@ def test_folders_beside_train(tmp_path):
 
 
 def test_the_first_fold_counts(tmp_path):
-    lists = {"testlist01.txt": "a.avi", "testlist02.txt": "b.avi", "trainlist01.txt": "b.avi 1", "trainlist02.txt": "a.avi 1"}
+    lists = {
+        "testlist01.txt": "a.avi",
+        "testlist02.txt": "b.avi",
+        "trainlist01.txt": "b.avi 1",
+        "trainlist02.txt": "a.avi 1",
+    }
     for name, text in lists.items():
         (tmp_path / name).write_text(text)
     assert of_files(tmp_path, [*lists], ["a.avi", "b.avi"]) == {"a.avi": "test", "b.avi": "train"}

@@ -92,7 +92,9 @@ def test_broken_links_and_invalid_names_raise(project):
     (project / "raw").mkdir()
     link = project / "raw/gone.png"
     link.symlink_to("nowhere.png")
-    with pytest.raises(InputError, match=r"gone\.png: cannot be read \(No such file or directory\); remove it if it is a broken link"):
+    with pytest.raises(
+        InputError, match=r"gone\.png: cannot be read \(No such file or directory\); remove it if it is a broken link"
+    ):
         raw_files.run("mine", project / "raw")
     link.rename(project / "raw" / os.fsdecode(b"caf\xe9.mp4"))
     with pytest.raises(InputError, match="the file name is not UTF-8 text: rename it"):

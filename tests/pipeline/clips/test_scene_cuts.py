@@ -42,7 +42,9 @@ def held(frames: list[np.ndarray], times: int) -> list[np.ndarray]:
     return list((repeated + np.random.default_rng(0).normal(0, 1, repeated.shape)).clip(0, 255).astype(np.uint8))
 
 
-@pytest.mark.parametrize("levels", [{9: 90}, {9: -120, 10: -120}, {9: 255, 10: 255, 11: 255}, {9: 180, 10: 120, 11: 60}])
+@pytest.mark.parametrize(
+    "levels", [{9: 90}, {9: -120, 10: -120}, {9: 255, 10: 255, 11: 255}, {9: 180, 10: 120, 11: 60}]
+)
 def test_a_flash_is_not_a_cut(levels):
     frames = flashed(scene(2, 20, 0), levels)
     assert scene_cuts.shots(frames, 3.0) == () and 9 in scene_cuts.shots(frames, 2.0, ignore_flashes=False)

@@ -10,7 +10,13 @@ from pipeline.errors import InputError
 def source(folder: Path, table: str | None) -> params.Videos:
     if table is not None:
         (folder / "splits.csv").write_text(table, encoding="utf-8")
-    values = {"kind": "videos", "path": str(folder), "frames_per_second": None, "scene_threshold": None, "splits": "splits.csv"}
+    values = {
+        "kind": "videos",
+        "path": str(folder),
+        "frames_per_second": None,
+        "scene_threshold": None,
+        "splits": "splits.csv",
+    }
     return params.Videos(**values, test_videos=[], test_frames=0)
 
 
@@ -25,7 +31,8 @@ def test_names_match_files_that_are_spelled_differently(tmp_path):
     """A Mac stores the ë of a file name as two characters. Excel writes another, and Windows has backslashes."""
     names = ["drives/Zoe\u0308.mp4", "drives/ben.mp4"]
     found = splits.test_frames(
-        source(tmp_path, "Sequence;Split\r\ndrives\\Zo\u00eb.mp4 ;Test\r\ndrives/ben.mp4;train\r\n;\r\n"), dict.fromkeys(names, 5)
+        source(tmp_path, "Sequence;Split\r\ndrives\\Zo\u00eb.mp4 ;Test\r\ndrives/ben.mp4;train\r\n;\r\n"),
+        dict.fromkeys(names, 5),
     )
     assert found == dict(zip(names, ("all", 0), strict=True))
 
@@ -33,7 +40,10 @@ def test_names_match_files_that_are_spelled_differently(tmp_path):
 @pytest.mark.parametrize(
     ("table", "problem"),
     [
-        ("sequence,split\na,trian\nb,test\n", "splits.csv: the split of a is 'trian', it must be one of train, test, none"),
+        (
+            "sequence,split\na,trian\nb,test\n",
+            "splits.csv: the split of a is 'trian', it must be one of train, test, none",
+        ),
         ("sequence,split\na,train\na,test\nb,test\n", "splits.csv: a has two rows"),
         ("sequence,split\na,train\nb,test\nc,train\n", "splits.csv: there is no c in"),
         ("sequence,split\nb,test\n", "splits.csv: has no row for a: add one with the split train, test or none"),

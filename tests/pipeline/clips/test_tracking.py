@@ -12,7 +12,9 @@ class Person:
     number: int
 
 
-def person(x: float, y: float, size: float = 40.0, *, number: int = 0, noise: int = 0, keypoints: bool = True) -> Person:
+def person(
+    x: float, y: float, size: float = 40.0, *, number: int = 0, noise: int = 0, keypoints: bool = True
+) -> Person:
     """25 keypoints in a box of size/2 x size around (x, y)."""
     points = np.random.default_rng(7).uniform(-0.5, 0.5, (25, 2)) * (size / 2, size) + (x, y)
     points += np.random.default_rng(noise).normal(0, 0.5, (25, 2))
@@ -34,7 +36,10 @@ def test_two_people_who_pass_each_other_are_not_confused(keypoints, hidden):
 
 def test_a_person_far_from_all_others_is_a_new_one():
     frames = {0: [person(50, 50)], 1: [person(150, 50)], 2: [person(150, 50), person(52, 50)]}
-    assert [{t: one.points[0, 0] + 10 for t, one in found.items()} for found in track(frames)] == [{0: 50, 2: 52}, {1: 150, 2: 150}]
+    assert [{t: one.points[0, 0] + 10 for t, one in found.items()} for found in track(frames)] == [
+        {0: 50, 2: 52},
+        {1: 150, 2: 150},
+    ]
 
 
 def test_an_old_false_detection_does_not_take_over():

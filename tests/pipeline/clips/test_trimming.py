@@ -81,7 +81,10 @@ def test_a_plain_wall_beside_bars_stays():
 
 def test_a_ball_that_comes_nearer_does_not_fade_in():
     y, x = np.mgrid[:144, :192]
-    frames = [np.where(np.hypot(y - 72, x - 96) < 6 + t / 2, 20, 200).astype(np.uint8)[..., None].repeat(3, axis=-1) for t in range(100)]
+    frames = [
+        np.where(np.hypot(y - 72, x - 96) < 6 + t / 2, 20, 200).astype(np.uint8)[..., None].repeat(3, axis=-1)
+        for t in range(100)
+    ]
     assert trimming.find(frames).kept.all()
 
 
@@ -135,7 +138,9 @@ def test_clips_have_neither_bars_nor_fades(edited, project):
     assert (rows[0]["first_frame"], rows[-1]["first_frame"] + rows[-1]["num_frames"]) == (10, 70)
     for row in rows:
         stored = arrays.reading(project / "out" / row["clip"] / "frames.zip")["rgb"][:]
-        assert np.array_equal(stored, np.stack([*video.frames(project / "film.mp4")])[row["first_frame"] :][: len(stored), :, 16:112])
+        assert np.array_equal(
+            stored, np.stack([*video.frames(project / "film.mp4")])[row["first_frame"] :][: len(stored), :, 16:112]
+        )
 
 
 def test_an_empty_video_among_others_is_left_out(edited, project, capsys):
@@ -155,7 +160,9 @@ def test_labels_are_cropped_and_left_out_with_their_frames(edited, project):
             Image.fromarray(pixels).save(project / "raw" / folder / f"{t}.png")
     new_from_footage.run("mine", project / "raw", "street", quick=True)
     (item,) = items_of(load(paths.PARAMS).entry("mine").source, raw_files.names(project / "raw"))
-    assert [np.unique(frame.label).tolist() for frame in open_item(item, project / "raw").frames] == [[t % 11] for t in range(10, 70)]
+    assert [np.unique(frame.label).tolist() for frame in open_item(item, project / "raw").frames] == [
+        [t % 11] for t in range(10, 70)
+    ]
 
 
 def test_the_keys_of_an_edit_have_the_bars_and_are_in_no_fade(edited, project):

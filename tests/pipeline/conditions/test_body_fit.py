@@ -22,7 +22,9 @@ def test_a_cut_to_a_closer_view_keeps_the_size():
 
 
 def test_frames_of_the_training_without_anybody_do_not_count():
-    (fit, *_) = fit_shots(body_points(standing(10, feet=40, height=30)[:, 0]), [], np.concatenate([TRAINED, np.nan * TRAINED]), 128)
+    (fit, *_) = fit_shots(
+        body_points(standing(10, feet=40, height=30)[:, 0]), [], np.concatenate([TRAINED, np.nan * TRAINED]), 128
+    )
     assert fit.scale == 2
 
 
@@ -31,4 +33,6 @@ def test_missing_legs_stand_as_in_the_training():
     trained[:, [9, 10]] = trained[:, [8]] + [(-3, 0), (-4, 15)]
     half = standing(50, feet=100, height=60)[:, 0]
     half[:, [11, 14]] = 0
-    np.testing.assert_allclose(with_legs(half, trained)[0, [9, 10, 11, 13]], [(47, 70, 1), (46, 85, 1), (50, 100, 1), (0, 0, 0)])
+    np.testing.assert_allclose(
+        with_legs(half, trained)[0, [9, 10, 11, 13]], [(47, 70, 1), (46, 85, 1), (50, 100, 1), (0, 0, 0)]
+    )

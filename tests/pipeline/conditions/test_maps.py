@@ -57,7 +57,9 @@ def test_generator_json_has_the_keys_of_the_first_release():
 
 
 def test_a_missing_face_is_held(tmp_path):
-    arrays.write(tmp_path / "edges.zip", {"missing": [0, 1, 4, 5]}, edge=np.arange(7, dtype=np.uint8).reshape(7, 1, 1, 1))
+    arrays.write(
+        tmp_path / "edges.zip", {"missing": [0, 1, 4, 5]}, edge=np.arange(7, dtype=np.uint8).reshape(7, 1, 1, 1)
+    )
     assert [maps["edge"].item() for maps in Maps(edges=tmp_path).one_by_one(range(7))] == [2, 2, 2, 3, 3, 3, 6]
 
 

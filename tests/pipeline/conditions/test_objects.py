@@ -45,7 +45,12 @@ def test_without_objects_nothing_can_be_added():
 
 TABLE, HAND = 5, 6
 KITCHEN = replace(
-    PALETTE, classes=(*PALETTE.classes, Class(TABLE, "table", (1, 1, 1), thing=True), Class(HAND, "person", (2, 2, 2), thing=True))
+    PALETTE,
+    classes=(
+        *PALETTE.classes,
+        Class(TABLE, "table", (1, 1, 1), thing=True),
+        Class(HAND, "person", (2, 2, 2), thing=True),
+    ),
 )
 
 
@@ -54,7 +59,8 @@ def kitchen(t: int) -> dict[str, np.ndarray]:
     found = maps((10, 4, 16, 12) if t < 7 else (10, 4, 14, 11), (14, 24, 12, 9))
     label, instance = found["label"][0], found["instance"][0]
     label[instance == 0], instance[instance == 0] = TABLE, 3
-    for number, at in enumerate([np.s_[:20, 40:], np.s_[28:38, 44:50], *[np.s_[15:19, 11:18]] * (t < 7)], start=4):  # body, hand, finger
+    # body, hand, finger
+    for number, at in enumerate([np.s_[:20, 40:], np.s_[28:38, 44:50], *[np.s_[15:19, 11:18]] * (t < 7)], start=4):
         label[at], instance[at] = HAND, number
     return {**found, "rgb": np.where(instance == 1, 250, 10).astype(np.uint8)[None, ..., None].repeat(3, axis=-1)}
 

@@ -33,7 +33,9 @@ def write_pose(folder: Path, keypoints: np.ndarray) -> None:
 
 
 def test_a_person_gets_the_height_and_position_of_the_one_in_the_training(project):
-    rows = [{"clip": clip, "split": split, "key": clip} for clip, split in (("a", "train"), ("b", "train"), ("c", "test"))]
+    rows = [
+        {"clip": clip, "split": split, "key": clip} for clip, split in (("a", "train"), ("b", "train"), ("c", "test"))
+    ]
     manifest.write(paths.stage("dance", "clips"), rows)
     for clip, x in (("a", 28), ("b", 28), ("c", 500)):
         write_pose(paths.stage("dance", "pose") / clip, standing(x, feet=80, height=60))
@@ -41,7 +43,9 @@ def test_a_person_gets_the_height_and_position_of_the_one_in_the_training(projec
     (project / "moved").mkdir()
     arrays.write(project / "moved/frames.zip", {"cuts": []})
     statistics = Pose(1).training_statistics("dance", load_or_released().example("dance").source)
-    assert "scaled by 2.00" in Pose(1).fit(arrays.reading(project / "new/pose.zip"), PREPROCESSING, statistics, project / "moved/pose.zip")
+    assert "scaled by 2.00" in Pose(1).fit(
+        arrays.reading(project / "new/pose.zip"), PREPROCESSING, statistics, project / "moved/pose.zip"
+    )
     file = arrays.reading(project / "moved/pose.zip")
     moved = body_points(file["keypoints"][:][:, 0])
     np.testing.assert_allclose(moved[2, [0, 8, 14]], [[30, 20], [30, 50], [30, 80]])
@@ -56,6 +60,10 @@ def test_the_person_before_a_camera_is_moved_to_where_the_one_in_the_training_st
     poses = Poses(lambda rgb: [[Person(points, None, 1.0)]], keypoints=True, surface=False)
     monkeypatch.setattr(backends, "load", lambda section, device: poses)
     moved = points * (2, 2, 1) + (5, 7, 0)
-    maps, _ = Pose(1).camera(PREPROCESSING, {"body_points": moved[None, BODY, :2].astype(np.float64)})(np.zeros((128, 128, 3), np.uint8))
-    np.testing.assert_array_equal(maps["pose"][..., :3], pose_map.draw_keypoints(moved[None].astype(np.float32), 128, 128))
+    maps, _ = Pose(1).camera(PREPROCESSING, {"body_points": moved[None, BODY, :2].astype(np.float64)})(
+        np.zeros((128, 128, 3), np.uint8)
+    )
+    np.testing.assert_array_equal(
+        maps["pose"][..., :3], pose_map.draw_keypoints(moved[None].astype(np.float32), 128, 128)
+    )
     assert maps["pose"].shape[-1] == 15

@@ -78,6 +78,10 @@ def test_the_foreground_of_poses_is_the_area_around_the_body():
 
 def test_pictures_show_edges_above_poses_above_labels(tmp_path):
     maps = clip(tmp_path, segmentation=LABEL, edges=EDGE // 255 * 255, pose=IUV)
-    car, white, black = maps.kind.palette.paint(np.array([8], np.uint8)[None])[0, 0].tolist(), [255, 255, 255], [0, 0, 0]
+    car, white, black = (
+        maps.kind.palette.paint(np.array([8], np.uint8)[None])[0, 0].tolist(),
+        [255, 255, 255],
+        [0, 0, 0],
+    )
     assert maps.picture(0)[0].tolist() == [car, white, black, [255, 0, 255]]
     np.testing.assert_array_equal(maps_to_picture(maps_to_tensor(maps, [0])[0], maps.kind), maps.picture(0))

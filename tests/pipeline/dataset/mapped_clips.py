@@ -1,6 +1,7 @@
 """Clips with any kind of maps, as the stages write them.
 
-The clips show a street of stripes that moves one pixel to the left with each frame. Its car also stands for a face or a person.
+The clips show a street of stripes that moves one pixel to the left with each frame.
+Its car also stands for a face or a person.
 """
 
 from collections.abc import Iterator
@@ -19,9 +20,17 @@ from pipeline.params.file import load
 HEIGHT, WIDTH = 32, 48
 PALETTE = palettes.load("camvid")
 SKY, ROAD, CAR = 0, 3, 8
-TRAINING = load(Path(__file__).parents[3] / "params.yaml").shared(params.Train).model_copy(update={"earlier_phases": []})
+TRAINING = (
+    load(Path(__file__).parents[3] / "params.yaml").shared(params.Train).model_copy(update={"earlier_phases": []})
+)
 
-STAGES = {"labels": ("segmentation", "instances"), "face": ("edges",), "canny": ("edges",), "iuv": ("pose",), "points": ("pose",)}
+STAGES = {
+    "labels": ("segmentation", "instances"),
+    "face": ("edges",),
+    "canny": ("edges",),
+    "iuv": ("pose",),
+    "points": ("pose",),
+}
 """The stages that write each kind of maps."""
 STRIDES = (1, 2, 3)
 HEAD_ROWS = slice(0, 17)
@@ -53,7 +62,9 @@ class MappedClips:
     def maps(self) -> Maps:
         return Maps(**{stage: self.folder(stage) for name in self.has for stage in STAGES[name]})
 
-    def add(self, clip: str, split: str, num_frames: int, missing: list[int] | None = None, *, with_heads: bool = True) -> None:
+    def add(
+        self, clip: str, split: str, num_frames: int, missing: list[int] | None = None, *, with_heads: bool = True
+    ) -> None:
         """`missing`: frames without a face or person. `with_heads`: the upper half of a person is the head."""
         about = {"clip": clip, "sequence": clip, "split": split, "first_frame": 100, "frames_per_second": "15/1"}
         frames = list(street(len(self.rows), num_frames))
@@ -61,19 +72,33 @@ class MappedClips:
         self.rows.append({**about, **size, "num_frames": num_frames, "labelled": 0, "key": clip, "item_key": clip})
         manifest.write(self.folder("clips"), self.rows)
         self.write(clip, "clips", "frames", about, [{"rgb": frame.rgb} for frame in frames])
-        self.write(clip, "optical_flow", "optical_flow", {"strides": list(STRIDES)}, [_motion(t) for t in range(num_frames)])
-        cars = [(frame.label == CAR).astype(np.uint8) * np.uint8(t not in (missing or [])) for t, frame in enumerate(frames)]
+        self.write(
+            clip, "optical_flow", "optical_flow", {"strides": list(STRIDES)}, [_motion(t) for t in range(num_frames)]
+        )
+        cars = [
+            (frame.label == CAR).astype(np.uint8) * np.uint8(t not in (missing or [])) for t, frame in enumerate(frames)
+        ]
         lost = {**size, "missing": missing or []}
         if "labels" in self.has:
             palette = {"palette": PALETTE.as_attributes()}
-            self.write(clip, "segmentation", "segmentation", {**size, **palette}, [{"label": frame.label} for frame in frames])
+            self.write(
+                clip, "segmentation", "segmentation", {**size, **palette}, [{"label": frame.label} for frame in frames]
+            )
             self.write(clip, "instances", "instances", size, [{"instance": frame.instance} for frame in frames])
         if self.has & {"face", "canny"}:
-            self.write(clip, "edges", "edges", lost, [_face(car) if "face" in self.has else {"edge": _outline(car)} for car in cars])
+            self.write(
+                clip,
+                "edges",
+                "edges",
+                lost,
+                [_face(car) if "face" in self.has else {"edge": _outline(car)} for car in cars],
+            )
         if self.has & {"iuv", "points"}:
             self.write(clip, "pose", "pose", lost, [_person(car, self.has, with_heads=with_heads) for car in cars])
 
-    def write(self, clip: str, stage: str, modality: str, attributes: dict[str, Any], frames: list[dict[str, np.ndarray]]) -> None:
+    def write(
+        self, clip: str, stage: str, modality: str, attributes: dict[str, Any], frames: list[dict[str, np.ndarray]]
+    ) -> None:
         with arrays.writing(self.folder(f"{stage}/{clip}") / f"{modality}.zip", attributes) as writer:
             for frame in frames:
                 for name, values in frame.items():
@@ -95,7 +120,10 @@ def _outline(car: np.ndarray) -> np.ndarray:
 
 def _face(car: np.ndarray) -> dict[str, np.ndarray]:
     distance = np.minimum(cv2.distanceTransform(1 - car, cv2.DIST_L1, 3), 255).astype(np.uint8)
-    return {"edge": np.dstack([_outline(car), *[distance] * 14]), "landmarks": np.full((68, 2), 5 if car.any() else np.nan, np.float32)}
+    return {
+        "edge": np.dstack([_outline(car), *[distance] * 14]),
+        "landmarks": np.full((68, 2), 5 if car.any() else np.nan, np.float32),
+    }
 
 
 def _person(car: np.ndarray, has: set[str], *, with_heads: bool) -> dict[str, np.ndarray]:

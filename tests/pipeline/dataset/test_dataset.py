@@ -14,7 +14,9 @@ from tests.pipeline.dataset.mapped_clips import MappedClips
 
 def run(clips: MappedClips, split: str = "train", exclude: list[str] | None = None) -> Path:
     p, out = params.Dataset(exclude=exclude or [], min_frames=4), clips.folder("dataset")
-    dataset.run_split(split, clips.folder("clips"), optical_flow=clips.folder("optical_flow"), out=out, p=p, maps=clips.maps())
+    dataset.run_split(
+        split, clips.folder("clips"), optical_flow=clips.folder("optical_flow"), out=out, p=p, maps=clips.maps()
+    )
     return out
 
 
@@ -62,5 +64,7 @@ def test_clips_with_different_maps_or_sizes_are_rejected(tmp_path):
     with pytest.raises(InputError, match="b: the maps are edges, but those of a are face sketches"):
         run(face)
     face.write("a", "edges", "edges", {}, [{"edge": np.zeros((32, 48, 15), np.uint8)}])
-    with pytest.raises(InputError, match=r"a: edge of edges has shape \(1, 32, 48\), but the frames have \(6, 32, 48\)"):
+    with pytest.raises(
+        InputError, match=r"a: edge of edges has shape \(1, 32, 48\), but the frames have \(6, 32, 48\)"
+    ):
         run(face)

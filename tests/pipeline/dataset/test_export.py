@@ -18,7 +18,10 @@ from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
 from tests.pipeline.project.streets import frame, label, objects, write
 
 MAPS = ("segmentation", "instances", "edges", "pose")
-SMALL = {"clips": {"width": 96, "height": 48, "frames": 10}, "optical_flow": {"strides": [1, 3], "options": {"preset": "ultrafast"}}}
+SMALL = {
+    "clips": {"width": 96, "height": 48, "frames": 10},
+    "optical_flow": {"strides": [1, 3], "options": {"preset": "ultrafast"}},
+}
 
 
 def build(name: str, settings: dict) -> None:
@@ -35,7 +38,10 @@ def stored(name: str) -> list[dict[str, list]]:
     for row in manifest.clips(paths.stage(name, "clips")):
         files = [paths.stage(name, "clips") / row["clip"] / "frames.zip"]
         files += [file for stage in MAPS for file in (paths.stage(name, stage) / row["clip"]).glob("*.zip")]
-        found.append({array: file[array][:] for file in map(arrays.reading, files) for array in file.names()} | {"split": row["split"]})
+        found.append(
+            {array: file[array][:] for file in map(arrays.reading, files) for array in file.names()}
+            | {"split": row["split"]}
+        )
     return found
 
 
@@ -57,10 +63,16 @@ def face(split: str) -> tuple[str, dict]:
 
 def person(split: str) -> tuple[str, dict]:
     write(f"raw/{split}_img/a/{{}}.png", frame, range(10))
-    write(f"raw/{split}_densepose/a/{{}}.png", lambda t: ((objects(t) == 2)[..., None] * (200, 90 + t, 5)).astype(np.uint8), range(10))
+    write(
+        f"raw/{split}_densepose/a/{{}}.png",
+        lambda t: ((objects(t) == 2)[..., None] * (200, 90 + t, 5)).astype(np.uint8),
+        range(10),
+    )
     (folder := Path(f"raw/{split}_openpose/a")).mkdir(parents=True)
     for t in range(10):
-        points = np.random.default_rng(0).uniform((86, 22, 0.5), (91, 38, 1), (1, 137, 3)).astype(np.float32) + np.float32([0, t / 9, 0])
+        points = np.random.default_rng(0).uniform((86, 22, 0.5), (91, 38, 1), (1, 137, 3)).astype(
+            np.float32
+        ) + np.float32([0, t / 9, 0])
         keypoint_files.write_openpose(folder / f"{t}.json", points)
     return "paired_poses", {}
 
@@ -106,7 +118,9 @@ def test_videos_have_exact_labels(make):
         assert (row.split, row.num_frames) == (clip["split"], 10)
         np.testing.assert_array_equal(decoded(row.label_ids, "gray"), clip["label"])
         np.testing.assert_array_equal(decoded(row.instance_ids, "gray16le"), clip["instance"])
-        np.testing.assert_array_equal(decoded(row.segmentation, "rgb24"), palettes.load("out/palette.yaml").paint(clip["label"]))
+        np.testing.assert_array_equal(
+            decoded(row.segmentation, "rgb24"), palettes.load("out/palette.yaml").paint(clip["label"])
+        )
         np.testing.assert_array_equal(decoded(row.edges, "rgb24"), clip["edge"].repeat(3, axis=-1))
         assert np.abs(decoded(row.video, "rgb24").astype(int) - clip["rgb"]).mean() < 10  # the grain loses its colour
 

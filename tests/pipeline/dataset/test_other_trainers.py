@@ -1,4 +1,7 @@
-"""`vid2vid.open_dataset`, and `export-dataset --for`. The rules that are checked are those of each trainer's own loader."""
+"""`vid2vid.open_dataset`, and `export-dataset --for`.
+
+The rules that are checked are those of each trainer's own loader.
+"""
 
 import json
 import shutil
@@ -34,7 +37,12 @@ def test_windows_have_the_raw_values_and_read_only_their_maps(make, tmp_path):
     folder = shutil.move("data/x", tmp_path / "elsewhere")
     windows = vid2vid.open_dataset(folder, split="test", frames=4, step=3, maps=["rgb", "instance"])
     shutil.rmtree(folder / "optical_flow")
-    assert (len(windows), windows.locate(-1), windows.palette.name, windows.clips["split"].tolist()) == (3, (0, 6), "cityscapes", ["test"])
+    assert (len(windows), windows.locate(-1), windows.palette.name, windows.clips["split"].tolist()) == (
+        3,
+        (0, 6),
+        "cityscapes",
+        ["test"],
+    )
     np.testing.assert_array_equal(windows[1]["rgb"], [frame(t) for t in range(3, 7)])
     assert torch.equal(list(windows)[2]["instance"][0] == 1001, torch.tensor(objects(6) == 1))
 
@@ -76,7 +84,9 @@ def test_workers_of_a_trainer_with_its_own_models(make, start, files):
     for name in files:
         Path(f"models/{name}.py").write_text("OWN = 1")
     Path("train.py").write_text(TRAINER)
-    done = subprocess.run([sys.executable, "train.py", start], capture_output=True, text=True, env={"PYTHONPATH": str(REPOSITORY)})
+    done = subprocess.run(
+        [sys.executable, "train.py", start], capture_output=True, text=True, env={"PYTHONPATH": str(REPOSITORY)}
+    )
     assert done.stdout == "True set()\n", done.stderr
 
 
@@ -93,12 +103,18 @@ def first(folder):
 def test_nvidia_has_a_channel_for_every_id_and_edges_in_colour(make, capsys):
     def with_unlabelled_sky(split):
         like, settings = street(split)
-        write(f"raw/{split}_A/a/{{}}.png", lambda t: np.where(label(t) == 23, 255, label(t, "cityscapes_train")), range(10))
+        write(
+            f"raw/{split}_A/a/{{}}.png",
+            lambda t: np.where(label(t) == 23, 255, label(t, "cityscapes_train")),
+            range(10),
+        )
         return like, settings | {"source": {"palette": "cityscapes_train"}}
 
     make(with_unlabelled_sky)
     assert "--label_nc 20 --loadSize 128 --use_instance --fg --fg_labels 13 " in for_nvidia(capsys)
-    np.testing.assert_array_equal(Image.open(first("train_A")), np.where(label(0) == 23, 19, label(0, "cityscapes_train")))
+    np.testing.assert_array_equal(
+        Image.open(first("train_A")), np.where(label(0) == 23, 19, label(0, "cityscapes_train"))
+    )
     shutil.rmtree("out")
     assert "--label_nc 0 --input_nc 3" in for_nvidia(capsys, "--control", "edges")
     assert Image.open(first("train_A")).mode == "RGB"

@@ -15,7 +15,8 @@ PALETTE = {
     "name": "three",
     "void": [],
     "classes": [
-        {"id": i, "name": name, "colour": [30 * i, 90, 90], "thing": i == CAR} for i, name in ((0, "sky"), (3, "road"), (CAR, "car"))
+        {"id": i, "name": name, "colour": [30 * i, 90, 90], "thing": i == CAR}
+        for i, name in ((0, "sky"), (3, "road"), (CAR, "car"))
     ],
 }
 
@@ -53,7 +54,12 @@ class Clip:
 
 
 def finding(value: float, worst: float, frame: int, what: str = "") -> dict:
-    return {"value": pytest.approx(value, abs=1e-4), "worst": pytest.approx(worst, abs=1e-4), "frame": frame, "what": what}
+    return {
+        "value": pytest.approx(value, abs=1e-4),
+        "worst": pytest.approx(worst, abs=1e-4),
+        "frame": frame,
+        "what": what,
+    }
 
 
 def test_exact_maps_have_no_errors(tmp_path):
@@ -89,7 +95,9 @@ def test_objects_that_end_or_begin(tmp_path):
     assert clip.measure(tmp_path, "larger")["object_breaks"]["what"] == "object 4 begins"
     clip = Clip()
     clip.instance[5:] *= 9
-    assert clip.measure(tmp_path, "another id")["object_breaks"] == finding(2 / PAIRS * 100, 2, 5, "object 1 ends, object 9 begins")
+    assert clip.measure(tmp_path, "another id")["object_breaks"] == finding(
+        2 / PAIRS * 100, 2, 5, "object 1 ends, object 9 begins"
+    )
 
 
 def test_lost_faces(tmp_path):

@@ -22,14 +22,25 @@ def test_a_missing_back_end_does_not_stop_the_others(project, monkeypatch, capsy
     write("raw/train_A/a/{}.png", label, range(25))
     new_dataset.run("x", project / "raw", "paired")
     flownet2 = {"backend": "ptlflow", "options": {"model": "flownet2", "weights": "<b>.ckpt"}}
-    settings = {"clips": {"width": 96, "height": 48, "frames": 12}, "segmentation_model": {"architecture": None}, "optical_flow": flownet2}
+    settings = {
+        "clips": {"width": 96, "height": 48, "frames": 12},
+        "segmentation_model": {"architecture": None},
+        "optical_flow": flownet2,
+    }
     change_params(paths.PARAMS, {"datasets": {"x": settings}})
     assert check_data.run("x", backends=True) == 1
 
     printed, page = capsys.readouterr().out, paths.backends_page("x")
-    assert "optical_flow (ptlflow flownet2) failed: it still needs optical_flow.options.weights: <b>.ckpt does not exist" in printed
-    assert re.search(r"instances \(components\): [\d.]+ s a frame, \d+ s in all, [\d.]+ kB on disk, [\d.]+ GB of memory", printed)
-    assert re.search(r"Disk space without networks: about .* \(clips .*, maps .*, synthesize .*\)\. .* has .*B free", printed)
+    assert (
+        "optical_flow (ptlflow flownet2) failed: it still needs optical_flow.options.weights: <b>.ckpt does not exist"
+        in printed
+    )
+    assert re.search(
+        r"instances \(components\): [\d.]+ s a frame, \d+ s in all, [\d.]+ kB on disk, [\d.]+ GB of memory", printed
+    )
+    assert re.search(
+        r"Disk space without networks: about .* \(clips .*, maps .*, synthesize .*\)\. .* has .*B free", printed
+    )
     assert "The data set has 24 frames" in (html := (page / "index.html").read_text()) and "&lt;b&gt;.ckpt" in html
     shown = np.asarray(Image.open(page / "media/segmentation.png"))[:, :96, :3]
     np.testing.assert_array_equal(shown, palettes.load("cityscapes").paint(label(1)))
@@ -49,5 +60,12 @@ def test_a_training_is_timed_by_its_steps(project, capsys):
     paths.PARAMS.write_text(PARAMS_TEXT)
     change_params(paths.PARAMS, {"datasets": {"smoke": {"segmentation_model": {"steps": 1_000_000_000}}}})
     assert check_data.run("smoke", backends=True) == 0
-    assert re.search(r"segmentation_model \(efficientnet_lite0\): [\d.]+ s a step, \d+ days in all", capsys.readouterr().out)
-    assert {file.stem for file in paths.backends_page("smoke").glob("media/*")} == {"frames", "segmentation", "optical_flow", "instances"}
+    assert re.search(
+        r"segmentation_model \(efficientnet_lite0\): [\d.]+ s a step, \d+ days in all", capsys.readouterr().out
+    )
+    assert {file.stem for file in paths.backends_page("smoke").glob("media/*")} == {
+        "frames",
+        "segmentation",
+        "optical_flow",
+        "instances",
+    }

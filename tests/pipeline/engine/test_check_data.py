@@ -24,7 +24,9 @@ def footage(project):
                 Image.new(mode, (8, 6)).save(folder / f"{t}.png")
     new_dataset.run("mine", project / "raw", like="frames")
     paths.PARAMS.write_text(
-        paths.PARAMS.read_text().replace("test_frames: 60", "test_frames: 0").replace("  frames: 30\n", "  frames: 10\n")
+        paths.PARAMS.read_text()
+        .replace("test_frames: 60", "test_frames: 0")
+        .replace("  frames: 30\n", "  frames: 10\n")
     )
     return project / "raw"
 

@@ -76,5 +76,8 @@ def test_without_an_address_a_cluster_is_started():
 
 def test_a_worker_that_does_not_see_the_project_says_so(address, monkeypatch):
     monkeypatch.setattr(Path, "cwd", lambda *_: Path("/only/here"))
-    with dask.config.set({"scheduler-address": address}), pytest.raises(InputError, match="Dask worker on .* does not see /only/here"):
+    with (
+        dask.config.set({"scheduler-address": address}),
+        pytest.raises(InputError, match="Dask worker on .* does not see /only/here"),
+    ):
         hashes("dask")

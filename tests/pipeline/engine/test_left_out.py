@@ -41,7 +41,10 @@ def test_all_bad_videos_are_named_and_left_out_up_to_the_share(raw, capsys):
     (raw / "cut.mp4").write_bytes((raw / "good.mp4").read_bytes()[:3000])
     new_from_footage.run("mine", raw, "edges", quick=True)
     printed = capsys.readouterr().out
-    assert all(words in printed for words in ("3 of 4 sequences", "short: has 21 frames", "empty.mp4: is empty", "cut.mp4: is "))
+    assert all(
+        words in printed
+        for words in ("3 of 4 sequences", "short: has 21 frames", "empty.mp4: is empty", "cut.mp4: is ")
+    )
     assert "1 computed, 0 reused, 0 failed" in str(run_clips())
     reasons = {row["clip"]: row["reason"] for row in manifest.left_out(paths.stage("mine", "clips"))}
     assert set(reasons) == {"cut", "empty", "short"} and reasons["empty"] == "empty.mp4: is empty"
@@ -63,7 +66,9 @@ def test_a_fault_of_the_machine_leaves_nothing_out(raw, monkeypatch, error):
     assert not paths.stage("mine", "clips").exists()
 
 
-@pytest.mark.parametrize("error", [av.error.MemoryError(errno.ENOMEM, "Cannot allocate memory"), av.error.OSError(errno.ESTALE, "Stale")])
+@pytest.mark.parametrize(
+    "error", [av.error.MemoryError(errno.ENOMEM, "Cannot allocate memory"), av.error.OSError(errno.ESTALE, "Stale")]
+)
 def test_a_file_that_the_machine_cannot_read_is_not_called_damaged(raw, monkeypatch, error):
     for function in ("av.open", "PIL.Image.open"):
         monkeypatch.setattr(function, Mock(side_effect=error))
@@ -76,4 +81,6 @@ def test_a_file_that_the_machine_cannot_read_is_not_called_damaged(raw, monkeypa
 @pytest.mark.parametrize(("length", "shots"), [(1, ()), (15, ()), (22, ()), (150, tuple(range(12, 150, 12)))])
 def test_an_unusual_video_does_not_shorten_the_clips_of_others(length, shots):
     usual = {name: Footage(iter(()), 150, "25/1") for name in "abc"}
-    assert fitting_clips({**usual, "d": Footage(iter(()), length, "25/1", shots=shots)}, QUICK, CLIPS) == fitting_clips(usual, QUICK, CLIPS)
+    assert fitting_clips({**usual, "d": Footage(iter(()), length, "25/1", shots=shots)}, QUICK, CLIPS) == fitting_clips(
+        usual, QUICK, CLIPS
+    )

@@ -1,6 +1,8 @@
-"""The device and the number of threads enter a key if the imports of a stage reach torch. So a moved import could lose stored results.
+"""The device and the number of threads enter a key if the imports of a stage reach torch.
+So a moved import could lose stored results.
 
-machine_in_keys.csv says how it is in release 0.4.0, for every stage, source, back-end and application. Add rows, but change none.
+machine_in_keys.csv says how it is in release 0.4.0, for every stage, source, back-end and application.
+Add rows, but change none.
 """
 
 import csv
@@ -32,7 +34,11 @@ def cases():
         yield kind, "clips", smoke.model_copy(update={"source": smoke.source.model_copy(update={"kind": kind})})
     for file in sorted(backends.FOLDER.glob("*/[!_]*.py")):
         stage = file.parent.name
-        yield file.stem, stage, smoke.model_copy(update={stage: getattr(smoke, stage).model_copy(update={"backend": file.stem})})
+        yield (
+            file.stem,
+            stage,
+            smoke.model_copy(update={stage: getattr(smoke, stage).model_copy(update={"backend": file.stem})}),
+        )
 
 
 def keys(stage: str, entry: params.Entry, all_params, store: Store) -> list[str]:

@@ -50,7 +50,11 @@ VIDEOS_ONLY: list[dict[str, Any]] = [
     [
         ("train", [*ANY_TRAINING, *VIDEOS_ONLY], [{"train.save_every": 3}, {"train.checkpointing": True}]),
         ("methods", [*ANY_TRAINING, *VIDEOS_ONLY], [{"tables.seeds": [7]}, {"train.save_every": 3}]),
-        ("train_image_generator", [*ANY_TRAINING, {"train_image_generator.steps": 5}], [*VIDEOS_ONLY, {"train.steps": 5}]),
+        (
+            "train_image_generator",
+            [*ANY_TRAINING, {"train_image_generator.steps": 5}],
+            [*VIDEOS_ONLY, {"train.steps": 5}],
+        ),
         ("segmentation_model", [{"segmentation_model.steps": 5}], [{"segmentation_model.save_every": 3}]),
         ("synthesize", [{"synthesize.crf": 3}], [{"train.seed": 1}]),
     ],
@@ -64,7 +68,9 @@ def test_key_has_only_settings_that_change_the_result(stage, counted, uncounted)
 def test_key_changes_with_the_content_of_weights(tmp_path):
     path = tmp_path / "a.pth"
     path.write_bytes(b"1")
-    network = {"evaluate.video_network": {"name": "resnext101", "weights": str(path), "window_frames": 16, "window_stride": 16}}
+    network = {
+        "evaluate.video_network": {"name": "resnext101", "weights": str(path), "window_frames": 16, "window_stride": 16}
+    }
     before = key("evaluate", network)
     path.write_bytes(b"22")
     assert key("evaluate", network) != before
@@ -129,4 +135,7 @@ def test_a_later_setting_leaves_keys_as_they_were():
         new: int | None = None
 
     assert Train(phases=[Phase(steps=1)]).counted() == {"phases": [{"steps": 1}]}
-    assert Train(phases=[Phase(steps=1, new=True)], new=3).counted() == {"phases": [{"steps": 1, "new": True}], "new": 3}
+    assert Train(phases=[Phase(steps=1, new=True)], new=3).counted() == {
+        "phases": [{"steps": 1, "new": True}],
+        "new": 3,
+    }

@@ -81,5 +81,7 @@ def test_each_worker_gets_one_gpu(run_edges, monkeypatch, visible, gpus):
         monkeypatch.setenv("CUDA_VISIBLE_DEVICES", visible)
     assert run_edges("pass", clips=5, device="cuda", devices=2, workers=6, workers_per_gpu=2).computed == 6
     assert workers() == [f"cuda {gpu}" for gpu in gpus]
-    taking_turns = [stage for stage in ("clips", "edges", "pose", "quality", "train") if deployments._uses_gpus(stage, "smoke")]
+    taking_turns = [
+        stage for stage in ("clips", "edges", "pose", "quality", "train") if deployments._uses_gpus(stage, "smoke")
+    ]
     assert taking_turns == ["edges", "train"]

@@ -30,7 +30,10 @@ def test_built_in_data_sets_can_run(dataset):
     [
         ({"datasets.smoke.optical_flow.backend": "opencv"}, "optical_flow.backend is 'opencv'"),
         ({"optical_flow.options": {"preset": "slow"}}, "optical_flow.options.preset is 'slow'"),
-        ({"datasets.smoke.segmentation.weights_from": "sample-street"}, "sample-street, which has no segmentation model of its own"),
+        (
+            {"datasets.smoke.segmentation.weights_from": "sample-street"},
+            "sample-street, which has no segmentation model of its own",
+        ),
         ({"train.precision": "float16"}, "float16 needs a GPU"),
         (
             {"datasets.smoke.segmentation_model.backbone_weights": "none.pth"},
@@ -51,7 +54,9 @@ def test_data_set_without_labels_needs_another_model():
 
 
 def test_missing_weights_and_libraries_are_listed_for_all_stages_ahead(tmp_path, monkeypatch):
-    monkeypatch.setattr("pipeline.fingerprint._version", lambda library: "not installed" if library == "detectron2" else "1")
+    monkeypatch.setattr(
+        "pipeline.fingerprint._version", lambda library: "not installed" if library == "detectron2" else "1"
+    )
     folder = tmp_path / "leftImg8bit_sequence" / "train" / "aachen"
     folder.mkdir(parents=True)
     for frame in range(30):
@@ -62,11 +67,15 @@ def test_missing_weights_and_libraries_are_listed_for_all_stages_ahead(tmp_path,
     training = f"  torchvision-vgg19-imagenet1k_v1: {FETCH}"
     assert {f"  ptlflow-flownet2-things: {FETCH}", training} <= set(missing)
     assert any(line.startswith("  detectron2: ") for line in missing)
-    assert refusal("cityscapes", here, "train").splitlines()[1:] == [training, f"  i3d-kinetics400: {FETCH}"]  # the stages before are done
+    # the stages before are done
+    assert refusal("cityscapes", here, "train").splitlines()[1:] == [training, f"  i3d-kinetics400: {FETCH}"]
 
 
 def test_missing_raw_files_are_listed():
-    assert re.search(r"  cityscapes footage in /nowhere: docs/", refusal("cityscapes", {"catalog.cityscapes.source.path": "/nowhere"}))
+    assert re.search(
+        r"  cityscapes footage in /nowhere: docs/",
+        refusal("cityscapes", {"catalog.cityscapes.source.path": "/nowhere"}),
+    )
 
 
 def test_names_of_weights():
@@ -80,7 +89,11 @@ def test_names_of_weights():
     [
         ("smoke", {}, {SCORES, "mobilenet_v2-imagenet", "efficientnet_lite0-imagenet"}),
         ("sample-street", {"train.weights.perceptual": 0.0}, {SCORES}),
-        ("paired_faces", {"catalog.paired_faces.edges.backend": "face_sketch"}, MEDIAPIPE | {SCORES, "mobilenet_v2-imagenet"}),
+        (
+            "paired_faces",
+            {"catalog.paired_faces.edges.backend": "face_sketch"},
+            MEDIAPIPE | {SCORES, "mobilenet_v2-imagenet"},
+        ),
         ("edges", {"catalog.edges.edges.backend": "hed"}, {SCORES, "mobilenet_v2-imagenet", "hed-bsds500"}),
     ],
 )
@@ -97,7 +110,11 @@ def test_a_missing_connection_stops_a_run_at_its_start(tmp_path, monkeypatch):
 
 
 def test_a_run_needs_only_what_its_target_needs(monkeypatch, capsys):
-    changes = {"train.vgg_weights": "torchvision-vgg19-imagenet1k_v1", "train.precision": "float16", "machine.devices": 8}
+    changes = {
+        "train.vgg_weights": "torchvision-vgg19-imagenet1k_v1",
+        "train.precision": "float16",
+        "machine.devices": 8,
+    }
     monkeypatch.setenv(preflight.TARGETS, "dataset@smoke quality_page@smoke report@other")
     preflight.check(STAGES["clips"], "smoke", changed(changes), preflight.targets_of_run("smoke"))
     assert capsys.readouterr().err == ""
@@ -109,7 +126,11 @@ def test_a_run_needs_only_what_its_target_needs(monkeypatch, capsys):
 
 @pytest.mark.parametrize(("devices", "batch", "processes"), [(8, 1, 1), (8, 16, 8), (8, 12, 6), (3, 2, 2)])
 def test_a_training_uses_as_many_devices_as_share_its_batch(devices, batch, processes):
-    changes = {"machine.devices": devices, "datasets.smoke.train.batch_size": batch, "datasets.smoke.train.earlier_phases": []}
+    changes = {
+        "machine.devices": devices,
+        "datasets.smoke.train.batch_size": batch,
+        "datasets.smoke.train.earlier_phases": [],
+    }
     assert preflight.training_processes("train", "smoke", changed(changes)) == processes
 
 

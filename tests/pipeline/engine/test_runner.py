@@ -15,7 +15,9 @@ def finished(store: Store, item: str, reasons: list[str], made: int = 0) -> Job:
     with store.writing(item) as out:
         rows = [{**dict.fromkeys(clips.COLUMNS, 0), "clip": f"{item}_{n}", "split": "train"} for n in range(made)]
         manifest.write_table(paths.clips_table(out), rows, clips.COLUMNS)
-        left_out = [{"clip": f"{item}_{made + n}", "reason": f"frames 0 to 9: {reason}"} for n, reason in enumerate(reasons)]
+        left_out = [
+            {"clip": f"{item}_{made + n}", "reason": f"frames 0 to 9: {reason}"} for n, reason in enumerate(reasons)
+        ]
         manifest.write_table(paths.clips_left_out(out), left_out, ["clip", "reason"])
     return Job(STAGES["clips"], item, item, store, STAGES["clips"], {}, {}, "cpu", 1)
 

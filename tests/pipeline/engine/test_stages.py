@@ -15,7 +15,13 @@ def test_unused_stages():
     def unused(dataset: str) -> set[str]:
         return {name for name in STAGES if is_unused(name, dataset, changed({}))}
 
-    assert unused("sample-street") == {"segmentation_model", "segmentation_scores", "pose", "edges", "train_image_generator"}
+    assert unused("sample-street") == {
+        "segmentation_model",
+        "segmentation_scores",
+        "pose",
+        "edges",
+        "train_image_generator",
+    }
     assert unused("smoke") == {"pose", "edges", "train_image_generator"}
 
 
@@ -24,7 +30,11 @@ def test_unused_stage_imports_nothing_slow(project):
     (project / paths.PARAMS).symlink_to(REPOSITORY / paths.PARAMS)
     program = "import sys; from flows import stage; stage.run_command('pose', 'smoke'); print(*sys.modules)"
     done = subprocess.run(
-        [sys.executable, "-c", program], env=environment.variables(PYTHONPATH=str(REPOSITORY)), capture_output=True, text=True, check=True
+        [sys.executable, "-c", program],
+        env=environment.variables(PYTHONPATH=str(REPOSITORY)),
+        capture_output=True,
+        text=True,
+        check=True,
     )
     assert not {"numpy", "pandas", "torch"} & set(done.stdout.split())
     assert manifest.keys(paths.stage("smoke", "pose")) == {}
@@ -32,7 +42,10 @@ def test_unused_stage_imports_nothing_slow(project):
 
 @pytest.mark.slow
 def test_the_stages_of_an_edit_start_without_slow_libraries():
-    modules = [STAGES[name].for_application("edit").module for name in ("clips", "dataset", "train", "synthesize", "evaluate", "report")]
+    modules = [
+        STAGES[name].for_application("edit").module
+        for name in ("clips", "dataset", "train", "synthesize", "evaluate", "report")
+    ]
     program = f"import sys, pipeline.engine.runner, pipeline.apps.edit.model, {', '.join(modules)}; print(*sys.modules)"
     done = subprocess.run([sys.executable, "-c", program], cwd=REPOSITORY, capture_output=True, text=True, check=True)
     assert not {"scipy.ndimage", "torch", "zarr"} & set(done.stdout.split())

@@ -78,7 +78,9 @@ def test_killed_process_leaves_only_complete_results(tmp_path):
         time.sleep(0.01)
     writer.send_signal(signal.SIGKILL)
     writer.wait()
-    assert {path.stat().st_size for key in store.keys() for path in (store.path(key) / "a", store.path(key) / "b")} == {1000}
+    assert {path.stat().st_size for key in store.keys() for path in (store.path(key) / "a", store.path(key) / "b")} == {
+        1000
+    }
 
 
 def test_only_one_process_can_hold_a_lock(tmp_path):
@@ -91,7 +93,10 @@ def test_only_one_process_can_hold_a_lock(tmp_path):
 
 def test_read_only_store_raises(tmp_path):
     (tmp_path / "file").touch()
-    with pytest.raises(InputError, match=r"cannot be written \(Not a directory\)"), Store(tmp_path / "file").locked("output"):
+    with (
+        pytest.raises(InputError, match=r"cannot be written \(Not a directory\)"),
+        Store(tmp_path / "file").locked("output"),
+    ):
         pass
 
 
@@ -100,7 +105,9 @@ def test_a_drive_without_locks_is_named(tmp_path, monkeypatch):
         raise OSError(errno.ENOLCK, "No locks available")
 
     monkeypatch.setattr("fcntl.flock", no_locks)
-    refused = pytest.raises(InputError, match=rf"^{tmp_path}/locks/\w+ cannot be locked \(No locks available\): set V2V_STORE ")
+    refused = pytest.raises(
+        InputError, match=rf"^{tmp_path}/locks/\w+ cannot be locked \(No locks available\): set V2V_STORE "
+    )
     with refused, Store(tmp_path).locked("output"):
         pass
 
@@ -111,7 +118,10 @@ def test_prune(project, capsys):
     write(store, "bb02")
     manifest.write(paths.stage("mine", "segmentation"), [{"clip": "a", "key": "aa01"}])
     unfinished = store.work("cc03")
-    with store.locked(ALL_RESULTS, shared=True), pytest.raises(InputError, match="is used by another process: nothing was removed"):
+    with (
+        store.locked(ALL_RESULTS, shared=True),
+        pytest.raises(InputError, match="is used by another process: nothing was removed"),
+    ):
         store_admin.prune()
     store_admin.prune()
     assert list(store.keys()) == ["aa01"] and unfinished.exists()
@@ -141,7 +151,10 @@ def test_results_from_dvc_pull_are_added_to_the_store(project):
         file.write_text("result")
         manifest.write(paths.stage("smoke", stage), [{"clip": clip or manifest.WHOLE, "key": f"{stage[:2]}01"}])
     store_admin.scan("smoke")
-    assert {key: [file.name for file in store.path(key).glob("x*")] for key in ("se01", "ev01")} == {"se01": ["x.txt"], "ev01": ["x.txt"]}
+    assert {key: [file.name for file in store.path(key).glob("x*")] for key in ("se01", "ev01")} == {
+        "se01": ["x.txt"],
+        "ev01": ["x.txt"],
+    }
 
 
 @pytest.mark.parametrize("damage", ["removed", "cut short", "broken link"])
@@ -167,7 +180,9 @@ def test_only_whole_downloads_are_stored_and_as_real_files(project, recorded, is
     (folder := paths.stage("smoke", "segmentation") / "a").mkdir(parents=True)
     (folder / "x.txt").symlink_to(cached)
     manifest.write(folder.parent, [{"clip": "a", "key": "se01"}])
-    (project / "dvc.lock").write_text(f"stages: {{segmentation@smoke: {{outs: [{{path: {folder}, size: {recorded}}}]}}}}")
+    (project / "dvc.lock").write_text(
+        f"stages: {{segmentation@smoke: {{outs: [{{path: {folder}, size: {recorded}}}]}}}}"
+    )
     store_admin.scan("smoke")
     cached.unlink()
     assert Store(paths.store()).has("se01") is is_stored

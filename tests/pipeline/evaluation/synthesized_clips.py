@@ -28,15 +28,21 @@ class SynthesizedClips(MappedClips):
             attributes = {"given_frames": given_frames, "libraries": {"numpy": "2.4.6"}}
             for stage, noise in NOISE.items():
                 real = self.frames("clips", clip)
-                fake = np.clip(real + np.random.default_rng(noise).integers(-noise, noise + 1, real.shape), 0, 255).astype(np.uint8)
+                fake = np.clip(
+                    real + np.random.default_rng(noise).integers(-noise, noise + 1, real.shape), 0, 255
+                ).astype(np.uint8)
                 self.write(clip, stage, "frames", attributes, [{"rgb": rgb} for rgb in fake])
         for split in ("train", "test"):
             inputs = {"maps": self.maps(), "optical_flow": self.folder("optical_flow"), "out": self.folder("dataset")}
             dataset.run_split(split, self.folder("clips"), **inputs, p=params.Dataset(exclude=[], min_frames=1))
         steps = np.arange(10, 210, 10)
-        pd.DataFrame({"step": steps, "image_gan": np.exp(-steps / 80)}).to_csv(paths.losses(self.folder("train")), index=False)
+        pd.DataFrame({"step": steps, "image_gan": np.exp(-steps / 80)}).to_csv(
+            paths.losses(self.folder("train")), index=False
+        )
         for step in (50, 100, 150, 200):
-            visualize.save(paths.preview(self.folder("train"), step), np.full((3 * HEIGHT, 4 * WIDTH, 3), step, np.uint8))
+            visualize.save(
+                paths.preview(self.folder("train"), step), np.full((3 * HEIGHT, 4 * WIDTH, 3), step, np.uint8)
+            )
 
     def folders(self, *stages: str) -> dict[str, Path]:
         return {stage: self.folder(stage) for stage in stages}

@@ -70,7 +70,9 @@ def test_test_clips_do_not_keep_files_open(tmp_path):
 @pytest.mark.slow
 @pytest.mark.parametrize("learned", [True, False])
 def test_miou_ignores_labels_that_the_segmentation_model_does_not_learn(learned, tmp_path, monkeypatch):
-    """The model predicts sky everywhere, so the IoU of sky is its share of the pixels, and that of other classes is 0."""
+    """The model predicts sky everywhere, so the IoU of sky is its share of the pixels, and that of other
+    classes is 0.
+    """
     palette = replace(PALETTE, classes=tuple(replace(c, learned=learned or c.id != CAR) for c in PALETTE.classes))
     monkeypatch.setattr(mapped_clips, "PALETTE", palette)
     clips = SynthesizedClips(tmp_path)
@@ -87,7 +89,9 @@ def test_miou_ignores_labels_that_the_segmentation_model_does_not_learn(learned,
     files = [clips.folder("segmentation") / clip / "segmentation.zip" for clip in ("drive-1", "drive-2")]
     labels = np.stack([arrays.reading(file)["label"][:] for file in files])
     counted = labels if learned else labels[labels != CAR]
-    assert evaluated(clips)["vid2vid"]["miou"] == pytest.approx((counted == SKY).mean() / len(np.unique(counted)), abs=1e-6)
+    assert evaluated(clips)["vid2vid"]["miou"] == pytest.approx(
+        (counted == SKY).mean() / len(np.unique(counted)), abs=1e-6
+    )
     monkeypatch.setattr(clip_scores, "_are_found", lambda segmentation, clip: True)
     assert "miou" not in evaluated(clips)["vid2vid"]
 

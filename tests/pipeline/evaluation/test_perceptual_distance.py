@@ -35,7 +35,9 @@ def test_large_frames_are_compared_at_a_smaller_size():
     assert distance(differences(network(photo), network(photo))) == 0
 
 
-@pytest.mark.parametrize("clip", ["camvid", *(pytest.param(name, marks=pytest.mark.slow) for name in ("face", "highway", "person"))])
+@pytest.mark.parametrize(
+    "clip", ["camvid", *(pytest.param(name, marks=pytest.mark.slow) for name in ("face", "highway", "person"))]
+)
 @pytest.mark.slow
 def test_scores_put_damaged_videos_in_the_order_in_which_people_mind_them(clip, shared_data):
     scores = damaged_videos.scores(damaged_videos.read(shared_data / CLIPS[clip], num_frames=10, width=256), pairs=1)

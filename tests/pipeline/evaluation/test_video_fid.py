@@ -46,14 +46,22 @@ def test_video_fid_compares_the_windows_of_all_clips(monkeypatch, tmp_path):
     clips = SynthesizedClips(tmp_path)
     test = real_clips(**clips.folders("clips", "optical_flow", "dataset", "synthesize"))
     real, fake = (
-        np.stack([clips.frames(stage, clip)[t : t + 4].mean(axis=(0, 1, 2)) for clip in ("drive-1", "drive-2") for t in (0, 2)])
+        np.stack(
+            [
+                clips.frames(stage, clip)[t : t + 4].mean(axis=(0, 1, 2))
+                for clip in ("drive-1", "drive-2")
+                for t in (0, 2)
+            ]
+        )
         for stage in ("clips", "synthesize")
     )
 
     def scores(window_frames: int) -> dict:
         network = params.VideoNetwork(name="i3d", weights="", window_frames=window_frames, window_stride=2)
         p = EVALUATION.model_copy(update={"video_network": network})
-        return score(lambda clip: {"real": clip.rgb, "fake": clip.synthesized(clips.folder("synthesize"))}, test, p, "cpu")
+        return score(
+            lambda clip: {"real": clip.rgb, "fake": clip.synthesized(clips.folder("synthesize"))}, test, p, "cpu"
+        )
 
     found = scores(4)
     assert found["fake"]["video_fid"] == pytest.approx(frechet_distance(real, fake), rel=1e-5)
@@ -63,7 +71,9 @@ def test_video_fid_compares_the_windows_of_all_clips(monkeypatch, tmp_path):
         scores(7)
 
 
-@pytest.mark.parametrize(("name", "side", "white"), [("i3d", 224, (1, 1, 1)), ("resnext101", 112, (140.2252, 147.2646, 155.525))])
+@pytest.mark.parametrize(
+    ("name", "side", "white"), [("i3d", 224, (1, 1, 1)), ("resnext101", 112, (140.2252, 147.2646, 155.525))]
+)
 def test_colours_are_scaled_as_in_the_training_of_the_network(name, side, white):
     video = preprocess(name, torch.full((5, 3, 30, 40), 255, dtype=torch.uint8))
     assert video.shape == (3, 5, side, side)

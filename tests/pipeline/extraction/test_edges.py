@@ -46,7 +46,9 @@ def test_short_gaps_are_interpolated_and_longer_ones_listed(tmp_path):
 
 
 def test_a_clip_with_a_long_gap_can_be_refused(tmp_path):
-    with pytest.raises(InputError, match=r"no face or person was found in frames 0-2, 7-10, and edges.missing is refuse: [^\n]*$"):
+    with pytest.raises(
+        InputError, match=r"no face or person was found in frames 0-2, 7-10, and edges.missing is refuse: [^\n]*$"
+    ):
         made(tmp_path, going_right(0, 1, 2, 5, 7, 8, 9, 10), missing="refuse")
 
 
@@ -80,7 +82,12 @@ def test_a_dlib_predictor_finds_the_landmarks_that_it_was_trained_on(talking, fa
     """It is trained on landmarks of the face mesh in every second frame."""
     truth = face_mesh.locate(talking)
     detector, options = dlib.get_frontal_face_detector(), dlib.shape_predictor_training_options()
-    options.cascade_depth, options.tree_depth, options.num_trees_per_cascade_level, options.oversampling_amount = 6, 2, 40, 20
+    options.cascade_depth, options.tree_depth, options.num_trees_per_cascade_level, options.oversampling_amount = (
+        6,
+        2,
+        40,
+        20,
+    )
     options.random_seed = "0"
     shapes = [
         [dlib.full_object_detection(detector(rgb)[0], [dlib.point(*map(round, point)) for point in points.tolist()])]

@@ -18,7 +18,9 @@ def face(x: float = 256, y: float = 230, size: float = 100) -> np.ndarray:
     mouth += [(0.2, 0.9), (0.08, 0.94), (0, 0.95), (-0.08, 0.94), (-0.2, 0.9)]
     opening = [(-0.3, 0.8), (-0.1, 0.78), (0, 0.78), (0.1, 0.78), (0.3, 0.8), (0.1, 0.84), (0, 0.85), (-0.1, 0.84)]
     flip = np.array([-1, 1])
-    points = np.concatenate([jaw, brow, (brow * flip)[::-1], nose, eye, (eye * flip)[[3, 2, 1, 0, 5, 4]], mouth, opening])
+    points = np.concatenate(
+        [jaw, brow, (brow * flip)[::-1], nose, eye, (eye * flip)[[3, 2, 1, 0, 5, 4]], mouth, opening]
+    )
     return (points * size + (x, y)).astype(np.float32)
 
 
@@ -32,7 +34,9 @@ def test_curves_are_parabolas_along_the_longer_axis():
     np.testing.assert_array_equal(x, np.rint(y**2 / 80 + 0.103))
 
 
-@pytest.mark.parametrize("points", [[(0.0, 0.0), (30, 5), (20, 0)], [(0.0, 0.0), (0.5, 9.0), (20, 0)], [(5.0, 5.0)] * 3])
+@pytest.mark.parametrize(
+    "points", [[(0.0, 0.0), (30, 5), (20, 0)], [(0.0, 0.0), (0.5, 9.0), (20, 0)], [(5.0, 5.0)] * 3]
+)
 def test_points_without_a_suitable_parabola_are_connected_by_straight_lines(points):
     np.testing.assert_array_equal(parabola(np.array(points)), points)
 
@@ -57,7 +61,9 @@ def test_the_forehead_is_two_thirds_as_high_as_the_jaw_and_rotates_with_it():
 def test_the_sketch_has_all_lines_and_their_distance_maps():
     sketch = draw(GREY, face())
     assert (sketch.shape, sketch.dtype) == ((512, 512, 15), np.uint8)
-    np.testing.assert_array_equal(sketch[..., 0], np.where((sketch[..., 1:] == 0).any(axis=-1) & (sketch[..., 0] > 0), 255, 0))
+    np.testing.assert_array_equal(
+        sketch[..., 0], np.where((sketch[..., 1:] == 0).any(axis=-1) & (sketch[..., 0] > 0), 255, 0)
+    )
     for channel, line in enumerate(LINES, start=1):
         for x, y in np.rint(face()[[line[0], line[-1]]]).astype(int):
             assert sketch[y, x, channel] == 0 and sketch[y, x, 0] == 255

@@ -20,7 +20,9 @@ def check(labels, masks, expected, min_pixels=1, margin=0, rest="none"):
     for pixels, class_ in labels:
         label[pixels] = class_
     found = combine(masks, label, palette=PALETTE, min_pixels=min_pixels, margin=margin, rest=rest)
-    assert [(thing.label, thing.score) for thing in found.things.values()] == [(class_, score) for _, class_, score in expected]
+    assert [(thing.label, thing.score) for thing in found.things.values()] == [
+        (class_, score) for _, class_, score in expected
+    ]
     for number, (pixels, *_) in zip(found.things, expected, strict=True):
         np.testing.assert_array_equal(found.instance == number, pixels)
 

@@ -47,7 +47,10 @@ def test_camera_motion_is_found_at_every_stride_and_scale(tmp_path, scale):
 
 def test_sampling_equals_warping_in_the_model():
     random = np.random.default_rng(3)
-    image, flow = random.random((20, 30, 3)).astype(np.float32), random.integers(-80, 81, (20, 30, 2)).astype(np.float32) / 16
+    image, flow = (
+        random.random((20, 30, 3)).astype(np.float32),
+        random.integers(-80, 81, (20, 30, 2)).astype(np.float32) / 16,
+    )
     position = np.stack(np.meshgrid(np.arange(30), np.arange(20)), axis=-1).astype(np.float32) + flow
     expected = warp(torch.from_numpy(image).permute(2, 0, 1)[None], torch.from_numpy(flow).permute(2, 0, 1)[None])
     np.testing.assert_allclose(sampled(image, position), expected[0].permute(1, 2, 0), atol=1e-4)
@@ -64,7 +67,11 @@ def test_without_motion_confidence_equals_the_mask_of_vid2vid():
 
 
 def test_confidence_falls_with_the_forward_backward_distance_and_is_0_outside_the_frame():
-    frame, there, back = np.zeros((4, 40, 3), np.uint8), np.zeros((4, 40, 2), np.float32), np.zeros((4, 40, 2), np.float32)
+    frame, there, back = (
+        np.zeros((4, 40, 3), np.uint8),
+        np.zeros((4, 40, 2), np.float32),
+        np.zeros((4, 40, 2), np.float32),
+    )
     back[..., 0] = np.arange(40) / 10
     np.testing.assert_array_equal(confidence(frame, frame, there, back)[0] >= 128, np.arange(40) <= 10)
     there[..., 0] = 3
@@ -99,7 +106,10 @@ def test_raft_is_close_to_the_truth_and_equal_in_both_libraries(shared_data):
     """ptlflow updates the flow 32 times."""
     first, second, truth = (image[101:292, 203:410] for image in known_pair(shared_data, "whale"))
     weights = str(shared_data / "weights" / "raft-small.pth")
-    one, other = ptlflow.build("raft_small", "cpu", weights), torchvision_raft.build("raft_small", "cpu", weights, updates=32)
+    one, other = (
+        ptlflow.build("raft_small", "cpu", weights),
+        torchvision_raft.build("raft_small", "cpu", weights, updates=32),
+    )
     np.testing.assert_allclose(one(first[None], second[None]), other(first[None], second[None]), atol=1e-3)
     assert end_point_error(other, first, second, truth) < 0.4
     bfloat16 = torchvision_raft.build("raft_small", "cpu", weights, precision="bfloat16")
@@ -111,7 +121,10 @@ def test_torchvision_loads_the_weights_of_the_authors_of_raft(tmp_path):
     import ptlflow as collection
 
     torch.manual_seed(0)
-    torch.save({f"module.{name}": weight for name, weight in collection.get_model("raft").state_dict().items()}, tmp_path / "a.pth")
+    torch.save(
+        {f"module.{name}": weight for name, weight in collection.get_model("raft").state_dict().items()},
+        tmp_path / "a.pth",
+    )
     source, target = np.random.default_rng(0).integers(0, 256, (2, 1, 128, 136, 3)).astype(np.uint8)
     expected = ptlflow.build("raft", "cpu", str(tmp_path / "a.pth"))(source, target)
     raft = torchvision_raft.build("raft_large", "cpu", str(tmp_path / "a.pth"), updates=32)

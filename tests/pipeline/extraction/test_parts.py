@@ -61,12 +61,16 @@ def rectangle(rows: slice, columns: slice = slice(None)) -> np.ndarray:
 
 def changed(features: torch.Tensor, where: np.ndarray, seed: int) -> torch.Tensor:
     """Gives some patches features of their own."""
-    return features + 2 * torch.from_numpy(np.random.default_rng(seed).normal(size=(dinov2.WIDTH, 1, 1)) * where).float()
+    return (
+        features + 2 * torch.from_numpy(np.random.default_rng(seed).normal(size=(dinov2.WIDTH, 1, 1)) * where).float()
+    )
 
 
 def found(features: torch.Tensor, things=(), regions=(), count: int = 3) -> parts.Found:
     """All frames have the same things and regions."""
-    return parts.find(features, views(features), COLOURS[in_pixels(scene()[0])], [Outlines(things, regions)] * FRAMES, count)
+    return parts.find(
+        features, views(features), COLOURS[in_pixels(scene()[0])], [Outlines(things, regions)] * FRAMES, count
+    )
 
 
 def test_parts_are_what_a_patch_shows_not_where_it_is():
@@ -78,8 +82,12 @@ def test_parts_are_what_a_patch_shows_not_where_it_is():
 
 
 def test_things_have_their_outlines_and_the_smaller_one_is_in_front():
-    car, person, unsure = (in_pixels(rectangle(*where)) for where in (np.s_[8:11, 2:8], np.s_[6:10, 4:5], np.s_[8:10, 12:14]))
-    scene_parts = found(scene()[1], [Segment("person", 0.9, person), Segment("car", 0.9, car), Segment("car", 0.6, unsure)])
+    car, person, unsure = (
+        in_pixels(rectangle(*where)) for where in (np.s_[8:11, 2:8], np.s_[6:10, 4:5], np.s_[8:10, 12:14])
+    )
+    scene_parts = found(
+        scene()[1], [Segment("person", 0.9, person), Segment("car", 0.9, car), Segment("car", 0.6, unsure)]
+    )
     assert scene_parts.names[3:] == ["person", "car"]
     assert scene_parts.are_objects == [False] * 3 + [True] * 2
     for number, pixels in ((3, person), (4, car & ~person), (VOID, unsure)):
@@ -93,7 +101,11 @@ def test_no_part_surrounds_a_large_thing():
 
 
 def test_a_thing_that_fills_the_frames_is_divided_into_parts():
-    assert found(scene()[1], [Segment("person", 0.99, in_pixels(rectangle(np.s_[:])))]).names == ["part 1", "part 2", "part 3"]
+    assert found(scene()[1], [Segment("person", 0.99, in_pixels(rectangle(np.s_[:])))]).names == [
+        "part 1",
+        "part 2",
+        "part 3",
+    ]
 
 
 @pytest.mark.parametrize("kerb", [8, 10])

@@ -10,7 +10,10 @@ from pipeline.io import palettes
 
 
 def examples(seed: int) -> tuple[torch.Tensor, torch.Tensor]:
-    """Features with unequal scales, and shares. Each of the four cells of a patch has the class 1 if its own feature is high."""
+    """Features with unequal scales, and shares.
+
+    Each of the four cells of a patch has the class 1 if its own feature is high.
+    """
     noise = torch.randn(4, 30, 30, generator=torch.Generator().manual_seed(seed))
     high = F.pixel_shuffle(noise, 2) > 0
     return 5 + noise * torch.tensor([0.1, 1, 10, 100])[:, None, None], torch.cat([~high, high]).float()
@@ -34,10 +37,14 @@ def test_patches_without_a_class_do_not_count():
 def test_a_checkpoint_with_one_score_for_each_patch_opens(tmp_path):
     palette = palettes.load("camvid")
     layer = torch.nn.Conv2d(FEATURES, len(palette.learned), 1)
-    older = PatchSegmenter(torch.nn.ModuleDict({"backbone": PatchFeatures(), "classifier": layer}), palette, "dinov2", 1.0)
+    older = PatchSegmenter(
+        torch.nn.ModuleDict({"backbone": PatchFeatures(), "classifier": layer}), palette, "dinov2", 1.0
+    )
     older.save(tmp_path / "network.safetensors")
     rgb = np.random.default_rng(0).integers(0, 255, (1, 32, 48, 3), np.uint8)
-    expected = sharpened(layer(older.network.backbone(older.images(rgb))["out"]), torch.from_numpy(rgb).movedim(-1, 1) / 255)
+    expected = sharpened(
+        layer(older.network.backbone(older.images(rgb))["out"]), torch.from_numpy(rgb).movedim(-1, 1) / 255
+    )
     torch.testing.assert_close(Segmenter.load(tmp_path / "network.safetensors", "cpu").logits(rgb), expected)
 
 

@@ -53,7 +53,9 @@ def test_a_clip_with_a_long_gap_can_be_refused(tmp_path):
     """A person outside the frame counts as missing."""
     outside = someone(30) + np.float32([200, 0, 0])
     people = [[someone(30)], [], [], [], [someone(30)], [outside], [someone(30)]]
-    with pytest.raises(InputError, match=r"^walk: no face or person was found in frames 1-3, 5, and pose.missing is refuse"):
+    with pytest.raises(
+        InputError, match=r"^walk: no face or person was found in frames 1-3, 5, and pose.missing is refuse"
+    ):
         made(tmp_path, people, carry=0, missing="refuse")
 
 
@@ -70,7 +72,9 @@ def test_given_surfaces_are_assigned_to_people_by_their_keypoints(tmp_path):
 def test_the_surface_with_the_higher_score_is_in_front():
     surfaces = np.zeros((2, 5, 8, 3), np.uint8)
     surfaces[0, 2:, 2:6], surfaces[1, :4, :5] = 5, 9
-    near, far = (detection(Person(None, surface, score), 8, 5) for surface, score in zip(surfaces, (0.9, 0.5), strict=True))
+    near, far = (
+        detection(Person(None, surface, score), 8, 5) for surface, score in zip(surfaces, (0.9, 0.5), strict=True)
+    )
     iuv, slot = draw_surfaces((near, None, far), 8, 5)
     assert slot[1].tolist() == [3, 3, 3, 3, 3, 0, 0, 0]
     assert slot[3].tolist() == [3, 3, 1, 1, 1, 1, 0, 0]

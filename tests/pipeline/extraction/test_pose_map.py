@@ -17,11 +17,15 @@ def person(points: dict[int, tuple[float, float, float]]) -> np.ndarray:
 def test_surface_map_scales_body_parts_to_0_to_255():
     iuv = np.array([[[0, 0, 0], [1, 7, 9], [12, 100, 200], [24, 255, 255]]], np.uint8)
     assert surface_map(iuv).tolist() == [[[0, 0, 0], [11, 7, 9], [128, 100, 200], [255, 255, 255]]]
-    assert surface_map(iuv, Dropped(parts=frozenset({1, 24}))).tolist() == [[[0, 0, 0], [0, 0, 0], [128, 100, 200], [0, 0, 0]]]
+    assert surface_map(iuv, Dropped(parts=frozenset({1, 24}))).tolist() == [
+        [[0, 0, 0], [0, 0, 0], [128, 100, 200], [0, 0, 0]]
+    ]
 
 
 def test_limbs_are_lines_that_are_thicker_in_larger_pictures():
-    rows, columns = np.nonzero(draw_keypoints(person({RIGHT_SHOULDER: (10, 10, 1), ELBOW: (10, 30, 1)}), 48, 64).any(axis=-1))
+    rows, columns = np.nonzero(
+        draw_keypoints(person({RIGHT_SHOULDER: (10, 10, 1), ELBOW: (10, 30, 1)}), 48, 64).any(axis=-1)
+    )
     assert (rows.min(), rows.max(), columns.min(), columns.max()) == (10, 30, 10, 10)
     larger = draw_keypoints(person({RIGHT_SHOULDER: (50, 50, 1), ELBOW: (50, 90, 1)}), 512, 512)
     assert larger[70].any(axis=-1).sum() > 2

@@ -13,7 +13,9 @@ from pipeline.io.palettes import Class, Palette
 from pipeline.weights import imagenet
 
 COLOURS = np.array([[220, 60, 60], [60, 220, 60], [60, 60, 220]])
-PALETTE = Palette("toy", tuple(Class(i, name, tuple(COLOURS[i].tolist()), False, False) for i, name in enumerate("abc")), ())
+PALETTE = Palette(
+    "toy", tuple(Class(i, name, tuple(COLOURS[i].tolist()), False, False) for i, name in enumerate("abc")), ()
+)
 PARAMS = params.SegmentationModel(
     architecture="deeplabv3_mobilenet_v3_large",
     backbone_weights=None,
@@ -36,7 +38,9 @@ def write_clips(folder, clips, palette=PALETTE):
     rows, random = [], np.random.default_rng(0)
     for name, split, sequence, first_frame, labels, labelled in clips:
         (folder / name).mkdir(parents=True)
-        rgb = [(COLOURS[label] + random.normal(0, 15, (*label.shape, 3))).clip(0, 255).astype(np.uint8) for label in labels]
+        rgb = [
+            (COLOURS[label] + random.normal(0, 15, (*label.shape, 3))).clip(0, 255).astype(np.uint8) for label in labels
+        ]
         arrays.write(folder / name / "frames.zip", {}, rgb=rgb)
         known = [label if t in labelled else np.full_like(label, 255) for t, label in enumerate(labels)]
         about = {"palette": palette.as_attributes(), "labelled_frames": labelled}
@@ -59,7 +63,8 @@ def bands(second, third):
 def toy(tmp_path):
     train = [bands(10 + 2 * t, 30 + t) for t in range(6)]
     return write_clips(
-        tmp_path / "clips", [("a", "train", "s", 0, train, [0, 1, 2, 4]), ("b", "test", "u", 0, [bands(17, 29), bands(12, 36)], [0, 1])]
+        tmp_path / "clips",
+        [("a", "train", "s", 0, train, [0, 1, 2, 4]), ("b", "test", "u", 0, [bands(17, 29), bands(12, 36)], [0, 1])],
     )
 
 
@@ -74,7 +79,11 @@ def trained(clips, name, p):
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("changes", "least"),
-    [({}, 0.6), ({"architecture": "efficientnet_lite0", "enlarge": 4.0, "steps": 20}, 0.8), ({"architecture": "dinov2"}, 0.8)],
+    [
+        ({}, 0.6),
+        ({"architecture": "efficientnet_lite0", "enlarge": 4.0, "steps": 20}, 0.8),
+        ({"architecture": "dinov2"}, 0.8),
+    ],
 )
 def test_three_colours_are_learned(toy, changes, least):
     segmenter = Segmenter.load(trained(toy, "out", PARAMS.model_copy(update=changes)) / "network.safetensors", "cpu")
@@ -117,8 +126,11 @@ def test_cross_entropy_equals_torch_and_is_0_without_labels():
 
 
 def test_missing_labels_are_refused(tmp_path):
-    clips = write_clips(tmp_path / "clips", [("a", "train", "s", 1, [bands(9, 20)] * 3, [0, 2])])  # frames 1 and 3 of the sequence
-    with pytest.raises(InputError, match=r"datasets.toy.segmentation_model.label_every 2 skips all 2 labelled frames: set it to 1"):
+    # frames 1 and 3 of the sequence
+    clips = write_clips(tmp_path / "clips", [("a", "train", "s", 1, [bands(9, 20)] * 3, [0, 2])])
+    with pytest.raises(
+        InputError, match=r"datasets.toy.segmentation_model.label_every 2 skips all 2 labelled frames: set it to 1"
+    ):
         trained(clips, "out", PARAMS)
     clips = write_clips(tmp_path / "others", [("a", "train", "s", 1, [bands(9, 20)] * 3, [])])
     with pytest.raises(InputError, match=r"no training frame has a label: set datasets.toy.segmentation.weights_from"):

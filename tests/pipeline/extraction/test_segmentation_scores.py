@@ -17,7 +17,9 @@ HALF = np.repeat([[0, 0, 0, 0, 1, 1, 1, 1]], 4, 0).astype(np.uint8)
 
 def scores(folder, labels, palette=PALETTE, truth=PALETTE):
     """Scores these labels. Only the second test frame has a true label, HALF."""
-    clips = write_clips(folder / "clips", [("a", "train", "s", 0, [HALF], [0]), ("b", "test", "s", 1, [HALF, HALF], [1])], truth)
+    clips = write_clips(
+        folder / "clips", [("a", "train", "s", 0, [HALF], [0]), ("b", "test", "s", 1, [HALF, HALF], [1])], truth
+    )
     (folder / "labels" / "b").mkdir(parents=True)
     arrays.write(folder / "labels" / "b" / "segmentation.zip", {"palette": palette.as_attributes()}, label=labels)
     run(clips, folder / "labels", folder)
@@ -31,7 +33,9 @@ def test_labels_are_compared_with_the_true_labels(tmp_path):
 
 
 def test_classes_that_are_not_learned_are_ignored(tmp_path):
-    palette = replace(PALETTE, classes=(PALETTE.classes[0], replace(PALETTE.classes[1], learned=False), PALETTE.classes[2]))
+    palette = replace(
+        PALETTE, classes=(PALETTE.classes[0], replace(PALETTE.classes[1], learned=False), PALETTE.classes[2])
+    )
     label = np.repeat([[2, 0, 0, 0, 2, 2, 2, 2]], 4, 0).astype(np.uint8)
     assert scores(tmp_path, [label] * 2, palette, palette)["iou"] == {"a": 0.75}
 
@@ -44,7 +48,9 @@ def test_labels_of_another_palette_are_refused(tmp_path):
 def test_true_labels_are_kept_but_not_scored_against_themselves(tmp_path, monkeypatch):
     clips = write_clips(tmp_path / "clips", [("b", "test", "s", 0, [HALF, HALF], [1])], PALETTE)
     shifted = np.roll(HALF, 2, axis=1)
-    monkeypatch.setattr("pipeline.extraction.backends.load", lambda *_, **__: Labels(palette=PALETTE, find=lambda rgb: shifted[None]))
+    monkeypatch.setattr(
+        "pipeline.extraction.backends.load", lambda *_, **__: Labels(palette=PALETTE, find=lambda rgb: shifted[None])
+    )
     (out := tmp_path / "labels" / "b").mkdir(parents=True)
     p = params.Segmentation(backend="trained", options={}, weights_from="x", batch_size=1, keep_given=True)
     segmentation.run_clip(clips / "b", tmp_path, out, p, {}, "cpu")

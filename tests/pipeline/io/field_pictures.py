@@ -1,4 +1,7 @@
-"""Writes H.264 as camcorders do: each frame is stored as two fields, one after the other. The pictures are grey and not compressed."""
+"""Writes H.264 as camcorders do: each frame is stored as two fields, one after the other.
+
+The pictures are grey and not compressed.
+"""
 
 from collections.abc import Iterable
 

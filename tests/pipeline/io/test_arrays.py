@@ -24,7 +24,9 @@ def path(tmp_path) -> Path:
     return path
 
 
-@pytest.mark.parametrize("dtype", ["bool", "uint8", "int8", "uint16", "int32", "int64", "float16", "float32", "float64"])
+@pytest.mark.parametrize(
+    "dtype", ["bool", "uint8", "int8", "uint16", "int32", "int64", "float16", "float32", "float64"]
+)
 def test_the_metadata_is_what_zarr_writes(tmp_path, dtype):
     attributes, files = {"name": "Straße", "values": [0.5, None], "empty": {}}, {}
     codec = BloscCodec(cname="zstd", clevel=5, shuffle="shuffle" if np.dtype(dtype).itemsize > 1 else "noshuffle")
@@ -51,7 +53,10 @@ def test_file_format_has_not_changed(tmp_path):
     """If this fails, raise paths.VERSION and put the new digest here."""
     path = tmp_path / "golden.zip"
     arrays.write(path, {"answer": 42}, label=[np.arange(12, dtype=np.uint8).reshape(3, 4), np.zeros((3, 4), np.uint8)])
-    assert hashlib.sha256(path.read_bytes()).hexdigest() == "51e284b4cd464ab6f7da9224c6aba9aa8e73fb4d2a5ae6418c62b2788ee07548"
+    assert (
+        hashlib.sha256(path.read_bytes()).hexdigest()
+        == "51e284b4cd464ab6f7da9224c6aba9aa8e73fb4d2a5ae6418c62b2788ee07548"
+    )
 
 
 def test_invalid_or_missing_file_raises(tmp_path):

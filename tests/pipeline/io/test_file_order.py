@@ -21,8 +21,12 @@ TIMES = [datetime(2024, 5, 1, 12, 58, 50) + timedelta(milliseconds=66.7 * t) for
         [f"{time:%Y%m%d_%H%M%S}_{time.microsecond // 1000:03d}" for time in TIMES],
         [f"{time:%H-%M-%S}_{t}" for t, time in enumerate(TIMES)],
         [f"{time:%Y%m%d%H%M%S}-{t % 15:02d}" for t, time in enumerate(TIMES)],
-        [f"{t // 1500:02d}-{t // 25 % 60:02d}-{t % 25:02d}" for t in range(1400, 1600)],  # minutes, seconds, and frames of a second
-        [f"{time:%Y-%m-%d_%H-%M-%S}_{t % 5}" for t, time in enumerate(datetime(2024, 5, 1) + timedelta(seconds=n // 5) for n in range(99))],
+        # minutes, seconds, and frames of a second
+        [f"{t // 1500:02d}-{t // 25 % 60:02d}-{t % 25:02d}" for t in range(1400, 1600)],
+        [
+            f"{time:%Y-%m-%d_%H-%M-%S}_{t % 5}"
+            for t, time in enumerate(datetime(2024, 5, 1) + timedelta(seconds=n // 5) for n in range(99))
+        ],
         [f"{datetime(2024, 4, 30) + timedelta(hours=t):%Y%m%d_%H}" for t in range(60)],
         [f"shot1.{t}" for t in range(8, 130)],  # not decimals: 1.8, 1.9, 1.10
         [f"shot1.{t}" for t in range(1, 130, 2)],
@@ -30,7 +34,10 @@ TIMES = [datetime(2024, 5, 1, 12, 58, 50) + timedelta(milliseconds=66.7 * t) for
         [f"{t:04d}_{'day' if t % 3 else 'night'}" for t in range(30)],
         [f"T{time:%H-%M-%S}" for time in (datetime(2024, 5, 1, 12, 59, 50) + timedelta(seconds=t) for t in range(30))],
         [f"T{12 + t // 60}-{t % 60:02d}" for t in range(30, 90)],
-        [f"img{time:%H-%M-%S}" for time in (datetime(2024, 5, 1, 12, 59, 50) + timedelta(seconds=t) for t in range(30))],
+        [
+            f"img{time:%H-%M-%S}"
+            for time in (datetime(2024, 5, 1, 12, 59, 50) + timedelta(seconds=t) for t in range(30))
+        ],
     ],
     ids=lambda names: names[1],
 )
@@ -67,7 +74,11 @@ def test_letters_before_a_number_name_a_recording(name, length):
 
 
 def test_recordings_with_names_as_in_camvid():
-    files = [*(f"0001TP_{t:06d}" for t in range(6690, 7000, 30)), *(f"0016E5_{t:05d}" for t in (390, 420)), "Seq05VD_f00000"]
+    files = [
+        *(f"0001TP_{t:06d}" for t in range(6690, 7000, 30)),
+        *(f"0016E5_{t:05d}" for t in (390, 420)),
+        "Seq05VD_f00000",
+    ]
     assert in_order(reversed(files)) == files
     assert recordings(files) == [11, 13]
 

@@ -9,7 +9,17 @@ from pipeline.synthesis.map_files import sorted_files
 @pytest.fixture
 def mac(tmp_path):
     """A folder that was unpacked on a Mac and looked at in Windows and on a network drive."""
-    for name in ("a.mp4", "._a.mp4", ".DS_Store", "Thumbs.db", "b/2.png", "b/10.png", "b/._2.png", "__MACOSX/b/2.png", "@eaDir/a.mp4"):
+    for name in (
+        "a.mp4",
+        "._a.mp4",
+        ".DS_Store",
+        "Thumbs.db",
+        "b/2.png",
+        "b/10.png",
+        "b/._2.png",
+        "__MACOSX/b/2.png",
+        "@eaDir/a.mp4",
+    ):
         (tmp_path / name).parent.mkdir(exist_ok=True, parents=True)
         (tmp_path / name).touch()
     return tmp_path
@@ -32,7 +42,13 @@ def test_links_are_followed_once_and_circles_end(tmp_path):
         (tmp_path / name).parent.mkdir(parents=True)
         (tmp_path / name).touch()
     folder = tmp_path / "footage"
-    for link, target in {"latest": "day2", "day2/before": "../day1", "day1/next": "../day2", "all": ".", "out": "../elsewhere"}.items():
+    for link, target in {
+        "latest": "day2",
+        "day2/before": "../day1",
+        "day1/next": "../day2",
+        "all": ".",
+        "out": "../elsewhere",
+    }.items():
         (folder / link).symlink_to(target)
     (tmp_path / "elsewhere/back").symlink_to("../footage")
     own = ["day1/a.png", "day1/next/b.png", "day2/b.png", "day2/before/a.png", "latest/b.png"]

@@ -28,7 +28,8 @@ def test_an_input_is_never_replaced(old, out, one):
 
 
 @pytest.mark.parametrize(
-    ("out", "problem"), [("a.gif", "must end in .mp4"), ("no/a.mp4", "a file in an existing folder"), ("folder", "a file in an")]
+    ("out", "problem"),
+    [("a.gif", "must end in .mp4"), ("no/a.mp4", "a file in an existing folder"), ("folder", "a file in an")],
 )
 def test_bad_names_are_refused(out, problem):
     with pytest.raises(InputError, match=problem):
@@ -45,7 +46,11 @@ def test_a_file_is_replaced_when_the_new_one_is_finished(old):
 @pytest.fixture
 def default_signals() -> Iterator[None]:
     """Processes that a script starts in the background ignore some signals."""
-    defaults = {signal.SIGTERM: signal.SIG_DFL, signal.SIGHUP: signal.SIG_DFL, signal.SIGINT: signal.default_int_handler}
+    defaults = {
+        signal.SIGTERM: signal.SIG_DFL,
+        signal.SIGHUP: signal.SIG_DFL,
+        signal.SIGINT: signal.default_int_handler,
+    }
     before = {number: signal.signal(number, handler) for number, handler in defaults.items()}
     yield
     for number, handler in before.items():

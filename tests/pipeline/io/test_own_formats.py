@@ -41,14 +41,18 @@ def damaged(draw: st.DrawFn, content: bytes) -> bytes:
     return content[:start] + draw(st.binary(max_size=4)) + content[stop:]
 
 
-STORED = {"label": np.arange(24, dtype=np.uint8).reshape(2, 3, 4), "flow": np.linspace(-9, 9, 24, dtype=np.float16).reshape(2, 3, 2, 2)}
+STORED = {
+    "label": np.arange(24, dtype=np.uint8).reshape(2, 3, 4),
+    "flow": np.linspace(-9, 9, 24, dtype=np.float16).reshape(2, 3, 2, 2),
+}
 ATTRIBUTES = {"palette": ["a", "b"], "missing": [1]}
 
 
 @QUICK
 @given(
     arrays_of.arrays(
-        st.sampled_from([np.uint8, np.uint16, np.float16, np.float32]), arrays_of.array_shapes(min_dims=2, max_dims=4, max_side=5)
+        st.sampled_from([np.uint8, np.uint16, np.float16, np.float32]),
+        arrays_of.array_shapes(min_dims=2, max_dims=4, max_side=5),
     )
 )
 def test_arrays(folder, values):
@@ -109,22 +113,34 @@ def test_damaged_landmarks(folder, content):
 
 
 @QUICK
-@given(st.lists(arrays_of.arrays(np.float32, (POINTS, 3), elements=st.floats(3, 9999, width=32), fill=st.just(7.5)), max_size=3))
+@given(
+    st.lists(
+        arrays_of.arrays(np.float32, (POINTS, 3), elements=st.floats(3, 9999, width=32), fill=st.just(7.5)), max_size=3
+    )
+)
 def test_poses(folder, people):
-    described = [{name: points[where].ravel().tolist() for name, where in keypoint_files.OPENPOSE.items()} for points in people]
+    described = [
+        {name: points[where].ravel().tolist() for name, where in keypoint_files.OPENPOSE.items()} for points in people
+    ]
     found = keypoint_files.read_openpose(new_file(folder, json.dumps({"people": described}).encode()))
     np.testing.assert_array_equal(found, np.reshape(people, (-1, POINTS, 3)))
 
 
 JSON = st.recursive(
     st.none() | st.booleans() | st.integers() | st.floats() | st.text(max_size=3),
-    lambda values: st.lists(values, max_size=5) | st.dictionaries(st.sampled_from(["people", *keypoint_files.OPENPOSE]), values),
+    lambda values: (
+        st.lists(values, max_size=5) | st.dictionaries(st.sampled_from(["people", *keypoint_files.OPENPOSE]), values)
+    ),
     max_leaves=20,
 )
 
 
 @QUICK
-@given(JSON.map(json.dumps).map(str.encode) | st.binary() | damaged(b'{"people": [{"pose_keypoints_2d": [' + b"9, " * 74 + b"9]}]}"))
+@given(
+    JSON.map(json.dumps).map(str.encode)
+    | st.binary()
+    | damaged(b'{"people": [{"pose_keypoints_2d": [' + b"9, " * 74 + b"9]}]}")
+)
 def test_other_poses(folder, content):
     try:
         people = keypoint_files.read_openpose(new_file(folder, content))
@@ -148,7 +164,9 @@ def test_palettes(folder, classes):
     text = io.StringIO()
     YAML(typ="safe", pure=True).dump({"classes": classes, "void": [255]}, text)
     palette = palettes.load(str(new_file(folder, text.getvalue().encode())))
-    assert [{"id": c.id, "name": c.name, "colour": list(c.colour), "thing": c.thing} for c in palette.classes] == classes
+    assert [
+        {"id": c.id, "name": c.name, "colour": list(c.colour), "thing": c.thing} for c in palette.classes
+    ] == classes
 
 
 PALETTE = b"""classes:

@@ -8,7 +8,8 @@ from pipeline.io import palettes
 
 
 @pytest.mark.parametrize(
-    ("name", "labels"), {"apolloscape": 27, "camvid": 11, "cityscapes": 35, "cityscapes_train": 19, "sample_street": 21}.items()
+    ("name", "labels"),
+    {"apolloscape": 27, "camvid": 11, "cityscapes": 35, "cityscapes_train": 19, "sample_street": 21}.items(),
 )
 def test_built_in_palettes_can_be_saved_as_json(name, labels):
     palette = palettes.load(name)
@@ -17,7 +18,9 @@ def test_built_in_palettes_can_be_saved_as_json(name, labels):
 
 
 def test_sample_street_has_the_colours_of_cityscapes():
-    street, cityscapes = ([(c.name, c.colour) for c in palettes.load(name).classes] for name in ("sample_street", "cityscapes_train"))
+    street, cityscapes = (
+        [(c.name, c.colour) for c in palettes.load(name).classes] for name in ("sample_street", "cityscapes_train")
+    )
     assert street[:13] == [class_ for class_ in cityscapes if class_ in street]
 
 
@@ -38,10 +41,19 @@ def test_void_and_unlearned_classes():
         ("classes: [", "is not valid YAML"),
         ("- 1", "a palette has the keys classes and void"),
         ("classes: []\nvoid: []", "classes: Tuple should have at least 1 item"),
-        ("classes: [{id: 300, name: a, colour: [0, 0, 0]}]\nvoid: []", r"classes\.0\.id: Input should be less than 255"),
-        ("classes: [{id: 3, name: a, colour: [0, 0, 256]}]\nvoid: []", r"classes\.0\.colour\.2: Input should be less than or equal to 255"),
+        (
+            "classes: [{id: 300, name: a, colour: [0, 0, 0]}]\nvoid: []",
+            r"classes\.0\.id: Input should be less than 255",
+        ),
+        (
+            "classes: [{id: 3, name: a, colour: [0, 0, 256]}]\nvoid: []",
+            r"classes\.0\.colour\.2: Input should be less than or equal to 255",
+        ),
         ("classes: [{id: 3, name: a, colour: [0, 0, 0]}]\nvoid: [3]", "id 3 is there twice"),
-        ("classes: [{id: 3, name: a, colour: [0, 0, 0], learned: false}]\nvoid: []", "learned is false for all classes"),
+        (
+            "classes: [{id: 3, name: a, colour: [0, 0, 0], learned: false}]\nvoid: []",
+            "learned is false for all classes",
+        ),
     ],
 )
 def test_invalid_palette_file_raises(tmp_path, text, problem):
@@ -51,7 +63,10 @@ def test_invalid_palette_file_raises(tmp_path, text, problem):
 
 
 def test_unknown_palette_raises_with_the_built_in_names():
-    names = "apolloscape, bdd100k_tracking, camvid, carla, carla_old, cityscapes, cityscapes_train, object, sample_street, synthia, voc"
+    names = (
+        "apolloscape, bdd100k_tracking, camvid, carla, carla_old, cityscapes, cityscapes_train, object, "
+        "sample_street, synthia, voc"
+    )
     with pytest.raises(InputError, match=f"built in are {names}"):
         palettes.load("citys")
 

@@ -30,7 +30,9 @@ TEXT = 'name,why\nZoë.mp4,"a, b; c"\n007,NA\n1e5,\n'
 )
 def test_the_same_table_saved_in_other_ways(tmp_path, raw):
     (tmp_path / "a.csv").write_bytes(raw)
-    assert [{name: row[name] for name in ("name", "why")} for row in tables.read(tmp_path / "a.csv", ("name", "why"))] == ROWS
+    assert [
+        {name: row[name] for name in ("name", "why")} for row in tables.read(tmp_path / "a.csv", ("name", "why"))
+    ] == ROWS
 
 
 @pytest.mark.parametrize(
@@ -60,10 +62,15 @@ def test_formulas_become_text_and_are_read_unchanged(name):
 
 
 @settings(derandomize=True, max_examples=200)
-@given(st.lists(st.text(st.characters(exclude_categories=["Cs", "Cc"])).map(str.strip), min_size=1), st.sampled_from(tables.DELIMITERS))
+@given(
+    st.lists(st.text(st.characters(exclude_categories=["Cs", "Cc"])).map(str.strip), min_size=1),
+    st.sampled_from(tables.DELIMITERS),
+)
 def test_any_text_comes_back(tmp_path_factory, names, delimiter):
     file = io.StringIO()
-    csv.writer(file, delimiter=delimiter).writerows([["name", "n"], *([tables.safe(name), n] for n, name in enumerate(names))])
+    csv.writer(file, delimiter=delimiter).writerows(
+        [["name", "n"], *([tables.safe(name), n] for n, name in enumerate(names))]
+    )
     path = tmp_path_factory.getbasetemp() / "any.csv"
     path.write_text(file.getvalue(), encoding="utf-8")
     assert tables.read(path, ("name", "n")) == [{"name": name, "n": str(n)} for n, name in enumerate(names)]

@@ -44,14 +44,20 @@ def test_other_backend_does_not_inherit_options():
         ({"datasets.smoke.train.steps": -1}, "datasets.smoke.train.steps is -1: input should be greater than 0"),
         ({"datasets.smoke.train.learning_rate": float("nan")}, "learning_rate is nan: input should be a finite number"),
         ({"datasets.smoke.source.kind": "sample_stret"}, "datasets.smoke.source: Input tag 'sample_stret'"),
-        ({"datasets.smoke.source.test_clip": 1}, "datasets.smoke.source.test_clip: unknown parameter; did you mean test_clips?"),
+        (
+            {"datasets.smoke.source.test_clip": 1},
+            "datasets.smoke.source.test_clip: unknown parameter; did you mean test_clips?",
+        ),
         ({"datasets.smoke.instancs": {}}, "datasets.smoke.instancs: unknown parameter; did you mean instances?"),
         (
             {"train.discriminators_see": "features", "datasets.smoke.train.window_frames": 1},
             "window_frames is 1, but the video discriminator",
         ),
         ({"datasets.smoke.synthesize": REMOVED}, "datasets.smoke.synthesize is missing: add `synthesize: {}`"),
-        ({"datasets.smoke.segmentation.weights_from": "smok"}, "datasets.smoke.segmentation.weights_from: there is no data set smok"),
+        (
+            {"datasets.smoke.segmentation.weights_from": "smok"},
+            "datasets.smoke.segmentation.weights_from: there is no data set smok",
+        ),
     ],
 )
 def test_invalid_setting_raises(change, sentence):
@@ -98,7 +104,12 @@ def test_examples_are_those_of_the_catalog():
 
 def test_networks_take_all_settings_of_their_sections():
     def taken(network: type) -> set[str]:
-        return set(inspect.signature(network).parameters) - {"map_channels", "pose_channels", "checkpointing", "appearance"}
+        return set(inspect.signature(network).parameters) - {
+            "map_channels",
+            "pose_channels",
+            "checkpointing",
+            "appearance",
+        }
 
     assert taken(VideoGenerator) == {*params.Generator.model_fields, "skips_empty_past"}
     assert taken(FrameByFrame) == {*params.ImageGenerator.model_fields, "norm"}

@@ -13,7 +13,9 @@ from tests.conftest import REPOSITORY
 STORED = REPOSITORY / "tests/releases/0.2.0"
 
 
-@pytest.mark.parametrize(("dataset", "task"), [("edges", "maps"), ("person", "cut_out"), ("portrait", "portrait"), ("edit", "edit")])
+@pytest.mark.parametrize(
+    ("dataset", "task"), [("edges", "maps"), ("person", "cut_out"), ("portrait", "portrait"), ("edit", "edit")]
+)
 def test_settings_and_stored_model_have_the_same_task(monkeypatch, dataset, task):
     monkeypatch.chdir(STORED)
     assert load(STORED / "params.yaml").entry(dataset).task == task

@@ -8,7 +8,9 @@ from pipeline.params import yaml_file
 
 def nested_aliases(last: str, times: int) -> str:
     """Each line has the one before it several times."""
-    return "a0: &a0 {x: 1}\n" + "".join(f"a{n}: &a{n} {last % ', '.join([f'*a{n - 1}'] * times)}\n" for n in range(1, 100))
+    return "a0: &a0 {x: 1}\n" + "".join(
+        f"a{n}: &a{n} {last % ', '.join([f'*a{n - 1}'] * times)}\n" for n in range(1, 100)
+    )
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])

@@ -35,7 +35,9 @@ def test_a_new_repository_has_a_commit_although_the_user_signs_commits(project, 
 
 
 @pytest.mark.parametrize("has_repository", [False, True])
-def test_a_folder_of_another_user_becomes_a_project_and_git_says_how_to_allow_it(project, monkeypatch, capsys, has_repository):
+def test_a_folder_of_another_user_becomes_a_project_and_git_says_how_to_allow_it(
+    project, monkeypatch, capsys, has_repository
+):
     if has_repository:
         subprocess.run(["git", "init", "-q"], check=True)
         (project / "below").mkdir()

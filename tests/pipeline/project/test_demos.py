@@ -16,7 +16,11 @@ from tests.conftest import REPOSITORY
 def test_the_videos_have_the_chosen_parts(name):
     demo = demos.DEMOS[name]
     found = video.properties(weights.path_of(demo.video))
-    assert found.num_frames >= demo.frames.stop and found.height >= (demo.rows.stop or 0) and found.width >= (demo.columns.stop or 0)
+    assert (
+        found.num_frames >= demo.frames.stop
+        and found.height >= (demo.rows.stop or 0)
+        and found.width >= (demo.columns.stop or 0)
+    )
 
 
 def test_the_data_set_is_added_once_with_the_chosen_part_of_the_video(project, monkeypatch):

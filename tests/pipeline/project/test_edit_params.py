@@ -53,7 +53,9 @@ def test_a_value_is_replaced_in_its_place():
     assert put("m:\n  a: 1  # c\n", "m", "a", 2) == "m:\n  a: 2  # c\n"
 
 
-@pytest.mark.parametrize("old", ["a: &a {x: 1}\ng: *a\n", "a: &a\n  x: 1\ng:\n  <<: *a\n  y: 1\nh: *a\n", "? g\n: x: 1\n"])
+@pytest.mark.parametrize(
+    "old", ["a: &a {x: 1}\ng: *a\n", "a: &a\n  x: 1\ng:\n  <<: *a\n  y: 1\nh: *a\n", "? g\n: x: 1\n"]
+)
 def test_other_values_never_change(old):
     """Some forms are edited rightly, and the others are refused."""
     before = values(old)
@@ -82,7 +84,10 @@ g:
 """
     copy = copy_of(text, ["a", "none", "g"], "x")
     assert copy == {"k": 1, "y": {"k": 1}, "z": [1, None]}
-    assert put("g:\n", "g", "new", copy) == "g:\n  new:\n    # about y\n    y: {k: 1}\n    z: [1, null]      # about z\n    k: 1\n"
+    assert (
+        put("g:\n", "g", "new", copy)
+        == "g:\n  new:\n    # about y\n    y: {k: 1}\n    z: [1, null]      # about z\n    k: 1\n"
+    )
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])

@@ -103,7 +103,10 @@ def test_labels_inside_the_folder_of_their_frames():
 @pytest.mark.parametrize(
     ("files", "problem"),
     [
-        ({"left/{}.png": frame, "right/{}.png": frame, "seg/{}.png": label}, "--frames left --labels seg; --frames right --labels seg"),
+        (
+            {"left/{}.png": frame, "right/{}.png": frame, "seg/{}.png": label},
+            "--frames left --labels seg; --frames right --labels seg",
+        ),
         ({"rgb_{}.png": frame, "seg_{}.png": label}, "seg_0.png is a label image among frames such as rgb_0.png"),
         ({"a/{}.png": frame, "b/9{}99.png": label}, "b has label images, but no frames have their names or numbers"),
     ],
@@ -131,7 +134,10 @@ def test_ids_that_make_a_street_in_two_palettes_need_a_choice():
 def test_paired_folders_have_either_ids_and_either_background(palette, nothing):
     write("raw/train_B/a/{}.png", frame)
     write("raw/train_A/a/{}.png", partial(label, palette=palette))
-    write("raw/train_inst/a/{}.png", lambda t: np.where(objects(t), objects(t) - (nothing == 255), nothing).astype(np.uint8))
+    write(
+        "raw/train_inst/a/{}.png",
+        lambda t: np.where(objects(t), objects(t) - (nothing == 255), nothing).astype(np.uint8),
+    )
     assert new("--like paired").source.palette == palette
     assert_labels_fit({"train-a": ALL})
     np.testing.assert_array_equal(read()["train-a"][3].instance, objects(3))
@@ -151,7 +157,9 @@ def test_files_that_may_count_from_another_number_need_a_choice():
     write("raw/train_B/a/rgb_{}.png", frame, range(1, 13))
     write("raw/train_A/a/seg_{}.png", label, range(12))
     new("--like paired")
-    with pytest.raises(ValueError, match="number both alike; if files with the same number do, remove train_A/a/seg_0.png"):
+    with pytest.raises(
+        ValueError, match="number both alike; if files with the same number do, remove train_A/a/seg_0.png"
+    ):
         read()
 
 
@@ -162,4 +170,7 @@ def test_no_clip_crosses_a_gap():
     new()
     main(["stage", "clips", "--dataset", "x"])
     clips = [line.split(",") for line in paths.clip_list("x").read_text().splitlines()[1:]]
-    assert [(split, first, length) for _, split, _, first, length, *_ in clips] == [("train", "0", "12"), ("test", "18", "12")]
+    assert [(split, first, length) for _, split, _, first, length, *_ in clips] == [
+        ("train", "0", "12"),
+        ("test", "18", "12"),
+    ]

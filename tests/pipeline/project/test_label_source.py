@@ -71,7 +71,8 @@ def expected(frames) -> dict[int, list]:
 
 
 @pytest.mark.parametrize(
-    ("inside", "encoding", "labelled"), [("", "utf-8", range(FRAMES)), ("job_7", "utf-16", SOME), ("", "cp1252", range(FRAMES - 1))]
+    ("inside", "encoding", "labelled"),
+    [("", "utf-8", range(FRAMES)), ("job_7", "utf-16", SOME), ("", "cp1252", range(FRAMES - 1))],
 )
 def test_an_export_of_cvat(raw, inside, encoding, labelled):
     """Frames that nobody has labelled have black masks."""
@@ -124,7 +125,10 @@ def test_one_mask_for_each_class(raw, form, white):
 def test_masks_that_are_black_on_white_are_refused(raw):
     write_frames(raw / "images")
     for id_ in (1, 2):
-        save((truth(0) != id_) * np.uint8(255) | (np.indices((32, 48))[0] > 24) * np.uint8(255), raw / f"labels/{id_}/frame 0.png")
+        save(
+            (truth(0) != id_) * np.uint8(255) | (np.indices((32, 48))[0] > 24) * np.uint8(255),
+            raw / f"labels/{id_}/frame 0.png",
+        )
     with pytest.raises(InputError, match="paint each class white on black"):
         labels_read(raw)
 
@@ -139,12 +143,16 @@ def write_tasks(folder: Path, task_of: dict[int, int]) -> None:
         save(np.full((32, 48), 255, np.uint8), folder / f"task-{task}-annotation-9-by-1-brush-race-car-0.png")
 
 
-@pytest.mark.parametrize(("frames", "masks", "short"), [("images", "labels", False), ("images", ".", True), (".", ".", False)])
+@pytest.mark.parametrize(
+    ("frames", "masks", "short"), [("images", "labels", False), ("images", ".", True), (".", ".", False)]
+)
 def test_masks_of_label_studio_with_its_list_of_tasks(raw, frames, masks, short):
     write_frames(raw / frames)
     write_tasks(raw / masks, task_of := dict(zip(SOME, (712, 711, 3), strict=True)))
     images = {task: {"image": f"/data/upload/2/0a1b2c3d-frame_{t}.jpg"} for t, task in task_of.items()}
-    (raw / "project-2.json").write_text(json.dumps([{"id": task, **(one if short else {"data": one})} for task, one in images.items()]))
+    (raw / "project-2.json").write_text(
+        json.dumps([{"id": task, **(one if short else {"data": one})} for task, one in images.items()])
+    )
     (raw / "camera.json").write_text('{"lens": 35}')
     assert labels_read(raw) == expected(SOME)
 
@@ -170,20 +178,42 @@ def test_tasks_of_a_first_project_are_the_frames_in_their_order(raw, capsys):
 def test_other_tasks_need_their_list(raw, tasks):
     write_frames(raw / "images")
     write_tasks(raw / "labels", dict(zip(SOME, tasks, strict=True)))
-    with pytest.raises(InputError, match="do not say which frames they belong to: export the project from Label Studio as JSON"):
+    with pytest.raises(
+        InputError, match="do not say which frames they belong to: export the project from Label Studio as JSON"
+    ):
         labels_read(raw)
 
 
 @pytest.mark.parametrize(
     ("frames", "form", "labelmap", "sentence"),
     [
-        ("JPEGImages", "SegmentationClass/10{t}.png", LABELMAP, "0 of 3 label images have the name or number of a frame"),
+        (
+            "JPEGImages",
+            "SegmentationClass/10{t}.png",
+            LABELMAP,
+            "0 of 3 label images have the name or number of a frame",
+        ),
         (None, "SegmentationClass/frame {t}.png", LABELMAP, "has label images, but their frames were not found"),
-        ("job 1/JPEGImages", "job {t}/SegmentationClass/frame {t}.png", LABELMAP, "several folders can be the frames and their labels"),
+        (
+            "job 1/JPEGImages",
+            "job {t}/SegmentationClass/frame {t}.png",
+            LABELMAP,
+            "several folders can be the frames and their labels",
+        ),
         ("images", "labels/frame {t}_kind{t}.png", LABELMAP, "has several colours, but a mask shows one class"),
-        ("JPEGImages", "SegmentationClass/frame {t}.png", LABELMAP + "bus:36,179,83::", "race-car and bus both have the colour"),
+        (
+            "JPEGImages",
+            "SegmentationClass/frame {t}.png",
+            LABELMAP + "bus:36,179,83::",
+            "race-car and bus both have the colour",
+        ),
         ("JPEGImages", "SegmentationClass/frame {t}.png", LABELMAP + "bus 1 2 3", "names no class"),
-        ("JPEGImages", "SegmentationClass/frame {t}.png", LABELMAP.replace("250", "251"), r"the colour \(250, 50, 83\) is not in"),
+        (
+            "JPEGImages",
+            "SegmentationClass/frame {t}.png",
+            LABELMAP.replace("250", "251"),
+            r"the colour \(250, 50, 83\) is not in",
+        ),
     ],
 )
 def test_exports_that_cannot_be_read(raw, frames, form, labelmap, sentence):
@@ -206,7 +236,9 @@ def test_label_images_need_only_the_numbers_of_their_frames(raw, form):
     assert labels_read(raw) == expected(SOME)
 
 
-@pytest.mark.parametrize(("ending", "sentence"), [("png", "label images in painted are not used"), ("jpg", "painted has a few flat")])
+@pytest.mark.parametrize(
+    ("ending", "sentence"), [("png", "label images in painted are not used"), ("jpg", "painted has a few flat")]
+)
 def test_flat_colours_are_not_taken_for_footage_without_a_word(raw, capsys, ending, sentence):
     write_frames(raw / "camera")
     for t in range(FRAMES):

@@ -15,7 +15,12 @@ from pipeline.project import create, machine
     [
         (1, {}, 0, (1, 1, 1)),
         (128, {}, 0, (8, 64, 1)),
-        (128, {"job/cpu.max": "400000 100000", "job/step/cpu.max": "max 100000", "job/memory.max": "max"}, 0, (4, 4, 1)),
+        (
+            128,
+            {"job/cpu.max": "400000 100000", "job/step/cpu.max": "max 100000", "job/memory.max": "max"},
+            0,
+            (4, 4, 1),
+        ),
         (16, {"job/memory.max": "8000000000"}, 0, (8, 2, 1)),
         (16, {"memory/job/memory.limit_in_bytes": "8000000000"}, 4, (8, 4, 4)),
     ],

@@ -38,7 +38,11 @@ def test_own_entry_comes_before_the_example_of_the_same_name(raw):
     new_dataset.run("edges", raw, like="edges")
     paths.PARAMS.write_text(paths.PARAMS.read_text().replace("scene_threshold: 3.0", "scene_threshold: 7.0", 1))
     new_dataset.run("mine", raw, like="edges")
-    assert load(paths.PARAMS).entry("mine").source.scene_threshold == load(paths.PARAMS).entry("edges").source.scene_threshold == 7.0
+    assert (
+        load(paths.PARAMS).entry("mine").source.scene_threshold
+        == load(paths.PARAMS).entry("edges").source.scene_threshold
+        == 7.0
+    )
     new_dataset.add_missing("mine", Path("raw/../raw"))  # the same folder
 
 
@@ -68,7 +72,9 @@ def test_dvc_experiments_can_change_every_section_of_a_new_entry(raw):
 def test_dvc_experiments_do_not_ignore_settings_of_sections_that_are_aliases(project):
     """DVC reports an unexpected error, and does not start."""
     _, _, unchanged = (REPOSITORY / "params.yaml").read_text().partition("\nunchanged: ")
-    paths.PARAMS.write_text(f"unchanged: {unchanged.partition('datasets:')[0]}datasets: {{mine: {{<<: *unchanged, source: 1}}}}")
+    paths.PARAMS.write_text(
+        f"unchanged: {unchanged.partition('datasets:')[0]}datasets: {{mine: {{<<: *unchanged, source: 1}}}}"
+    )
     for section in params.SECTIONS:
         with pytest.raises(KeyError):
             apply_overrides(paths.PARAMS, [f"++datasets.mine.{section}.new=5"])

@@ -56,7 +56,13 @@ def test_a_single_video_can_be_used_without_further_edits(raw, monkeypatch, caps
 
 @pytest.mark.parametrize(
     ("lengths", "shots", "recipe"),
-    [([587], (), QUICK), ([100, 70], (), GOOD), ([9000], (), QUICK), ([300], (50, 145, 272, 290), QUICK), ([20], (), QUICK)],
+    [
+        ([587], (), QUICK),
+        ([100, 70], (), GOOD),
+        ([9000], (), QUICK),
+        ([300], (50, 145, 272, 290), QUICK),
+        ([20], (), QUICK),
+    ],
 )
 def test_every_video_has_clips_for_training_and_testing(lengths, shots, recipe):
     footage = {str(n): Footage(iter(()), length, "25/1", shots=shots) for n, length in enumerate(lengths)}
@@ -93,7 +99,13 @@ def test_other_settings_of_ordinary_footage_stay_the_same(raw):
     mine = yaml_file.read(paths.PARAMS)["datasets"]["mine"]
     assert {name: section for name, section in mine.items() if section} == {
         "source": {
-            **{"kind": "videos", "path": "raw/mine.mp4", "frames_per_second": None, "scene_threshold": 3.0, "splits": None},
+            **{
+                "kind": "videos",
+                "path": "raw/mine.mp4",
+                "frames_per_second": None,
+                "scene_threshold": 3.0,
+                "splits": None,
+            },
             **{"test_videos": [], "test_frames": 24, "accurate_colours": True, "ignore_flashes": True},
         },
         "clips": {"width": 128, "height": 72, "frames": 24},
@@ -109,14 +121,18 @@ def test_other_settings_of_ordinary_footage_stay_the_same(raw):
     [(50, (), 40, 10), (99, (), 40, 19), (30, (), 20, 10), (20, (), 10, 10), (50, (25,), 12, 12), (60, (30,), 15, 15)],
 )
 def test_short_footage_is_mostly_for_training(num_frames, shots, clip, test_frames):
-    """At most a fifth is for testing, or the shortest test clip: 10 frames, or as long as the training clips if there are cuts."""
+    """At most a fifth is for testing, or the shortest test clip: 10 frames, or as long as the training clips if there
+    are cuts.
+    """
     chosen = fitting_clips({"": Footage(iter(()), num_frames, "25/1", shots=shots)}, QUICK, CLIPS)
     assert (chosen[0].frames, chosen[1]) == (clip, test_frames)
 
 
 def test_long_footage_without_a_usable_shot_is_refused_quickly(monkeypatch):
     planned = []
-    monkeypatch.setattr("pipeline.project.clip_length.plan_cuts", lambda *arguments: planned.append(arguments) or plan_cuts(*arguments))
+    monkeypatch.setattr(
+        "pipeline.project.clip_length.plan_cuts", lambda *arguments: planned.append(arguments) or plan_cuts(*arguments)
+    )
     an_hour = Footage(iter(()), 90_000, "25/1", shots=tuple(range(9, 90_000, 9)))
     with pytest.raises(InputError, match="has 90000 frames, and no room for a training clip"):
         fitting_clips({"film": an_hour}, GOOD, CLIPS)

@@ -50,7 +50,9 @@ def test_a_folder_is_named_by_its_whole_path(model):
 
 
 def test_models_that_cannot_be_used_are_refused(model):
-    with pytest.raises(InputError, match=r"^--weights-from some/segformer is for --task street: the task edges needs no labels$"):
+    with pytest.raises(
+        InputError, match=r"^--weights-from some/segformer is for --task street: the task edges needs no labels$"
+    ):
         new_from_footage.run("drive", Path("drive.mp4"), "edges", quick=True, weights_from="some/segformer")
     (model / "model.safetensors").unlink()
     with pytest.raises(InputError, match=r"/model has no weights in the format safetensors"):

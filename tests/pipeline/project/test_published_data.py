@@ -1,6 +1,7 @@
 """Published data sets keep their splits, classes and objects.
 
-Folders, file names, packings and the shapes of the frames follow the documents in known_datasets.yaml. The pictures are small.
+Folders, file names, packings and the shapes of the frames follow the documents in known_datasets.yaml.
+The pictures are small.
 """
 
 import json
@@ -121,23 +122,32 @@ def test_camvid_has_a_folder_for_each_split(names, task):
 
 
 @pytest.mark.parametrize(
-    ("frames", "labels", "person"), [("data/{}/origin", "data/{}/mask", np.uint8(61)), ("imgs/{}", "panomasks/{}", np.uint16(6100))]
+    ("frames", "labels", "person"),
+    [("data/{}/origin", "data/{}/mask", np.uint8(61)), ("imgs/{}", "panomasks/{}", np.uint16(6100))],
 )
 def test_vspw_and_vipseg_have_lists_and_names(frames, labels, person):
     for split, video in {"train": "0_wHveSGjXyDY", "val": "127_-hIVCYO4C90"}.items():
         write(f"raw/{frames.format(video)}/{{:08d}}.jpg", sized(frame, HD), FEW)
-        write(f"raw/{labels.format(video)}/{{:08d}}.png", sized(of_kinds([0, 1, 1, 255, person, 0], person.dtype), HD), FEW)
+        write(
+            f"raw/{labels.format(video)}/{{:08d}}.png",
+            sized(of_kinds([0, 1, 1, 255, person, 0], person.dtype), HD),
+            FEW,
+        )
         Path(f"raw/{split}.txt").write_text(f"{video}\n")
     Path("raw/label_num_dic_final.json").write_text('{"wall": "1", "others": "0", "person": "61"}')
     new()
     assert splits() == {"0_wHveSGjXyDY": "train", "127_-hIVCYO4C90": "test"}
-    assert_read("0_wHveSGjXyDY", [None, "wall", "wall", None, "person"], [0, 0, 0, 0, 6100] if person > 255 else None, HD)
+    assert_read(
+        "0_wHveSGjXyDY", [None, "wall", "wall", None, "person"], [0, 0, 0, 0, 6100] if person > 255 else None, HD
+    )
 
 
 @pytest.mark.parametrize(("folder", "car"), [("GT/LABELS", "car"), ("truth", "class 8")])
 def test_synthia_has_colours_of_16_bits(folder, car):
     write("raw/SYNTHIA-SEQS-01-DAWN/RGB/Stereo_Left/Omni_F/{:06d}.png", sized(frame, SYNTHIA))
-    values = sized(of_kinds([(3, 0, 0), (2, 0, 0), (6, 0, 0), (15, 0, 0), (10, 900, 0), (8, 300, 0)], np.uint16), SYNTHIA)
+    values = sized(
+        of_kinds([(3, 0, 0), (2, 0, 0), (6, 0, 0), (15, 0, 0), (10, 900, 0), (8, 300, 0)], np.uint16), SYNTHIA
+    )
     (labels := Path(f"raw/SYNTHIA-SEQS-01-DAWN/{folder}/Stereo_Left/Omni_F")).mkdir(parents=True)
     for t in range(20):
         cv2.imwrite(str(labels / f"{t:06d}.png"), values(t)[..., ::-1])
@@ -150,8 +160,13 @@ def test_virtual_kitti_names_its_colours():
     colours = {"Road": (100, 60, 100), "Building": (140, 140, 140), "Tree": (0, 199, 0), "Sky": (90, 200, 255)}
     colours |= {"Undefined": (0, 0, 0), "Car": (255, 127, 80)}
     write("raw/Scene01/clone/frames/rgb/Camera_0/rgb_{:05d}.jpg", sized(frame, KITTI))
-    write("raw/Scene01/clone/frames/classSegmentation/Camera_0/classgt_{:05d}.png", sized(of_kinds([*colours.values()]), KITTI))
-    Path("raw/Scene01/clone/colors.txt").write_text("Category r g b\n" + "".join(f"{n} {r} {g} {b}\n" for n, (r, g, b) in colours.items()))
+    write(
+        "raw/Scene01/clone/frames/classSegmentation/Camera_0/classgt_{:05d}.png",
+        sized(of_kinds([*colours.values()]), KITTI),
+    )
+    Path("raw/Scene01/clone/colors.txt").write_text(
+        "Category r g b\n" + "".join(f"{n} {r} {g} {b}\n" for n, (r, g, b) in colours.items())
+    )
     new()
     assert_read("Camera_0", colours, size=KITTI)
 
@@ -160,7 +175,11 @@ def test_davis_has_masks_and_a_sequence_that_shows_a_train():
     Path("raw/ImageSets/480p").mkdir(parents=True)
     mask = sized(lambda t: np.uint8(255 * (t < 8)) * (kinds(t) == 5), HD)  # the object leaves
     for split, names in {"train": ["bear", "train"], "val": ["cows"], "trainval": ["bear", "cows", "train"]}.items():
-        lines = [f"/JPEGImages/480p/{name}/{t:05d}.jpg /Annotations/480p/{name}/{t:05d}.png \n" for name in names for t in FEW]
+        lines = [
+            f"/JPEGImages/480p/{name}/{t:05d}.jpg /Annotations/480p/{name}/{t:05d}.png \n"
+            for name in names
+            for t in FEW
+        ]
         Path(f"raw/ImageSets/480p/{split}.txt").write_text("".join(lines))
     for name in names:
         write(f"raw/JPEGImages/480p/{name}/{{:05d}}.jpg", sized(frame, HD), FEW)
@@ -173,12 +192,23 @@ def test_davis_has_masks_and_a_sequence_that_shows_a_train():
 @pytest.mark.parametrize(
     ("draw", "names", "numbers"),
     [
-        (of_kinds([(1, 9, 7), (3, 80, 7), (9, 5, 90), (11, 0, 0), (12, 200, 0), (14, 2, 1)]), STREET, [0, 0, 0, 0, 200, 258]),  # CARLA
+        # CARLA
+        (
+            of_kinds([(1, 9, 7), (3, 80, 7), (9, 5, 90), (11, 0, 0), (12, 200, 0), (14, 2, 1)]),
+            STREET,
+            [0, 0, 0, 0, 200, 258],
+        ),
         (of_kinds([7, 11, 21, 23, 24001, 26000], np.uint16), STREET, [0, 0, 0, 0, 24001, 26000]),
-        (of_kinds([40000, 41000, 41000, 41000, 1, 2001], np.uint16), ["class 40", *["class 41"] * 3, "class 0"], [0, 0, 0, 0, 1]),
+        (
+            of_kinds([40000, 41000, 41000, 41000, 1, 2001], np.uint16),
+            ["class 40", *["class 41"] * 3, "class 0"],
+            [0, 0, 0, 0, 1],
+        ),
         (of_kinds([(255, 0, 0), *[(0, 0, 0)] * 5]), ["colour 255 0 0", "colour 0 0 0"], None),  # a rider in Cityscapes
-        (lambda t: np.dstack([objects(t) > 0, 0 * kinds(t), label(t)]), STREET, [0, 0, 0, 0, 1, 65535]),  # each class counts from 1
-        (of_kinds([11, 6, 6, 4, 0, 8]), [f"class {id_}" for id_ in (11, 6, 6, 4, 0, 8)], None),  # CamVid has these ids, too
+        # each class counts from 1
+        (lambda t: np.dstack([objects(t) > 0, 0 * kinds(t), label(t)]), STREET, [0, 0, 0, 0, 1, 65535]),
+        # CamVid has these ids, too
+        (of_kinds([11, 6, 6, 4, 0, 8]), [f"class {id_}" for id_ in (11, 6, 6, 4, 0, 8)], None),
         (of_kinds([(200, 1, 30), *[(30, 30, 200)] * 5]), ["colour 200 1 30", "colour 30 30 200"], None),
     ],
 )
@@ -214,7 +244,9 @@ def test_coco_has_polygons_masks_and_a_file_for_each_split():
     runs = coco_mask.encode(np.asfortranarray(kinds(0) == 4, np.uint8))
     Path("raw/annotations").mkdir()
     for split, times in {"train": range(20), "val": range(20, 30)}.items():
-        outlines = [(t, *one) for t in times for one in ((7, [car(t)]), (2, runs | {"counts": runs["counts"].decode()}))]
+        outlines = [
+            (t, *one) for t in times for one in ((7, [car(t)]), (2, runs | {"counts": runs["counts"].decode()}))
+        ]
         content = {
             "categories": [{"id": 2, "name": "person"}, {"id": 7, "name": "car"}],
             "images": [{"id": t, "file_name": f"frame_{t:06d}.png", "width": 96, "height": 48} for t in times],
@@ -240,7 +272,9 @@ def test_yolo_has_no_file_for_a_frame_without_objects():
         write(f"raw/{split}/images/frame_{{:06d}}.png", frame, FEW)
         Path(f"raw/{split}/labels").mkdir()
         for t in range(9):
-            Path(f"raw/{split}/labels/frame_{t:06d}.txt").write_text(" ".join(map(str, [0, *np.divide(car(t), [96, 48] * 4)])))
+            Path(f"raw/{split}/labels/frame_{t:06d}.txt").write_text(
+                " ".join(map(str, [0, *np.divide(car(t), [96, 48] * 4)]))
+            )
     Path("raw/data.yaml").write_text("train: ../train/images\nval: ../valid/images\nnames: [car]\n")
     assert new().instances.backend == "given"
     assert splits() == {"train": "train", "valid": "test"}
@@ -306,4 +340,6 @@ def test_quick_neither_reads_nor_hashes_the_sequences_that_it_leaves_out(monkeyp
 
 def test_the_guide_has_a_row_for_each_known_data_set():
     guide = (REPOSITORY / "docs/guide/labels.md").read_text()
-    assert [row.name for row in known_datasets.table() if f"| {row.name}" not in guide and row.palette != "carla_old"] == []
+    assert [
+        row.name for row in known_datasets.table() if f"| {row.name}" not in guide and row.palette != "carla_old"
+    ] == []

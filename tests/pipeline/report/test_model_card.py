@@ -42,7 +42,11 @@ def shared(project) -> Path:
 def test_the_card_says_what_the_model_saw_and_may_be_used_for(shared):
     header, card = (shared / "README.md").read_text().split("---\n", 2)[1:]
     assert header == "license: cc-by-4.0\ntags: [vid2vid, video-to-video]\n"
-    for line in ("| trained on | 30 frames: 2 seconds", f"| size of the frames | {WIDTH}x{HEIGHT} |", "| distance | 0.712. How different"):
+    for line in (
+        "| trained on | 30 frames: 2 seconds",
+        f"| size of the frames | {WIDTH}x{HEIGHT} |",
+        "| distance | 0.712. How different",
+    ):
         assert line in card
     assert "PSNR" not in card and "real person" not in card
     picture = np.asarray(Image.open(shared / "picture.jpg"))
@@ -50,7 +54,9 @@ def test_the_card_says_what_the_model_saw_and_may_be_used_for(shared):
     assert np.abs(picture[HEIGHT : 2 * HEIGHT].astype(int) - 200).max() < 60  # the generated frames
 
 
-@pytest.mark.parametrize(("licence", "on_hub"), [("Apache-2.0", "apache-2.0"), ("OpenRAIL++", "openrail++"), ("Copyright: me", "other")])
+@pytest.mark.parametrize(
+    ("licence", "on_hub"), [("Apache-2.0", "apache-2.0"), ("OpenRAIL++", "openrail++"), ("Copyright: me", "other")]
+)
 def test_the_hub_can_read_the_licence(shared, licence, on_hub):
     play.export("smoke", Path("licensed"), onnx=False, size=None, licence=licence)
     card = ModelCard.load("licensed/README.md")
@@ -62,7 +68,9 @@ def test_a_model_is_played_from_the_hub_and_later_without_it(shared, monkeypatch
     with local_hub.serving({"somebody/street": shared}) as (address, _):
         local_hub.use(address, Path.cwd(), monkeypatch)
         model = TrainedModel("hf:somebody/street", None)
-        with pytest.raises(InputError, match=f"write hf:somebody/street@{local_hub.COMMIT}, so that later runs use the same"):
+        with pytest.raises(
+            InputError, match=f"write hf:somebody/street@{local_hub.COMMIT}, so that later runs use the same"
+        ):
             weights.path_of("hf:somebody/street")
         assert "downloading https://huggingface.co/somebody/street" in capsys.readouterr().err
     assert (model.name, model.size) == ("street", (WIDTH, HEIGHT))
@@ -75,5 +83,7 @@ def test_a_model_is_played_from_the_hub_and_later_without_it(shared, monkeypatch
     assert model.shared and model.shared.frames_per_second == 15
     for name, values in example.maps.items():
         np.testing.assert_array_equal(model.shared.maps[name], values)
-    assert networks_in("hf:somebody/street") == model.networks == weights.path_of(f"hf:somebody/street@{local_hub.COMMIT}")
+    assert (
+        networks_in("hf:somebody/street") == model.networks == weights.path_of(f"hf:somebody/street@{local_hub.COMMIT}")
+    )
     assert "which was downloaded earlier, is used" in capsys.readouterr().err

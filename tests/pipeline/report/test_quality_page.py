@@ -20,7 +20,9 @@ LIMITS = {"unsure_flow": 0.5, "label_flicker": 0.05, "object_breaks": 10.0, "los
 
 @pytest.fixture(scope="module")
 def page(tmp_path_factory) -> Path:
-    """Shows a clip with flickering labels, one with an object that gets another id, one with a missing face, and one without errors."""
+    """Shows a clip with flickering labels, one with an object that gets another id, one with a missing face, and one
+    without errors.
+    """
     root = tmp_path_factory.mktemp("quality")
     clips = {"flickers": Clip(), "renamed <b>": Clip(), "123_000": Clip(), "good": Clip()}
     clips["flickers"].label[4, :10] = 3
@@ -34,13 +36,20 @@ def page(tmp_path_factory) -> Path:
     stages = {"optical_flow": root / "optical_flow", "quality": root / "quality"}
     maps = Maps(**{stage: root / stage for stage in ("segmentation", "instances", "edges")})
     p = params.QualityPage.model_validate({"limits": LIMITS, "clips": 2, "picture_width": 30})
-    quality_page.run(clips=root / "frames", maps=maps, **stages, out=root / "page", p=p, dataset_name="mine", made_by={"key": "feed"})
+    quality_page.run(
+        clips=root / "frames", maps=maps, **stages, out=root / "page", p=p, dataset_name="mine", made_by={"key": "feed"}
+    )
     return root / "page"
 
 
 def test_clips_are_ranked_by_the_highest_ratio_of_a_measure_to_its_limit(page):
     table = pd.read_csv(page / "quality.csv", dtype={"clip": str}).set_index("clip")
-    scores = {"renamed <b>": 2 / 7 * 100 / 10, "flickers": 2 / 7 / 4 / 0.05, "123_000": 1 / 8 / 0.2, "good": 1 / 60 / 0.5}
+    scores = {
+        "renamed <b>": 2 / 7 * 100 / 10,
+        "flickers": 2 / 7 / 4 / 0.05,
+        "123_000": 1 / 8 / 0.2,
+        "good": 1 / 60 / 0.5,
+    }
     assert table["score"].to_dict() == pytest.approx(scores, abs=1e-4) and list(table.index) == list(scores)
     assert table.loc["flickers", ["label_flicker_frame", "label_flicker_worst"]].tolist() == [4, 0.25]
 
@@ -68,7 +77,10 @@ def test_the_page_shows_the_maps_of_the_first_and_the_last_clip(page):
 def test_pictures_of_poses_show_body_surface_and_keypoints(tmp_path):
     clips = MappedClips(tmp_path, {"iuv", "points"})
     clips.add("a", "train", 2)
-    files = {name: arrays.reading(tmp_path / stage / "a" / f"{name}.zip") for stage, name in (("clips", "frames"), ("pose", "pose"))}
+    files = {
+        name: arrays.reading(tmp_path / stage / "a" / f"{name}.zip")
+        for stage, name in (("clips", "frames"), ("pose", "pose"))
+    }
     (lost_people,) = (flaw for flaw in quality_page.FLAWS if flaw.key == "lost_people")
     pictures = lost_people.draw(files, 1)
     assert list(pictures) == ["the frame", "the body surface", "the keypoints"]
@@ -84,7 +96,11 @@ def test_pictures_of_poses_show_body_surface_and_keypoints(tmp_path):
     ],
 )
 def test_at_most_half_of_the_clips_of_a_split_are_suggested_to_be_left_out(above, excluded):
-    rows = [{"clip": f"{split}{i}", "split": split, "score": 2.0 * bad} for split, clips in above.items() for i, bad in enumerate(clips)]
+    rows = [
+        {"clip": f"{split}{i}", "split": split, "score": 2.0 * bad}
+        for split, clips in above.items()
+        for i, bad in enumerate(clips)
+    ]
     assert quality_page.to_exclude(pd.DataFrame(rows)) == excluded
 
 

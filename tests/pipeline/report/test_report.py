@@ -27,7 +27,11 @@ class Page(HTMLParser):
         self.feed(text)
 
     def handle_starttag(self, tag, attrs):
-        self.files |= {unquote(value) for name, value in attrs if name in ("src", "href", "poster") and not value.startswith("data:")}
+        self.files |= {
+            unquote(value)
+            for name, value in attrs
+            if name in ("src", "href", "poster") and not value.startswith("data:")
+        }
 
     def handle_data(self, data):
         self._text.append(data)
@@ -59,11 +63,15 @@ def folder(tmp_path_factory) -> Path:
 
 
 def test_the_page_refers_to_all_media_files(folder):
-    assert Page((folder / "index.html").read_text()).files == {f"media/{path.name}" for path in (folder / "media").iterdir()}
+    assert Page((folder / "index.html").read_text()).files == {
+        f"media/{path.name}" for path in (folder / "media").iterdir()
+    }
     videos = sorted((folder / "media").glob("drive-1.*.mp4"))
     assert [path.name for path in videos] == ["drive-1.made.mp4", "drive-1.maps.mp4", "drive-1.real.mp4"]
     half_speed = "15/2"  # because the clips are short
-    assert {(video.properties(path).num_frames, video.properties(path).frames_per_second) for path in videos} == {(FRAMES, half_speed)}
+    assert {(video.properties(path).num_frames, video.properties(path).frames_per_second) for path in videos} == {
+        (FRAMES, half_speed)
+    }
 
 
 def test_the_page_explains_each_score_and_shows_it_for_each_method(folder):

@@ -18,7 +18,10 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.browser
 
 FRAMES, RATE, BITS = 45, 15, 6
-STOPPED = "() => [...document.querySelector('.player').querySelectorAll('video')].every(v => v.paused && !v.seeking && v.readyState > 1)"
+STOPPED = (
+    "() => [...document.querySelector('.player').querySelectorAll('video')].every(v => v.paused && "
+    "!v.seeking && v.readyState > 1)"
+)
 
 
 def draw_number(frame: int) -> np.ndarray:
@@ -64,11 +67,15 @@ def test_videos_start_by_themselves_and_all_files_load_from_disk(chromium, repor
     problems: list[str] = []
     page.on("pageerror", lambda error: problems.append(str(error)))
     page.on("requestfailed", lambda request: problems.append(request.url))
-    page.on("request", lambda request: None if request.url.startswith(("file:", "data:")) else problems.append(request.url))
+    page.on(
+        "request", lambda request: None if request.url.startswith(("file:", "data:")) else problems.append(request.url)
+    )
     page.goto(report)
     page.evaluate("() => { for (const image of document.images) image.loading = 'eager'; }")
     page.wait_for_function("() => [...document.images].every(image => image.complete && image.naturalWidth)")
-    page.wait_for_function("() => [...document.querySelectorAll('video')].slice(0, 3).every(video => video.currentTime > 0)")
+    page.wait_for_function(
+        "() => [...document.querySelectorAll('video')].slice(0, 3).every(video => video.currentTime > 0)"
+    )
     assert problems == []
 
 

@@ -64,7 +64,9 @@ def test_people_read_the_names_of_the_report(monkeypatch, capsys, terminal):
     monkeypatch.setattr("sys.stdout.isatty", lambda: terminal)
     run(monkeypatch, "real.mp4", "real.mp4")
     output = capsys.readouterr()
-    assert ["distance", "↓", "0"] in [line.split()[:3] for line in (output.out if terminal else output.err).splitlines()]
+    assert ["distance", "↓", "0"] in [
+        line.split()[:3] for line in (output.out if terminal else output.err).splitlines()
+    ]
     assert ("resnet_distance" in output.out) != terminal
 
 
@@ -127,11 +129,15 @@ def test_folders_of_clips_are_compared_by_name(monkeypatch, capsys):
     scores = json.loads((Path("new/page") / "metrics.json").read_text())
     assert {row["clip"] for row in scores["clips"]} == {*names}
     files = {unquote(file) for file in Page((Path("new/page") / "index.html").read_text()).files}
-    assert files == {f"media/{name}.{kind}.{ending}" for name in names for kind in ("real", "fake") for ending in ("mp4", "png")}
+    assert files == {
+        f"media/{name}.{kind}.{ending}" for name in names for kind in ("real", "fake") for ending in ("mp4", "png")
+    }
     assert all(Path("new/page", file).is_file() for file in files)
     Path("fakes/=1+1").mkdir()
     Path("fakes/=1+1/video.mp4").symlink_to(Path("real.mp4").resolve())
-    with pytest.raises(SystemExit, match=r"fakes: has two videos of =1\+1, =1\+1\.mp4 and =1\+1/video\.mp4: remove one"):
+    with pytest.raises(
+        SystemExit, match=r"fakes: has two videos of =1\+1, =1\+1\.mp4 and =1\+1/video\.mp4: remove one"
+    ):
         run(monkeypatch, "reals", "fakes")
 
 

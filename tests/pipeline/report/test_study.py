@@ -49,7 +49,9 @@ def test_the_answers_given_on_a_phone_can_be_read(pairs, chromium, monkeypatch, 
     page = chromium.new_context(viewport={"width": 390, "height": 760}, has_touch=True, is_mobile=True).new_page()
     page.goto(Path("study/page/index.html").absolute().as_uri())
     for pair in pairs.to_dict("records"):
-        page.wait_for_function("() => [...document.querySelectorAll('.videos:not([hidden]) video')].every(video => video.currentTime > 0)")
+        page.wait_for_function(
+            "() => [...document.querySelectorAll('.videos:not([hidden]) video')].every(video => video.currentTime > 0)"
+        )
         boxes = [one.bounding_box() for one in page.locator("video:visible").all()]
         assert boxes[0]["y"] + boxes[0]["height"] <= boxes[1]["y"] < boxes[1]["y"] + boxes[1]["height"] <= 760
         page.keyboard.press("ArrowLeft" if pair["a"] == "bad" else "ArrowRight")
@@ -87,12 +89,22 @@ def test_results_of_mechanical_turk(pairs, won, total, interval):
     pair = pairs.iloc[0]
     good, bad = ("a", "b") if pair["a"] == "good" else ("b", "a")
     answers = pd.DataFrame(
-        {"Input.pair": pair["pair"], "Answer.answer": [good] * won + [bad] * (total - won), "AssignmentStatus": "Approved"}
+        {
+            "Input.pair": pair["pair"],
+            "Answer.answer": [good] * won + [bad] * (total - won),
+            "AssignmentStatus": "Approved",
+        }
     )
     rejected = answers.head(1).assign(AssignmentStatus="Rejected")
     pd.concat([answers, rejected]).reset_index(drop=True).rename_axis("WorkerId").to_csv("results.csv")
     (row,) = study.read([Path("results.csv"), Path("study/pairs.csv")]).to_dict("records")
-    assert row == {"preferred": "good", "over": "bad", "ratio": f"{won / total:.2f}", "95 % interval": interval, "answers": total}
+    assert row == {
+        "preferred": "good",
+        "over": "bad",
+        "ratio": f"{won / total:.2f}",
+        "95 % interval": interval,
+        "answers": total,
+    }
 
 
 def test_tables_that_a_spreadsheet_has_saved_again(tmp_path):

@@ -1,4 +1,6 @@
-"""Optical flow, visibility and shadows of simple scenes against closed forms, and of a street against OpenCV's projection."""
+"""Optical flow, visibility and shadows of simple scenes against closed forms, and of a street against OpenCV's
+projection.
+"""
 
 import cv2
 import numpy as np
@@ -64,7 +66,10 @@ def test_a_wall_throws_its_shadow_where_it_hides_the_sun():
 @pytest.mark.slow
 @pytest.mark.parametrize(("seed", "width", "height"), [(0, 96, 48), (3, 53, 37)])
 def test_optical_flow_of_a_street_equals_opencvs_projection_of_its_points(seed, width, height, monkeypatch):
-    """Each pixel's ray is intersected with its panel. The point found is moved as `Prop` says and projected by OpenCV."""
+    """Each pixel's ray is intersected with its panel.
+
+    The point found is moved as `Prop` says and projected by OpenCV.
+    """
     props: list[Prop] = []
     monkeypatch.setattr(street, "World", lambda built, *rest: props.extend(built) or World(built, *rest))
     world = street.world(2, seed, 13)

@@ -49,7 +49,11 @@ def test_warping_the_earlier_frame_reproduces_what_is_visible(seed, stride, mean
 
 def test_the_first_frames_have_no_optical_flow():
     for time, frame in enumerate(clip(0)):
-        assert [frame.visible[k].any() for k in STRIDES] == [frame.optical_flow[k].any() for k in STRIDES] == [time >= k for k in STRIDES]
+        assert (
+            [frame.visible[k].any() for k in STRIDES]
+            == [frame.optical_flow[k].any() for k in STRIDES]
+            == [time >= k for k in STRIDES]
+        )
 
 
 def test_no_two_things_of_a_long_clip_share_an_id():
@@ -60,7 +64,11 @@ def test_no_two_things_of_a_long_clip_share_an_id():
 
 
 def test_an_instance_shows_the_parts_of_one_object():
-    wholes = [{"building", "window", "door", "shop sign", "roof"}, {"car", "car glass", "wheel", "car light"}, {"person"}]
+    wholes = [
+        {"building", "window", "door", "shop sign", "roof"},
+        {"car", "car glass", "wheel", "car light"},
+        {"person"},
+    ]
     names = palettes.load("sample_street").names()
     for frame in clip(0)[::4] + clip(1)[::4]:
         for instance in np.unique(frame.instance):
@@ -70,7 +78,9 @@ def test_an_instance_shows_the_parts_of_one_object():
 
 def test_the_labels_are_those_of_the_palette():
     names = palettes.load("sample_street").names()
-    assert {name.upper().replace(" ", "_"): id_ for id_, name in names.items()} == {k: v for k, v in vars(labels).items() if k.isupper()}
+    assert {name.upper().replace(" ", "_"): id_ for id_, name in names.items()} == {
+        k: v for k, v in vars(labels).items() if k.isupper()
+    }
 
 
 def test_a_size_that_is_odd_and_upright():

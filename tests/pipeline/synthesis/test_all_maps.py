@@ -23,7 +23,11 @@ DISCRIMINATOR = {"width": 4, "layers": 2, "scales": 1}
 TINY = params.Train.model_validate(
     {
         **TRAINING.model_dump(),
-        **{"generator": GENERATOR, "image_discriminator": DISCRIMINATOR, "video_discriminator": {**DISCRIMINATOR, "strides": [1]}},
+        **{
+            "generator": GENERATOR,
+            "image_discriminator": DISCRIMINATOR,
+            "video_discriminator": {**DISCRIMINATOR, "strides": [1]},
+        },
         **{"steps": 2, "log_every": 1, "save_every": 2, "preview_every": 2},
     }
 )
@@ -49,7 +53,14 @@ def run_all(clips: MappedClips) -> None:
             device="cpu",
         )
     made = {"synthesize": clips.folder("synthesize"), "segmentation": maps.folders.get("segmentation")}
-    evaluate.run(**read, **made, segmentation_model=clips.folder("none"), out=clips.folder("evaluate"), p=EVALUATION, device="cpu")
+    evaluate.run(
+        **read,
+        **made,
+        segmentation_model=clips.folder("none"),
+        out=clips.folder("evaluate"),
+        p=EVALUATION,
+        device="cpu",
+    )
     report.run(
         **{stage: clips.folder(stage) for stage in ("clips", "dataset", "train", "synthesize", "evaluate")},
         maps=maps,

@@ -53,7 +53,9 @@ def test_instance_ids_are_kept_except_for_background_and_void(tmp_path, dtype, b
     label[:, :5] = PALETTE.void[0]
     maps = read(write(tmp_path, {"labels/0.png": label, "instances/0.png": ids}))
     assert (maps.read([0])["label"][0, :, :5] == 255).all() and (maps.read([0])["label"][0, :, 5:] == CAR).all()
-    np.testing.assert_array_equal(maps.read([0])["instance"][0], np.where(np.isin(ids, background) | (label != CAR), 0, ids))
+    np.testing.assert_array_equal(
+        maps.read([0])["instance"][0], np.where(np.isin(ids, background) | (label != CAR), 0, ids)
+    )
 
 
 def test_instances_are_made_from_labels_if_there_are_no_instance_images(tmp_path):
@@ -71,7 +73,11 @@ def test_objects_without_instance_images_keep_their_ids(tmp_path):
 
 @pytest.mark.parametrize(
     "drawing",
-    [255 - LINES, np.dstack([0 * LINES] * 3 + [LINES]), np.where(LINES[..., None], (200, 0, 0), (240, 235, 220)).astype(np.uint8)],
+    [
+        255 - LINES,
+        np.dstack([0 * LINES] * 3 + [LINES]),
+        np.where(LINES[..., None], (200, 0, 0), (240, 235, 220)).astype(np.uint8),
+    ],
 )
 def test_dark_lines_on_paper_or_on_nothing_are_lines(tmp_path, drawing):
     np.testing.assert_array_equal(read(write(tmp_path, {"edges/0.png": drawing})).read([0])["edge"][0, ..., 0], LINES)
@@ -90,7 +96,9 @@ def test_faces_are_drawn_from_landmarks(tmp_path):
 def test_frames_may_have_different_numbers_of_people(tmp_path):
     surface = np.dstack([LINES // 28, LINES // 51, LINES // 85])  # V, U, part: 9, 5, 3
     points = {"openpose/0.json": TWO_PEOPLE[:0], "openpose/1.json": TWO_PEOPLE}
-    poses = read(write(tmp_path, {"densepose/0.png": surface, "densepose/1.png": surface, **points})).read([0, 1])["pose"]
+    poses = read(write(tmp_path, {"densepose/0.png": surface, "densepose/1.png": surface, **points})).read([0, 1])[
+        "pose"
+    ]
     assert poses[0][3, 3, :6].tolist() == [round(3 * 255 / 24), 5, 9, 0, 0, 0]
     assert poses[..., 3:6].any(axis=(1, 2, 3)).tolist() == [False, True]
 
@@ -98,11 +106,17 @@ def test_frames_may_have_different_numbers_of_people(tmp_path):
 @pytest.mark.parametrize(
     ("files", "problem"),
     [
-        ({"labels/0.png": CARS, "labels/1.png": CARS, "instances/0.png": CARS}, "numbers of files differ: 2 in labels, 1 in instances"),
+        (
+            {"labels/0.png": CARS, "labels/1.png": CARS, "instances/0.png": CARS},
+            "numbers of files differ: 2 in labels, 1 in instances",
+        ),
         ({"labels/0.png": CARS, "labels/1.png": CARS[:8, :9]}, "labels/1.png: is 9x8, but the first frame is 48x32"),
         ({"labels/0.png": CARS + 90}, "label id 90 at x=0 y=0 is not in palette camvid"),
         ({"labels/0.png": RGB}, "labels/0.png: .* this one has more than 256 colours"),
-        ({"labels/0.png": CARS, "instances/0.png": RGB}, "with the ids of objects, and no colours; this one has mode RGB"),
+        (
+            {"labels/0.png": CARS, "instances/0.png": RGB},
+            "with the ids of objects, and no colours; this one has mode RGB",
+        ),
         ({"openpose/0.json": TWO_PEOPLE}, "the frames of the video are needed, too: put them into .*images"),
         ({"landmarks/0.txt": LANDMARKS}, "the frames of the video are needed, too"),
         ({"labels/0.json": TWO_PEOPLE}, "labels: found no files that end in .png"),
@@ -117,10 +131,15 @@ def test_bad_files_raise_an_error(tmp_path, files, problem):
 STREET = MapKind(Labels(PALETTE), Instances(), Edges())
 
 
-@pytest.mark.parametrize(("name", "given", "frames"), [("a.png", "a.png", 50), ("a.png", ".", 1), ("labels/a.png", ".", 1)])
+@pytest.mark.parametrize(
+    ("name", "given", "frames"), [("a.png", "a.png", 50), ("a.png", ".", 1), ("labels/a.png", ".", 1)]
+)
 def test_a_map_of_play_has_its_things_and_edges(tmp_path, name, given, frames):
     """The browser has changed the colours a little."""
-    instance, edge = np.where(CARS, 20_000 + (np.arange(48) > 4), 0).astype("<i4"), np.where(RGB[..., 0] > 200, 255, 0).astype(np.uint8)
+    instance, edge = (
+        np.where(CARS, 20_000 + (np.arange(48) > 4), 0).astype("<i4"),
+        np.where(RGB[..., 0] > 200, 255, 0).astype(np.uint8),
+    )
     with (write(tmp_path, {name: PALETTE.paint(CARS) ^ 1}) / name).open("ab") as file:
         file.write(zlib.compress(instance.tobytes() + edge.tobytes()))
     (tmp_path / "stored").mkdir()
@@ -139,7 +158,8 @@ def test_without_edges_the_borders_of_the_classes_are_used(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("given", "of_model"), [("cityscapes_train", "cityscapes"), ("cityscapes", "cityscapes_train"), ("carla", "cityscapes")]
+    ("given", "of_model"),
+    [("cityscapes_train", "cityscapes"), ("cityscapes", "cityscapes_train"), ("carla", "cityscapes")],
 )
 def test_labels_get_the_ids_of_the_model(tmp_path, given, of_model):
     write(tmp_path, {"labels/0.png": streets.label(0, given)})
@@ -149,7 +169,9 @@ def test_labels_get_the_ids_of_the_model(tmp_path, given, of_model):
 
 def test_the_palette_of_the_model_keeps_the_ids(tmp_path):
     write(tmp_path, {"labels/0.png": (ids := streets.label(0, "cityscapes_train"))})
-    maps = map_files.store(tmp_path, tmp_path, MapKind(Labels(palettes.load("cityscapes"))), None, 2, palette="cityscapes")
+    maps = map_files.store(
+        tmp_path, tmp_path, MapKind(Labels(palettes.load("cityscapes"))), None, 2, palette="cityscapes"
+    )
     np.testing.assert_array_equal(maps.read([0])["label"][0], ids)
 
 

@@ -23,7 +23,9 @@ pytestmark = pytest.mark.slow
 
 
 def run(monkeypatch: pytest.MonkeyPatch, *options: str) -> None:
-    monkeypatch.setattr(sys, "argv", ["pipeline", "predict", "--model", "smoke", "--video", "seen.mp4", "--out", "future.mp4", *options])
+    monkeypatch.setattr(
+        sys, "argv", ["pipeline", "predict", "--model", "smoke", "--video", "seen.mp4", "--out", "future.mp4", *options]
+    )
     __main__.main()
 
 
@@ -33,17 +35,23 @@ def test_predict_writes_the_next_frames(project, monkeypatch):
     kind = MapKind(labels.Labels(palette), Instances())
     road, load = Labels(palette, lambda rgb: np.zeros(rgb.shape[:3], np.uint8)), backends.load
     monkeypatch.setattr(
-        backends, "load", lambda section, **passed: road if isinstance(section, params.Segmentation) else load(section, **passed)
+        backends,
+        "load",
+        lambda section, **passed: road if isinstance(section, params.Segmentation) else load(section, **passed),
     )
     video.write_mp4(Path("seen.mp4"), np.full((3, 40, 80, 3), 200, np.uint8), "10/1", 18)
     with pytest.raises(SystemExit, match="add predicted_maps to tables.methods"):
         run(monkeypatch)
 
     arguments = {"map_channels": kind.channels, "past_frames": 3, "width": 4, "downsamplings": 1}
-    save_generator(paths.networks(paths.stage("smoke", "methods") / "predicted_maps-1"), MapPredictor(**arguments), arguments, kind)
+    save_generator(
+        paths.networks(paths.stage("smoke", "methods") / "predicted_maps-1"), MapPredictor(**arguments), arguments, kind
+    )
     save_untrained(paths.stage("smoke", "methods") / "vid2vid-1", kind)
     paths.stage("smoke", "segmentation_model").mkdir(parents=True)
     (paths.stage("smoke", "segmentation_model") / "network.safetensors").touch()
     run(monkeypatch, "--frames", "5")
-    assert video.properties(Path("future.mp4")) == video.VideoProperties(num_frames=5, height=32, width=64, frames_per_second="10/1")
+    assert video.properties(Path("future.mp4")) == video.VideoProperties(
+        num_frames=5, height=32, width=64, frames_per_second="10/1"
+    )
     assert next(video.frames(Path("future.mp4"))).mean() > 50  # the seen frames are bright

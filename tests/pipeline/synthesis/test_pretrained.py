@@ -11,7 +11,9 @@ def test_synthesize_makes_the_same_frames_as_the_stage(tmp_path):
     street = Street(tmp_path, 5)
     labels, instances = street.maps.read(range(5)).values()
     model = paths.networks(tmp_path / "train")
-    np.testing.assert_array_equal(synthesize(model, list(labels), list(instances.astype(np.int32))), frames_in(street.synthesize()))
+    np.testing.assert_array_equal(
+        synthesize(model, list(labels), list(instances.astype(np.int32))), frames_in(street.synthesize())
+    )
     export(tmp_path / "train", tmp_path / "exported")
     half = synthesize(tmp_path / "exported", list(labels), list(instances))
     assert np.abs(half[0].astype(int) - frames_in(street.synthesize())[0]).max() <= 3

@@ -51,7 +51,9 @@ def street(project) -> Street:
 
 
 def run(monkeypatch: pytest.MonkeyPatch, *options: str) -> None:
-    monkeypatch.setattr(sys, "argv", ["pipeline", "synthesize", "--model", "data/mine/train", "--out", "out.mp4", *options])
+    monkeypatch.setattr(
+        sys, "argv", ["pipeline", "synthesize", "--model", "data/mine/train", "--out", "out.mp4", *options]
+    )
     __main__.main()
 
 
@@ -69,7 +71,10 @@ def test_the_frames_are_those_of_the_stage(street, monkeypatch, options, first_f
     Path("out.mp4").write_bytes(b"an older video is replaced")
     run(monkeypatch, *options, "--lossless", "frames")
     np.testing.assert_array_equal([np.asarray(Image.open(path)) for path in sorted(Path("frames").iterdir())], expected)
-    assert (video.properties(Path("out.mp4")).num_frames, video.properties(Path("out.mp4")).frames_per_second) == (FRAMES, rate)
+    assert (video.properties(Path("out.mp4")).num_frames, video.properties(Path("out.mp4")).frames_per_second) == (
+        FRAMES,
+        rate,
+    )
 
 
 def test_a_folder_of_maps_needs_no_project(street, monkeypatch):
@@ -85,14 +90,21 @@ def test_things_look_different_in_each_video_and_the_same_in_all_of_its_frames(s
     save_untrained_with_looks(Path("data/mine/train"), street.kind)
     run(monkeypatch, *CLIP, "--looks", "4", "--seed", "7", "--lossless", "frames")
     assert sorted(path.name for path in Path().glob("out*")) == [f"out-{number}.mp4" for number in range(1, 5)]
-    videos = [np.stack([np.asarray(Image.open(path)) for path in sorted(Path(f"frames-{number}").iterdir())]) for number in range(1, 5)]
+    videos = [
+        np.stack([np.asarray(Image.open(path)) for path in sorted(Path(f"frames-{number}").iterdir())])
+        for number in range(1, 5)
+    ]
     assert len({video.tobytes() for video in videos}) == 2  # the street has one car, with two possible looks
     run(monkeypatch, *CLIP, "--seed", "9")
     assert Path("out.mp4").read_bytes() == Path("out-3.mp4").read_bytes()
     labels, instances = street.maps.read(range(FRAMES)).values()
-    np.testing.assert_array_equal(synthesize(paths.networks(Path("data/mine/train")), list(labels), list(instances), seed=9), videos[2])
+    np.testing.assert_array_equal(
+        synthesize(paths.networks(Path("data/mine/train")), list(labels), list(instances), seed=9), videos[2]
+    )
 
-    looks = Appearances.sample(street.generator().mixtures, zip(labels, instances, strict=True), 9).of(labels, instances)
+    looks = Appearances.sample(street.generator().mixtures, zip(labels, instances, strict=True), 9).of(
+        labels, instances
+    )
     assert len(np.unique(np.moveaxis(looks, 1, -1)[labels == CAR], axis=0)) == 1
 
 
@@ -139,5 +151,7 @@ def test_after_new_labels_the_message_says_to_train_again(street, monkeypatch, c
     labeller.touch()
     monkeypatch.setattr("pipeline.trained.folder.palette_in", lambda _: palettes.load("voc"))
     monkeypatch.setattr(sys, "argv", ["pipeline", *command])
-    with pytest.raises(SystemExit, match="the labels of mine have changed since it was trained: run `vid2vid run mine`"):
+    with pytest.raises(
+        SystemExit, match="the labels of mine have changed since it was trained: run `vid2vid run mine`"
+    ):
         __main__.main()

@@ -18,5 +18,7 @@ def test_the_first_frames_can_be_given_or_made_by_the_image_generator(street):
     np.testing.assert_array_equal(frames_in(out)[:PAST], street.real[:PAST])
     assert (frames_in(out)[PAST] != street.real[PAST]).any()
     assert video.properties(out / "video.mp4").num_frames == FRAMES
-    itself, image_generator = (frames_in(street.synthesize(name, first_frame=name)) for name in ("itself", "image_generator"))
+    itself, image_generator = (
+        frames_in(street.synthesize(name, first_frame=name)) for name in ("itself", "image_generator")
+    )
     assert (image_generator[0] != itself[0]).any()

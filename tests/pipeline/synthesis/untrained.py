@@ -74,14 +74,22 @@ def save_untrained_with_looks(folder: Path, kind: MapKind) -> None:
 
 def save_untrained_image_generator(folder: Path, kind: MapKind) -> None:
     torch.manual_seed(1)
-    arguments = {"width": 4, "downsamplings": 1, "blocks": 1, "local_blocks": 1, "map_channels": kind.channels, "norm": "instance"}
+    arguments = {
+        "width": 4,
+        "downsamplings": 1,
+        "blocks": 1,
+        "local_blocks": 1,
+        "map_channels": kind.channels,
+        "norm": "instance",
+    }
     save_generator(paths.networks(folder), enlarge_weights(FrameByFrame(**arguments)), arguments, kind)
 
 
 def enlarge_weights(network: N) -> N:
     """Initial weights give uniform grey frames. Larger weights give colours and motion that tests can compare.
 
-    Biases stay 0: otherwise the features of an empty past are constant, and normalization amplifies their rounding errors.
+    Biases stay 0: otherwise the features of an empty past are constant, and normalization amplifies their rounding
+    errors.
     """
     with torch.no_grad():
         for weight in network.parameters():

@@ -19,7 +19,10 @@ def test_maps_that_move_as_the_street_does_are_better_than_copies(tmp_path):
     kind = clips.maps().of("drive").kind
     arguments = {"map_channels": kind.channels, "past_frames": 3, "width": 4, "downsamplings": 1}
     predictor = MapPredictor(**arguments)
-    for layer, bias in ((predictor.motion.flow_head[0], [1 / predictor.motion.pixels, 0]), (predictor.motion.mask_head[0], [-100.0])):
+    for layer, bias in (
+        (predictor.motion.flow_head[0], [1 / predictor.motion.pixels, 0]),
+        (predictor.motion.mask_head[0], [-100.0]),
+    ):
         layer.weight.data.zero_()
         layer.bias.data = torch.tensor(bias)
     save_generator(paths.networks(tmp_path / "predicted_maps-1"), predictor, arguments, kind)
@@ -31,5 +34,6 @@ def test_maps_that_move_as_the_street_does_are_better_than_copies(tmp_path):
     scores = prediction_scores.score(tmp_path, names, [clip], clips.maps(), "cpu", tmp_path / "media")
     assert scores["predicted_maps-1"]["miou_1"] == pytest.approx(1)
     assert scores["predicted_maps-1"]["miou_10"] > scores[prediction_scores.COPY]["miou_10"] + 0.1
-    assert scores["prednet-1"]["psnr_1"] == pytest.approx(scores[prediction_scores.COPY]["psnr_1"], abs=2)  # at first, it copies
+    # at first, it copies
+    assert scores["prednet-1"]["psnr_1"] == pytest.approx(scores[prediction_scores.COPY]["psnr_1"], abs=2)
     assert Image.open(tmp_path / "media" / "predicted_maps.png").size == (3 * 48, 32)

@@ -40,7 +40,12 @@ def test_the_page_shows_the_scores_of_all_methods(tmp_path):
 
 
 def test_the_table_has_mean_and_deviation_over_the_seeds():
-    scores = {"vid2vid-1": {"psnr": 20.0}, "vid2vid-2": {"psnr": 24.0}, "covst-1": {"psnr": 10.0}, "real": {"psnr": None}}
+    scores = {
+        "vid2vid-1": {"psnr": 20.0},
+        "vid2vid-2": {"psnr": 24.0},
+        "covst-1": {"psnr": 10.0},
+        "real": {"psnr": None},
+    }
     table = tables.as_table(scores, ["vid2vid-1", "vid2vid-2", "covst-1"]).set_index("method")
     assert table["psnr"].to_dict() == {"vid2vid": 22.0, "covst": 10.0}
     assert table["psnr_std"]["vid2vid"] == pytest.approx(8**0.5)

@@ -24,9 +24,15 @@ def street(tmp_path_factory) -> Street:
     return Street(tmp_path_factory.mktemp("street"), FRAMES)
 
 
-def frames_of(street: Street, num_frames: int, first_frames: np.ndarray | None = None, optical_flow: Any = None) -> list[np.ndarray]:
+def frames_of(
+    street: Street, num_frames: int, first_frames: np.ndarray | None = None, optical_flow: Any = None
+) -> list[np.ndarray]:
     generator = street.generator()
-    return list(generate(generator, read_one_by_one(street.maps, range(num_frames), generator), "cpu", first_frames, optical_flow))
+    return list(
+        generate(
+            generator, read_one_by_one(street.maps, range(num_frames), generator), "cpu", first_frames, optical_flow
+        )
+    )
 
 
 @torch.no_grad()
@@ -63,7 +69,8 @@ def test_an_image_generator_makes_each_first_frame_from_its_own_maps(street, tmp
 def test_the_per_frame_generator_makes_each_frame_alone(tmp_path):
     street = Street(tmp_path, FRAMES)
     save_untrained(tmp_path / "train", street.kind, each_alone=True)
-    assert np.abs(np.subtract(frames_of(street, FRAMES), forward(street), dtype=int)).max() <= 1  # forward makes all frames as one batch
+    # forward makes all frames as one batch
+    assert np.abs(np.subtract(frames_of(street, FRAMES), forward(street), dtype=int)).max() <= 1
 
 
 def test_covst_gets_the_optical_flow_of_each_frame(tmp_path):
@@ -82,6 +89,9 @@ def test_covst_gets_the_optical_flow_of_each_frame(tmp_path):
     optical_flow = np.random.default_rng(0).integers(-6, 7, (FRAMES, 1, 1, 2)) * np.ones((1, 32, 48, 1), np.float16)
     frames = frames_of(street, FRAMES, None, optical_flow.astype(np.float16))
     with torch.no_grad():
-        maps, flow = maps_to_tensor(street.maps, range(FRAMES))[None], torch.from_numpy(optical_flow).movedim(-1, 1)[None].float()
+        maps, flow = (
+            maps_to_tensor(street.maps, range(FRAMES))[None],
+            torch.from_numpy(optical_flow).movedim(-1, 1)[None].float(),
+        )
         expected = tensor_to_frames(covst(maps, None, None, optical_flow=flow).image[0])
     assert np.abs(np.subtract(frames, expected, dtype=int)).max() <= 1  # rounding

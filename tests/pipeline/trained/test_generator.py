@@ -16,7 +16,13 @@ KIND = MapKind(Labels(palettes.load("camvid")), Instances())
 
 @pytest.mark.parametrize("local_blocks", [0, 1])
 def test_a_loaded_generator_is_the_saved_one(tmp_path, local_blocks):
-    arguments = {"map_channels": KIND.channels, "width": 4, "downsamplings": 1, "blocks": 1, "local_blocks": local_blocks}
+    arguments = {
+        "map_channels": KIND.channels,
+        "width": 4,
+        "downsamplings": 1,
+        "blocks": 1,
+        "local_blocks": local_blocks,
+    }
     network = FrameByFrame(**arguments)
     save_generator(tmp_path, network, arguments, KIND)
     trained = TrainedImageGenerator(tmp_path, "cpu")
@@ -26,7 +32,15 @@ def test_a_loaded_generator_is_the_saved_one(tmp_path, local_blocks):
 
 
 def small(architecture: str, **changes) -> VideoGenerator:
-    sizes = {"map_channels": 2, "width": 4, "downsamplings": 1, "blocks": 2, "fine_blocks": 1, "scales": 1, "past_frames": 1}
+    sizes = {
+        "map_channels": 2,
+        "width": 4,
+        "downsamplings": 1,
+        "blocks": 2,
+        "fine_blocks": 1,
+        "scales": 1,
+        "past_frames": 1,
+    }
     return VideoGenerator(**{**sizes, "foreground": False, "warping": True, "architecture": architecture, **changes})
 
 
@@ -34,7 +48,10 @@ def test_a_slim_generator_begins_with_the_weights_of_a_larger_one(tmp_path):
     save_file(small("unet").state_dict(), tmp_path / "generator.safetensors")
     slim, two_scales = small("slim"), small("slim", scales=2, width=8)
     load_generator_weights(slim, tmp_path, "train.initial_weights")
-    assert torch.equal(slim.state_dict()["scales.0.head.0.weight"], load_file(tmp_path / "generator.safetensors")["scales.0.head.0.weight"])
+    assert torch.equal(
+        slim.state_dict()["scales.0.head.0.weight"],
+        load_file(tmp_path / "generator.safetensors")["scales.0.head.0.weight"],
+    )
     with pytest.raises(InputError, match="does not fit train.generator"):
         load_generator_weights(two_scales, tmp_path, "train.initial_weights")
     with pytest.raises(InputError, match="it lacks scales.0.foreground"):

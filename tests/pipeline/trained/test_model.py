@@ -38,7 +38,9 @@ NO_LABELS = {"segmentation": {"backend": None, "weights_from": "mine"}, "instanc
 def add(kind: MapKind, source: str = "videos", **sections: dict) -> None:
     """Adds the data set `mine`, with an untrained model and the name of one training clip."""
     Path("params.yaml").write_text(PARAMS_TEXT)
-    chosen = load(paths.PARAMS).entry(source).source.model_dump() | ({"test_share": 0.0} if source == "faceforensics" else {})
+    chosen = load(paths.PARAMS).entry(source).source.model_dump() | (
+        {"test_share": 0.0} if source == "faceforensics" else {}
+    )
     new_dataset.add("mine", {"source": chosen, "clips": {"width": 48, "height": 32}, **NO_LABELS, **sections})
     save_untrained(paths.stage("mine", "train"), kind)
     manifest.write(paths.stage("mine", "clips"), [{"clip": "a", "split": "train", "key": "a"}])
@@ -59,7 +61,9 @@ def test_an_exported_model_finds_edges_as_in_its_training(project):
     for thresholds, same in (((300, 500), True), ((100, 200), False)):
         edges = [cv2.Canny(cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY), *thresholds) for rgb in FRAMES]
         assert np.array_equal(made, list(model.generate(edges))) == same
-    np.testing.assert_array_equal(list(model.generate({"edge": edges})), list(model.generate({"edge": one} for one in edges)))
+    np.testing.assert_array_equal(
+        list(model.generate({"edge": edges})), list(model.generate({"edge": one} for one in edges))
+    )
 
 
 @pytest.mark.parametrize(("size", "expected"), [((96, 64), (48, 32)), ((90, 160), (32, 56)), ((200, 50), (128, 32))])
@@ -77,7 +81,9 @@ def test_an_exported_model_finds_labels(project):
     with pytest.raises(InputError, match="mine has no segmentation model to label a video"):
         next(vid2vid.load("mine").translate(FRAMES))
     paths.stage("mine", "segmentation_model").mkdir()
-    Segmenter.untrained("efficientnet_lite0", PALETTE, 1.0, "cpu").save(paths.stage("mine", "segmentation_model") / "network.safetensors")
+    Segmenter.untrained("efficientnet_lite0", PALETTE, 1.0, "cpu").save(
+        paths.stage("mine", "segmentation_model") / "network.safetensors"
+    )
     first = next(vid2vid.load("mine").translate(FRAMES))
     assert np.abs(elsewhere(FRAMES)[0].astype(int) - first).max() <= 3  # exported weights have half the precision
 
@@ -86,7 +92,9 @@ def test_a_person_of_an_upright_video_is_put_into_the_frame_of_the_training_and_
     add(MapKind(Pose(1)), pose={"backend": "mediapipe", "carry": 0, "missing": "refuse"})
     write_pose(paths.stage("mine", "pose") / "a", standing(30, feet=28, height=20))
     found = iter([[Person(standing(8, 30, 10)[0, 0], None, 1.0)] * (t not in (1, 2)) for t in range(4)])
-    monkeypatch.setattr(backends, "load", lambda section, **_: Poses(lambda rgb: [next(found) for _ in rgb], True, False))
+    monkeypatch.setattr(
+        backends, "load", lambda section, **_: Poses(lambda rgb: [next(found) for _ in rgb], True, False)
+    )
     assert elsewhere(FRAMES.swapaxes(1, 2)).shape == (4, 32, 48, 3)
     said = capsys.readouterr().err
     assert "scaled by 2.00" in said and "no face or person was found in frames 1-2, so the last one is held" in said
@@ -97,8 +105,14 @@ def test_a_hidden_face_is_held(project, shared_data, capsys):
     random = np.random.default_rng(0)
     for stage in ("clips", "edges"):
         (paths.stage("mine", stage) / "a").mkdir(parents=True)
-    arrays.write(paths.stage("mine", "clips") / "a/frames.zip", {}, rgb=random.integers(0, 255, (2, 96, 96, 3), np.uint8))
-    arrays.write(paths.stage("mine", "edges") / "a/edges.zip", {}, landmarks=random.uniform(20, 70, (2, 68, 2)).astype(np.float32))
+    arrays.write(
+        paths.stage("mine", "clips") / "a/frames.zip", {}, rgb=random.integers(0, 255, (2, 96, 96, 3), np.uint8)
+    )
+    arrays.write(
+        paths.stage("mine", "edges") / "a/edges.zip",
+        {},
+        landmarks=random.uniform(20, 70, (2, 68, 2)).astype(np.float32),
+    )
     frames = list(vid2vid.read_video(SHARED / "inputs/driver-face-hidden/driver.mp4"))[35:51]
     assert elsewhere(iter(frames)).shape == (16, 96, 96, 3)
     said = capsys.readouterr().err
@@ -137,14 +151,18 @@ def test_each_kind_of_input_is_found_with_valid_options(project, kind):
 
 
 def python(code: str) -> subprocess.CompletedProcess:
-    return subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, env={"PYTHONPATH": str(REPOSITORY)})
+    return subprocess.run(
+        [sys.executable, "-c", code], capture_output=True, text=True, env={"PYTHONPATH": str(REPOSITORY)}
+    )
 
 
 def test_the_package_imports_no_library_before_it_is_used(project):
     assert python("import sys, vid2vid; print(sorted({'numpy', 'av', 'torch'} & {*sys.modules}))").stdout == "[]\n"
 
 
-@pytest.mark.parametrize(("own", "code"), [("models.py", "from vid2vid import load"), ("pipeline/__init__.py", "import vid2vid")])
+@pytest.mark.parametrize(
+    ("own", "code"), [("models.py", "from vid2vid import load"), ("pipeline/__init__.py", "import vid2vid")]
+)
 def test_a_module_that_hides_ours_is_named(project, own, code):
     Path(own).parent.mkdir(exist_ok=True)
     Path(own).touch()

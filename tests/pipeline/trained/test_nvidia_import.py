@@ -19,7 +19,10 @@ def published(tmp_path, parity):  # noqa: F811
     file = parity("sequence")
     for scale in (0, 1):
         torch.save(file.under(f"weights.G{scale}"), tmp_path / f"latest_net_G{scale}.pth")
-    classes = [{"id": id_, "name": str(id_), "colour": [id_, 0, 0], "thing": id_ == 2, "foreground": id_ == 2} for id_ in range(4)]
+    classes = [
+        {"id": id_, "name": str(id_), "colour": [id_, 0, 0], "thing": id_ == 2, "foreground": id_ == 2}
+        for id_ in range(4)
+    ]
     (tmp_path / "four.yaml").write_text(yaml.safe_dump({"classes": classes, "void": [255]}))
     return tmp_path
 
@@ -30,10 +33,17 @@ def test_an_imported_model_makes_the_frames_of_the_published_code(published, par
     generator, file = TrainedGenerator(published / "model", "cpu"), parity("sequence")
     maps = reference_maps(file, "chunk0")[:, :3]
     with torch.no_grad():
-        frame, _ = generator.network.step(maps, maps[:, -1, 2:3], generator.network.start(file.tensors["input.real"][:, :2]))
+        frame, _ = generator.network.step(
+            maps, maps[:, -1, 2:3], generator.network.start(file.tensors["input.real"][:, :2])
+        )
     assert relative_error(frame.image, file.tensors["chunk0.fake"][:, 0]) < 1e-4
     labels = [np.zeros((32, 48), np.uint8)] * 2
-    assert synthesize(published / "model", labels, [label.astype(np.uint16) for label in labels]).shape == (2, 32, 48, 3)
+    assert synthesize(published / "model", labels, [label.astype(np.uint16) for label in labels]).shape == (
+        2,
+        32,
+        48,
+        3,
+    )
 
 
 def test_messages_say_what_is_missing(published):

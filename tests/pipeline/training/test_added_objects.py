@@ -16,7 +16,14 @@ def added(height, width, most, seed):
     """Adds a grey car of this size to a frame of 60x40 pixels."""
     car = np.zeros((1, 40, 60), np.uint8)
     car[:, 1 : height + 1, 2 : width + 2] = 1
-    objects = cut_out({"instance": car, "label": CAR * car, "rgb": 200 * car[..., None].repeat(3, axis=-1), "edge": 0 * car[..., None]})
+    objects = cut_out(
+        {
+            "instance": car,
+            "label": CAR * car,
+            "rgb": 200 * car[..., None].repeat(3, axis=-1),
+            "edge": 0 * car[..., None],
+        }
+    )
     return random_objects(np.random.default_rng(seed), objects, most, (40, 60))
 
 
@@ -30,7 +37,10 @@ def test_objects_get_all_sizes_and_keep_their_shape_and_colour():
 
 def test_a_drawn_object_has_the_border_that_the_page_draws():
     obj = next(obj for seed in range(100) for obj in added(10, 20, 1, seed) if obj.is_drawn)
-    label, edge = with_objects(np.zeros((1, 40, 60)), "label", [obj]), with_objects(np.zeros((1, 40, 60, 1)), "edge", [obj])
+    label, edge = (
+        with_objects(np.zeros((1, 40, 60)), "label", [obj]),
+        with_objects(np.zeros((1, 40, 60, 1)), "edge", [obj]),
+    )
     np.testing.assert_array_equal(edge[..., 0], 255 * borders(label))
 
 
@@ -51,12 +61,20 @@ def test_frames_labels_and_flow_show_the_same_added_objects(tmp_path):
     settings["augmentation"] |= {"add_things": 3, "flip": 0.0}
     index = pd.DataFrame({"clip": ["a"], "start": 0, "num_frames": 8, "height": 32, "width": 32})
     windows, added = (
-        Windows(tmp_path, tmp_path, Maps(segmentation=tmp_path, instances=tmp_path), index, params.Train(**settings), past_frames=2),
+        Windows(
+            tmp_path,
+            tmp_path,
+            Maps(segmentation=tmp_path, instances=tmp_path),
+            index,
+            params.Train(**settings),
+            past_frames=2,
+        ),
         0,
     )
     for number in range(1, 21):
         label, rgb, flow = (windows[number][name][0, -1].numpy() for name in ("label", "real", "optical_flow"))
         assert not rgb[label != CAR].any() and (flow[label != CAR] == 1).all()
-        np.testing.assert_allclose(rgb[car[0] == 0, 0] / 200, 1 - flow[car[0] == 0, 0], atol=0.02)  # it stands still as far as it is seen
+        # it stands still as far as it is seen
+        np.testing.assert_allclose(rgb[car[0] == 0, 0] / 200, 1 - flow[car[0] == 0, 0], atol=0.02)
         added += (flow[..., 0] == 0).sum()
     assert added > 10 * 64

@@ -25,7 +25,9 @@ def test_the_mixture_of_two_gaussians_is_found():
     """The first Gaussian has half as many instances, but each has six times as many pixels."""
     random = np.random.default_rng(1)
     means, deviations = np.array([[-0.5, 0, 0.2], [0.4, 0.1, -0.6]]), np.array([[0.03, 0.1, 0.05], [0.1, 0.02, 0.04]])
-    features = np.concatenate([random.normal(means[n], deviations[n], (count, 3)) for n, count in enumerate((1000, 2000))])
+    features = np.concatenate(
+        [random.normal(means[n], deviations[n], (count, 3)) for n, count in enumerate((1000, 2000))]
+    )
     found = appearance.mixture(features.astype(np.float32), np.repeat([6, 1], [1000, 2000]))
     order = np.argsort([mean[0] for mean in found["means"]])
     assert np.array(found["weights"])[order] == pytest.approx([0.75, 0.25], abs=0.03)
@@ -35,16 +37,28 @@ def test_the_mixture_of_two_gaussians_is_found():
 
 def test_an_instance_has_its_most_frequent_label_and_other_pixels_have_an_instance_for_each_class():
     frames = [(np.uint8([[1, 1, 4]]), np.uint16([[0, 9, 9]])), (np.uint8([[4, 4, 2]]), np.uint16([[9, 0, 0]]))]
-    expected = pd.DataFrame({"label": [1, 2, 4, 4], "pixels": [1, 1, 1, 3]}, index=pd.Index([1, 2, 4, 9 + 256], name="id"))
+    expected = pd.DataFrame(
+        {"label": [1, 2, 4, 4], "pixels": [1, 1, 1, 3]}, index=pd.Index([1, 2, 4, 9 + 256], name="id")
+    )
     pd.testing.assert_frame_equal(classes(frames), expected)
 
 
 def test_the_encoder_is_trained_and_each_class_gets_a_mixture(folder):
-    settings = {**PHASES, "earlier_phases": [{"scales": 1, "steps": 1}], "steps": 1, "appearance": ENCODER, "learning_rate": 0.01}
+    settings = {
+        **PHASES,
+        "earlier_phases": [{"scales": 1, "steps": 1}],
+        "steps": 1,
+        "appearance": ENCODER,
+        "learning_rate": 0.01,
+    }
     trained = TrainedGenerator(paths.networks(folder.train("looks", **settings)), "cpu")
     assert trained.mixtures.keys() == {str(SKY), str(ROAD), str(CAR)}
     untrained = setup.vid2vid(section(**settings), folder.kind, Devices("cpu")).generator.encoder.state_dict()
-    assert all((weight != untrained[name]).any() for name, weight in trained.network.encoder.state_dict().items() if "weight" in name)
+    assert all(
+        (weight != untrained[name]).any()
+        for name, weight in trained.network.encoder.state_dict().items()
+        if "weight" in name
+    )
 
 
 def test_a_generator_with_an_encoder_can_start_from_the_weights_of_one_without(folder, tmp_path):
@@ -53,6 +67,10 @@ def test_a_generator_with_an_encoder_can_start_from_the_weights_of_one_without(f
     plain.save(tmp_path)
     settings = section(appearance=ENCODER, initial_weights=str(tmp_path / "generator.safetensors"))
     with_encoder = setup.vid2vid(settings, folder.kind, Devices("cpu")).generator
-    maps, foreground, past = torch.rand(1, 4, folder.kind.channels, 32, 48), torch.rand(1, 4, 1, 32, 48), torch.rand(1, 2, 3, 32, 48)
+    maps, foreground, past = (
+        torch.rand(1, 4, folder.kind.channels, 32, 48),
+        torch.rand(1, 4, 1, 32, 48),
+        torch.rand(1, 2, 3, 32, 48),
+    )
     frames = with_encoder(torch.cat([maps, torch.rand(1, 4, 3, 32, 48)], dim=2), foreground, past).image
     torch.testing.assert_close(frames, plain.generator(maps, foreground, past).image)

@@ -47,8 +47,11 @@ def test_transformed_flow_fits_the_transformed_frames(transform):
     previous, frame = transform.rgb(np.stack([texture(x, y), texture(x + flow[..., 0], y + flow[..., 1])]))
     transformed = transform.optical_flow(flow[None].astype(np.float32))
     confidence = transform.confidence(np.full((1, HEIGHT, WIDTH), 255, np.uint8), transformed)[0]
-    inside = np.s_[8:-8, 10:-10] if transform.size == (HEIGHT, WIDTH) else np.s_[:, :]  # stored confidence covers the frame's border
-    warped = warp(torch.from_numpy(previous).movedim(-1, 0)[None].float(), torch.from_numpy(transformed).movedim(-1, 1))[0].movedim(0, -1)
+    # stored confidence covers the frame's border
+    inside = np.s_[8:-8, 10:-10] if transform.size == (HEIGHT, WIDTH) else np.s_[:, :]
+    warped = warp(
+        torch.from_numpy(previous).movedim(-1, 0)[None].float(), torch.from_numpy(transformed).movedim(-1, 1)
+    )[0].movedim(0, -1)
     error = np.abs(warped.numpy() - frame).max(axis=-1)
     assert (confidence > 0).mean() > 0.5
     assert error[inside][confidence[inside] > 0].max() < 6
@@ -73,7 +76,12 @@ def test_maps_and_points_are_transformed_like_the_image(transform):
     ("transform", "x", "y", "size"),
     [
         (Transform(slice(0, 512), slice(0, 512), (512, 512), True), 311, 230, 100),
-        (Transform(slice(64, 448), slice(32, 416), (512, 512), False), 168.5 * 4 / 3 - 0.5, 166.5 * 4 / 3 - 0.5, 400 / 3),
+        (
+            Transform(slice(64, 448), slice(32, 416), (512, 512), False),
+            168.5 * 4 / 3 - 0.5,
+            166.5 * 4 / 3 - 0.5,
+            400 / 3,
+        ),
     ],
     ids=["flipped", "enlarged"],
 )
@@ -93,15 +101,23 @@ def test_random_transforms_cover_the_whole_range():
     assert np.mean([transform.flipped for transform in found]) == pytest.approx(0.25, abs=0.04)
     lengths = [transform.columns.stop - transform.columns.start for transform in found]
     assert (min(lengths), max(lengths)) == (30, 45)
-    assert min(transform.columns.start for transform in found) == 0 and max(transform.columns.stop for transform in found) == WIDTH
-    assert min(transform.rows.start for transform in found) == 0 and max(transform.rows.stop for transform in found) == HEIGHT
+    assert (
+        min(transform.columns.start for transform in found) == 0
+        and max(transform.columns.stop for transform in found) == WIDTH
+    )
+    assert (
+        min(transform.rows.start for transform in found) == 0
+        and max(transform.rows.stop for transform in found) == HEIGHT
+    )
 
 
 def test_body_parts_are_dropped_with_the_given_probability():
     found = [random_dropped_parts(np.random.default_rng(seed), settings(drop_parts=0.3)) for seed in range(1000)]
     counts = [sum(part in dropped.parts for dropped in found) for part in range(1, 25)]
     counts += [sum(limb in dropped.limbs for dropped in found) for limb in range(len(LIMBS))]
-    counts += [sum(hand in dropped.hands for dropped in found) for hand in (0, 1)] + [sum(dropped.face for dropped in found)]
+    counts += [sum(hand in dropped.hands for dropped in found) for hand in (0, 1)] + [
+        sum(dropped.face for dropped in found)
+    ]
     assert np.array(counts) / len(found) == pytest.approx(0.3, abs=0.05)
 
 
@@ -109,7 +125,13 @@ def test_a_class_without_edges_keeps_its_borders():
     label = np.zeros((1, 5, 6), np.uint8)
     label[0, 2:4, 2:5] = 8
     edges = np.full((1, 5, 6, 1), 77, np.uint8)
-    borders = [[77, 77, 77, 77, 77, 77], [77, 77, 255, 255, 255, 77], [77, 255, 0, 0, 255, 77], [77, 255, 255, 255, 255, 77], [77] * 6]
+    borders = [
+        [77, 77, 77, 77, 77, 77],
+        [77, 77, 255, 255, 255, 77],
+        [77, 255, 0, 0, 255, 77],
+        [77, 255, 255, 255, 255, 77],
+        [77] * 6,
+    ]
     np.testing.assert_array_equal(without_edges(edges, label, [8])[0, ..., 0], borders)
 
 
@@ -120,4 +142,6 @@ def test_edges_are_dropped_with_the_given_probability():
 
 @pytest.mark.parametrize(("clip_frames", "possible"), [(10, {1, 2, 3}), (9, {1, 2}), (6, {1}), (3, {1})])
 def test_a_random_spacing_fits_into_the_clip(clip_frames, possible):
-    assert {random_spacing(np.random.default_rng(seed), settings(spacing=[3, 1, 2]), clip_frames, 4) for seed in range(60)} == possible
+    assert {
+        random_spacing(np.random.default_rng(seed), settings(spacing=[3, 1, 2]), clip_frames, 4) for seed in range(60)
+    } == possible

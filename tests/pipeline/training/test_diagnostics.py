@@ -9,14 +9,22 @@ from pipeline.training import diagnostics
 from pipeline.training.schedule import Schedule
 from tests.pipeline.training.tiny_trainings import section
 
-LEARNING = {"discriminators_see": "features", "discriminators": True, "steps": 40, "window_frames": 2, "sequence_frames": 2}
+LEARNING = {
+    "discriminators_see": "features",
+    "discriminators": True,
+    "steps": 40,
+    "window_frames": 2,
+    "sequence_frames": 2,
+}
 
 
 def test_the_auc_is_the_share_of_pairs_in_which_the_real_patch_scores_higher():
     torch.manual_seed(0)
     real, fake = torch.randint(0, 9, (40,)).float(), torch.randint(0, 7, (30,)).float()
     pairs = real[:, None] - fake
-    assert diagnostics.auc(real, fake) == pytest.approx(((pairs > 0).float().mean() + (pairs == 0).float().mean() / 2).item())
+    assert diagnostics.auc(real, fake) == pytest.approx(
+        ((pairs > 0).float().mean() + (pairs == 0).float().mean() / 2).item()
+    )
     assert diagnostics.auc(real + 10, fake) == 1
     assert diagnostics.auc(fake, fake) == 0.5
 
@@ -25,10 +33,16 @@ def test_the_shares_are_those_of_known_gradients():
     """The gradients of these terms have the norms 3 (of which weights make 6), 1 and 1."""
     image, raw = torch.zeros(1, 1, 3, 1, 1, requires_grad=True), torch.zeros(1, 1, 3, 1, 1, requires_grad=True)
     fake = Generated(image * 1, raw * 1, torch.zeros(1, 1, 2, 1, 1), torch.ones(1, 1, 1, 1, 1), State(None))
-    terms = {"image_gan": 3 * fake.image[0, 0, 0].sum(), "video_gan/1": fake.raw[0, 0, 1].sum(), "perceptual": fake.image[0, 0, 2].sum()}
+    terms = {
+        "image_gan": 3 * fake.image[0, 0, 0].sum(),
+        "video_gan/1": fake.raw[0, 0, 1].sum(),
+        "perceptual": fake.image[0, 0, 2].sum(),
+    }
     weights, frames = {"image_gan": 2.0, "video_gan": 1.0, "perceptual": 1.0}, [fake.image, fake.raw]
     norms = {
-        source: diagnostics.norm(torch.autograd.grad(total(group, weights), frames, retain_graph=True, allow_unused=True))
+        source: diagnostics.norm(
+            torch.autograd.grad(total(group, weights), frames, retain_graph=True, allow_unused=True)
+        )
         for source, group in diagnostics.by_source(terms).items()
     }
     assert diagnostics.shares(norms) == pytest.approx({"image_share": 6 / 8, "video_share/1": 1 / 8})
@@ -36,7 +50,13 @@ def test_the_shares_are_those_of_known_gradients():
 
 def test_a_part_that_does_nothing_is_named():
     losses = pd.DataFrame(
-        {"step": [20, 40], "image_auc": [0.9, 0.8], "image_share": [0.2, 0.2], "video_auc/3": [0.52, 0.5], "blend_sharpness": [None, 0.61]}
+        {
+            "step": [20, 40],
+            "image_auc": [0.9, 0.8],
+            "image_share": [0.2, 0.2],
+            "video_auc/3": [0.52, 0.5],
+            "blend_sharpness": [None, 0.61],
+        }
     )
     video, mask = diagnostics.remarks(losses, section())
     assert "video discriminator of stride 3" in video and "0.50" in video
@@ -48,10 +68,15 @@ def test_a_part_that_does_nothing_is_named():
 def test_a_test_loss_that_hardly_falls_is_told(last, falls):
     """It falls until two thirds of the longest phase, which follows another one."""
     steps = range(20, 1001, 20)
-    losses = pd.DataFrame({"step": steps, "test_perceptual": [0.9 if t <= 300 else 0.5 if t <= 500 else last for t in steps]})
+    losses = pd.DataFrame(
+        {"step": steps, "test_perceptual": [0.9 if t <= 300 else 0.5 if t <= 500 else last for t in steps]}
+    )
     remarks = diagnostics.remarks(losses, section(earlier_phases=[{"steps": 100}, {"steps": 600}], steps=300))
-    assert [remark.partition(",")[0] for remark in remarks] == ([] if falls else ["The test loss hardly fell after step 500"])
-    assert diagnostics.remarks(losses, section(earlier_phases=[{"steps": 100}, {"steps": 400}], steps=300)) == []  # too short to tell
+    assert [remark.partition(",")[0] for remark in remarks] == (
+        [] if falls else ["The test loss hardly fell after step 500"]
+    )
+    # too short to tell
+    assert diagnostics.remarks(losses, section(earlier_phases=[{"steps": 100}, {"steps": 400}], steps=300)) == []
 
 
 def test_the_test_loss_is_always_measured_on_the_same_windows():
@@ -65,12 +90,16 @@ def test_the_test_loss_is_always_measured_on_the_same_windows():
 @pytest.mark.slow
 def test_trainings_log_whether_their_parts_work(folder):
     losses = pd.read_csv(paths.losses(folder.train("balance", **LEARNING)))
-    measured = losses.loc[losses["step"].isin([20, 40]), ["image_auc", "video_auc", "image_share", "video_share", "mask_decided"]]
+    measured = losses.loc[
+        losses["step"].isin([20, 40]), ["image_auc", "video_auc", "image_share", "video_share", "mask_decided"]
+    ]
     assert losses["test_perceptual"].gt(0).any()
     assert measured.notna().all(axis=None) and measured.ge(0).all(axis=None) and measured.le(1).all(axis=None)
 
 
 def test_at_first_the_generator_does_not_listen(folder):
-    losses = pd.read_csv(paths.losses(folder.train("ahead", **{**LEARNING, "steps": 6, "discriminators_ahead": 4, "log_every": 1})))
+    losses = pd.read_csv(
+        paths.losses(folder.train("ahead", **{**LEARNING, "steps": 6, "discriminators_ahead": 4, "log_every": 1}))
+    )
     assert losses["image_real"].notna().all()
     assert losses["image_gan"].notna().tolist() == [False] * 4 + [True] * 2

@@ -40,8 +40,11 @@ def test_face_positions_are_those_of_the_heads_in_the_maps(folder, change):
             rows, columns = np.nonzero(head)
             if not len(rows):
                 assert (x, y) == (-1, -1)
-            elif rows.min() > 0 and rows.max() < height - 1 and columns.min() > 0 and columns.max() < width - 1:  # whole
-                assert (x, y) == pytest.approx(((columns.min() + columns.max()) / 2, (rows.min() + rows.max()) / 2), abs=1)
+            elif rows.min() > 0 and rows.max() < height - 1 and columns.min() > 0 and columns.max() < width - 1:
+                # whole
+                assert (x, y) == pytest.approx(
+                    ((columns.min() + columns.max()) / 2, (rows.min() + rows.max()) / 2), abs=1
+                )
                 compared += 1
     assert compared > 3 or change == {"crop": [16, 16]}
 

@@ -16,13 +16,20 @@ def test_blank_windows_have_the_form_of_real_ones(folder):
     windows = folder.windows(p)
     for number in range(1, windows.schedule.steps + 1):
         real = windows[number]
-        blank = memory_probe.blank_window(windows.schedule[number], p, folder.kind, tuple(real["real"].shape[3:1:-1]), past=2, sequences=2)
-        assert {name: (x.shape, x.dtype) for name, x in blank.items()} == {name: (x.shape, x.dtype) for name, x in real.items()}
+        blank = memory_probe.blank_window(
+            windows.schedule[number], p, folder.kind, tuple(real["real"].shape[3:1:-1]), past=2, sequences=2
+        )
+        assert {name: (x.shape, x.dtype) for name, x in blank.items()} == {
+            name: (x.shape, x.dtype) for name, x in real.items()
+        }
 
 
 def test_the_late_step_ends_the_last_whole_sequence(folder):
     windows = folder.windows(section(steps=8))
-    assert [memory_probe.late_step(windows.schedule, 0).number, memory_probe.late_step(windows.schedule, 0).first_frame] == [6, 4]
+    assert [
+        memory_probe.late_step(windows.schedule, 0).number,
+        memory_probe.late_step(windows.schedule, 0).first_frame,
+    ] == [6, 4]
 
 
 @pytest.mark.parametrize("network", [VideoGenerator, Covst])
@@ -30,7 +37,9 @@ def test_the_late_step_ends_the_last_whole_sequence(folder):
 def test_late_steps_of_all_phases_can_be_taken_with_blank_frames(folder, network, monkeypatch):
     taken, step = list[int](), Trainer.step
     monkeypatch.setattr(
-        Trainer, "step", lambda self, step_input, *rest: taken.append(step_input.step.number) or step(self, step_input, *rest)
+        Trainer,
+        "step",
+        lambda self, step_input, *rest: taken.append(step_input.step.number) or step(self, step_input, *rest),
     )
     p = section(**{**PHASES, "generator": {**PHASES["generator"], "foreground": network is VideoGenerator}})
     for phase in range(len(p.phases())):
@@ -59,4 +68,6 @@ def test_settings_that_do_not_fit_are_refused_with_those_that_do(needed, message
     devices = Devices("cpu")
     with pytest.raises(InputError, match=message):
         memory_probe.refuse_too_large(section(**PHASES, batch_size=4), take_step, devices)
-    memory_probe.refuse_too_large(section(**PHASES, **{"batch_size": 1, "window_frames": 1, "checkpointing": True}), take_step, devices)
+    memory_probe.refuse_too_large(
+        section(**PHASES, **{"batch_size": 1, "window_frames": 1, "checkpointing": True}), take_step, devices
+    )

@@ -24,7 +24,8 @@ def train(folder: Path, first: int, last: int, loss: float) -> None:
 
 def test_a_resumed_training_continues_the_curves(tmp_path, monkeypatch):
     train(tmp_path, 1, 3, loss=0.5)
-    monkeypatch.setattr("time.time", lambda: 4e9)  # TensorBoard reads event files by name, which contains the time in seconds
+    # TensorBoard reads event files by name, which contains the time in seconds
+    monkeypatch.setattr("time.time", lambda: 4e9)
     train(tmp_path, 3, 4, loss=0.25)
     events = EventAccumulator(str(paths.curves(tmp_path)))
     events.Reload()

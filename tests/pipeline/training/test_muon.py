@@ -37,7 +37,8 @@ def test_a_convolution_learns_as_with_the_muon_of_torch_and_the_rest_as_with_ada
             one.step()
     changed, *others = ours.parameters()
     torch.testing.assert_close(others, rest)
-    assert (changed.flatten(1) - matrix).norm() < 0.05 * (first.flatten(1) - matrix).norm()  # torch computes in bfloat16
+    # torch computes in bfloat16
+    assert (changed.flatten(1) - matrix).norm() < 0.05 * (first.flatten(1) - matrix).norm()
 
 
 def test_a_step_with_infinite_gradients_is_skipped():

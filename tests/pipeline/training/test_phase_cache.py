@@ -35,16 +35,24 @@ def train(tmp_path, capsys):
 def test_a_changed_training_goes_on_from_the_last_unchanged_phase(train):
     first, _ = train("first")
     one_more = {"earlier_phases": [*PHASES["earlier_phases"], {"steps": 4}], "steps": 2}
-    for name, changes, said in (("longer", {"steps": 5}, "after step 5 of 10"), ("one more", one_more, "after step 9 of 11")):
+    for name, changes, said in (
+        ("longer", {"steps": 5}, "after step 5 of 10"),
+        ("one more", one_more, "after step 9 of 11"),
+    ):
         networks, printed = train(name, **changes)
         assert said in printed and networks == train(f"fresh {name}", cached=False, **changes)[0] != first
     networks, printed = train("logging", log_every=1, preview_every=2)
     assert "after step 9 of 9" in printed and networks == first
     _, printed = train("inherited", learning_rate=0.0001)
-    assert "phase 1 is trained anew, because its learning_rate is 0.0001, and was " in printed and "value of the last phase" in printed
+    assert (
+        "phase 1 is trained anew, because its learning_rate is 0.0001, and was " in printed
+        and "value of the last phase" in printed
+    )
 
 
-@pytest.mark.parametrize(("cached", "again"), [(True, "other key"), (False, "killed")], ids=["other logging", "older release"])
+@pytest.mark.parametrize(
+    ("cached", "again"), [(True, "other key"), (False, "killed")], ids=["other logging", "older release"]
+)
 def test_an_interrupted_phase_loses_no_step(train, monkeypatch, cached, again):
     with monkeypatch.context() as patched, pytest.raises(SystemExit):
         call_in_step(7, sys.exit, patched)

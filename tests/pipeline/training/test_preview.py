@@ -18,7 +18,9 @@ def test_the_rows_show_maps_frames_and_optical_flow():
     real, ones = torch.full((1, FRAMES, 3, HEIGHT, WIDTH), -1.0), torch.ones(1, FRAMES, 1, HEIGHT, WIDTH)
     right = torch.cat([4 * ones, 0 * ones], dim=2)
     batch = Batch(maps, None, real[:, :0], real, -right, ones, {}, [])
-    picture = preview(batch, Generated(-real, 0 * real, right, ones, State(None)), MapKind(Labels(palette)), warping=True)
+    picture = preview(
+        batch, Generated(-real, 0 * real, right, ones, State(None)), MapKind(Labels(palette)), warping=True
+    )
     assert picture.shape == (7 * HEIGHT, MAX_FRAMES * WIDTH, 3)
     assert picture[HEIGHT - 1, -1].tolist() == [128, 64, 128]
     below_names = picture[HEIGHT - 1 :: HEIGHT, -1].tolist()

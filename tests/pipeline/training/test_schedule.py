@@ -5,7 +5,14 @@ from pipeline.training.schedule import Schedule, learning_rate_factor
 
 
 def phase(**changes) -> Phase:
-    values = {"scales": 1, "only_finest": False, "steps": 10, "learning_rate": 1.0, "decay_from": 1.0, "window_frames": 2}
+    values = {
+        "scales": 1,
+        "only_finest": False,
+        "steps": 10,
+        "learning_rate": 1.0,
+        "decay_from": 1.0,
+        "window_frames": 2,
+    }
     values |= {"sequence_frames": 4, "double_every": None, "batch_size": 1, "discriminators": True}
     return Phase(**{**values, **changes})
 
@@ -35,6 +42,8 @@ def test_each_phase_has_its_own_settings_and_starts_a_new_sequence():
 
 
 def test_the_work_that_is_left_is_that_of_all_later_steps():
-    schedule = Schedule([phase(steps=4, window_frames=1, sequence_frames=1), phase(steps=5, window_frames=3, sequence_frames=3)], 100)
+    schedule = Schedule(
+        [phase(steps=4, window_frames=1, sequence_frames=1), phase(steps=5, window_frames=3, sequence_frames=3)], 100
+    )
     left = [schedule.work_after(number, lambda one: one.window_frames) for number in (0, 1, 4, 6, 9)]
     assert left == [19, 18, 15, 9, 0]

@@ -30,7 +30,9 @@ def deterministic():
 
 
 def files(folder: Path) -> dict[str, bytes]:
-    return {path.relative_to(folder).as_posix(): path.read_bytes() for path in sorted(folder.rglob("*")) if path.is_file()}
+    return {
+        path.relative_to(folder).as_posix(): path.read_bytes() for path in sorted(folder.rglob("*")) if path.is_file()
+    }
 
 
 def call_in_step(number: int, call: Any, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -70,7 +72,9 @@ def test_a_state_in_the_memory_layout_of_older_releases_gives_the_same_result(fo
             state.update({key: value.contiguous() for key, value in state.items()})
     shutil.copytree(folder.work("new layout"), folder.work("old layout"))
     torch.save(saved, paths.training_state(folder.work("old layout")))
-    torch.testing.assert_close(*(weights(folder.train(name, steps=4)) for name in ("old layout", "new layout")), rtol=0, atol=0)
+    torch.testing.assert_close(
+        *(weights(folder.train(name, steps=4)) for name in ("old layout", "new layout")), rtol=0, atol=0
+    )
 
 
 def test_after_a_signal_the_training_finishes_its_step_and_saves(folder, monkeypatch):
@@ -88,7 +92,9 @@ def test_after_a_signal_the_training_finishes_its_step_and_saves(folder, monkeyp
 def test_a_nan_stops_the_training_before_it_is_saved(folder, monkeypatch):
     total = trainer.total
     monkeypatch.setattr(trainer, "total", lambda terms, weights: total(terms, weights) * math.nan)
-    with pytest.raises(InputError, match="diverged at step 1: NaN or infinite .*generator_total, generator_gradient.*; try"):
+    with pytest.raises(
+        InputError, match="diverged at step 1: NaN or infinite .*generator_total, generator_gradient.*; try"
+    ):
         folder.train("nan")
     assert not paths.training_state(folder.work("nan")).exists()
 

@@ -15,7 +15,9 @@ from tests.pipeline.training.tiny_trainings import PHASES, section
 
 
 def gradients(weights: Iterable[Tensor]) -> Tensor:
-    return torch.cat([torch.zeros_like(weight).flatten() if weight.grad is None else weight.grad.flatten() for weight in weights])
+    return torch.cat(
+        [torch.zeros_like(weight).flatten() if weight.grad is None else weight.grad.flatten() for weight in weights]
+    )
 
 
 @pytest.mark.parametrize("see", ["maps_and_frames", "features"])
@@ -43,10 +45,14 @@ def test_one_discriminator_pass_gives_the_gradients_of_two(folder, see, monkeypa
     )
     total({name: term for losses in for_generator for name, term in losses.generator.items()}, weights).backward()
     discriminators.zero_grad()
-    total({name: term for losses in for_discriminators for name, term in losses.discriminators.items()}, weights).backward()
+    total(
+        {name: term for losses in for_discriminators for name, term in losses.discriminators.items()}, weights
+    ).backward()
 
     computed: list[Tensor] = []
-    monkeypatch.setattr(torch.optim.Adam, "step", lambda self: computed.append(gradients(self.param_groups[0]["params"])))
+    monkeypatch.setattr(
+        torch.optim.Adam, "step", lambda self: computed.append(gradients(self.param_groups[0]["params"]))
+    )
     terms = trainer.step(step_input, p, devices)[1]()
     assert {"video_gan" if see == "features" else "video_gan/1", "perceptual", "flow_warp"} <= terms.keys()
     for ours, network in zip(computed, (generator, discriminators), strict=True):
@@ -63,4 +69,5 @@ def test_a_first_frame_has_the_same_terms_without_computing_those_of_motion(fold
     monkeypatch.setattr(StepInput, "is_only_first_frame", lambda *_: False)
     full = colours_and_motion(step_input, fake, p).generator
     assert list(short) == list(full)
-    torch.testing.assert_close(short, full | {"reconstruction": full["reconstruction"] / 2})  # it counts the frame before blending, too
+    # it counts the frame before blending, too
+    torch.testing.assert_close(short, full | {"reconstruction": full["reconstruction"] / 2})

@@ -28,7 +28,10 @@ def test_float16_gives_the_loss_terms_and_gradients_of_float32(folder, monkeypat
 def test_after_an_overflow_weights_are_unchanged_and_the_scale_is_halved(folder, monkeypatch):
     monkeypatch.setattr(setup, "GradScaler", partial(GradScaler, init_scale=2.0**60))
     before, after = (
-        load_file(paths.networks(folder.train(f"rate {rate}", precision="float16", steps=1, learning_rate=rate)) / "generator.safetensors")
+        load_file(
+            paths.networks(folder.train(f"rate {rate}", precision="float16", steps=1, learning_rate=rate))
+            / "generator.safetensors"
+        )
         for rate in (1e-30, 1.0)
     )
     torch.testing.assert_close(after, before, rtol=0, atol=1e-12)

@@ -20,13 +20,24 @@ from tests.pipeline.training.tiny_trainings import PHASES, TINY, Folder
 
 pytestmark = pytest.mark.slow
 
-TWO = {**PHASES, "batch_size": 2, "ema_decay": 0.5, "start_from_nothing": 0.5, "log_every": 1, "preview_every": 3, "save_every": 100}
+TWO = {
+    **PHASES,
+    "batch_size": 2,
+    "ema_decay": 0.5,
+    "start_from_nothing": 0.5,
+    "log_every": 1,
+    "preview_every": 3,
+    "save_every": 100,
+}
 LAST_STEP = 9
 
 
 @contextmanager
 def double_precision() -> Iterator[None]:
-    """Untrained networks with instance norm amplify rounding errors. In single precision, gradients differ in the first digits."""
+    """Untrained networks with instance norm amplify rounding errors.
+
+    In single precision, gradients differ in the first digits.
+    """
     single, torch.Tensor.float = torch.Tensor.float, torch.Tensor.double
     torch.set_default_dtype(torch.float64)
     try:
@@ -68,7 +79,9 @@ def train_in_two(folder: Folder, name: str, **changes: Any) -> Path:
 def assert_equal(ours: Path, theirs: Path, tolerance: float) -> None:
     """Ignores biases before an instance norm: they have no effect and change only by rounding errors."""
     all_weights = [load_file(paths.networks(out) / "generator.safetensors") for out in (ours, theirs)]
-    relevant = [{name: x for name, x in found.items() if "head" in name or not name.endswith(".bias")} for found in all_weights]
+    relevant = [
+        {name: x for name, x in found.items() if "head" in name or not name.endswith(".bias")} for found in all_weights
+    ]
     torch.testing.assert_close(*relevant, rtol=0, atol=tolerance)
     tables = [pd.read_csv(paths.losses(out)) for out in (ours, theirs)]
     assert len(tables[0]) == LAST_STEP
@@ -94,9 +107,16 @@ def test_two_processes_give_the_result_of_one_and_can_resume_as_one(tmp_path: Pa
 def test_the_face_discriminator_is_trained_if_only_one_process_sees_a_face(tmp_path: Path) -> None:
     """Only one of the clips has heads. With this seed, only one process sees it in the first step."""
     folder = Folder(tmp_path, ("labels", "iuv"), headless="ac")
-    faces = {"face_discriminator": {"width": 4, "layers": 2, "scales": 1, "side": 0.25}, "seed": 4, "steps": 1, "earlier_phases": []}
+    faces = {
+        "face_discriminator": {"width": 4, "layers": 2, "scales": 1, "side": 0.25},
+        "seed": 4,
+        "steps": 1,
+        "earlier_phases": [],
+    }
     faces |= {"generator": {**TINY["generator"], "warping": False}}
-    two, one = (pd.read_csv(paths.losses(train(folder, train.__name__, **faces))) for train in (train_in_two, train_alone))
+    two, one = (
+        pd.read_csv(paths.losses(train(folder, train.__name__, **faces))) for train in (train_in_two, train_alone)
+    )
     names = [name for name in one if name.startswith("face_")] + ["discriminator_gradient"]
     assert len(names) == 5 and (one[names] > 0).all(axis=None)
     pd.testing.assert_frame_equal(two[names], one[names], rtol=1e-4)

@@ -20,7 +20,10 @@ UNCHANGED = {"flip": 0.0, "scale_range": [1.0, 1.0], "crop": None, "spacing": [1
 
 @pytest.fixture(scope="module")
 def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Frames, labels and flow have the value t in frame t of clip `a`, and 100 + t in `b`. Flow of stride 2 has 50 more."""
+    """Frames, labels and flow have the value t in frame t of clip `a`, and 100 + t in `b`.
+
+    Flow of stride 2 has 50 more.
+    """
     root = tmp_path_factory.mktemp("clips")
     for clip, num_frames in CLIPS.items():
         (root / clip).mkdir()
@@ -42,10 +45,25 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def windows(
-    folder: Path, *, index: dict | None = None, strides: tuple[int, ...] = (), rank: int = 0, world_size: int = 1, **changes
+    folder: Path,
+    *,
+    index: dict | None = None,
+    strides: tuple[int, ...] = (),
+    rank: int = 0,
+    world_size: int = 1,
+    **changes,
 ) -> Windows:
-    rows = pd.DataFrame({**(index or {"clip": list(CLIPS), "start": 0, "num_frames": list(CLIPS.values())}), "height": 4, "width": 4})
-    values = {"window_frames": 3, "sequence_frames": 3, "batch_size": 2, "start_from_nothing": 0.5, "steps": 100, **changes}
+    rows = pd.DataFrame(
+        {**(index or {"clip": list(CLIPS), "start": 0, "num_frames": list(CLIPS.values())}), "height": 4, "width": 4}
+    )
+    values = {
+        "window_frames": 3,
+        "sequence_frames": 3,
+        "batch_size": 2,
+        "start_from_nothing": 0.5,
+        "steps": 100,
+        **changes,
+    }
     video = {**TRAINING.video_discriminator.model_dump(), "strides": list(strides)}
     p = params.Train.model_validate({**TRAINING.model_dump(), "video_discriminator": video, **values})
     return Windows(folder, folder, Maps(segmentation=folder), rows, p, past_frames=2, rank=rank, world_size=world_size)
@@ -117,7 +135,8 @@ def test_processes_share_a_batch(folder):
 
 
 @pytest.mark.parametrize(
-    ("index", "expected"), [(None, {2, 3, 4, 5, 6, 102, 103}), ({"clip": ["a", "b"], "start": [3, 0], "num_frames": [6, 5]}, {5, 6, 102})]
+    ("index", "expected"),
+    [(None, {2, 3, 4, 5, 6, 102, 103}), ({"clip": ["a", "b"], "start": [3, 0], "num_frames": [6, 5]}, {5, 6, 102})],
 )
 def test_sequences_can_start_at_every_usable_frame(folder, index, expected):
     data = windows(folder, start_from_nothing=0.0, index=index)
@@ -125,15 +144,22 @@ def test_sequences_can_start_at_every_usable_frame(folder, index, expected):
 
 
 def test_windows_longer_than_the_clips_raise_an_error(folder):
-    with pytest.raises(InputError, match="window_frames 5 and generator.past_frames 2 do not fit into the 2 training clips: .* 6 frames"):
+    with pytest.raises(
+        InputError,
+        match="window_frames 5 and generator.past_frames 2 do not fit into the 2 training clips: .* 6 frames",
+    ):
         windows(folder, window_frames=5, sequence_frames=5)
 
 
 def test_all_steps_of_a_sequence_have_the_same_augmentation(folder):
     settings = {"window_frames": 2, "sequence_frames": 4, "strides": (1,), "batch_size": 1}
     for number in (1, 2):
-        plain, flipped = (windows(folder, augmentation={**UNCHANGED, "flip": flip}, **settings)[number] for flip in (0.0, 1.0))
-        assert torch.equal(flipped["real"], plain["real"].flip(-2)) and torch.equal(flipped["before"], plain["before"].flip(-2))
+        plain, flipped = (
+            windows(folder, augmentation={**UNCHANGED, "flip": flip}, **settings)[number] for flip in (0.0, 1.0)
+        )
+        assert torch.equal(flipped["real"], plain["real"].flip(-2)) and torch.equal(
+            flipped["before"], plain["before"].flip(-2)
+        )
         for name in ("optical_flow", "group_flow/1"):
             if name in plain:
                 assert torch.equal(flipped[name], plain[name].flip(-2) * torch.tensor([-1, 1], dtype=torch.float16))

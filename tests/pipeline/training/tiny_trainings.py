@@ -17,7 +17,14 @@ from tests.pipeline.dataset.mapped_clips import TRAINING, MappedClips
 
 SMALL = {"width": 4, "layers": 2, "scales": 2}
 TINY: dict[str, Any] = {
-    "generator": {**TRAINING.generator.model_dump(), "width": 4, "downsamplings": 1, "blocks": 2, "fine_blocks": 1, "foreground": True},
+    "generator": {
+        **TRAINING.generator.model_dump(),
+        "width": 4,
+        "downsamplings": 1,
+        "blocks": 2,
+        "fine_blocks": 1,
+        "foreground": True,
+    },
     "image_discriminator": SMALL,
     "video_discriminator": {**SMALL, "strides": [1, 2]},
     **{"steps": 6, "window_frames": 2, "sequence_frames": 6, "save_every": 2, "log_every": 2, "preview_every": 3},
@@ -63,7 +70,9 @@ class Folder:
         self.index, self.kind = read_index(out, "train"), clips.maps().of("a").kind
 
     def windows(self, p: params.Train) -> Windows:
-        return Windows(self.stages["clips"], self.stages["optical_flow"], self.stages["maps"], self.index, p, past_frames=2)
+        return Windows(
+            self.stages["clips"], self.stages["optical_flow"], self.stages["maps"], self.index, p, past_frames=2
+        )
 
     def train(self, name: str, stage: str = "train", phases: Path | None = None, **changes: Any) -> Path:
         """Returns the folder of the result. Another call with the same name resumes the training."""
@@ -74,7 +83,15 @@ class Folder:
         for folder in (out, work):
             folder.mkdir(exist_ok=True)
         train.run(
-            **self.stages, out=out, work=work, watch=self.root / f"{name}.watch", p=p, device="cpu", stage=stage, image=image, phases=phases
+            **self.stages,
+            out=out,
+            work=work,
+            watch=self.root / f"{name}.watch",
+            p=p,
+            device="cpu",
+            stage=stage,
+            image=image,
+            phases=phases,
         )
         return out
 
@@ -90,4 +107,6 @@ def weights(out: Path) -> dict[str, torch.Tensor]:
 
 
 def terms(out: Path) -> set[str]:
-    return {name for name in pd.read_csv(paths.losses(out)).columns if not name.endswith(("step", "_total", "_gradient"))}
+    return {
+        name for name in pd.read_csv(paths.losses(out)).columns if not name.endswith(("step", "_total", "_gradient"))
+    }

@@ -1,4 +1,7 @@
-"""Which mask a frame follows, and what is stored. A stand-in for the tracker moves the mask by one pixel in each frame."""
+"""Which mask a frame follows, and what is stored.
+
+A stand-in for the tracker moves the mask by one pixel in each frame.
+"""
 
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
@@ -148,12 +151,16 @@ def test_other_footage_is_followed_anew(trackers: Trackers, tmp_path: Path) -> N
 def test_edited_code_follows_anew(trackers: Trackers, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     shot = replace(SHOT, store=Store(tmp_path), content="footage")
     rows({10: dot(10)}, shot)
-    monkeypatch.setattr("pipeline.fingerprint.edited", lambda modules: {name: "new" for name in modules if name == mask_track.TRACKER})
+    monkeypatch.setattr(
+        "pipeline.fingerprint.edited", lambda modules: {name: "new" for name in modules if name == mask_track.TRACKER}
+    )
     rows({10: dot(10)}, shot)
     assert len(trackers.seen) == 20
 
 
-def test_frames_that_a_longer_run_has_filled_in_backwards_are_not_reused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_frames_that_a_longer_run_has_filled_in_backwards_are_not_reused(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     class FindsAgain(StandIn):
         """Loses the thing in frame 12, and finds it in frame 17."""
 
@@ -162,9 +169,15 @@ def test_frames_that_a_longer_run_has_filled_in_backwards_are_not_reused(tmp_pat
             frames = range(t - len(self.due), t + 1)
             self.due = [*self.due, CoarseMask.absent(0.25)] if 12 <= t < 17 else []
             coverage = 0.25 if t == 17 else 0.9
-            return [] if self.due else [CoarseMask.of(Box(one, self.row, 1, 1), np.ones((1, 1)), coverage) for one in frames]
+            return (
+                []
+                if self.due
+                else [CoarseMask.of(Box(one, self.row, 1, 1), np.ones((1, 1)), coverage) for one in frames]
+            )
 
-    monkeypatch.setattr(mask_track, "start_tracker", lambda rgb, pixels, device: FindsAgain(Trackers(), int(np.argwhere(pixels)[0, 0])))
+    monkeypatch.setattr(
+        mask_track, "start_tracker", lambda rgb, pixels, device: FindsAgain(Trackers(), int(np.argwhere(pixels)[0, 0]))
+    )
     shot, both = replace(SHOT, store=Store(tmp_path), content="footage"), {10: dot(10, 1), 18: dot(18, 2)}
     assert rows({10: dot(10, 1)}, shot) == "11111111111"
     assert rows(both, shot) == rows(both)

@@ -43,11 +43,15 @@ def published(frames: Sequence[np.ndarray], mask: np.ndarray) -> list[np.ndarray
     config.image_size = config.prompt_encoder_config.image_size = side
     config.vision_config.backbone_feature_sizes = [[side // stride] * 2 for stride in (4, 8, 16)]
     config.memory_attention_rope_feat_sizes = [side // 16] * 2
-    model = Sam2VideoModel.from_pretrained(None, config=config, state_dict=load_file(weights.path_of("sam2.1-hiera-tiny"))).eval()
+    model = Sam2VideoModel.from_pretrained(
+        None, config=config, state_dict=load_file(weights.path_of("sam2.1-hiera-tiny"))
+    ).eval()
     session = Sam2VideoInferenceSession(video_height=side, video_width=side, dtype=torch.float32)
     session.add_mask_inputs(session.obj_id_to_idx(1), 0, torch.from_numpy(mask)[None, None].float())
     session.obj_with_new_inputs = [1]
-    expected = [model(session, frame=torch.from_numpy((rgb - MEAN) / STD).movedim(-1, 0)).pred_masks[0, 0] for rgb in frames]
+    expected = [
+        model(session, frame=torch.from_numpy((rgb - MEAN) / STD).movedim(-1, 0)).pred_masks[0, 0] for rgb in frames
+    ]
 
     return [logits.numpy() for logits in expected[1:]]
 
@@ -70,17 +74,23 @@ def test_the_network_computes_the_same_as_transformers(monkeypatch: pytest.Monke
 @pytest.mark.skipif(not layers.HAS_INT8, reason="this processor computes in float32")
 def test_8_bits_follow_a_real_face_as_the_published_network_does() -> None:
     video = Video(weights.path_of("demo-face"))
-    frames = [memory_bank.resized_by_side(rgb, memory_bank.SIDE, memory_bank.SIDE) for rgb in video.read(range(260, 320))][::10]
+    frames = [
+        memory_bank.resized_by_side(rgb, memory_bank.SIDE, memory_bank.SIDE) for rgb in video.read(range(260, 320))
+    ][::10]
     mask = Selector(frames[0])(memory_bank.SIDE / 2, memory_bank.SIDE / 2) > 0
     assert 0.01 < mask.mean() < 0.8
-    overlaps = [overlap(found > 0, expected > 0) for found, expected in zip(own(frames, mask), published(frames, mask), strict=True)]
+    overlaps = [
+        overlap(found > 0, expected > 0)
+        for found, expected in zip(own(frames, mask), published(frames, mask), strict=True)
+    ]
     assert min(overlaps) > 0.98
 
 
 def test_a_smaller_part_of_a_person_is_the_face() -> None:
     selector = Selector(next(iter(Video(weights.path_of("demo-face")).read(range(260, 261)))))
     face = selector.smaller(np.maximum(selector(380.0, 190.0), selector(320.0, 200.0)), 380.0, 190.0) > 127
-    assert face[190, 380] and face[127, 395] and face[127, 500] and not face[200, 320]  # her cheek, her eyes, and not her hair
+    # her cheek, her eyes, and not her hair
+    assert face[190, 380] and face[127, 395] and face[127, 500] and not face[200, 320]
 
 
 def test_a_clicked_ball_is_followed_out_of_the_picture_and_back() -> None:

@@ -30,7 +30,10 @@ print(connection.getresponse().status)
 def test_another_user_is_refused(serve):
     address = serve(local_page.guarded([Route("/", lambda _: PlainTextResponse("the footage"))]))
     assert httpx.get(address, trust_env=False).text == "the footage"
-    assert subprocess.check_output([sys.executable, "-c", AS_NOBODY, address.removeprefix("http://")], text=True) == "403\n"
+    assert (
+        subprocess.check_output([sys.executable, "-c", AS_NOBODY, address.removeprefix("http://")], text=True)
+        == "403\n"
+    )
 
 
 @pytest.mark.parametrize("reset", [False, True])

@@ -1,4 +1,6 @@
-"""A small stand-in for the Hugging Face hub on this machine, and tiny segmentation models with random weights for it."""
+"""A small stand-in for the Hugging Face hub on this machine, and tiny segmentation models with random
+weights for it.
+"""
 
 import hashlib
 import json
@@ -24,7 +26,9 @@ def save_segformer(folder: Path) -> Path:
 
     torch.manual_seed(0)
     ones = [1] * 4
-    config = SegformerConfig(hidden_sizes=[8] * 4, num_attention_heads=ones, depths=ones, decoder_hidden_size=8, **_classes())
+    config = SegformerConfig(
+        hidden_sizes=[8] * 4, num_attention_heads=ones, depths=ones, decoder_hidden_size=8, **_classes()
+    )
     model = SegformerForSemanticSegmentation(config)
     torch.nn.init.normal_(model.decode_head.classifier.weight)
     model.decode_head.classifier.bias.data[1] = -1000
@@ -32,14 +36,27 @@ def save_segformer(folder: Path) -> Path:
 
 
 def save_mask2former(folder: Path) -> Path:
-    from transformers import Mask2FormerConfig, Mask2FormerForUniversalSegmentation, Mask2FormerImageProcessor, SwinConfig
+    from transformers import (
+        Mask2FormerConfig,
+        Mask2FormerForUniversalSegmentation,
+        Mask2FormerImageProcessor,
+        SwinConfig,
+    )
 
     torch.manual_seed(0)
     stages = [f"stage{n}" for n in range(1, 5)]
     backbone = SwinConfig(embed_dim=8, depths=[1] * 4, num_heads=[1] * 4, window_size=4, out_features=stages)
-    sizes = dict.fromkeys(("feature_size", "mask_feature_size", "hidden_dim", "encoder_feedforward_dim", "dim_feedforward"), 32)
+    sizes = dict.fromkeys(
+        ("feature_size", "mask_feature_size", "hidden_dim", "encoder_feedforward_dim", "dim_feedforward"), 32
+    )
     config = Mask2FormerConfig(
-        backbone_config=backbone, encoder_layers=1, decoder_layers=2, num_attention_heads=2, num_queries=9, **sizes, **_classes()
+        backbone_config=backbone,
+        encoder_layers=1,
+        decoder_layers=2,
+        num_attention_heads=2,
+        num_queries=9,
+        **sizes,
+        **_classes(),
     )
     model = Mask2FormerForUniversalSegmentation(config)
     for weight in model.parameters():
@@ -52,8 +69,17 @@ def save_dpt(folder: Path) -> Path:
     from transformers import DPTConfig, DPTForSemanticSegmentation, DPTImageProcessor
 
     torch.manual_seed(0)
-    sizes = dict.fromkeys(("hidden_size", "intermediate_size", "fusion_hidden_size"), 8) | {"neck_hidden_sizes": [8] * 4}
-    config = DPTConfig(image_size=64, num_hidden_layers=4, num_attention_heads=1, backbone_out_indices=[0, 1, 2, 3], **sizes, **_classes())
+    sizes = dict.fromkeys(("hidden_size", "intermediate_size", "fusion_hidden_size"), 8) | {
+        "neck_hidden_sizes": [8] * 4
+    }
+    config = DPTConfig(
+        image_size=64,
+        num_hidden_layers=4,
+        num_attention_heads=1,
+        backbone_out_indices=[0, 1, 2, 3],
+        **sizes,
+        **_classes(),
+    )
     return _save(folder, DPTForSemanticSegmentation(config), DPTImageProcessor(size={"height": 64, "width": 64}))
 
 
@@ -69,11 +95,17 @@ def _save(folder: Path, model, processor) -> Path:
 
 @contextmanager
 def serving(
-    models: dict[str, Path], offered: dict[str, Path] | None = None, *, silent_at: str | None = None, reset_at: str | None = None
+    models: dict[str, Path],
+    offered: dict[str, Path] | None = None,
+    *,
+    silent_at: str | None = None,
+    reset_at: str | None = None,
 ) -> Iterator[tuple[str, list[str]]]:
-    """Serves folders as models OWNER/NAME, and those in `offered` as pull requests. Yields the address, and a list of all requests.
+    """Serves folders as models OWNER/NAME, and those in `offered` as pull requests.
+    Yields the address, and a list of all requests.
 
-    Requests that contain `silent_at` get no answer for 5 seconds. For those that contain `reset_at`, the connection is reset.
+    Requests that contain `silent_at` get no answer for 5 seconds.
+    For those that contain `reset_at`, the connection is reset.
     """
     offered, requests, stopped = offered or {}, [], Event()
 
@@ -89,7 +121,9 @@ def serving(
             _, *parts = path.split("/")
             if parts[:2] == ["api", "models"] and (name := "/".join(parts[2:4])) in models:
                 return self.answer(
-                    json.dumps(self.discussions(name) if parts[4:] == ["discussions"] else self.about(name, parts[5:])).encode()
+                    json.dumps(
+                        self.discussions(name) if parts[4:] == ["discussions"] else self.about(name, parts[5:])
+                    ).encode()
                 )
             name, commit, file = "/".join(parts[:2]), parts[3] if len(parts) > 3 else "", parts[-1]
             file = (offered if commit == CONVERTED else models).get(name, Path("/nowhere")) / file
@@ -108,7 +142,12 @@ def serving(
             return {"id": name, "sha": commit, "siblings": files, "cardData": {"license": "mit"}, "config": config}
 
         def discussions(self, name: str) -> dict:
-            pull = {"num": 3, "title": "Adding safetensors", "repo": {"name": name, "type": "model"}, "author": {"name": "SFconvertbot"}}
+            pull = {
+                "num": 3,
+                "title": "Adding safetensors",
+                "repo": {"name": name, "type": "model"},
+                "author": {"name": "SFconvertbot"},
+            }
             pull |= {"isPullRequest": True, "status": "open", "createdAt": "2023-01-01T00:00:00.000Z"}
             found = [pull] if name in offered else []
             return {"discussions": found, "count": len(found), "start": 0}

@@ -8,11 +8,15 @@ from pipeline.weights import dinov2
 
 @pytest.mark.slow
 def test_features_equal_those_of_transformers():
-    """They interpolate positions in a slightly different way, so the image has the size of the training: 37 x 37 patches."""
+    """They interpolate positions in a slightly different way, so the image has the size of the training: 37 x 37
+    patches.
+    """
     from transformers import Dinov2Config, Dinov2Model
 
     config = Dinov2Config(hidden_size=384, num_attention_heads=6, image_size=518, patch_size=14)
-    other = Dinov2Model.from_pretrained(None, config=config, state_dict=load_file(weights.path_of("dinov2-small"))).eval()
+    other = Dinov2Model.from_pretrained(
+        None, config=config, state_dict=load_file(weights.path_of("dinov2-small"))
+    ).eval()
     image = torch.randn(1, 3, 518, 518, generator=torch.Generator().manual_seed(0))
     with torch.no_grad():
         expected = other(image, output_hidden_states=True)

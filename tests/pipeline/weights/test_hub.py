@@ -31,7 +31,11 @@ def test_a_pinned_model_is_downloaded_once_after_its_licence_and_size_are_shown(
         name = hub.find("some/model").name
         assert name == f"some/model@{COMMIT}" and not any("/resolve/" in request for request in requests)
         found = weights.path_of(name)
-        assert {file.name for file in found.iterdir()} == {"config.json", "preprocessor_config.json", "model.safetensors"}
+        assert {file.name for file in found.iterdir()} == {
+            "config.json",
+            "preprocessor_config.json",
+            "model.safetensors",
+        }
         said = capsys.readouterr().err.splitlines()[0]
         assert said == "downloading https://huggingface.co/some/model (2.0 MB, licence: mit)"
         requests.clear()
@@ -41,7 +45,10 @@ def test_a_pinned_model_is_downloaded_once_after_its_licence_and_size_are_shown(
 
 
 def test_safetensors_of_the_hubs_converter_are_used(tmp_path, monkeypatch):
-    old, new = write(tmp_path / "old", SEGFORMER, "pytorch_model.bin"), write(tmp_path / "new", SEGFORMER, "model.safetensors")
+    old, new = (
+        write(tmp_path / "old", SEGFORMER, "pytorch_model.bin"),
+        write(tmp_path / "new", SEGFORMER, "model.safetensors"),
+    )
     with local_hub.serving({"some/model": old, "other/model": old}, {"some/model": new}) as (address, _):
         local_hub.use(address, tmp_path, monkeypatch)
         found, other = hub.find("some/model"), hub.find("other/model")
@@ -54,7 +61,9 @@ def test_safetensors_of_the_hubs_converter_are_used(tmp_path, monkeypatch):
 def test_unknown_models_and_a_missing_connection_are_said(tmp_path, monkeypatch):
     with local_hub.serving({}) as (address, _):
         local_hub.use(address, tmp_path, monkeypatch)
-        with pytest.raises(InputError, match=r"^some/model: there is no such folder, and no such model .* on the Hugging Face hub$"):
+        with pytest.raises(
+            InputError, match=r"^some/model: there is no such folder, and no such model .* on the Hugging Face hub$"
+        ):
             hub.find("some/model")
     with pytest.raises(InputError, match=r"^some/model: the Hugging Face hub cannot be asked \("):
         hub.find("some/model")
@@ -62,7 +71,10 @@ def test_unknown_models_and_a_missing_connection_are_said(tmp_path, monkeypatch)
 
 @pytest.mark.parametrize("silent_at", ["/api/models/", "/discussions", "/revision/refs"])
 def test_the_earlier_download_is_used_if_the_hub_does_not_answer(tmp_path, monkeypatch, capsys, silent_at):
-    old, new = write(tmp_path / "old", SEGFORMER, "pytorch_model.bin"), write(tmp_path / "new", SEGFORMER, "model.safetensors")
+    old, new = (
+        write(tmp_path / "old", SEGFORMER, "pytorch_model.bin"),
+        write(tmp_path / "new", SEGFORMER, "model.safetensors"),
+    )
     earlier = tmp_path / "weights" / f"some--model@{COMMIT}"
     earlier.mkdir(parents=True)
     monkeypatch.setattr(hub, "TIMEOUT_SECONDS", 0.5)
@@ -75,7 +87,11 @@ def test_the_earlier_download_is_used_if_the_hub_does_not_answer(tmp_path, monke
 @pytest.mark.parametrize(
     ("config", "files", "problem"),
     [
-        ({"architectures": ["SegformerForImageClassification"]}, ["model.safetensors"], " is a SegformerForImageClassification: choose a"),
+        (
+            {"architectures": ["SegformerForImageClassification"]},
+            ["model.safetensors"],
+            " is a SegformerForImageClassification: choose a",
+        ),
         ({}, ["model.safetensors"], " is not a model of transformers: choose a"),
         (SEGFORMER, ["pytorch_model.bin"], " has no weights in the format safetensors"),
     ],

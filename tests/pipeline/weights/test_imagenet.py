@@ -11,7 +11,9 @@ CAT = 285
 
 
 def test_efficientnet_lite0_recognises_a_cat():
-    """The file has no names that timm knows, so the classifier would be wrong if any layer had the weights of another."""
+    """The file has no names that timm knows, so the classifier would be wrong if any layer had the weights
+    of another.
+    """
     network = timm.create_model("tf_efficientnet_lite0").eval()
     file = torch.load(weights.path_of("efficientnet_lite0-imagenet"), weights_only=True)
     classifier = dict(zip(network.state_dict(), file.values(), strict=True))

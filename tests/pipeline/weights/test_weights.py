@@ -29,7 +29,9 @@ def server(tmp_path: Path) -> Iterator[str]:
     (tmp_path / "server").mkdir()
     (tmp_path / "server/right.pth").write_bytes(CONTENT)
     (tmp_path / "server/wrong.pth").write_bytes(b"others")
-    with ThreadingHTTPServer(("127.0.0.1", 0), partial(SimpleHTTPRequestHandler, directory=str(tmp_path / "server"))) as started:
+    with ThreadingHTTPServer(
+        ("127.0.0.1", 0), partial(SimpleHTTPRequestHandler, directory=str(tmp_path / "server"))
+    ) as started:
         Thread(target=started.serve_forever, args=(0.01,), daemon=True).start()
         yield f"http://127.0.0.1:{started.server_port}"
         started.shutdown()
@@ -37,7 +39,10 @@ def server(tmp_path: Path) -> Iterator[str]:
 
 @pytest.fixture
 def entry(server: str, project: Path, monkeypatch: pytest.MonkeyPatch) -> weights.KnownFile:
-    """Returns an entry of a small table. The entry `wrong` has a wrong hash, and the file of `missing` does not exist."""
+    """Returns an entry of a small table.
+
+    The entry `wrong` has a wrong hash, and the file of `missing` does not exist.
+    """
     urls = {"net": "right.pth", "wrong": "wrong.pth", "missing": "missing.pth"}
     rows = [f"{name},{server}/{file},{SHA256},,MIT,x\n" for name, file in urls.items()]
     (project / "table.csv").write_text("name,url,sha256,bytes,licence,used_by\n" + "".join(rows))
@@ -84,7 +89,10 @@ def test_a_file_whose_makers_cannot_be_reached_comes_from_a_package(entry, serve
         assert weights.path_of("net").read_bytes() == CONTENT
         said = capsys.readouterr().err
         assert "downloading net by PyTorch from 127.0.0.1 (7.0 MB, licence: MIT)" in said
-        assert said.count("404: File not found; the Python package tiny==1.0 has the same file, with the same hash") == notices
+        assert (
+            said.count("404: File not found; the Python package tiny==1.0 has the same file, with the same hash")
+            == notices
+        )
         assert said.count("from the Python package tiny==1.0 (7.0 MB") == notices
         entry.file.unlink()
 
@@ -104,7 +112,9 @@ def test_a_file_on_the_hub_is_downloaded_when_needed(on_hub, project, monkeypatc
     with local_hub.serving(on_hub) as (address, _):
         local_hub.use(address, project, monkeypatch)
         assert weights.path_of("net").read_bytes() == CONTENT
-        with pytest.raises(InputError, match=r"^none: https://huggingface.co/maker/none/.*`vid2vid weights add none FILE`$"):
+        with pytest.raises(
+            InputError, match=r"^none: https://huggingface.co/maker/none/.*`vid2vid weights add none FILE`$"
+        ):
             weights.path_of("none")
     assert "downloading net by somebody from huggingface.co (0.0 MB, licence: MIT)" in capsys.readouterr().err
 
@@ -129,7 +139,10 @@ def test_a_wrong_file_on_the_hub_is_refused_after_a_second_download(on_hub, proj
 
 def test_a_reset_connection_to_the_hub_is_reported(on_hub, project, monkeypatch):
     monkeypatch.setattr("time.sleep", lambda _: None)  # between the attempts of huggingface_hub
-    with local_hub.serving(on_hub, reset_at="GET /maker") as (address, _), pytest.raises(InputError, match=r"^net: .*reset by peer"):
+    with (
+        local_hub.serving(on_hub, reset_at="GET /maker") as (address, _),
+        pytest.raises(InputError, match=r"^net: .*reset by peer"),
+    ):
         local_hub.use(address, project, monkeypatch)
         weights.fetch(["net"])
 
@@ -155,7 +168,9 @@ def test_a_folder_that_cannot_be_written_is_named_with_the_setting_for_another(e
 def test_unknown_name_raises_with_similar_names():
     with pytest.raises(InputError, match=r"^vgg19 does not exist: .*; did you mean torchvision-vgg19-imagenet1k_v1\?$"):
         weights.path_of("vgg19")
-    with pytest.raises(InputError, match=r"^unknown weights densepose-rcnn_R_50_s1x: .*; did you mean densepose-rcnn_R_50_FPN_s1x\?$"):
+    with pytest.raises(
+        InputError, match=r"^unknown weights densepose-rcnn_R_50_s1x: .*; did you mean densepose-rcnn_R_50_FPN_s1x\?$"
+    ):
         weights.fetch(["densepose-rcnn_R_50_s1x"])
 
 

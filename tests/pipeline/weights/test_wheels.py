@@ -20,11 +20,17 @@ def index(project, monkeypatch):
     folder = project / "index"
     folder.mkdir()
     with ZipFile(folder / "tiny-1.0-py3-none-any.whl", "w") as wheel:
-        wheel.writestr("tiny-1.0.dist-info/METADATA", "Metadata-Version: 2.1\nName: tiny\nVersion: 1.0\nRequires-Dist: torch==0.1\n")
+        wheel.writestr(
+            "tiny-1.0.dist-info/METADATA",
+            "Metadata-Version: 2.1\nName: tiny\nVersion: 1.0\nRequires-Dist: torch==0.1\n",
+        )
         wheel.writestr("tiny-1.0.dist-info/WHEEL", "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n")
         for name, content in FILES.items():
             wheel.writestr(name, content)
-    rows = {name: f"pkg:pypi/tiny@1.0#{file},{hashlib.sha256(FILES[file]).hexdigest()}" for name, file in zip("ab", FILES, strict=True)}
+    rows = {
+        name: f"pkg:pypi/tiny@1.0#{file},{hashlib.sha256(FILES[file]).hexdigest()}"
+        for name, file in zip("ab", FILES, strict=True)
+    }
     set_table(project, monkeypatch, rows)
     monkeypatch.setenv("V2V_WEIGHTS", str(project / "weights"))
     monkeypatch.setenv("PIP_CONFIG_FILE", "/dev/null")
@@ -52,14 +58,18 @@ def test_a_wrong_file_is_refused_and_the_old_one_stays(index, project, monkeypat
     (paths.weights() / "a.h5").write_bytes(b"old")
     set_table(project, monkeypatch, {"a": "pkg:pypi/tiny@1.0#tiny/first.h5,123"})
     monkeypatch.setattr(wheels, "download", lambda package, folder: next(index.iterdir()))
-    with pytest.raises(InputError, match=r"^tiny/first.h5 in tiny-1.0-\S+ is not a: its sha256 is \w+, but table.csv has 123$"):
+    with pytest.raises(
+        InputError, match=r"^tiny/first.h5 in tiny-1.0-\S+ is not a: its sha256 is \w+, but table.csv has 123$"
+    ):
         weights.fetch(["a"])
     assert weights.path_of("a").read_bytes() == b"old"
 
 
 def test_without_a_connection_the_error_says_which_file_to_copy(index):
     (index / "tiny-1.0-py3-none-any.whl").unlink()
-    with pytest.raises(InputError, match=r"^a: pip cannot download tiny==1\.0 .*; take tiny/first\.h5 .* weights add a FILE`$"):
+    with pytest.raises(
+        InputError, match=r"^a: pip cannot download tiny==1\.0 .*; take tiny/first\.h5 .* weights add a FILE`$"
+    ):
         weights.path_of("a")
     assert [file.name for file in paths.weights().iterdir()] == [".lock"]
 

@@ -1,4 +1,5 @@
-"""Compares a keyframe with frames by their edges, which colours and strokes change little, and aligns it with its frame.
+"""Compares a keyframe with frames by their edges, which colours and strokes change little, and aligns it with its
+frame.
 
 Image generators stretch a picture by a few percent, or shift it by a few pixels.
 """
@@ -27,7 +28,10 @@ AGREEING = 0.8
 
 
 def edges(rgb: Picture, side: int = COMPARED_SIDE) -> Float32[np.ndarray, "h w"]:
-    """Returns the strength of edges in a smaller copy, with mean 0 and norm 1. The square root lets faint edges count."""
+    """Returns the strength of edges in a smaller copy, with mean 0 and norm 1.
+
+    The square root lets faint edges count.
+    """
     found = np.sqrt(texture(resized(rgb, fitting_size(rgb.shape[1::-1], side)), blur=0.7))
     centred = found - found.mean()
     return centred / max(np.linalg.norm(centred), np.float32(1e-3))
@@ -71,12 +75,17 @@ class Misalignment:
         return bool((self.scale == 1).all() and (self.shift == self.shift.round()).all())
 
     def undone(self, saved: Picture, frame: Picture) -> Picture:
-        """Returns the keyframe aligned with its frame. At borders that the keyframe does not show, the change beside them is continued."""
+        """Returns the keyframe aligned with its frame.
+
+        At borders that the keyframe does not show, the change beside them is continued.
+        """
         size = np.array(frame.shape[1::-1])
         left, top = np.ceil(-self.shift / self.scale).clip(0).astype(int)
         right, bottom = np.minimum(np.floor((size - 1 - self.shift) / self.scale) + 1, size).astype(int)
         change = (self._warped(saved).astype(np.float32) - frame)[top:bottom, left:right]
-        return as_levels(frame + np.pad(change, ((top, size[1] - bottom), (left, size[0] - right), (0, 0)), mode="edge"))
+        return as_levels(
+            frame + np.pad(change, ((top, size[1] - bottom), (left, size[0] - right), (0, 0)), mode="edge")
+        )
 
     def described(self, size: tuple[int, ...]) -> str:
         """`size`: width and height of the pictures."""
@@ -114,7 +123,10 @@ def _scale_and_shift(saved: Picture, frame: Picture) -> tuple[Float32[np.ndarray
 
 
 def _agreeing(given: np.ndarray, wanted: np.ndarray, matrix: np.ndarray) -> UInt8[np.ndarray, "h w"]:
-    """Returns 1 where the edges of the keyframe are most like those of the frame. Painted regions would pull the keyframe aside."""
+    """Returns 1 where the edges of the keyframe are most like those of the frame.
+
+    Painted regions would pull the keyframe aside.
+    """
     expected = cv2.warpAffine(wanted, matrix, given.shape[::-1], borderMode=cv2.BORDER_REPLICATE)
     error = cv2.GaussianBlur(np.abs(given - expected), (0, 0), 3)
     return (error <= np.quantile(error, AGREEING)).astype(np.uint8)

@@ -23,14 +23,16 @@ from pipeline.progress import track
 from pipeline.vision.shots import pixel_hash
 
 DRAFTS = "drafts.txt"
-"""A draft shows the result so far, for people to correct. This file has a hash of each: it is no keyframe until it changes."""
+"""A draft shows the result so far, for people to correct.
+This file has a hash of each: it is no keyframe until it changes."""
 NOT_EDITED = "left out, because they are not edited"
 SAME_SHAPE = 0.01
 """By how much the aspect ratio of a keyframe may differ from that of the frames without a notice."""
 SEARCHED = 3
 """A keyframe is first compared with this many frames on each side."""
 CLEAR_PEAK = 0.7
-"""A keyframe surely shows its frame if it differs from it by less than this share of its difference to each of those."""
+"""A keyframe surely shows its frame if it differs from it by less than this share of its difference to each of
+those."""
 UNLIKE = 0.15
 """A keyframe whose likeness is lower fits no frame."""
 TIE = 0.001
@@ -46,7 +48,9 @@ class KeyframeFile:
     notices: list[str]
 
 
-def find_keyframes(folder: Path, names: Sequence[str], recording: Recording, reach: int | None = None) -> tuple[dict[int, Path], list[str]]:
+def find_keyframes(
+    folder: Path, names: Sequence[str], recording: Recording, reach: int | None = None
+) -> tuple[dict[int, Path], list[str]]:
     """Returns the files of edited keyframes by their frame, and notices about the others and about doubtful ones.
 
     `reach`: compare a doubtful keyframe only with frames that are at most this far from its own; None = with all.
@@ -72,7 +76,9 @@ def find_keyframes(folder: Path, names: Sequence[str], recording: Recording, rea
         notices += _about_numbers(doubtful, recording, range(len(recording)))
     else:
         for keyframe in doubtful:
-            notices += _about_numbers([keyframe], recording, range(len(recording))[max(keyframe.t - reach, 0) : keyframe.t + reach + 1])
+            notices += _about_numbers(
+                [keyframe], recording, range(len(recording))[max(keyframe.t - reach, 0) : keyframe.t + reach + 1]
+            )
     return found, [*([f"{NOT_EDITED}: {', '.join(unchanged)}"] if unchanged else []), *notices]
 
 
@@ -87,17 +93,25 @@ def note_draft(folder: Path, rgb: Picture) -> None:
 
 
 def read_keyframe(path: Path, recording: Recording, t: int) -> KeyframeFile:
-    """The file may have another size than the frame, may be a little shifted or stretched, and may be a transparent layer over it."""
+    """The file may have another size than the frame, may be a little shifted or stretched, and may be a transparent
+    layer over it.
+    """
     source = frame_at(recording, t)
     size = source.shape[1::-1]
     rgb, alpha = _read_nearest(path, source)
-    has_stored_size = isinstance(recording, Video) and rgb.shape[:2] == (recording.display.height, recording.display.width)
-    is_anamorphic = has_stored_size and rgb.shape[0] == source.shape[0]  # programs export such frames without stretching them
+    has_stored_size = isinstance(recording, Video) and rgb.shape[:2] == (
+        recording.display.height,
+        recording.display.width,
+    )
+    # programs export such frames without stretching them
+    is_anamorphic = has_stored_size and rgb.shape[0] == source.shape[0]
     notices = [] if is_anamorphic else _about_shape(path, rgb.shape[1::-1], size)
     if alpha is not None and alpha.min() < 255:
         if not recording.format.has_alpha or not _shows_frame(images.on_black(rgb, alpha), alpha, source):
             edited = _laid_over(source, rgb, alpha)
-            return KeyframeFile(path, t, Keyframe(source, edited, with_margin((edited != source).any(axis=-1))), notices)
+            return KeyframeFile(
+                path, t, Keyframe(source, edited, with_margin((edited != source).any(axis=-1))), notices
+            )
         rgb = images.on_black(rgb, alpha)
 
     # Of a smaller keyframe, only the change is enlarged, so that the frame keeps its detail.
@@ -117,12 +131,18 @@ def read_keyframe(path: Path, recording: Recording, t: int) -> KeyframeFile:
 
 
 def _read_nearest(path: Path, source: Picture) -> tuple[Picture, np.ndarray | None]:
-    """Returns colours and opacity. Frames of wide-gamut video are not converted to sRGB, so a keyframe with their profile must not be."""
+    """Returns colours and opacity.
+
+    Frames of wide-gamut video are not converted to sRGB, so a keyframe with their profile must not be.
+    """
     converted = images.read_layer(path)
     if not images.has_profile(path):
         return converted
     as_stored = images.read_layer(path, use_profile=False)
-    errors = [np.median(cv2.absdiff(resized(rgb, source.shape[1::-1]), source).sum(axis=-1)) for rgb, _ in (converted, as_stored)]
+    errors = [
+        np.median(cv2.absdiff(resized(rgb, source.shape[1::-1]), source).sum(axis=-1))
+        for rgb, _ in (converted, as_stored)
+    ]
     return as_stored if errors[1] < min(errors[0], 3) else converted
 
 
@@ -130,7 +150,9 @@ def _about_shape(path: Path, found: tuple[int, ...], size: tuple[int, ...]) -> l
     stretch = abs(found[0] * size[1] / (found[1] * size[0]) - 1)
     sizes = f"is {found[0]}x{found[1]}, but the frames are {size[0]}x{size[1]}"
     if stretch > MOST_STRETCHED:
-        raise InputError(f"{path} {sizes}: resize it to their shape if it is stretched, or else save it without cropping it")
+        raise InputError(
+            f"{path} {sizes}: resize it to their shape if it is stretched, or else save it without cropping it"
+        )
     return [f"{path.name} {sizes}: it is stretched to their shape"] if stretch > SAME_SHAPE else []
 
 
@@ -152,7 +174,9 @@ def _edges_of_keyframe(path: Path, frame: Picture) -> np.ndarray:
 
 
 def _frame_of(path: Path, recording: Recording) -> int | None:
-    """Returns the frame of the likeliest number in the name, unless the keyframe clearly shows that of another number."""
+    """Returns the frame of the likeliest number in the name, unless the keyframe clearly shows that of
+    another number.
+    """
     numbers = likeliest_numbers(path.name)
     frames = [recording.numbers.index(number) for number in numbers if number in recording.numbers]
     if len(numbers) == 1 or not frames:
@@ -166,7 +190,9 @@ def _frame_of(path: Path, recording: Recording) -> int | None:
 
 
 def _is_peak(path: Path, recording: Recording, t: int, share: float) -> bool:
-    """Returns whether the keyframe differs from frame t by at most this share of its difference to each frame around it."""
+    """Returns whether the keyframe differs from frame t by at most this share of its difference to each frame around
+    it.
+    """
     around = range(max(t - SEARCHED, 0), min(t + SEARCHED + 1, len(recording)))
     frames = dict(zip(around, recording.read(around), strict=True))
     wanted = _edges_of_keyframe(path, frames[t])
@@ -193,7 +219,10 @@ class _Doubtful:
 
 
 def _about_numbers(keyframes: list[_Doubtful], recording: Recording, frames: range) -> Iterator[str]:
-    """Compares keyframes with these frames. Yields a notice for each keyframe that fits another frame better, or none."""
+    """Compares keyframes with these frames.
+
+    Yields a notice for each keyframe that fits another frame better, or none.
+    """
     if not keyframes:
         return
     all_edges = map(edges, track(recording.read(frames), "comparing the keyframes with other frames", len(frames)))
@@ -204,13 +233,17 @@ def _about_numbers(keyframes: list[_Doubtful], recording: Recording, frames: ran
         if max(fits.max(), keyframe.aligned_fit) < UNLIKE:
             yield f"{keyframe.name} does not look like frame {own}: if it shows another frame, give it that number"
         elif fits.max() > max(own_fit + _likeness_margin(own_fit), keyframe.aligned_fit - LEAST_GAIN):
-            yield f"{keyframe.name} fits frame {numbers[best]} better than {own}: rename it (the first frame is {numbers[0]})"
+            yield (
+                f"{keyframe.name} fits frame {numbers[best]} better than {own}: "
+                f"rename it (the first frame is {numbers[0]})"
+            )
 
 
 def _likeness_margin(fit: float) -> float:
     """Returns by how much another frame may fit better by chance: TIE + min(0.4 * (1 - fit), 0.01 + 0.08 * fit).
 
-    The first term is small for a keyframe that fits nearly perfectly, and the second for a painting that fits no frame well.
+    The first term is small for a keyframe that fits nearly perfectly, and the second for a painting that fits no frame
+    well.
     """
     return TIE + min(0.4 * (1 - fit), 0.01 + 0.08 * fit)
 
@@ -223,4 +256,6 @@ def with_settings(keyframe: Keyframe, t: int, settings: dict[str, Any], recordin
             x, y = np.add(limit["at"], 0.5) / recording.size
             frames = frames_between(limit["frames"], recording.numbers) if limit["frames"] else range(0)
             limits.append(Limit(float(x), float(y), frames.start - t, frames.stop - t, limit.get("strokes", False)))
-    return replace(keyframe, carry=settings.get("carry_at", {}).get(number, settings.get("carry", "look")), limits=tuple(limits))
+    return replace(
+        keyframe, carry=settings.get("carry_at", {}).get(number, settings.get("carry", "look")), limits=tuple(limits)
+    )

@@ -1,4 +1,7 @@
-"""Keyframes: frames that somebody has edited. Separates the edit from what reading and saving have done to the rest of the frame."""
+"""Keyframes: frames that somebody has edited.
+
+Separates the edit from what reading and saving have done to the rest of the frame.
+"""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -29,7 +32,8 @@ MARGIN = 3
 """In pixels. This much around a change belongs to the edit."""
 
 ROUNDING = 0.8
-"""In levels. Two programs that read the same frame differ by less: in the brightness of a pixel, and in the colour of an area."""
+"""In levels.
+Two programs that read the same frame differ by less: in the brightness of a pixel, and in the colour of an area."""
 RESAMPLED_TINT = 1.5
 """In levels. Scaling, or a colour profile with 8 bits, changes the colour of an area by less."""
 OUTLIERS = 0.02
@@ -72,7 +76,8 @@ class Keyframe:
     carry: str = "look"
     """How the edit is carried to other frames: auto, grade, paint or look. See edit.py."""
     shot: int = -1
-    """The first frame of its shot, if the keyframes of that shot are different layers. A model then knows which belong together."""
+    """The first frame of its shot, if the keyframes of that shot are different layers.
+    A model then knows which belong together."""
     strokes: Strokes | None = None
     """Paint over `edited`: see strokes.py."""
     limits: tuple[Limit, ...] = ()
@@ -83,17 +88,22 @@ class Keyframe:
         return cls(source, source, np.zeros(source.shape[:2], np.uint8), "paint")
 
     @classmethod
-    def of(cls, source: Picture, saved: Picture, how: SavedAs = SavedAs.LOSSLESS, other_readings: Sequence[Picture] = ()) -> "Keyframe":
+    def of(
+        cls, source: Picture, saved: Picture, how: SavedAs = SavedAs.LOSSLESS, other_readings: Sequence[Picture] = ()
+    ) -> "Keyframe":
         """Keeps the edit in `saved`, and nothing else. `other_readings`: the same frame, as other readers return it.
 
-        A lossless keyframe is used as it is, unless a known conversion explains how the rest of it differs from the frame.
+        A lossless keyframe is used as it is, unless a known conversion explains how the rest of it differs from the
+        frame.
         """
         readings = [source, *other_readings]
         as_saved = cls(source, saved, np.full(source.shape[:2], 255, np.uint8))
         if how is not SavedAs.COMPRESSED:
             reading = max(readings, key=lambda one: equal_share(saved, one))
             if equal_share(saved, reading) > 0.5:
-                as_saved = cls(source, transfer_change(source, reading, saved), with_margin((saved != reading).any(axis=-1)))
+                as_saved = cls(
+                    source, transfer_change(source, reading, saved), with_margin((saved != reading).any(axis=-1))
+                )
                 if not _looks_like_rounding(saved, reading, as_saved.changed):
                     return as_saved
         difference = saved - _as_converted(readings, saved, how)
@@ -111,7 +121,9 @@ class Keyframe:
         size = frame.shape[1::-1]
         change = resized(self.edited.astype(np.float32) - self.source, size)
         strokes = None if self.strokes is None else resized(self.strokes, size)
-        return replace(self, source=frame, edited=as_levels(frame + change), changed=resized(self.changed, size), strokes=strokes)
+        return replace(
+            self, source=frame, edited=as_levels(frame + change), changed=resized(self.changed, size), strokes=strokes
+        )
 
 
 Keyframes = Mapping[int, Keyframe]
@@ -124,12 +136,22 @@ def as_arrays(keyframes: Keyframes) -> dict[str, np.ndarray]:
     """Returns keyframes as a model stores them: their frames, and each field of all keyframes in one array."""
     if not keyframes:
         return {}
-    fields = {name: np.stack([getattr(keyframe, name) for keyframe in keyframes.values()]) for name in (*ARRAYS, "carry", "shot")}
-    return {"frames": np.array([*keyframes]), **fields, **{name: np.stack(rows) for name, rows in paint_arrays(keyframes).items()}}
+    fields = {
+        name: np.stack([getattr(keyframe, name) for keyframe in keyframes.values()])
+        for name in (*ARRAYS, "carry", "shot")
+    }
+    return {
+        "frames": np.array([*keyframes]),
+        **fields,
+        **{name: np.stack(rows) for name, rows in paint_arrays(keyframes).items()},
+    }
 
 
 def paint_arrays(keyframes: Keyframes) -> dict[str, list[np.ndarray]]:
-    """Returns the strokes and the limits, which only some keyframes have. Each row of `limits` begins with the frame of its keyframe."""
+    """Returns the strokes and the limits, which only some keyframes have.
+
+    Each row of `limits` begins with the frame of its keyframe.
+    """
     found = {
         "strokes": [keyframe.strokes for keyframe in keyframes.values() if keyframe.strokes is not None],
         "stroke_frames": [np.array([t]) for t, keyframe in keyframes.items() if keyframe.strokes is not None],
@@ -140,9 +162,12 @@ def paint_arrays(keyframes: Keyframes) -> dict[str, list[np.ndarray]]:
 
 def with_paint_arrays(keyframes: Keyframes, stored: Mapping[str, Any]) -> dict[int, Keyframe]:
     """Undoes `paint_arrays`."""
-    strokes = {int(t): layer for (t,), layer in zip(stored.get("stroke_frames", ()), stored.get("strokes", ()), strict=True)}
+    strokes = {
+        int(t): layer for (t,), layer in zip(stored.get("stroke_frames", ()), stored.get("strokes", ()), strict=True)
+    }
     limits = [
-        (int(t), Limit(float(x), float(y), int(start), int(stop), bool(kind))) for t, x, y, start, stop, kind in stored.get("limits", ())
+        (int(t), Limit(float(x), float(y), int(start), int(stop), bool(kind)))
+        for t, x, y, start, stop, kind in stored.get("limits", ())
     ]
     return {
         t: replace(keyframe, strokes=strokes.get(t), limits=tuple(one for own, one in limits if own == t))
@@ -201,7 +226,8 @@ def _as_converted(readings: list[Picture], saved: Picture, how: SavedAs) -> Floa
 
     reading, matrix = min(product(readings, MATRICES), key=lambda pair: np.abs(error(*pair)).clip(max=NOISE).mean())
     converted = cv2.transform(reading.astype(np.float32), matrix)
-    # Other converters also round in their own ways. But in a lossless keyframe with the right matrix, an offset is an edit.
+    # Other converters also round in their own ways.
+    # But in a lossless keyframe with the right matrix, an offset is an edit.
     has_other_matrix = spread(error(reading, matrix)) < 0.7 * spread(error(reading, MATRICES[0]))
     if has_other_matrix or how is SavedAs.COMPRESSED:
         converted += np.median(error(reading, matrix), axis=0).clip(-TINT, TINT)
@@ -221,8 +247,13 @@ def above_noise(difference: Float32[np.ndarray, "h w 3"], source: Picture) -> Fl
     return np.maximum(of_pixels / pixel_limit, of_areas / area_limit)
 
 
-def _is_explained(difference: Float32[np.ndarray, "h w 3"], source: Picture, dropped: Bool[np.ndarray, "h w"], how: SavedAs) -> bool:
-    """Returns whether the difference that would be `dropped` comes from reading and saving alone. Otherwise, it is a gentle edit."""
+def _is_explained(
+    difference: Float32[np.ndarray, "h w 3"], source: Picture, dropped: Bool[np.ndarray, "h w"], how: SavedAs
+) -> bool:
+    """Returns whether the difference that would be `dropped` comes from reading and saving alone.
+
+    Otherwise, it is a gentle edit.
+    """
     if how is SavedAs.COMPRESSED:
         return True
     difference = difference * dropped[..., None]
@@ -235,6 +266,7 @@ def _is_explained(difference: Float32[np.ndarray, "h w 3"], source: Picture, dro
     tint = strength(cv2.GaussianBlur(difference, (0, 0), AREA_BLUR)) - AREA_TEXTURE * texture(source, AREA_BLUR)
     if how is SavedAs.RESAMPLED:
         return bool((tint > limit).mean() < OUTLIERS)
-    # Programs interpolate colours in their own ways, which also changes the brightness a little where the colour changes.
+    # Programs interpolate colours in their own ways, which also changes the brightness a little where the colour
+    # changes.
     brightness = np.abs(cv2.cvtColor(difference, cv2.COLOR_RGB2GRAY)) - strength(difference) / 4
     return bool((np.maximum(tint, brightness) > limit).mean() < OUTLIERS)

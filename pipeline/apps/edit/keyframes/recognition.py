@@ -1,4 +1,6 @@
-"""Finds the frames of keyframes in a video by their content, also in a trimmed, scaled or compressed copy of their footage."""
+"""Finds the frames of keyframes in a video by their content, also in a trimmed, scaled or compressed copy of their
+footage.
+"""
 
 from collections.abc import Iterable, Iterator
 
@@ -20,7 +22,9 @@ class KeyframeSearch:
     def __init__(self, keyframes: Keyframes) -> None:
         """`keyframes`: by their frame in the footage that they were made for."""
         self._keyframes = keyframes
-        self._thumbnails = {t: resized(keyframe.source, THUMBNAIL).astype(np.float32) for t, keyframe in keyframes.items()}
+        self._thumbnails = {
+            t: resized(keyframe.source, THUMBNAIL).astype(np.float32) for t, keyframe in keyframes.items()
+        }
         self._differences: dict[int, list[float]] = {t: [] for t in keyframes}
 
     def comparing(self, frames: Iterable[Picture]) -> Iterator[Picture]:
@@ -32,7 +36,10 @@ class KeyframeSearch:
             yield rgb
 
     def found(self) -> dict[int, Keyframe]:
-        """Returns the keyframes that were recognized, by their frame in that video. Of equal frames, the nearest to its own counts."""
+        """Returns the keyframes that were recognized, by their frame in that video.
+
+        Of equal frames, the nearest to its own counts.
+        """
         found = {}
         for own_frame, differences in self._differences.items():
             if np.isfinite(least := min(differences)):
@@ -42,9 +49,11 @@ class KeyframeSearch:
 
 
 def _difference(keyframe: Float32[np.ndarray, "h w 3"], frame: Picture) -> float:
-    """Compares the thumbnail of the frame of a keyframe with another one. Returns infinity if they show different frames.
+    """Compares the thumbnail of the frame of a keyframe with another one.
+    Returns infinity if they show different frames.
 
-    The frame of the keyframe may have been read too dark, and with other colours at edges: see `source.accurate_colours`.
+    The frame of the keyframe may have been read too dark, and with other colours at edges: see
+    `source.accurate_colours`.
     """
     difference = frame - keyframe
     offset = difference.mean(axis=(0, 1)).clip(0, READER_ERROR)

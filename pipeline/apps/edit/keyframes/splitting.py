@@ -19,7 +19,8 @@ REFINEMENTS, MAX_OUTLIER_SHARE = 4, 0.001
 CLEARLY_PAINT = 40.0
 """In levels of 255. A pixel that the fitted LUT misses by more is painted, and must not bend it."""
 NO_NOISE, FINE_PAINT = 1.0, 10.0
-"""In levels of brightness. If a LUT misses nearly all pixels by less than the first, those that it misses by the second are paint."""
+"""In levels of brightness.
+If a LUT misses nearly all pixels by less than the first, those that it misses by the second are paint."""
 COLOUR_STEP = 16
 """In levels. Colours are compared in cubes of this side."""
 CLEAR_ON_GRADE = 2.5
@@ -54,7 +55,8 @@ def split(keyframe: Keyframe) -> SplitKeyframe:
     if (keyframe.changed > 0).mean() > GLOBAL_EDIT_SHARE:
         return _on_grade(keyframe)
     regions = regions_in((keyframe.edited != keyframe.source).any(axis=-1))
-    if len(regions) >= MIN_SCATTERED_REGIONS and _area(regions) > SCATTERED_AREA:  # it may be a grade that changes only some colours
+    # it may be a grade that changes only some colours
+    if len(regions) >= MIN_SCATTERED_REGIONS and _area(regions) > SCATTERED_AREA:
         as_grade = _on_grade(keyframe)
         if as_grade.is_explained and _area(as_grade.regions) < _area(regions) / 4:
             return as_grade
@@ -90,7 +92,9 @@ def _on_grade(keyframe: Keyframe) -> SplitKeyframe:
         is_unpainted = outside(regions, keyframe)
         if not regions or not _are_local(regions):
             break
-    return SplitKeyframe(keyframe, lut, graded, regions, _are_local(regions) and _is_noise(residual, graded, is_unpainted))
+    return SplitKeyframe(
+        keyframe, lut, graded, regions, _are_local(regions) and _is_noise(residual, graded, is_unpainted)
+    )
 
 
 def _fine_paint(residual: Float32[np.ndarray, "h w 3"], source: Picture) -> Bool[np.ndarray, "h w"]:
@@ -113,7 +117,10 @@ def outside(regions: list[Mask], keyframe: Keyframe) -> Bool[np.ndarray, "h w"]:
 
 
 def regions_in(changed: Bool[np.ndarray, "h w"], is_clear: Bool[np.ndarray, "h w"] | None = None) -> list[Mask]:
-    """Groups the changed pixels. A region needs a pixel that `is_clear`. If there are too many regions, the last has all the others."""
+    """Groups the changed pixels. A region needs a pixel that `is_clear`.
+
+    If there are too many regions, the last has all the others.
+    """
     gap = max(3, round(GAP * max(changed.shape)))
     _, labels = cv2.connectedComponents(cv2.dilate(changed.astype(np.uint8), np.ones((gap, gap), np.uint8)))
     kept = np.unique(labels[changed if is_clear is None else changed & is_clear])

@@ -1,4 +1,7 @@
-"""Strokes: a transparent layer over a frame, such as frame_0010.strokes.png. They are always paint, and lie over its keyframe."""
+"""Strokes: a transparent layer over a frame, such as frame_0010.strokes.png.
+
+They are always paint, and lie over its keyframe.
+"""
 
 from collections.abc import Sequence
 from pathlib import Path, PurePosixPath
@@ -28,7 +31,8 @@ def find_strokes(folder: Path, names: Sequence[str], recording: Recording) -> di
         number = next(reversed(numbers_in(PurePosixPath(name).stem)), -1)
         if number not in numbers or numbers.index(number) in found:
             raise InputError(
-                f"{folder / name} needs a frame number from {numbers[0]} to {numbers[-1]} that no other strokes have: rename it"
+                f"{folder / name} needs a frame number from {numbers[0]} to {numbers[-1]} that no other strokes have: "
+                "rename it"
             )
         found[numbers.index(number)] = folder / name
     return found
@@ -37,7 +41,10 @@ def find_strokes(folder: Path, names: Sequence[str], recording: Recording) -> di
 def read_strokes(path: Path, size: tuple[int, int]) -> Strokes:
     rgb, alpha = images.read_layer(path)
     if alpha is None:
-        raise InputError(f"{path} has no transparency: save only the paint in it, or take .strokes out of its name to make it a keyframe")
+        raise InputError(
+            f"{path} has no transparency: "
+            "save only the paint in it, or take .strokes out of its name to make it a keyframe"
+        )
     return resized(np.dstack([rgb, alpha]), size)
 
 

@@ -1,8 +1,10 @@
-"""Combines the network's change with the keyframes before and after a frame. It follows equation 4 of the paper, with a real keyframe:
+"""Combines the network's change with the keyframes before and after a frame.
+It follows equation 4 of the paper, with a real keyframe:
 
     result = frame + the network's change + trust * warp(residual of the keyframe)
 
-The residual is what the network misses in a keyframe. Its fine part has the size of the footage, and so keeps all detail of the keyframe.
+The residual is what the network misses in a keyframe.
+Its fine part has the size of the footage, and so keeps all detail of the keyframe.
 """
 
 from dataclasses import dataclass
@@ -25,7 +27,8 @@ TRUST_GAIN = 1.5
 DETAIL_GAIN = 3
 """The same for fine detail. It stays until a keyframe fits badly, because the network has none to offer."""
 DETAIL_EXPONENT = 8
-"""The weights of the keyframes get this exponent for fine detail. So it comes almost only from the better one: a mixture would blur it."""
+"""The weights of the keyframes get this exponent for fine detail.
+So it comes almost only from the better one: a mixture would blur it."""
 LEAST_WEIGHT = 0.02
 """Fine detail whose weight is lower everywhere is not warped, which saves time."""
 VISIBLE_CHANGE = 4
@@ -70,7 +73,10 @@ class FollowedKeyframe:
 
 
 def blend(rgb: Picture, change: Change, keyframes: list[FollowedKeyframe]) -> tuple[Picture, float]:
-    """Returns the edited frame, and its coverage: the mean trust of the pixels that change. `change` is that of the network."""
+    """Returns the edited frame, and its coverage: the mean trust of the pixels that change.
+
+    `change` is that of the network.
+    """
     size = rgb.shape[1::-1]
     if not keyframes:
         return as_levels(rgb + resized(change, size)), 0.0
@@ -98,7 +104,9 @@ def _coarse_weights(keyframes: list[FollowedKeyframe]) -> Float32[np.ndarray, "k
 
 
 def _fine_weights(keyframes: list[FollowedKeyframe]) -> Float32[np.ndarray, "keyframes h w"]:
-    """Returns nearly 1 for the nearest keyframe whose strokes are trusted and keep their shape, and nearly 0 for the other one."""
+    """Returns nearly 1 for the nearest keyframe whose strokes are trusted and keep their shape, and nearly 0 for the
+    other one.
+    """
     quality = np.stack([keyframe.found.trust * unstretched(keyframe.found.to_keyframe) for keyframe in keyframes])
     nearness = np.array([keyframe.nearness for keyframe in keyframes])[:, None, None]
     weights = (nearness * quality + 1e-4) ** DETAIL_EXPONENT

@@ -1,6 +1,7 @@
 """The look: an edit that changes much of the picture, such as colouring or a painted style.
 
-A trained network changes each frame. Optical flow adds what it has missed in the keyframes before and after the frame: see blending.py.
+A trained network changes each frame.
+Optical flow adds what it has missed in the keyframes before and after the frame: see blending.py.
 """
 
 from collections.abc import Callable, Iterator
@@ -20,7 +21,8 @@ from pipeline.vision.shots import Shot
 from pipeline.vision.warping import Flow, Grey, flow_is_right, optical_flow, small_grey, warped
 
 SMOOTHING = 0.7
-"""Where the flow is right, this much of the network's change comes from the frame before. It keeps the network from flickering."""
+"""Where the flow is right, this much of the network's change comes from the frame before.
+It keeps the network from flickering."""
 
 Network = Callable[[Picture], Change]
 """Returns what to add to a frame, at any size."""
@@ -84,9 +86,15 @@ class _PartOfLook:
         part, keyframes = self._part, []
         passed = part.frames.index(t) / len(part.frames)
         if part.first_keyframe is not None:
-            keyframes.append(FollowedKeyframe(self._residuals[part.first_keyframe], self._forwards.current, nearness=1 - passed))
+            keyframes.append(
+                FollowedKeyframe(self._residuals[part.first_keyframe], self._forwards.current, nearness=1 - passed)
+            )
         if part.next_keyframe is not None and to_next_keyframe:
-            keyframes.append(FollowedKeyframe(self._residuals[part.next_keyframe], to_next_keyframe, nearness=passed if keyframes else 1))
+            keyframes.append(
+                FollowedKeyframe(
+                    self._residuals[part.next_keyframe], to_next_keyframe, nearness=passed if keyframes else 1
+                )
+            )
         return keyframes
 
     def _follow_next_keyframe(self, shot: Shot) -> Iterator[tuple[Correspondence | None, FlowStep | None]]:

@@ -68,7 +68,8 @@ class FlowChain:
     def advance(self, frame: Grey, step: FlowStep) -> None:
         """Goes on to the next frame."""
         to_keyframe = step.to_before + warped(self.current.to_keyframe, step.to_before)
-        if self._length % 2:  # in every second frame, compare with the keyframe itself, because small errors would add up
+        # in every second frame, compare with the keyframe itself, because small errors would add up
+        if self._length % 2:
             drift = cv2.GaussianBlur(optical_flow(frame, warped(self._keyframe, to_keyframe)), (0, 0), 2)
             to_keyframe = drift + warped(to_keyframe, drift)
         self._consistency = warped(self._consistency, step.to_before) * step.agreement()
@@ -79,8 +80,11 @@ class FlowChain:
         self._length += 1
 
 
-def follow_backwards(frames: Iterable[Grey], keyframe: Grey, progress: str) -> Iterator[tuple[Correspondence, FlowStep | None]]:
-    """Follows a keyframe that comes right after these frames. Yields where the pixels of each frame are in it, from the first on.
+def follow_backwards(
+    frames: Iterable[Grey], keyframe: Grey, progress: str
+) -> Iterator[tuple[Correspondence, FlowStep | None]]:
+    """Follows a keyframe that comes right after these frames.
+    Yields where the pixels of each frame are in it, from the first on.
 
     Also yields the step that leads to each frame but the first, so that it need not be computed again.
     All of it waits in temporary files, so that memory does not grow with the number of frames.
@@ -106,7 +110,8 @@ def follow_backwards(frames: Iterable[Grey], keyframe: Grey, progress: str) -> I
 
 
 def unstretched(to_keyframe: Flow) -> Weight:
-    """Returns 1 where warping keeps the shape of strokes, and 0 where it draws them out: beside a moving object, and on one that turns.
+    """Returns 1 where warping keeps the shape of strokes, and 0 where it draws them out: beside a moving object, and on
+    one that turns.
 
     With the derivatives [[a, b], [c, d]] of the flow, the distortion is |(a - d, b + c)| / |(2 + a + d, c - b)|.
     That is 0 for turning and zooming, and 1 if an area becomes a line.
@@ -120,7 +125,10 @@ def unstretched(to_keyframe: Flow) -> Weight:
 
 def _put(file: Path, found: Correspondence, step: FlowStep | None) -> None:
     """Only the flow to the keyframe is long enough to need 32 bits."""
-    halved = {name: values.astype(np.float16) for name, values in {"trust": found.trust, **(vars(step) if step else {})}.items()}
+    halved = {
+        name: values.astype(np.float16)
+        for name, values in {"trust": found.trust, **(vars(step) if step else {})}.items()
+    }
     np.savez(file, allow_pickle=False, to_keyframe=found.to_keyframe, **halved)
 
 

@@ -11,7 +11,8 @@ from pipeline.apps.edit.look.blending import Change, weighted
 from pipeline.io.images.pixels import Picture, fitting_size, resized, strength
 
 LEAST_CHANGE = 0.75
-"""In levels of 255. Smaller changes are dropped, so that the footage around a local edit stays as it is. Twice as much is kept whole."""
+"""In levels of 255. Smaller changes are dropped, so that the footage around a local edit stays as it is.
+Twice as much is kept whole."""
 
 
 @dataclass(frozen=True)

@@ -1,4 +1,7 @@
-"""Parts of a shot: the frames from one keyframe to the next, or between a keyframe and a cut. Each part's look is computed alone."""
+"""Parts of a shot: the frames from one keyframe to the next, or between a keyframe and a cut.
+
+Each part's look is computed alone.
+"""
 
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
@@ -30,7 +33,8 @@ def parts_of(shot: range, keyframes: Collection[int]) -> Iterator[Part]:
 def worst_covered(coverage: dict[int, float], keyframes: Collection[int], number: int) -> list[int]:
     """Returns the frames that need a keyframe most, the worst first. Each is expected to cover the frames around it.
 
-    need = (1 - coverage) * sqrt(distance to the nearest keyframe / usual distance between keyframes), with a square root of at most 1.
+    need = (1 - coverage) * sqrt(distance to the nearest keyframe / usual distance between keyframes), with a square
+    root of at most 1.
     """
     frames, values = np.array([*coverage]), np.array([*coverage.values()])
     taken = [*keyframes]

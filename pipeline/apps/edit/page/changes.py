@@ -52,11 +52,15 @@ class Changes:
     def stroke(self, t: int, points: Path2D, width: Width, colour: Colour) -> None:
         self._paint(t, drawing.in_colour(drawing.line(points, width, self._size), colour))
 
-    def picture(self, t: int, png: Base64Bytes, corners: Corners, opacity: Opacity = 1.0, replaces: str | None = None) -> None:
+    def picture(
+        self, t: int, png: Base64Bytes, corners: Corners, opacity: Opacity = 1.0, replaces: str | None = None
+    ) -> None:
         """`replaces`: a painted region. Its logo is taken away, and the new one gets its range of frames."""
         with self._temporary("picture.png", png) as file:
             rgb, alpha = images.read_layer(file)
-        logo = Logo.of(np.dstack([rgb, np.full(rgb.shape[:2], 255, np.uint8) if alpha is None else alpha]), corners, opacity)
+        logo = Logo.of(
+            np.dstack([rgb, np.full(rgb.shape[:2], 255, np.uint8) if alpha is None else alpha]), corners, opacity
+        )
         placed = logo.placed(self._size)
         if not placed[..., 3].any():
             raise InputError("nothing of the picture is in the frame: drag it back")
@@ -91,7 +95,9 @@ class Changes:
             if region.is_stroke and region.t != t and t in known and t in region.frames:
                 warp = Decal(region, track, known.start).warp(t)
                 in_keyframe = warp.to_keyframe(np.array([points], np.float32))[0].clip(-1e4, 1e4).tolist()
-                eraser = drawing.line([(x, y) for x, y in in_keyframe], min(width / warp.scales[0], 2000.0), self._size) * (region.mask > 0)
+                eraser = drawing.line(
+                    [(x, y) for x, y in in_keyframe], min(width / warp.scales[0], 2000.0), self._size
+                ) * (region.mask > 0)
                 erasers[region.t] = cv2.max(erasers.get(region.t, eraser), eraser)
         with self._files.changing() as step:
             for own, eraser in erasers.items():
@@ -99,7 +105,9 @@ class Changes:
                     self._put_strokes(step, own, drawing.erased(self._strokes(own), eraser))
             self._move_limits(step, erasers)
             if not step.files:
-                raise InputError("the eraser only removes what has been painted on this page: delete other layers in the list")
+                raise InputError(
+                    "the eraser only removes what has been painted on this page: delete other layers in the list"
+                )
 
     def click(self, t: int, point: Point, thing: str | None) -> dict[str, Any]:
         """Without a thing, the click makes a new one."""
@@ -153,7 +161,9 @@ class Changes:
         self._require_thing(thing)
         with self._files.changing() as step:
             step.things[thing] = None
-            step.files = {file: None for file in self._files.versions() if file.is_relative_to(self._files.things_folder / thing)}
+            step.files = {
+                file: None for file in self._files.versions() if file.is_relative_to(self._files.things_folder / thing)
+            }
 
     def limit_region(self, region: str, frames: params.FrameRange | None) -> None:
         """None shows it in all frames."""
@@ -231,7 +241,9 @@ class Changes:
             own = [one for one in limits if one in self._setting("places") and one not in self._other_limits(region)]
             if region.is_stroke and region.t in erasers and own:
                 pieces = [replace(region, mask=mask) for mask in regions_in((region.mask & ~erasers[region.t]) > 127)]
-                step.settings["places"] = [one for one in limits if one not in own] + [self._limit(one, own[0]["frames"]) for one in pieces]
+                step.settings["places"] = [one for one in limits if one not in own] + [
+                    self._limit(one, own[0]["frames"]) for one in pieces
+                ]
 
     def _strokes(self, t: int) -> Strokes:
         file = self._files.stroke_files().get(t)
@@ -295,7 +307,9 @@ class Changes:
     def _other_limits(self, region: Region) -> list[dict[str, Any]]:
         own = self._numbers[region.t], region.is_stroke
         return [
-            one for one in self._setting("places") if (one["key"], one.get("strokes", False)) != own or not has_paint_at(region, *one["at"])
+            one
+            for one in self._setting("places")
+            if (one["key"], one.get("strokes", False)) != own or not has_paint_at(region, *one["at"])
         ]
 
     @contextmanager

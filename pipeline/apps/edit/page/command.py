@@ -54,7 +54,9 @@ def find_or_add(footage: str) -> str:
         return footage
     path = paths.as_setting(Path(footage))
     if not path.exists():
-        raise InputError(f"{footage} is neither a video nor a data set of this project{did_you_mean(footage, datasets)}")
+        raise InputError(
+            f"{footage} is neither a video nor a data set of this project{did_you_mean(footage, datasets)}"
+        )
     for name in datasets:
         with suppress(InputError):  # an error in another data set does not matter
             source = load(paths.PARAMS).entry(name).source
@@ -66,7 +68,11 @@ def find_or_add(footage: str) -> str:
     plain = plain if plain[:1].isalpha() else f"shot-{plain}".strip("-")
     names = (plain if n == 1 else f"{plain}-{n}" for n in count(1))
     taken = {*load(paths.PARAMS).datasets(), *load(paths.PARAMS).catalog(), *demos.DEMOS}
-    name = next(name for name in names if name not in taken and not paths.keys(name).exists() and not paths.things(name).exists())
+    name = next(
+        name
+        for name in names
+        if name not in taken and not paths.keys(name).exists() and not paths.things(name).exists()
+    )
     new_edit.add_empty(name, path)
     print(f"{paths.PARAMS} has {name} now. To go on with it later: vid2vid edit {name}")
     return name
@@ -112,8 +118,14 @@ def _trained_look(dataset: str, keyframes: Keyframes) -> Network | None:
     all_params, store, clips = load(paths.PARAMS), Store(paths.store()), paths.stage(dataset, "clips")
     if not all(paths.manifest(paths.stage(dataset, stage)).is_file() for stage in ("clips", "dataset", "train")):
         return None
-    seen = {row["first_frame"]: arrays.reading(clips / row["clip"] / "frames.zip")["rgb"][0] for row in manifest.clips(clips, "train")}
-    if not all(t in seen and np.array_equal(resized(keyframe.edited, seen[t].shape[1::-1]), seen[t]) for t, keyframe in keyframes.items()):
+    seen = {
+        row["first_frame"]: arrays.reading(clips / row["clip"] / "frames.zip")["rgb"][0]
+        for row in manifest.clips(clips, "train")
+    }
+    if not all(
+        t in seen and np.array_equal(resized(keyframe.edited, seen[t].shape[1::-1]), seen[t])
+        for t, keyframe in keyframes.items()
+    ):
         return None
     (job,) = plan(STAGES["train"], dataset, all_params, store)
     if manifest.keys(paths.stage(dataset, "train"))[manifest.WHOLE] != job.key:

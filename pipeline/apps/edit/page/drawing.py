@@ -1,4 +1,7 @@
-"""The pixels of strokes and placed pictures, and the outlines that the browser draws. Points are in pixels of the footage."""
+"""The pixels of strokes and placed pictures, and the outlines that the browser draws.
+
+Points are in pixels of the footage.
+"""
 
 from collections.abc import Sequence
 
@@ -38,8 +41,12 @@ def placed(picture: Strokes, corners: Sequence[Point], size: tuple[int, int]) ->
     top, right, bottom, left = np.linalg.norm(target - np.roll(target, -1, axis=0), axis=1).tolist()
     width, height = max(round(max(top, bottom)), 1), max(round(max(left, right)), 1)
     source = np.array([(0, 0), (width, 0), (width, height), (0, height)], np.float32) - 0.5
-    scaled = resized(resized(_premultiplied(picture), (width, len(picture))).transpose(1, 0, 2), (height, width)).transpose(1, 0, 2)
-    return _straight(cv2.warpPerspective(np.ascontiguousarray(scaled), cv2.getPerspectiveTransform(source, target), size))
+    scaled = resized(
+        resized(_premultiplied(picture), (width, len(picture))).transpose(1, 0, 2), (height, width)
+    ).transpose(1, 0, 2)
+    return _straight(
+        cv2.warpPerspective(np.ascontiguousarray(scaled), cv2.getPerspectiveTransform(source, target), size)
+    )
 
 
 def over(top: Strokes, below: Strokes) -> Strokes:
@@ -57,9 +64,13 @@ def erased(strokes: Strokes, mask: Mask) -> Strokes:
 
 def outline(matte: Mask) -> list[list[int]]:
     """Returns each contour as x, y, x, y, ..."""
-    contours, _ = cv2.findContours(cv2.threshold(matte, 127, 1, cv2.THRESH_BINARY)[1], cv2.RETR_LIST, cv2.CHAIN_APPROX_SIMPLE)
+    contours, _ = cv2.findContours(
+        cv2.threshold(matte, 127, 1, cv2.THRESH_BINARY)[1], cv2.RETR_LIST, cv2.CHAIN_APPROX_SIMPLE
+    )
     longest = sorted(contours, key=len, reverse=True)[:MOST_CONTOURS]
-    return [cv2.approxPolyDP(one, max(0.8, len(one) / MOST_POINTS), True).astype(int).ravel().tolist() for one in longest]
+    return [
+        cv2.approxPolyDP(one, max(0.8, len(one) / MOST_POINTS), True).astype(int).ravel().tolist() for one in longest
+    ]
 
 
 def _premultiplied(rgba: Strokes) -> Float32[np.ndarray, "h w 4"]:

@@ -40,7 +40,10 @@ class SavedEdit:
 
 @dataclass
 class FileChanges:
-    """The content of files, or None for a missing one, and values of settings. `things` has only those that change; None deletes one."""
+    """The content of files, or None for a missing one, and values of settings.
+
+    `things` has only those that change; None deletes one.
+    """
 
     files: dict[Path, bytes | None] = field(default_factory=dict)
     settings: dict[str, Any] = field(default_factory=dict)
@@ -62,9 +65,13 @@ class Files:
         self.keyframes_folder, self.things_folder = Path(str(source.keys)).expanduser(), source.things_folder
 
     def source(self) -> params.Edit:
-        source = self._cached("source", folders.version_of(paths.PARAMS), lambda: load(paths.PARAMS).entry(self.dataset).source)
+        source = self._cached(
+            "source", folders.version_of(paths.PARAMS), lambda: load(paths.PARAMS).entry(self.dataset).source
+        )
         if not isinstance(source, params.Edit) or not source.keys:
-            raise InputError(f"{self.dataset} is not an edit with keyframes: to edit its footage, run `vid2vid edit VIDEO`")
+            raise InputError(
+                f"{self.dataset} is not an edit with keyframes: to edit its footage, run `vid2vid edit VIDEO`"
+            )
         return source
 
     def versions(self) -> Versions:
@@ -80,11 +87,15 @@ class Files:
             masks = {file: version for file, version in versions.items() if file.is_relative_to(self.things_folder)}
             names = [file.relative_to(self.things_folder).as_posix() for file in masks]
             things, notices = self._cached(
-                "things", (masks, source.things), lambda: read_things(self.things_folder, names, source.things, self.recording)
+                "things",
+                (masks, source.things),
+                lambda: read_things(self.things_folder, names, source.things, self.recording),
             )
             strokes = {t: self.strokes(file) for t, file in self.stroke_files().items()}
             keyframes = {
-                file: one for file, one in versions.items() if file.is_relative_to(self.keyframes_folder) and not are_strokes(file.name)
+                file: one
+                for file, one in versions.items()
+                if file.is_relative_to(self.keyframes_folder) and not are_strokes(file.name)
             }
             return SavedEdit(source, things, strokes, keyframes, notices)
 
@@ -93,13 +104,19 @@ class Files:
         return find_strokes(self.keyframes_folder, names, self.recording)
 
     def strokes(self, file: Path) -> Strokes:
-        strokes: Strokes = self._cached(str(file), folders.version_of(file), lambda: read_strokes(file, self.recording.size))
+        strokes: Strokes = self._cached(
+            str(file), folders.version_of(file), lambda: read_strokes(file, self.recording.size)
+        )
         return strokes
 
     def of_frame(self, folder: Path, t: int) -> list[Path]:
         """Returns the keyframes or masks of a frame, however they are named."""
         number = [self.recording.numbers[t]]
-        return [file for file in _images_in(folder) if likeliest_numbers(file.name)[:1] == number and not are_strokes(file.name)]
+        return [
+            file
+            for file in _images_in(folder)
+            if likeliest_numbers(file.name)[:1] == number and not are_strokes(file.name)
+        ]
 
     def new_file(self, folder: Path, t: int, ending: str = ".png") -> Path:
         return folder / f"frame_{self.recording.numbers[t]:04d}{ending}"
@@ -126,14 +143,19 @@ class Files:
                 steps.pop()
 
     def _apply(self, step: FileChanges) -> FileChanges:
-        """Returns the step that undoes it. In this order, a kill never leaves the setting of a thing without its mask."""
+        """Returns the step that undoes it.
+
+        In this order, a kill never leaves the setting of a thing without its mask.
+        """
         own_folders = self.keyframes_folder.resolve(), self.things_folder.resolve()
         if outside := [file for file in step.files if not any(map(file.parent.resolve().is_relative_to, own_folders))]:
             raise InputError(f"{outside[0]} is not in the folders of {self.dataset}, so the page does not change it")
         files = {file: file.read_bytes() if file.is_file() else None for file in step.files}
         things = setting(self.source(), "things")
         before = FileChanges(
-            files, {name: setting(self.source(), name) for name in step.settings}, {name: things.get(name) for name in step.things}
+            files,
+            {name: setting(self.source(), name) for name in step.settings},
+            {name: things.get(name) for name in step.things},
         )
         before.renamed = {new: old for old, new in step.renamed.items()}
         things = {step.renamed.get(name, name): values for name, values in (things | step.things).items() if values}
@@ -157,7 +179,9 @@ class Files:
 
     def _keep_copy(self, file: Path, content: bytes) -> None:
         folder = self.keyframes_folder / COPIES
-        with outputs.replacing(folder / f"{file.stem}.{hashlib.sha256(content).hexdigest()[:8]}{file.suffix}") as unfinished:
+        with outputs.replacing(
+            folder / f"{file.stem}.{hashlib.sha256(content).hexdigest()[:8]}{file.suffix}"
+        ) as unfinished:
             unfinished.write_bytes(content)
         (folder / ".gitignore").write_text("*\n")
 

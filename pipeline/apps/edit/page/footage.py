@@ -32,10 +32,15 @@ class CachedFootage:
         self._versions = [*map(_version, self._files)]
 
     def require_same(self, frames: Iterable[int]) -> None:
-        """Raises InputError if the file of one of these frames has been replaced. Its tracks would be stored as those of the old one."""
+        """Raises InputError if the file of one of these frames has been replaced.
+
+        Its tracks would be stored as those of the old one.
+        """
         for n in {min(t, len(self._files) - 1) for t in frames}:
             if _version(self._files[n]) != self._versions[n]:
-                raise InputError(f"{self._files[n]} has changed since the page was opened: stop `vid2vid edit`, and start it again")
+                raise InputError(
+                    f"{self._files[n]} has changed since the page was opened: stop `vid2vid edit`, and start it again"
+                )
 
     def frame(self, t: int) -> Picture:
         """The result is shared, and must not be changed."""
@@ -65,7 +70,10 @@ class CachedFootage:
         self.require_same(range(len(self.recording)))
         survey = stored_survey(self.recording, source.scene_threshold, source.ignore_flashes, job.checking)
         self.require_same(range(len(self.recording)))
-        return [replace(self.whole(), frames=shot, store=Store(paths.store()), content=survey.content(shot)) for shot in survey.shots]
+        return [
+            replace(self.whole(), frames=shot, store=Store(paths.store()), content=survey.content(shot))
+            for shot in survey.shots
+        ]
 
 
 def _version(file: Path) -> tuple[int, int] | None:

@@ -1,4 +1,7 @@
-"""Slow steps, each in a thread. A job is named by all that it depends on, so it only runs again when one of these changes."""
+"""Slow steps, each in a thread.
+
+A job is named by all that it depends on, so it only runs again when one of these changes.
+"""
 
 import time
 import traceback
@@ -86,7 +89,10 @@ class Jobs:
         self._wanted.add(job_id)
         if job_id not in self._jobs:
             job = self._jobs[job_id] = Job(self, job_id, title, priority)
-            self._threads = [*filter(Thread.is_alive, self._threads), Thread(target=self._run, args=(job, work), daemon=True)]
+            self._threads = [
+                *filter(Thread.is_alive, self._threads),
+                Thread(target=self._run, args=(job, work), daemon=True),
+            ]
             self._threads[-1].start()
         return self._jobs[job_id]
 

@@ -1,4 +1,7 @@
-"""The layers of one shot, as far as they have been followed. It asks for the jobs that they need, and never waits for one."""
+"""The layers of one shot, as far as they have been followed.
+
+It asks for the jobs that they need, and never waits for one.
+"""
 
 import shutil
 import weakref
@@ -49,8 +52,13 @@ class Context:
 
 
 class ShotLayers:
-    def __init__(self, shot: Shot, saved: SavedEdit, keyframes: Mapping[int, Job], context: Context, earlier: "ShotLayers | None") -> None:
-        """`keyframes`: the jobs that have read them. The split and the background of `earlier` stay until new ones are ready."""
+    def __init__(
+        self, shot: Shot, saved: SavedEdit, keyframes: Mapping[int, Job], context: Context, earlier: "ShotLayers | None"
+    ) -> None:
+        """`keyframes`: the jobs that have read them.
+
+        The split and the background of `earlier` stay until new ones are ready.
+        """
         self.shot, self._context, self._want = shot, context, context.jobs.want
         self._id = shot.content, shot.frames
         self.things = [self._thing(thing.within(shot.frames)) for thing in saved.things]
@@ -58,7 +66,9 @@ class ShotLayers:
         own = {t: job for t, job in keyframes.items() if t in shot.frames}
         settings = saved.source.model_dump(include={"carry", "carry_at", "places"})
         self.keyframes = {t: with_settings(job.result[t], t, settings, context.recording) for t, job in own.items()}
-        self._split: Job | None = _if_done(self._split_keyframes(tuple((job.id, self.keyframes[t].carry) for t, job in own.items())))
+        self._split: Job | None = _if_done(
+            self._split_keyframes(tuple((job.id, self.keyframes[t].carry) for t, job in own.items()))
+        )
         self.is_split = not own or self._split is not None
         if not self.is_split and earlier:
             self._split = earlier._split
@@ -67,7 +77,9 @@ class ShotLayers:
 
         self.edit = self._with_strokes(saved, settings)
         self.paint = {region.name: self._paint(region) for region in self.edit.regions}
-        self._painted = {region.name: (pixel_hash(region.edited[region.mask > 0]), region.frames) for region in self.edit.regions}
+        self._painted = {
+            region.name: (pixel_hash(region.edited[region.mask > 0]), region.frames) for region in self.edit.regions
+        }
 
         self._removed_ids = self._track_ids(self.edit.things.removed)
         self._background: Job | None = _if_done(self._find_background()) if self._removed_ids else None
@@ -87,7 +99,8 @@ class ShotLayers:
 
     def version(self, t: int) -> Hashable:
         """Returns what changes when the picture of this frame does, or None if it is as it was filmed."""
-        deciding = t, *(region.t for region in self.edit.regions)  # a thing does not hide paint that lies on it in its keyframe
+        # a thing does not hide paint that lies on it in its keyframe
+        deciding = t, *(region.t for region in self.edit.regions)
         things = tuple((thing.version, *map(thing.is_known, deciding)) for thing in self.things)
         paint = tuple((job.id, self._painted[name], _state_at(job, t)) for name, job in self.paint.items())
         if not (things or paint or self.keyframes):
@@ -95,35 +108,51 @@ class ShotLayers:
         return things, paint, self._version_of_keyframes, _id_of(self._background), self._look_so_far().file(t)
 
     def is_final(self, t: int) -> bool:
-        is_followed = all(thing.is_known(t) for thing in self.things) and all(_state_at(job, t) for job in self.paint.values())
+        is_followed = all(thing.is_known(t) for thing in self.things) and all(
+            _state_at(job, t) for job in self.paint.values()
+        )
         has_look = not self.edit.has_look or self.is_trained is False or self._look_so_far().file(t) is not None
         return is_followed and self.is_split and self._has_background and has_look
 
     def draw(self, frames: range, *, as_draft: bool = False) -> Iterator[Drawn]:
         """A draft has no strokes, or they would come back as paint of its keyframe."""
         regions = [region for region in self.edit.regions if not (as_draft and region.is_stroke)]
-        tracks = {region.name: padded(so_far, self.shot.frames) for region in regions if (so_far := self.paint[region.name].result)}
+        tracks = {
+            region.name: padded(so_far, self.shot.frames)
+            for region in regions
+            if (so_far := self.paint[region.name].result)
+        }
         drawn = render(self.edit.layers(fill=self._fill(), look=self._look_so_far(), tracks=tracks), self.shot, frames)
         return map(self._with_shadows, frames, drawn)
 
     def _with_shadows(self, t: int, frame: Drawn) -> Drawn:
         """Adds each shadow that is removed to the outline of the nearest thing that casts one."""
         casting = [thing.name for thing in self.edit.things.removed if thing.settings.shadow and t in thing.frames]
-        if not (casting and self._background and (shadow := self._background.result.shadow(t, frame.rgb.shape[1::-1])).any()):
+        if not (
+            casting and self._background and (shadow := self._background.result.shadow(t, frame.rgb.shape[1::-1])).any()
+        ):
             return frame
         nearest = np.argmin([distance_to(frame.mattes[name] > 0) for name in casting], axis=0)
-        return replace(frame, mattes=frame.mattes | {name: frame.mattes[name] | shadow * (nearest == n) for n, name in enumerate(casting)})
+        return replace(
+            frame,
+            mattes=frame.mattes
+            | {name: frame.mattes[name] | shadow * (nearest == n) for n, name in enumerate(casting)},
+        )
 
     def _fill(self) -> Fill:
         return self._background.result.fill if self._background else partial(rough_fill, self.edit.things.removed)
 
     def _look_so_far(self) -> LookSoFar:
-        return LookSoFar(self._look.result if self._look else None, self.edit.look_keyframes if self.is_split else self.keyframes)
+        return LookSoFar(
+            self._look.result if self._look else None, self.edit.look_keyframes if self.is_split else self.keyframes
+        )
 
     def _with_strokes(self, saved: SavedEdit, settings: dict[str, Any]) -> Edit:
         keyframes = dict(self.keyframes)
         for t in saved.strokes.keys() & self.shot.frames:
-            keyframe = keyframes.get(t) or with_settings(Keyframe.unedited(self.shot.frame(t)), t, settings, self._context.recording)
+            keyframe = keyframes.get(t) or with_settings(
+                Keyframe.unedited(self.shot.frame(t)), t, settings, self._context.recording
+            )
             keyframes[t] = replace(keyframe, strokes=saved.strokes[t])
         edit = replace(self.of_keyframes, things=replace(self.of_keyframes.things, followed=self.things))
         return edit.with_strokes(dict(sorted(keyframes.items())))
@@ -133,7 +162,9 @@ class ShotLayers:
 
     def _cancellable_shot(self, job: Job) -> Shot:
         """Each frame that is read from it lets the job pause or end."""
-        return replace(self.shot, read=lambda frames: job.checking(self.shot.read(frames)), check_cancelled=job.check_cancelled)
+        return replace(
+            self.shot, read=lambda frames: job.checking(self.shot.read(frames)), check_cancelled=job.check_cancelled
+        )
 
     def _thing(self, thing: Thing) -> FollowedSoFar:
         def follow(job: Job) -> MaskTrack:
@@ -141,13 +172,24 @@ class ShotLayers:
             for done, _ in enumerate(job.checking(track.follow(), len(self.shot.frames))):
                 if not done:  # the stored frames come first
                     job.reused = sum(t in track for t in self.shot.frames) / len(self.shot.frames)
-                if not self.shot.is_surveyed and not thing.settings.still and done > 2 * FRAMES_UNTIL_SURVEYED * len(thing.masks):
+                if (
+                    not self.shot.is_surveyed
+                    and not thing.settings.still
+                    and done > 2 * FRAMES_UNTIL_SURVEYED * len(thing.masks)
+                ):
                     break
             return track
 
-        job_id = "thing", self._id, thing.settings.still, tuple((t, pixel_hash(mask)) for t, mask in thing.masks.items())
+        job_id = (
+            "thing",
+            self._id,
+            thing.settings.still,
+            tuple((t, pixel_hash(mask)) for t, mask in thing.masks.items()),
+        )
         priority = Priority.THING if self.shot.is_surveyed else Priority.BEFORE_CUTS
-        return FollowedSoFar(thing, self.shot, self._want(job_id, f"Following {thing.name}", priority, follow) if thing.masks else None)
+        return FollowedSoFar(
+            thing, self.shot, self._want(job_id, f"Following {thing.name}", priority, follow) if thing.masks else None
+        )
 
     def _paint(self, region: Region) -> Job:
         def follow(job: Job) -> tuple[range, Track]:
@@ -157,7 +199,9 @@ class ShotLayers:
                     break
             return frames, track
 
-        return self._want(("paint", self._id, region.t, pixel_hash(region.mask)), "Following paint", Priority.PAINT, follow)
+        return self._want(
+            ("paint", self._id, region.t, pixel_hash(region.mask)), "Following paint", Priority.PAINT, follow
+        )
 
     def _after_things(self, job_id: Hashable, title: str, priority: Priority, work: Callable[[Job], Any]) -> Job | None:
         """Returns None until the cuts are known, and the things have been followed."""
@@ -185,7 +229,11 @@ class ShotLayers:
             plates,
             tuple(one.settings.shadow for one in things.removed),
         )
-        return self._after_things(job_id, "Finding what is behind it", Priority.BACKGROUND, find) if self.is_split else None
+        return (
+            self._after_things(job_id, "Finding what is behind it", Priority.BACKGROUND, find)
+            if self.is_split
+            else None
+        )
 
     def _draw_look(self) -> Job | None:
         """The look cannot be drawn for a single frame, so all of its frames are kept in a folder."""
@@ -225,4 +273,6 @@ def _state_at(paint: Job, t: int) -> Hashable:
     if not paint.result:
         return None
     frames, track = paint.result
-    return (track["mesh"][t - frames.start].tobytes(), float(track["opacity"][t - frames.start])) if t in frames else None
+    return (
+        (track["mesh"][t - frames.start].tobytes(), float(track["opacity"][t - frames.start])) if t in frames else None
+    )

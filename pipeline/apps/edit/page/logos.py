@@ -1,4 +1,7 @@
-"""A placed logo is part of the strokes of its frame. Its picture is also kept, so that it can be moved later without a loss."""
+"""A placed logo is part of the strokes of its frame.
+
+Its picture is also kept, so that it can be moved later without a loss.
+"""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -33,7 +36,9 @@ class Logo(BaseModel, frozen=True):
         return cls.model_construct(png=as_png(picture), corners=corners, opacity=opacity)
 
     def placed(self, size: tuple[int, int]) -> Strokes:
-        picture = cv2.cvtColor(np.asarray(cv2.imdecode(np.frombuffer(self.png, np.uint8), cv2.IMREAD_UNCHANGED)), cv2.COLOR_BGRA2RGBA)
+        picture = cv2.cvtColor(
+            np.asarray(cv2.imdecode(np.frombuffer(self.png, np.uint8), cv2.IMREAD_UNCHANGED)), cv2.COLOR_BGRA2RGBA
+        )
         strokes = drawing.placed(picture, self.corners, size)
         strokes[..., 3] = as_levels(strokes[..., 3] * self.opacity)
         return strokes
@@ -52,7 +57,10 @@ def as_json(logos: Sequence[Logo]) -> bytes | None:
 
 
 def logo_at(region: Mask, strokes: Strokes, logos: Sequence[Logo]) -> tuple[Logo, Mask]:
-    """Returns the logo in a painted region, and its pixels. If it has been erased or painted over, the region as it is now is the logo."""
+    """Returns the logo in a painted region, and its pixels.
+
+    If it has been erased or painted over, the region as it is now is the logo.
+    """
     for logo in reversed(logos):
         placed = logo.placed(region.shape[::-1])
         inside = placed[..., 3] > 0
@@ -60,4 +68,6 @@ def logo_at(region: Mask, strokes: Strokes, logos: Sequence[Logo]) -> tuple[Logo
             return logo, inside * np.uint8(255)
     box = Box.of(region)
     left, top, right, bottom = box.left - 0.5, box.top - 0.5, box.left + box.width - 0.5, box.top + box.height - 0.5
-    return Logo.of(drawing.erased(strokes, ~region)[box.slices], ((left, top), (right, top), (right, bottom), (left, bottom))), region
+    return Logo.of(
+        drawing.erased(strokes, ~region)[box.slices], ((left, top), (right, top), (right, bottom), (left, bottom))
+    ), region

@@ -1,4 +1,7 @@
-"""Shows what the files say. One thread notices their changes, asks for the jobs that follow from them, and draws frames."""
+"""Shows what the files say.
+
+One thread notices their changes, asks for the jobs that follow from them, and draws frames.
+"""
 
 import json
 import time
@@ -34,7 +37,8 @@ SIDE, QUALITY = 1280, 88
 WATCH_SECONDS = 0.25
 """Between two looks at the files. A file of another program is read when it has not changed for this long."""
 REST = 10
-"""Looking at all frames of long footage takes time. The pause after it is this many times as long, so that the jobs can work."""
+"""Looking at all frames of long footage takes time.
+The pause after it is this many times as long, so that the jobs can work."""
 MAX_BATCH = 6
 """So many successive frames are drawn at once."""
 KEYFRAME_REACH = 12
@@ -100,11 +104,17 @@ class Preview:
         self.refresh()
 
     def is_preparing(self, least: Priority) -> bool:
-        """Returns whether jobs with at least this priority are running or due. The pipeline finds their results in the store."""
+        """Returns whether jobs with at least this priority are running or due.
+
+        The pipeline finds their results in the store.
+        """
         with self._lock:
             if self._jobs_seen != self.jobs.finished:
                 self._compose()
-            return any(job.is_running and job.priority <= least for job in self.jobs) or self._jobs_seen != self.jobs.finished
+            return (
+                any(job.is_running and job.priority <= least for job in self.jobs)
+                or self._jobs_seen != self.jobs.finished
+            )
 
     def layers_at(self, t: int) -> ShotLayers:
         return next(layers for layers in self.shots if t in layers.shot.frames)
@@ -128,15 +138,20 @@ class Preview:
         cuts = self.jobs.want(("cuts", settings), "Finding cuts", Priority.READING, partial(self.footage.shots, source))
         keyframes, files = dict[int, Job](), dict[int, Path]()
         for file, version in self.saved.keyframes.items():
-            job = self.jobs.want((file, version), f"Reading {file.name}", Priority.PAINT, partial(self._read_keyframe, file))
+            job = self.jobs.want(
+                (file, version), f"Reading {file.name}", Priority.PAINT, partial(self._read_keyframe, file)
+            )
             for t in job.result or ():
                 if t in keyframes:
-                    self._problem = f"two files in {file.parent} are edits of frame {self.footage.recording.numbers[t]}: remove one"
+                    self._problem = (
+                        f"two files in {file.parent} are edits of frame {self.footage.recording.numbers[t]}: remove one"
+                    )
                 keyframes[t], files[t] = job, file
         earlier = {layers.shot.frames: layers for layers in self.shots}
         shots = cuts.result if cuts.is_done else [self.footage.whole()]
         self.shots = [
-            ShotLayers(shot, self.saved, dict(sorted(keyframes.items())), self.context, earlier.get(shot.frames)) for shot in shots
+            ShotLayers(shot, self.saved, dict(sorted(keyframes.items())), self.context, earlier.get(shot.frames))
+            for shot in shots
         ]
         self.jobs.cancel_others()
         self.keyframe_files = files
@@ -173,7 +188,8 @@ class Preview:
                     before, seen, watched = seen, self.files.versions(), time.monotonic()
                     self.footage.require_same([min(self.playhead, len(self.stamps) - 1)])
                     has_settled, has_changed = seen == before, seen != self.versions
-                    if not self.jobs.is_paused and self._training_hash() != self._training:  # a run in a terminal has trained
+                    # a run in a terminal has trained
+                    if not self.jobs.is_paused and self._training_hash() != self._training:
                         self.after_run()
                     elif has_settled and has_changed:
                         self.refresh()
@@ -190,11 +206,15 @@ class Preview:
                 self._stopped.wait(1)
 
     def _draw_next(self) -> bool:
-        """Draws the outdated frame that is nearest to the playhead, and some beyond it. Returns False if there is none."""
+        """Draws the outdated frame that is nearest to the playhead, and some beyond it.
+
+        Returns False if there is none.
+        """
         with self._lock:
             if self._jobs_seen != self.jobs.finished:
                 self._compose()
-            elif not self.outdated or time.monotonic() > self._compared_until:  # after each batch, this would take quadratic time
+            elif not self.outdated or time.monotonic() > self._compared_until:
+                # after each batch, this would take quadratic time
                 self._compare()
             outdated, shots = {*self.outdated}, self.shots
         if not outdated:
@@ -217,7 +237,9 @@ class Preview:
         unfinished = self.context.folder / "next.jpg"
         unfinished.write_bytes(_jpeg(rgb))
         unfinished.replace(self._file(t))
-        self._outlines[t] = json.dumps({name: outline(matte) for name, matte in drawn.mattes.items()}, separators=(",", ":"))
+        self._outlines[t] = json.dumps(
+            {name: outline(matte) for name, matte in drawn.mattes.items()}, separators=(",", ":")
+        )
         self._last_stamp += 1
         self.stamps[t] = self._last_stamp
 

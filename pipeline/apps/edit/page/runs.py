@@ -64,7 +64,9 @@ class PipelineRun:
             if self._is_cancelled:
                 return 1
             self.detail = "Starting"
-            self._process = subprocess.Popen(command, stdout=PIPE, stderr=STDOUT, env=variables, text=True, errors="replace")
+            self._process = subprocess.Popen(
+                command, stdout=PIPE, stderr=STDOUT, env=variables, text=True, errors="replace"
+            )
         with self._preview.jobs.paused(), self._process:
             for line in self._process.stdout or ():
                 self._read(line.strip())

@@ -1,4 +1,7 @@
-"""Selects things by clicks. SAM 2 is fetched and loaded in the background, and looks at a frame before it is clicked."""
+"""Selects things by clicks.
+
+SAM 2 is fetched and loaded in the background, and looks at a frame before it is clicked.
+"""
 
 from threading import Lock, Thread
 from typing import TYPE_CHECKING

@@ -38,7 +38,9 @@ class Page:
         """The last state, and until when it is used again."""
 
     def application(self) -> Starlette:
-        results = StaticFiles(directory=paths.stage(self._preview.files.dataset, "report"), check_dir=False, follow_symlink=True)
+        results = StaticFiles(
+            directory=paths.stage(self._preview.files.dataset, "report"), check_dir=False, follow_symlink=True
+        )
         routes = [
             Route("/about.json", lambda _: JSONResponse(self._about, headers=NOT_CACHED)),
             Route("/state.json", self._state),
@@ -49,7 +51,10 @@ class Page:
             Route("/changes/{name}", self._change, methods=["POST"]),
             Route("/runs/{action}", self._start_or_cancel, methods=["POST"]),
             Mount("/results", results),
-            Mount("/", StaticFiles(packages=[("pipeline.apps.edit.page", "static"), ("pipeline.web", "static")], html=True)),
+            Mount(
+                "/",
+                StaticFiles(packages=[("pipeline.apps.edit.page", "static"), ("pipeline.web", "static")], html=True),
+            ),
         ]
         return guarded(routes, lifespan=self._lifespan)
 
@@ -77,7 +82,9 @@ class Page:
         return Response(jpeg, media_type="image/jpeg", headers={"X-Outlines": outlines, **NOT_CACHED})
 
     def _original(self, request: Request) -> Response:
-        return Response(self._preview.original(self._checked(request.path_params["t"])), media_type="image/jpeg", headers=NOT_CACHED)
+        return Response(
+            self._preview.original(self._checked(request.path_params["t"])), media_type="image/jpeg", headers=NOT_CACHED
+        )
 
     def _load(self, _request: Request) -> Response:
         """Starts to load SAM 2. The browser calls this once the page is shown, so that loading does not delay it."""

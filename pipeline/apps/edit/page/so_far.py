@@ -83,4 +83,6 @@ def padded(so_far: tuple[range, Track], frames: range) -> Track:
         return track
     wanted = np.arange(frames.start, frames.stop) - known.start
     nearest = wanted.clip(0, len(known) - 1)
-    return {name: values[nearest] for name, values in track.items()} | {"opacity": track["opacity"][nearest] * (wanted == nearest)}
+    return {name: values[nearest] for name, values in track.items()} | {
+        "opacity": track["opacity"][nearest] * (wanted == nearest)
+    }

@@ -1,4 +1,7 @@
-"""What the browser shows around the picture, as JSON values. Frames count from 0, and a range is its first and its last frame."""
+"""What the browser shows around the picture, as JSON values.
+
+Frames count from 0, and a range is its first and its last frame.
+"""
 
 import math
 from collections.abc import Iterable, Iterator
@@ -16,14 +19,20 @@ from pipeline.frame_lists import runs
 from pipeline.vision.boxes import Box
 from pipeline.vision.shots import LOST
 
-RESULTS = {"result.mov": "ProRes 4444, with alpha", "result.mp4": "H.264", "grade*.cube": "the grade, for other programs"}
+RESULTS = {
+    "result.mov": "ProRes 4444, with alpha",
+    "result.mp4": "H.264",
+    "grade*.cube": "the grade, for other programs",
+}
 SHOWN_LINES = 4
 """The page shows this many of the last lines of a failed run."""
 
 
 def describe(preview: Preview, selection: Selection, run: PipelineRun | None) -> dict[str, Any]:
     revision, shots = preview.revision, preview.shots  # the revision first: the rest is at least as new
-    activities = {job.title: {"progress": job.progress, "left": _time_left(job)} for job in preview.jobs if job.is_running}
+    activities = {
+        job.title: {"progress": job.progress, "left": _time_left(job)} for job in preview.jobs if job.is_running
+    }
     if loading := selection.activity():
         activities[loading[0]] = {"progress": loading[1], "left": ""}
     return {
@@ -32,7 +41,10 @@ def describe(preview: Preview, selection: Selection, run: PipelineRun | None) ->
         "outdated": _ranges(preview.outdated),
         "stamps": [*preview.stamps],
         "cuts": [layers.shot.frames.start for layers in shots[1:]],
-        "layers": [*_things(preview, shots), *(entry for layers in shots for entry in (*_regions(layers), *_keyframes(layers)))],
+        "layers": [
+            *_things(preview, shots),
+            *(entry for layers in shots for entry in (*_regions(layers), *_keyframes(layers))),
+        ],
         "activities": [{"title": title, **activity} for title, activity in activities.items()],
         "problems": [*preview.problems, *filter(None, [selection.problem])],
         "notices": preview.notices,
@@ -48,14 +60,17 @@ def describe(preview: Preview, selection: Selection, run: PipelineRun | None) ->
 def _things(preview: Preview, shots: list[ShotLayers]) -> Iterator[dict[str, Any]]:
     for followed in zip(*(layers.things for layers in shots), strict=True):
         thing = followed[0]
-        marks = [t for one in preview.saved.things if one.name == thing.name for t in one.masks]  # shots have copies of a still mask
+        # shots have copies of a still mask
+        marks = [t for one in preview.saved.things if one.name == thing.name for t in one.masks]
         yield {
             "kind": "thing",
             "name": thing.name,
             "settings": thing.settings.model_dump(),
             "marks": marks,
             "shown": _ranges(t for one in followed if one.masks for t in one.shot.frames if t in one.frames),
-            "followed": _ranges(t for one in followed if one.masks for t in one.shot.frames if t in one.frames and one.is_known(t)),
+            "followed": _ranges(
+                t for one in followed if one.masks for t in one.shot.frames if t in one.frames and one.is_known(t)
+            ),
             "unsure": _ranges(t for one in followed for t in one.shot.frames if one.coverage(t) < LOST),
             "range": _limits(thing.frames, len(preview.stamps)),
         }
@@ -75,7 +90,9 @@ def _regions(layers: ShotLayers) -> Iterator[dict[str, Any]]:
             "marks": [region.t],
             "shown": _ranges(t for t in layers.shot.frames if t in region.frames),
             "followed": _ranges(t for t in known if t in region.frames),
-            "unsure": _ranges(t for t, value in zip(known, track["coverage"], strict=True) if value < LOST and t in region.frames),
+            "unsure": _ranges(
+                t for t, value in zip(known, track["coverage"], strict=True) if value < LOST and t in region.frames
+            ),
             "range": _limits(region.frames, layers.shot.frames.stop),
             "note": ON_REMOVED if layers.edit.is_on_removed(region) else "",
         }
@@ -85,7 +102,15 @@ def _keyframes(layers: ShotLayers) -> Iterator[dict[str, Any]]:
     for t in layers.keyframes:
         found = layers.of_keyframes.described(t) if layers.is_split else "being read"
         shot = _ranges(layers.shot.frames)
-        yield {"kind": "key", "name": f"keyframe {t}", "found": found, "marks": [t], "shown": shot, "followed": shot, "unsure": []}
+        yield {
+            "kind": "key",
+            "name": f"keyframe {t}",
+            "found": found,
+            "marks": [t],
+            "shown": shot,
+            "followed": shot,
+            "unsure": [],
+        }
 
 
 def _run(run: PipelineRun, preview: Preview) -> dict[str, Any]:
@@ -99,7 +124,12 @@ def _run(run: PipelineRun, preview: Preview) -> dict[str, Any]:
         "detail": run.detail,
         "progress": (stages.index(run.stage) + run.progress) / len(stages) if run.stage in stages else 0.0,
         "lines": run.lines[-SHOWN_LINES:] if run.state == "failed" else [],
-        "files": [{"name": file.name, "about": about} for name, about in RESULTS.items() if is_saved for file in sorted(report.glob(name))],
+        "files": [
+            {"name": file.name, "about": about}
+            for name, about in RESULTS.items()
+            if is_saved
+            for file in sorted(report.glob(name))
+        ],
         "folder": str(report.absolute()),
         "warnings": [line for line in run.lines if line.startswith("warning: ")] + warnings,
         "isOutdated": run.versions != preview.versions,

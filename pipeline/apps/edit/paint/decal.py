@@ -1,4 +1,6 @@
-"""How a surface and its paint look in a frame: the light on them, what hides them, and how the paint is laid over the footage."""
+"""How a surface and its paint look in a frame: the light on them, what hides them, and how the paint is laid over the
+footage.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -19,7 +21,8 @@ BLACK = 12.0
 THIN_OBJECT, THICK_OBJECT = 0.6, 0.22
 """Differences (see `difference`) that prove another object. A thin one needs more, since it may be a crease."""
 OUTLINE = (0.04, 0.12)
-"""The difference at which such an object ends: the first on a surface that agrees exactly with the keyframe, the second on a noisy one."""
+"""The difference at which such an object ends: the first on a surface that agrees exactly with the keyframe, the second
+on a noisy one."""
 HUE_WEIGHT = 2.2
 """A change of hue counts this many times as much as one of brightness, since shadows keep the hue."""
 SLACK = 0.6
@@ -41,7 +44,8 @@ FALSE_GAP = 0.3
 ERASED_EDGE = (4.0, 12.0)
 """In levels for each pixel. An edge of the footage that is this much weaker in the keyframe has been painted out."""
 PART, UNCHANGED = 0.8, 0.2
-"""Paint repeats a part of other paint if it has less than the first share of its amount, and differs by less than the second."""
+"""Paint repeats a part of other paint if it has less than the first share of its amount, and differs by less than the
+second."""
 BORDER = 12
 """In pixels around the paint. Objects that hide it are recognized by their part beside it, too."""
 
@@ -98,8 +102,11 @@ def relit(light: Colours, keyframe: Colours, now: Colours, weight: Weight) -> Co
     brighter = log_grey(now) - log_grey(expected)
     overall = (brighter * weight).sum() / total
     brighter = overall + local_mean(brighter - overall, weight, LIGHT_BLUR, prior=0.05)
-    shown, wanted = (weight.ravel() @ one.reshape(-1, 3) / total for one in (now, lit(expected, cv2.merge([brighter] * 3))))
-    tint = (shown - wanted) * wanted / (np.square(wanted) + np.square(0.7 * wanted.max()) + 1)  # a weak channel says little about the light
+    shown, wanted = (
+        weight.ravel() @ one.reshape(-1, 3) / total for one in (now, lit(expected, cv2.merge([brighter] * 3)))
+    )
+    # a weak channel says little about the light
+    tint = (shown - wanted) * wanted / (np.square(wanted) + np.square(0.7 * wanted.max()) + 1)
     return light + cv2.merge([brighter + one for one in tint])
 
 
@@ -107,7 +114,8 @@ def difference(now: Colours, expected: Colours) -> Plane:
     """Returns (|change of grey| + HUE_WEIGHT * |change of hue|) / (grey + 30), without what SLACK explains."""
     kernel = np.ones((3, 3), np.uint8)
     low, high = (
-        cv2.addWeighted(expected, 1 - SLACK, one, SLACK, BLACK) for one in (cv2.erode(expected, kernel), cv2.dilate(expected, kernel))
+        cv2.addWeighted(expected, 1 - SLACK, one, SLACK, BLACK)
+        for one in (cv2.erode(expected, kernel), cv2.dilate(expected, kernel))
     )
     now = now + BLACK
     nearest = cv2.min(cv2.max(now, low), high)
@@ -123,7 +131,10 @@ def light_share(now: Colours, expected: Colours) -> Colours:
 
 
 def shadow(now: Colours, expected: Colours) -> Weight:
-    """Returns 1 where a shadow has fallen. It is darker, and keeps the hue and the detail of the surface. A dark object brings its own."""
+    """Returns 1 where a shadow has fallen.
+
+    It is darker, and keeps the hue and the detail of the surface. A dark object brings its own.
+    """
     share = (grey(now) + 1) / (np.maximum(grey(expected), 0) + 1)
     is_darker = (share > SHADOW[0]) & (share < SHADOW[1])
     if is_darker.mean() < 0.005:
@@ -131,7 +142,8 @@ def shadow(now: Colours, expected: Colours) -> Weight:
     hue = np.min([contrast(now, expected * cv2.merge([share**one for one in tint])) for tint in SHADOW_TINTS], axis=0)
     is_object = (blurred(hue / (grey(now) + 30), 1) > SHADOW_HUE) | (share < SHADOW[0]) | (share > HIGHLIGHT)
     ratio = log_grey(now) - log_grey(expected)
-    is_smooth = blurred(np.abs(ratio - cv2.medianBlur(ratio, 5)), 1) < SHADOW_DETAIL  # a median keeps the edge of the shadow
+    # a median keeps the edge of the shadow
+    is_smooth = blurred(np.abs(ratio - cv2.medianBlur(ratio, 5)), 1) < SHADOW_DETAIL
     is_part_of_object = is_object | (dilated(dilated(is_object.astype(np.uint8), 5) * ~is_smooth, 1) > 0)
     area = (is_darker & ~is_part_of_object).astype(np.uint8)
     count, labels = cv2.connectedComponents(area, connectivity=4)
@@ -141,7 +153,10 @@ def shadow(now: Colours, expected: Colours) -> Weight:
 
 
 def hidden_area(differs: Plane, suspected: Weight, closing: int) -> Weight:
-    """Returns 1 where an object lies before the surface, by thresholds with hysteresis. Gaps of twice `closing` pixels are filled."""
+    """Returns 1 where an object lies before the surface, by thresholds with hysteresis.
+
+    Gaps of twice `closing` pixels are filled.
+    """
     smooth = blurred(differs, 0.8)
     outline = np.clip(OUTLINE[0] + 3 * np.median(smooth[::4, ::4]), *OUTLINE)
     count, labels = cv2.connectedComponents((smooth * suspected > outline).astype(np.uint8))
@@ -153,17 +168,25 @@ def hidden_area(differs: Plane, suspected: Weight, closing: int) -> Weight:
 
 
 def _false_gaps(area: np.ndarray, differs: np.ndarray) -> np.ndarray:
-    """Returns 1 in the holes of an object where it only has the surface's colour. A real gap, as under an arm, hardly differs at all."""
+    """Returns 1 in the holes of an object where it only has the surface's colour.
+
+    A real gap, as under an arm, hardly differs at all.
+    """
     count, labels = cv2.connectedComponents(1 - area, connectivity=4)
     inner = eroded(1 - area, 2) > 0
-    share = np.bincount(labels[inner], differs[inner], minlength=count) / (np.bincount(labels[inner], minlength=count) + 1)
+    share = np.bincount(labels[inner], differs[inner], minlength=count) / (
+        np.bincount(labels[inner], minlength=count) + 1
+    )
     is_false = share > FALSE_GAP
     is_false[np.concatenate([labels[0], labels[-1], labels[:, 0], labels[:, -1]])] = False  # these are no holes
     return is_false.astype(np.uint8)[labels]
 
 
 def occlusion(now: Colours, expected: Colours, suspected: Weight, closing: int) -> Weight:
-    """Returns the matte of what hides the surface. At its outline, that is the contrast of a pixel over the largest one nearby."""
+    """Returns the matte of what hides the surface.
+
+    At its outline, that is the contrast of a pixel over the largest one nearby.
+    """
     area = hidden_area(difference(now, expected), suspected, closing)
     strength = contrast(now, expected)
     outline = ramp(strength / (dilated(strength, 2) + 1), 0.15, 0.85) * dilated(area, 1)
@@ -178,7 +201,8 @@ def edges(colours: Colours) -> Plane:
 def paint_alpha(below: Colours, edited: Colours, mask: Weight) -> Weight:
     """Estimates a in edited = (1 - a) * below + a * paint.
 
-    Inside the paint, 1 - a is the share of the footage's detail that the keyframe still has. At its rim, a falls with the change.
+    Inside the paint, 1 - a is the share of the footage's detail that the keyframe still has.
+    At its rim, a falls with the change.
     Erased edges are covered with a margin, so that they leave no ghost.
     """
     inner = eroded(mask, 2)
@@ -196,7 +220,10 @@ def pixels_of(box: Slices) -> Points:
 
 
 class Decal:
-    """The paint of one region, cut out of its keyframe, with its track. `first` is the frame at which the track starts."""
+    """The paint of one region, cut out of its keyframe, with its track.
+
+    `first` is the frame at which the track starts.
+    """
 
     def __init__(self, region: Region, track: Track, first: int, in_front: Sequence[str] = ()) -> None:
         self.in_front = in_front
@@ -204,10 +231,14 @@ class Decal:
         self.region, self.track, self.first = region, track, first
         self.patch = Patch.around(region.mask)
         left, top, width, height = Box.of(region.mask)
-        self.box = Box.of_points(np.array([[left, top], [left + width, top + height]]), region.mask.shape, BORDER).slices
+        self.box = Box.of_points(
+            np.array([[left, top], [left + width, top + height]]), region.mask.shape, BORDER
+        ).slices
         self.pixels = pixels_of(self.box)
         self.mask = (region.mask[self.box] > 0).astype(np.float32)
-        self.source, self.below, edited = (one[self.box].astype(np.float32) for one in (region.source, region.below, region.edited))
+        self.source, self.below, edited = (
+            one[self.box].astype(np.float32) for one in (region.source, region.below, region.edited)
+        )
         self.change = (edited - self.below) * self.mask[..., None]
         if region.alpha is None:
             alpha = paint_alpha(self.below, self.below + self.change, self.mask)[..., None]
@@ -225,8 +256,13 @@ class Decal:
         """Returns the bits `hidden` or `shadow` of frame t at points of the keyframe."""
         return self.patch.at(np.unpackbits(self.at(name, t), axis=-1).astype(np.float32), points)
 
-    def taken(self, image: np.ndarray, points: Points, *, scale: float = 1.0, border: int = cv2.BORDER_CONSTANT) -> np.ndarray:
-        """Samples an image of the box at points of the keyframe. If it gets smaller, it is blurred first, against aliasing."""
+    def taken(
+        self, image: np.ndarray, points: Points, *, scale: float = 1.0, border: int = cv2.BORDER_CONSTANT
+    ) -> np.ndarray:
+        """Samples an image of the box at points of the keyframe.
+
+        If it gets smaller, it is blurred first, against aliasing.
+        """
         if scale < 0.9:
             image = blurred(image, 0.45 * np.sqrt(1 / max(scale, 0.05) ** 2 - 1))
         return sampled(image, points - self.pixels[0, 0], cv2.INTER_CUBIC, border)
@@ -234,7 +270,8 @@ class Decal:
     def seen(self, t: int, filmed: Picture, points: Points, scale: float) -> tuple[Weight, Colours]:
         """Returns 1 where a part of frame t shows the surface, and the share of the light that shadows leave there.
 
-        `points` says where its pixels lie in the keyframe. The track says roughly where to look, and the frame gives the exact edges.
+        `points` says where its pixels lie in the keyframe.
+        The track says roughly where to look, and the frame gives the exact edges.
         """
         suspected, shaded = self.marked("hidden", t, points), self.marked("shadow", t, points)
         if not suspected.any() and not shaded.any():
@@ -246,7 +283,10 @@ class Decal:
         return 1 - occlusion(now, expected * share, suspected, round(3 * self.patch.step)), share
 
     def repeats(self, other: "Decal") -> bool:
-        """True if this is only a part of another keyframe's paint, unchanged and where that is drawn anyway. The rest was hidden."""
+        """True if this is only a part of another keyframe's paint, unchanged and where that is drawn anyway.
+
+        The rest was hidden.
+        """
         t, warp = self.region.t, other.warp(self.region.t)
         if t == other.region.t or np.abs(self.change).sum() > PART * np.abs(other.change).sum() * np.prod(warp.scales):
             return False
@@ -255,7 +295,9 @@ class Decal:
         return bool(np.abs(drawn - self.change)[self.mask > 0].sum() < UNCHANGED * np.abs(self.change).sum())
 
     def change_in(self, frame: Drawn, t: int, *, box: Slices, points: Points, scale: float) -> Colours:
-        """Returns opacity * visible * (premultiplied paint in the light and shadow of the frame - alpha * below) for a box of it."""
+        """Returns opacity * visible * (premultiplied paint in the light and shadow of the frame - alpha * below) for a
+        box of it.
+        """
         paint = self.taken(self.premultiplied, points, scale=scale)
         visible, share = self.seen(t, frame.scene[box], points, scale)
         for name in self.in_front:

@@ -1,4 +1,7 @@
-"""The layer of paint: a word, a logo or a patch, drawn on its surface. A region in two keyframes fades from one to the other."""
+"""The layer of paint: a word, a logo or a patch, drawn on its surface.
+
+A region in two keyframes fades from one to the other.
+"""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -18,7 +21,8 @@ from pipeline.vision.shots import Shot, Track
 from pipeline.vision.warping import is_inside, sampled
 
 SAME_REGION, SAME_PAINT = 0.4, 0.7
-"""Two keyframes have the same region if this share of the smaller one lies on the other; the same paint at this correlation."""
+"""Two keyframes have the same region if this share of the smaller one lies on the other; the same paint at this
+correlation."""
 ON_THING = 0.05
 """If more than this share of a region lies on a thing in its keyframe, the thing's mask does not hide it."""
 
@@ -39,7 +43,9 @@ def _links(early: Decal, late: Decal) -> tuple[Link, Link] | None:
     for one, other in ((early, late), (late, early)):
         warp, t = one.warp(other.region.t), other.region.t
         points = warp.to_keyframe(other.pixels)
-        landed = one.taken(_hull(one.mask), points) * one.seen(t, other.region.source[other.box], points, warp.scales[1])[0]
+        landed = (
+            one.taken(_hull(one.mask), points) * one.seen(t, other.region.source[other.box], points, warp.scales[1])[0]
+        )
         smaller = min(_hull(one.mask).sum() * abs(np.prod(warp.scales)), _hull(other.mask).sum())
         if one.at("opacity", t) > 0.5 and (landed * _hull(other.mask)).sum() > SAME_REGION * smaller:
             warp = Warp(one.patch, _registered(one, other, warp))
@@ -59,7 +65,9 @@ def _registered(one: Decal, other: Decal, warp: Warp) -> Mesh:
     affine[:, 2] = cv2.phaseCorrelate(blurred(carried, 1), blurred(wanted, 1))[0]
     try:
         for sigma in (3, 1):
-            score, affine[:] = cv2.findTransformECC(blurred(carried, sigma), blurred(wanted, sigma), affine, cv2.MOTION_AFFINE)
+            score, affine[:] = cv2.findTransformECC(
+                blurred(carried, sigma), blurred(wanted, sigma), affine, cv2.MOTION_AFFINE
+            )
     except cv2.error:  # it does not converge for different paint
         return warp.mesh
     corner = other.pixels[0, 0]
@@ -68,12 +76,19 @@ def _registered(one: Decal, other: Decal, warp: Warp) -> Mesh:
 
 def _link(one: Decal, other: Decal, warp: Warp) -> Link:
     points, source = warp.to_frame(one.pixels), other.region.source
-    visible = one.seen(other.region.t, sampled(source, points), one.pixels, 1.0)[0] if one.at("opacity", other.region.t) > 0.5 else 1
+    visible = (
+        one.seen(other.region.t, sampled(source, points), one.pixels, 1.0)[0]
+        if one.at("opacity", other.region.t) > 0.5
+        else 1
+    )
     return Link(other, warp.mesh, (is_inside(points, source.shape) * visible).astype(np.float32))
 
 
 def _blended(decal: Decal, links: Sequence[Link], t: int) -> tuple[Warp, Weight, float]:
-    """Returns the warp of a decal, the weight of each of its pixels, and its coverage. They pass linearly from one keyframe to the next."""
+    """Returns the warp of a decal, the weight of each of its pixels, and its coverage.
+
+    They pass linearly from one keyframe to the next.
+    """
     mesh, weight, coverage = decal.at("mesh", t), np.ones_like(decal.mask), float(decal.at("coverage", t))
     on_the_way = [link for link in links if (link.other.region.t - decal.region.t) * (t - decal.region.t) > 0]
     start, trust = decal.region.t, _trust(decal, t)
@@ -100,15 +115,26 @@ def _trust(decal: Decal, t: int) -> float:
 def _in_front(region: Region, things: Sequence[FollowedThing]) -> list[str]:
     """A still mask is an area of the picture, and no object."""
     limit = ON_THING * cv2.countNonZero(region.mask)
-    return [one.name for one in things if not one.settings.still and cv2.countNonZero(one.mask(region.t) & region.mask) <= limit]
+    return [
+        one.name
+        for one in things
+        if not one.settings.still and cv2.countNonZero(one.mask(region.t) & region.mask) <= limit
+    ]
 
 
 class Paint:
     """All painted regions of one shot."""
 
-    def __init__(self, regions: Sequence[Region], tracks: Mapping[str, Track], shot: Shot, things: Sequence[FollowedThing] = ()) -> None:
-        """`tracks` are by the name of their region: see tracks.py. The mattes of `things` hide paint that is not on them."""
-        decals = [Decal(region, tracks[region.name], shot.frames.start, _in_front(region, things)) for region in regions]
+    def __init__(
+        self, regions: Sequence[Region], tracks: Mapping[str, Track], shot: Shot, things: Sequence[FollowedThing] = ()
+    ) -> None:
+        """`tracks` are by the name of their region: see tracks.py.
+
+        The mattes of `things` hide paint that is not on them.
+        """
+        decals = [
+            Decal(region, tracks[region.name], shot.frames.start, _in_front(region, things)) for region in regions
+        ]
         self._strokes = [decal for decal in decals if decal.region.is_stroke]
         self._of_keyframes = [decal for decal in decals if not decal.region.is_stroke]
         shown = [decal for decal in self._of_keyframes if decal.region.frames]
@@ -126,7 +152,9 @@ class Paint:
                 warp, weight, coverage[decal.region.name] = _blended(decal, links, t)
                 _add_paint(rgb, frame, t, decal=decal, warp=warp, weight=weight)
         for part, whole in self._repeated.items():
-            coverage[part.region.name] = float(whole.at("coverage", t)) if whole in self._repeated else coverage[whole.region.name]
+            coverage[part.region.name] = (
+                float(whole.at("coverage", t)) if whole in self._repeated else coverage[whole.region.name]
+            )
         for region in (decal.region for decal in self._of_keyframes):
             if region.t == t and t in region.frames:
                 np.copyto(rgb, region.edited, where=region.mask[..., None] > 0)

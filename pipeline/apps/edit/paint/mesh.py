@@ -1,4 +1,6 @@
-"""The geometry of a painted surface: a patch of the keyframe, a coarse mesh that says where it lies in a frame, and its fit."""
+"""The geometry of a painted surface: a patch of the keyframe, a coarse mesh that says where it lies in a frame, and its
+fit.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -27,7 +29,8 @@ BLOCK = 4
 NOISE = 0.006
 """In log brightness. No view is trusted to be more exact."""
 STIFFNESS, FLATNESS, RIGIDITY, INERTIA = 30.0, 0.3, 0.5, 2.0
-"""Costs for each squared pixel at a node (see MeshFit). Texture gives a node about 1000, so they rule on plain or hidden parts."""
+"""Costs for each squared pixel at a node (see MeshFit).
+Texture gives a node about 1000, so they rule on plain or hidden parts."""
 ITERATIONS = 3
 
 
@@ -83,7 +86,9 @@ class Patch:
         return (points - np.array([self.left, self.top], np.float32)) / np.float32(self.step)
 
     def at(self, values: np.ndarray, points: Points) -> np.ndarray:
-        """Interpolates values on any regular grid from corner to corner of the patch, such as its nodes, at points of the keyframe."""
+        """Interpolates values on any regular grid from corner to corner of the patch, such as its nodes, at points of
+        the keyframe.
+        """
         rows, columns = values.shape[:2]
         scale = np.array([(columns - 1) / (self.width - 1), (rows - 1) / (self.height - 1)]) / self.step
         matrix = np.column_stack([np.diag(scale), -scale * (self.left, self.top)])
@@ -117,7 +122,10 @@ class Warp:
 
     @cached_property
     def scales(self) -> tuple[float, float]:
-        """The largest and the smallest magnification at the centre. The second is negative if the surface shows its back."""
+        """The largest and the smallest magnification at the centre.
+
+        The second is negative if the surface shows its back.
+        """
         centre = self.patch.nodes.mean(axis=(0, 1))
         moved = transformed(centre + np.array([[0, 0], [4, 0], [0, 4]], np.float32), self.homography)
         jacobian = np.nan_to_num(moved[1:] - moved[0]) / 4
@@ -128,7 +136,9 @@ class Warp:
     def is_plausible(self) -> bool:
         """False if the surface has exploded, collapsed or turned its back."""
         larger, smaller = self.scales
-        return larger < 30 and smaller > max(0.03, 0.06 * larger) and bool(np.abs(self.bend).max() < 30 * self.patch.step)
+        return (
+            larger < 30 and smaller > max(0.03, 0.06 * larger) and bool(np.abs(self.bend).max() < 30 * self.patch.step)
+        )
 
     def rectified(self, frame: np.ndarray) -> tuple[Float32[np.ndarray, "..."], Weight]:
         """Returns the patch as this frame shows it, and 1 where it is inside the frame."""
@@ -161,7 +171,8 @@ def robust_affine(start: Points, flow: Points, trust: Float[np.ndarray, " n"]) -
 class MeshFit:
     """Aligns a patch with other views of it by Gauss-Newton steps. It minimizes, over the nodes:
 
-    sum(w r^2) + STIFFNESS |second differences|^2 + FLATNESS |mesh - homography|^2 + RIGIDITY |homography - similarity|^2 + INERTIA |step|^2
+    sum(w r^2) + STIFFNESS |second differences|^2 + FLATNESS |mesh - homography|^2 + RIGIDITY |homography -
+    similarity|^2 + INERTIA |step|^2
 
     r is the difference of log brightness without its local mean, which is light. w falls with the local variance of r.
     """
@@ -170,20 +181,31 @@ class MeshFit:
         self.patch = patch
         rows, columns = patch.nodes.shape[:2]
         self.down, self.across = _node_weights(patch.height, rows), _node_weights(patch.width, columns)
-        self.down_pairs, self.across_pairs = (np.einsum("ia,ib->iab", one, one).reshape(len(one), -1) for one in (self.down, self.across))
-        differences = [np.kron(np.diff(np.eye(rows), n, axis=0), np.diff(np.eye(columns), 2 - n, axis=0)) for n in range(3)]
+        self.down_pairs, self.across_pairs = (
+            np.einsum("ia,ib->iab", one, one).reshape(len(one), -1) for one in (self.down, self.across)
+        )
+        differences = [
+            np.kron(np.diff(np.eye(rows), n, axis=0), np.diff(np.eye(columns), 2 - n, axis=0)) for n in range(3)
+        ]
         x, y = (patch.from_keyframe(patch.nodes).reshape(-1, 2).astype(float) / patch.width - 0.5).T
         shifts = np.kron(np.eye(2), np.ones((len(x), 1)))
         similarities = np.column_stack([shifts, np.r_[x, y], np.r_[-y, x]])
-        homographies = np.column_stack([similarities, np.r_[x, -y], np.r_[y, x], np.r_[x * x, x * y], np.r_[x * y, y * y]])
+        homographies = np.column_stack(
+            [similarities, np.r_[x, -y], np.r_[y, x], np.r_[x * x, x * y], np.r_[x * y, y * y]]
+        )
         shift, similar, planar = (basis @ np.linalg.pinv(basis) for basis in (shifts, similarities, homographies))
         identity = np.eye(2 * len(x))
-        self.bend_cost = STIFFNESS * np.kron(np.eye(2), sum(one.T @ one for one in differences)) + FLATNESS * (identity - planar)
+        self.bend_cost = STIFFNESS * np.kron(np.eye(2), sum(one.T @ one for one in differences)) + FLATNESS * (
+            identity - planar
+        )
         self.skew_cost = RIGIDITY * (planar - similar)
         self.step_cost = INERTIA * (identity - 0.98 * shift)  # a shift of all nodes is nearly free
 
     def refined(self, warp: Warp, now: Plane, views: Sequence[tuple[Plane, Weight]]) -> Warp:
-        """`now` is the log brightness of the patch as `warp` rectifies it. Each view is such an image with its weights."""
+        """`now` is the log brightness of the patch as `warp` rectifies it.
+
+        Each view is such an image with its weights.
+        """
         patch, moved = self.patch, now
         bend, skew = (np.moveaxis(one, -1, 0).ravel() / patch.step for one in (warp.bend, warp.skew))
         prior, pull = self.bend_cost + self.skew_cost + self.step_cost, self.bend_cost @ bend + self.skew_cost @ skew
@@ -196,7 +218,9 @@ class MeshFit:
                 moved = sampled(now, pixel_grid(*now.shape) + patch.at(shift, patch.pixels), cv2.INTER_CUBIC)
         return Warp(patch, warp.to_frame(patch.nodes + shift * np.float32(patch.step)))
 
-    def _normal_equations(self, sums: Float[np.ndarray, "5 h w"]) -> tuple[Float[np.ndarray, "n n"], Float[np.ndarray, " n"]]:
+    def _normal_equations(
+        self, sums: Float[np.ndarray, "5 h w"]
+    ) -> tuple[Float[np.ndarray, "n n"], Float[np.ndarray, " n"]]:
         rows, columns = self.patch.nodes.shape[:2]
         pairs = (self.down_pairs.T @ sums[:3] @ self.across_pairs).reshape(3, rows, rows, columns, columns)
         xx, xy, yy = pairs.transpose(0, 1, 3, 2, 4).reshape(3, rows * columns, -1)
@@ -212,9 +236,11 @@ def _block_sums(now: Plane, other: Plane, weight: Weight) -> Float32[np.ndarray,
     """Returns the sums of w * (gx gx, gx gy, gy gy, gx r, gy r), where g is the gradient."""
     residual = now - other - local_mean(now - other, np.sign(weight), 5)
     gx, gy = (cv2.Sobel(now + other, cv2.CV_32F, dx, 1 - dx, ksize=1, scale=0.25) for dx in (1, 0))
-    variance = cv2.blur(residual * residual, (7, 7)) + 0.02 * cv2.blur(gx * gx + gy * gy, (3, 3))  # no single edge may rule
+    # no single edge may rule
+    variance = cv2.blur(residual * residual, (7, 7)) + 0.02 * cv2.blur(gx * gx + gy * gy, (3, 3))
     ox, oy = (cv2.Sobel(other, cv2.CV_32F, dx, 1 - dx, ksize=1, scale=0.5) for dx in (1, 0))
-    shared = np.minimum((ox * ox + oy * oy + 1e-7) / (gx * gx + gy * gy + 1e-7), 1)  # an edge that the view lacks is no evidence
+    # an edge that the view lacks is no evidence
+    shared = np.minimum((ox * ox + oy * oy + 1e-7) / (gx * gx + gy * gy + 1e-7), 1)
     weight = weight * shared * BLOCK**2 / (variance + NOISE**2)
     wx, wy = weight * gx, weight * gy
     return np.stack([_block_means(one) for one in (wx * gx, wx * gy, wy * gy, wx * residual, wy * residual)])

@@ -1,7 +1,8 @@
 """Follows one piece of surface from its keyframe through successive frames.
 
-In each frame, the camera's motion gives a guess. Lucas-Kanade against the frame before corrects it. Then the mesh is aligned with the
-keyframe, which takes out the drift. A surface that is not seen moves with the camera, and is searched for by its features.
+In each frame, the camera's motion gives a guess. Lucas-Kanade against the frame before corrects it.
+Then the mesh is aligned with the keyframe, which takes out the drift.
+A surface that is not seen moves with the camera, and is searched for by its features.
 """
 
 from collections.abc import Iterator
@@ -24,7 +25,8 @@ Features = tuple[Points, Float32[np.ndarray, "_ 128"]]
 SEEN = 0.12
 """The share of the support that must be visible to follow the surface."""
 MATCH, SURE_MATCH = 0.25, 0.6
-"""Correlations with the keyframe. Unrelated pictures stay below the first. A lost surface needs the second to be found again."""
+"""Correlations with the keyframe. Unrelated pictures stay below the first.
+A lost surface needs the second to be found again."""
 SLIP, WEAK_GRIP = 0.1, 0.5
 """If the grip falls by this much in one frame, or is below the second, other positions are tried."""
 DIRECTIONS = ((0, 3), (3, 0), (2, 2), (2, -2))
@@ -38,11 +40,13 @@ EXPOSURE_SPREAD = 0.1
 LAST_WEIGHT = 0.1
 """The weight of the frame before, against 1 for the keyframe. It holds a surface whose appearance has changed."""
 SHADOW_WEIGHT = 0.02
-"""The weight of what lies in a shadow. It is small, or the remains of the shadow's edge would drag a plain surface along."""
+"""The weight of what lies in a shadow.
+It is small, or the remains of the shadow's edge would drag a plain surface along."""
 MEMORY_RATE = 0.7
 """The share of a gradual change, such as a highlight or a crease, that is learned in each frame."""
 UNREST = 0.016
-"""A surface that changes by this difference in each frame, such as a glossy one, needs twice the difference to count as hidden."""
+"""A surface that changes by this difference in each frame, such as a glossy one, needs twice the difference to count as
+hidden."""
 SEARCH_EVERY = 8
 """In frames. A search costs as much as following several frames."""
 LEAST_FEATURES = 6
@@ -85,7 +89,9 @@ class Frame:
     def __init__(self, t: int, rgb: Picture) -> None:
         self.t, self.rgb = t, rgb
         self.scale = 1 / max(1, round(max(rgb.shape) / CAMERA_SIDE))
-        self.small = cv2.resize(cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY), None, fx=self.scale, fy=self.scale, interpolation=cv2.INTER_AREA)
+        self.small = cv2.resize(
+            cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY), None, fx=self.scale, fy=self.scale, interpolation=cv2.INTER_AREA
+        )
 
     @cached_property
     def features(self) -> Features:
@@ -100,7 +106,10 @@ def find_features(rgb: Picture) -> Features:
 
 
 def correlation(one: Plane, other: Plane, weight: Weight) -> float:
-    """Returns the mean of (2 cov + PLAIN^2) / (var + var + PLAIN^2) over small windows of the fine detail. Plain windows count less."""
+    """Returns the mean of (2 cov + PLAIN^2) / (var + var + PLAIN^2) over small windows of the fine detail.
+
+    Plain windows count less.
+    """
     mask = np.sign(weight)
     one, other = (blurred(image - local_mean(image, mask, 5), 0.8) for image in (one, other))
     shared, total = local_mean(2 * one * other, mask, 5), local_mean(one * one + other * other, mask, 5)
@@ -109,12 +118,20 @@ def correlation(one: Plane, other: Plane, weight: Weight) -> float:
 
 
 def grip(one: Plane, other: Plane, weight: Weight) -> float:
-    """Returns the correlation of the slopes in its worst direction. Unlike `correlation`, it notices a slide along lines."""
-    return min(correlation(one - np.roll(one, step, (0, 1)), other - np.roll(other, step, (0, 1)), weight) for step in DIRECTIONS)
+    """Returns the correlation of the slopes in its worst direction.
+
+    Unlike `correlation`, it notices a slide along lines.
+    """
+    return min(
+        correlation(one - np.roll(one, step, (0, 1)), other - np.roll(other, step, (0, 1)), weight)
+        for step in DIRECTIONS
+    )
 
 
 def support_of(keyframe: Colours, painted: Weight) -> Weight:
-    """Returns how likely each pixel is on the painted surface: it is near the paint, and its colour is typical of what is under it."""
+    """Returns how likely each pixel is on the painted surface: it is near the paint, and its colour is typical of what
+    is under it.
+    """
     under = dilated(painted, 3) > 0
     bins = tuple(np.moveaxis(np.clip(keyframe / 16, 0, 15).astype(int), -1, 0))
     histograms = np.zeros((2, 16, 16, 16))
@@ -127,9 +144,11 @@ def support_of(keyframe: Colours, painted: Weight) -> Weight:
 
 
 def affine_motion(before: Plane, now: Plane, visible: Weight, weight: Weight) -> Float[np.ndarray, "2 3"]:
-    """Returns the affine motion of most of the weight, by Lucas-Kanade. With little evidence, it is only a shift, or none.
+    """Returns the affine motion of most of the weight, by Lucas-Kanade.
+    With little evidence, it is only a shift, or none.
 
-    What is hidden or has a brightness that was not near before is blanked, so that it cannot drag a plain surface along.
+    What is hidden or has a brightness that was not near before is blanked, so that it cannot drag a plain surface
+    along.
     """
     now, reach = now - np.median((now - before)[::4, ::4]), np.ones((17, 17), np.uint8)
     is_familiar = (now > cv2.erode(before, reach) - UNFAMILIAR) & (now < cv2.dilate(before, reach) + UNFAMILIAR)
@@ -140,7 +159,9 @@ def affine_motion(before: Plane, now: Plane, visible: Weight, weight: Weight) ->
     details = ((image - local_mean(image, clear, 8)) * clear for image in (before, now))
     one, other = ((128 + 127 * detail / (np.abs(detail) + 0.15)).astype(np.uint8) for detail in details)
     start = np.column_stack([x, y]).astype(np.float32)
-    end, found, error = cv2.calcOpticalFlowPyrLK(one, other, start, start.copy(), winSize=(12, 12), maxLevel=2, minEigThreshold=1e-5)
+    end, found, error = cv2.calcOpticalFlowPyrLK(
+        one, other, start, start.copy(), winSize=(12, 12), maxLevel=2, minEigThreshold=1e-5
+    )
     texture = np.sqrt(np.abs(cv2.cornerMinEigenVal(one, 9)[y, x]))
     trust = weight[y, x] * texture / (texture + 0.01) / (1 + np.square(np.where(found, error, np.inf).ravel() / 12))
     return robust_affine(start, end - start, trust)
@@ -158,7 +179,13 @@ class Follower:
         self.support = support_of(self.keyframe, self.painted) * self.inside
         self.fit = MeshFit(self.patch)
         self.last = Observation(
-            warp, self.keyframe, np.zeros_like(self.inside), self.inside, self.inside, np.zeros_like(self.keyframe), self.keyframe
+            warp,
+            self.keyframe,
+            np.zeros_like(self.inside),
+            self.inside,
+            self.inside,
+            np.zeros_like(self.keyframe),
+            self.keyframe,
         )
         self.velocity = np.zeros(2, np.float32)
         """In pixels for each frame, without the camera's motion."""
@@ -173,17 +200,26 @@ class Follower:
         guess = Warp(self.patch, carried + self.velocity)
         guess = guess if guess.is_plausible else last.warp
         now = self._aligned(frame.rgb, self._moved(frame.rgb, guess), last)
-        if now.grip < last.grip - SLIP or (now.grip < WEAK_GRIP and frame.t % SEARCH_EVERY == 0) or (last.is_seen and not now.is_seen):
+        if (
+            now.grip < last.grip - SLIP
+            or (now.grip < WEAK_GRIP and frame.t % SEARCH_EVERY == 0)
+            or (last.is_seen and not now.is_seen)
+        ):
             now = self._retried(frame, guess, now)
         if now.is_seen and last.is_seen:
             weight = resized(self.support, carried.shape[1::-1])
             self.velocity += 0.6 * (np.tensordot(weight, now.warp.mesh - carried) / weight.sum() - self.velocity)
         else:
             self.velocity *= 0.8
-        self.last = self._learned(now) if now.is_seen else replace(now, warp=guess, light=last.light, unrest=last.unrest)
+        self.last = (
+            self._learned(now) if now.is_seen else replace(now, warp=guess, light=last.light, unrest=last.unrest)
+        )
 
     def _retried(self, frame: Frame, guess: Warp, now: Observation) -> Observation:
-        """Returns a clearly better position, or else `now`. A surface that the camera follows has stayed where it was in the picture."""
+        """Returns a clearly better position, or else `now`.
+
+        A surface that the camera follows has stayed where it was in the picture.
+        """
         warps = [self._moved(frame.rgb, self.last.warp), *self._searched(frame, guess)]
         others = (self._aligned(frame.rgb, warp, replace(self.last, is_seen=False)) for warp in warps)
         seen = [one for one in (now, *others) if one.is_seen and (one.match >= now.match or not now.is_seen)]
@@ -196,10 +232,16 @@ class Follower:
         last = self.last
         before, visible = (last.shown, last.clear) if last.is_seen else (lit(last.memory, last.light), self.inside)
         affine = affine_motion(log_grey(before), log_grey(shown), visible * inside, self.support)
-        return Warp(self.patch, guess.to_frame(self.patch.to_keyframe(cv2.transform(self.patch.from_keyframe(self.patch.nodes), affine))))
+        return Warp(
+            self.patch,
+            guess.to_frame(self.patch.to_keyframe(cv2.transform(self.patch.from_keyframe(self.patch.nodes), affine))),
+        )
 
     def _compared(self, rgb: Picture, warp: Warp, last: Observation) -> Observation:
-        """What differs from both the keyframe and the memory hides the surface. If most of it has changed alike, that is the exposure."""
+        """What differs from both the keyframe and the memory hides the surface.
+
+        If most of it has changed alike, that is the exposure.
+        """
         shown, inside = warp.rectified(rgb)
         inside, light = inside * self.inside, last.light
         was_clear = eroded(last.clear * inside, 4) > 0.5
@@ -228,7 +270,8 @@ class Follower:
             views.append((log_grey(last.shown), LAST_WEIGHT * self.support * eroded(rough.clear * last.clear, 4)))
         now = self._compared(rgb, self.fit.refined(warp, log_grey(rough.shown), views), last)
         match = correlation(self.log_keyframe, log_grey(now.shown), eroded(now.visible, 1) * self._weight(now))
-        needed = max(MATCH, SURE_MATCH * last.match) if last.is_seen else SURE_MATCH  # a sudden fall means another surface
+        # a sudden fall means another surface
+        needed = max(MATCH, SURE_MATCH * last.match) if last.is_seen else SURE_MATCH
         is_seen = self.share(now.visible) > SEEN and match > needed and now.warp.is_plausible
         return replace(now, match=match, grip=self._grip(now, now.visible) if is_seen else 0.0, is_seen=is_seen)
 
@@ -256,12 +299,21 @@ class Follower:
         """Yields where the surface may be: first by its appearance near the guess, then by its features anywhere."""
         patch = self.patch
         left, top, width, height = Box.of(dilated(self.painted, 12))
-        wider = grid(np.arange(-patch.width, 2 * patch.width, 2) + 0.5, np.arange(-patch.height, 2 * patch.height, 2) + 0.5)
+        wider = grid(
+            np.arange(-patch.width, 2 * patch.width, 2) + 0.5, np.arange(-patch.height, 2 * patch.height, 2) + 0.5
+        )
         around = sampled(frame.rgb, transformed(patch.to_keyframe(wider), guess.homography)).astype(np.float32)
-        wanted = resized(lit(self.last.memory, self.last.light)[top : top + height, left : left + width], (width // 2, height // 2))
+        wanted = resized(
+            lit(self.last.memory, self.last.light)[top : top + height, left : left + width], (width // 2, height // 2)
+        )
         _, best, _, (x, y) = cv2.minMaxLoc(cv2.matchTemplate(around, wanted, cv2.TM_CCOEFF_NORMED))
         if best > 2 * MATCH:
-            yield Warp(patch, transformed(patch.nodes + (wider[y, x] - np.array([left, top], np.float32)) * patch.step, guess.homography))
+            yield Warp(
+                patch,
+                transformed(
+                    patch.nodes + (wider[y, x] - np.array([left, top], np.float32)) * patch.step, guess.homography
+                ),
+            )
         points, descriptors = self._features
         if len(points) < LEAST_FEATURES or len(frame.features[0]) < LEAST_FEATURES:
             return

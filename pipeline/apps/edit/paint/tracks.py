@@ -41,13 +41,18 @@ STRETCH = (2.5, 5.0)
 EDGE_ON = (0.16, 0.08)
 """Ratios of the smallest to the largest magnification, between which paint fades as its surface turns away."""
 HOLDS, TEST_FRAMES = 0.8, range(6, 49)
-"""A surface has at least this agreement in a quarter of the frames at these distances from its keyframe. Walking animals have less."""
+"""A surface has at least this agreement in a quarter of the frames at these distances from its keyframe.
+Walking animals have less."""
 LARGE, KEEPS_EDGES = 0.02, 0.6
-"""An edit may belong to an object if it covers this share of the frame, or if its edges correlate this well with the footage's."""
+"""An edit may belong to an object if it covers this share of the frame, or if its edges correlate this well with the
+footage's."""
 
 
 def follow_regions(regions: Sequence[Region], shot: Shot) -> dict[str, Track]:
-    """Returns the track of each region, by its name. Those that are not in the shot's store are followed together, and stored."""
+    """Returns the track of each region, by its name.
+
+    Those that are not in the shot's store are followed together, and stored.
+    """
     tracks = {region.name: track for region in regions if (track := load_arrays(shot.store, _cache_key(region, shot)))}
     if missing := [region for region in regions if region.name not in tracks]:
         runs = _Run(missing, shot, step=-1), _Run(missing, shot, step=1)
@@ -60,7 +65,10 @@ def follow_regions(regions: Sequence[Region], shot: Shot) -> dict[str, Track]:
 
 
 def follow_outwards(region: Region, shot: Shot) -> Iterator[tuple[range, Track]]:
-    """Yields more and more frames around the keyframe, with their track so far. The last is that of `follow_regions`, and is stored."""
+    """Yields more and more frames around the keyframe, with their track so far.
+
+    The last is that of `follow_regions`, and is stored.
+    """
     if track := load_arrays(shot.store, _cache_key(region, shot)):
         yield shot.frames, track
         return
@@ -70,18 +78,29 @@ def follow_outwards(region: Region, shot: Shot) -> Iterator[tuple[range, Track]]
         for run in runs:
             run.advance(number, "")
         done += number
-        yield range(max(region.t - done + 1, shot.frames.start), min(region.t + done, shot.frames.stop)), _joined(*runs)[0]
+        yield (
+            range(max(region.t - done + 1, shot.frames.start), min(region.t + done, shot.frames.stop)),
+            _joined(*runs)[0],
+        )
     save_arrays(shot.store, _cache_key(region, shot), _joined(*runs)[0])
 
 
 def _cache_key(region: Region, shot: Shot) -> str:
     """A track depends only on the footage, and on the frame and mask of its region."""
-    parts = {"footage": shot.content, "paint": TRACK_VERSION, "key": region.t - shot.frames.start, "mask": pixel_hash(region.mask)}
+    parts = {
+        "footage": shot.content,
+        "paint": TRACK_VERSION,
+        "key": region.t - shot.frames.start,
+        "mask": pixel_hash(region.mask),
+    }
     return key_of(parts | code_of(__name__))
 
 
 def is_surface(region: Region, track: Track, shot: Shot) -> bool:
-    """False for an edit of an object that changes its shape. Small paint with shapes of its own is always on a surface."""
+    """False for an edit of an object that changes its shape.
+
+    Small paint with shapes of its own is always on a surface.
+    """
     decal = Decal(region, track, shot.frames.start)
     before, after = (edges(one)[decal.mask > 0] for one in (decal.below, decal.below + decal.change))
     before, after = before - before.mean(), after - after.mean()
@@ -90,7 +109,9 @@ def is_surface(region: Region, track: Track, shot: Shot) -> bool:
         return True
     is_known, distance = ~np.isnan(track["agreement"]), np.abs(np.array(shot.frames) - region.t)
     nearest = min(TEST_FRAMES.start, distance[is_known].max() // 2)
-    return bool(np.quantile(track["agreement"][is_known & (distance >= nearest) & (distance < TEST_FRAMES.stop)], 0.75) > HOLDS)
+    return bool(
+        np.quantile(track["agreement"][is_known & (distance >= nearest) & (distance < TEST_FRAMES.stop)], 0.75) > HOLDS
+    )
 
 
 class _Run:
@@ -98,7 +119,9 @@ class _Run:
 
     def __init__(self, regions: Sequence[Region], shot: Shot, *, step: int) -> None:
         keyframes = [region.t for region in regions]
-        self.frames = range(min(keyframes), shot.frames.stop) if step == 1 else range(max(keyframes), shot.frames.start - 1, -1)
+        self.frames = (
+            range(min(keyframes), shot.frames.stop) if step == 1 else range(max(keyframes), shot.frames.start - 1, -1)
+        )
         """The frames that have not been followed yet."""
         self._keyframes, self._shot = keyframes, shot
         self._followers = [Follower(region.source, region.mask) for region in regions]
@@ -116,7 +139,10 @@ class _Run:
             self._before = frame
 
     def tracks(self) -> list[Track]:
-        return [_with_hindsight({name: np.stack([one[name] for one in record]) for name in record[0]}) for record in self._records]
+        return [
+            _with_hindsight({name: np.stack([one[name] for one in record]) for name in record[0]})
+            for record in self._records
+        ]
 
 
 def _joined(backwards: _Run, forwards: _Run) -> list[Track]:
@@ -134,7 +160,8 @@ def _record(follower: Follower) -> Track:
         "shadow": np.packbits(_on_grid(dilated(now.shadow, 2) * now.visible, BIT_GRID) > 0, axis=-1),
         "hidden": np.packbits(_on_grid(hidden, BIT_GRID) > 0, axis=-1),
         "agreement": np.array(
-            np.nan if is_outside else correlation(follower.log_keyframe, log_grey(now.shown), painted * now.inside), np.float32
+            np.nan if is_outside else correlation(follower.log_keyframe, log_grey(now.shown), painted * now.inside),
+            np.float32,
         ),
         "match": np.array(now.match if now.is_seen else 0.0),
         "grip": np.array(now.grip),
@@ -160,23 +187,35 @@ def _with_hindsight(track: Track) -> Track:
     opacity = ramp(match, MATCH, 1.4 * MATCH)
     for start, stop in np.flatnonzero(np.diff(np.r_[True, match > 0, True])).reshape(-1, 2):
         gap, age = slice(start, stop), np.arange(stop - start)
-        was_covered = visible[start - 1] < 0.5 and sure[start - 1] > 0.9 and speed[start - 1] < STILL and not is_outside[start]
-        opacity[gap] = _bridge(track["mesh"], gap) if stop < len(match) else opacity[start - 1] * ramp(age, FADE - 1, -1)
+        was_covered = (
+            visible[start - 1] < 0.5 and sure[start - 1] > 0.9 and speed[start - 1] < STILL and not is_outside[start]
+        )
+        opacity[gap] = (
+            _bridge(track["mesh"], gap) if stop < len(match) else opacity[start - 1] * ramp(age, FADE - 1, -1)
+        )
         coverage[gap] = np.max([opacity[gap], has_left[gap], was_covered * ramp(age, 2 * PATIENCE, PATIENCE)], axis=0)
     opacity *= ramp(smaller / larger, *EDGE_ON[::-1])
     return track | {"opacity": opacity, "coverage": coverage.astype(np.float32)}
 
 
 def _really_hidden(visible: np.ndarray, match: np.ndarray) -> np.ndarray:
-    """Paint that never shows again may have been lost. It counts as hidden only while the rest of its surface matches clearly."""
+    """Paint that never shows again may have been lost.
+
+    It counts as hidden only while the rest of its surface matches clearly.
+    """
     shows_again = np.maximum.accumulate(visible[::-1])[::-1]
     has_started = visible[:2].min() > 0.3  # else the track has kept to the surroundings from its first step
     return np.maximum(ramp(shows_again, 0.2, 0.7), has_started * ramp(match, *CLEAR_MATCH))
 
 
 def _bridge(meshes: np.ndarray, gap: slice) -> float:
-    """Leads the meshes of a gap to where the surface was found again. Returns 1 if that is near where it was expected, else 0."""
+    """Leads the meshes of a gap to where the surface was found again.
+
+    Returns 1 if that is near where it was expected, else 0.
+    """
     found = meshes[gap.stop]
     error = found - (2 * meshes[gap.stop - 1] - meshes[max(gap.stop - 2, 0)])
     meshes[gap] += np.linspace(0, 1, gap.stop - gap.start + 2)[1:-1, None, None, None] * error
-    return float(ramp(float(np.linalg.norm(error.mean(axis=(0, 1))) / np.linalg.norm(found[-1, -1] - found[0, 0])), 0.4, 0.2))
+    return float(
+        ramp(float(np.linalg.norm(error.mean(axis=(0, 1))) / np.linalg.norm(found[-1, -1] - found[0, 0])), 0.4, 0.2)
+    )

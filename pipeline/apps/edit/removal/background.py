@@ -54,7 +54,8 @@ class Hole:
 
 
 Fill = Callable[[int, Picture], tuple[Picture, float]]
-"""Takes a frame's index and picture. Returns it without the hole, and the share of the hole that no frame and no plate shows."""
+"""Takes a frame's index and picture.
+Returns it without the hole, and the share of the hole that no frame and no plate shows."""
 
 
 class Background:
@@ -62,7 +63,8 @@ class Background:
 
     def __init__(self, hole: Hole, shot: Shot) -> None:
         self._first = shot.frames.start
-        self._folder = Path(tempfile.mkdtemp(prefix="vid2vid-"))  # its own links to the files outlive `vid2vid store prune`
+        # its own links to the files outlive `vid2vid store prune`
+        self._folder = Path(tempfile.mkdtemp(prefix="vid2vid-"))
         delete = weakref.finalize(self, shutil.rmtree, self._folder, ignore_errors=True)
         try:
             key = _cache_key(hole, shot)
@@ -110,7 +112,13 @@ class Background:
                 hole = self._with_shadows(hole, shot, Path(scratch))
             for t, patch in _patches(hole, shot, Path(scratch)):
                 if patch:
-                    np.savez_compressed(self._file(t), box=patch.box, area=patch.area, rgb=patch.rgb[patch.area], invented=patch.invented)
+                    np.savez_compressed(
+                        self._file(t),
+                        box=patch.box,
+                        area=patch.area,
+                        rgb=patch.rgb[patch.area],
+                        invented=patch.invented,
+                    )
         if shot.store:
             with suppress(OSError), shot.store.writing(key) as entry:  # a read-only or full store only costs time
                 for file in self._folder.iterdir():
@@ -124,9 +132,21 @@ def _cache_key(hole: Hole, shot: Shot) -> str:
     """Frames count from the start of the shot, so that a trimmed copy has the same key."""
     masks = [hole.mask, *filter(None, [hole.others]), *hole.casting]
     shadows = {"shadows": len(hole.casting)} if hole.casting else {}
-    hashes = [[pixel_hash(np.packbits(mask(t) > 0)) for mask in masks] for t in _with_progress(shot.frames, shot, "reading the masks")]
+    hashes = [
+        [pixel_hash(np.packbits(mask(t) > 0)) for mask in masks]
+        for t in _with_progress(shot.frames, shot, "reading the masks")
+    ]
     plates = [(t - shot.frames.start, *map(pixel_hash, plate)) for t, plate in sorted(hole.plates.items())]
-    return key_of({"footage": shot.content, "background": VERSION, "masks": hashes, "plates": plates, **shadows, **code_of(__name__)})
+    return key_of(
+        {
+            "footage": shot.content,
+            "background": VERSION,
+            "masks": hashes,
+            "plates": plates,
+            **shadows,
+            **code_of(__name__),
+        }
+    )
 
 
 def _whole_window(hole: Hole, t: int, rgb: Picture) -> Window:
@@ -139,7 +159,8 @@ def _whole_window(hole: Hole, t: int, rgb: Picture) -> Window:
         painted = where > 0
         rgb = np.where(painted[..., None], plate, rgb)
         reach = Margins.of(mask.shape).ring
-        painted |= grown(painted, reach) & ~grown(mask & ~painted, reach) & ~others  # the painter has accepted what is around the paint
+        # the painter has accepted what is around the paint
+        painted |= grown(painted, reach) & ~grown(mask & ~painted, reach) & ~others
     return Window(Box(0, 0, width, height), mask.shape, rgb, mask, others, painted)
 
 

@@ -17,7 +17,8 @@ from pipeline.vision.warping import Flow, Grey, optical_flow, similarity, stays_
 
 PARALLAX = 0.6
 PARALLAX_SHARE = 0.5
-"""A residual up to PARALLAX pixels plus this share of the camera's motion is parallax. A larger one is something that moves by itself."""
+"""A residual up to PARALLAX pixels plus this share of the camera's motion is parallax.
+A larger one is something that moves by itself."""
 TEXTURE = 4.0
 """In levels a pixel. Flow counts less where the gradient is lower."""
 MIN_FLOW_SIDE = 32
@@ -51,7 +52,9 @@ def background_motion(rgb: Picture, other: Picture, *, hidden: Area, other_hidde
     measured = residual + warped(camera, residual)
     if not camera.any():
         return Motion(camera, moving, gain, measured)
-    weight = _texture(grey) * similarity(grey, warped(aligned, residual), blur=2, levels=12) * ~grown(moving | ~visible, 3)
+    weight = (
+        _texture(grey) * similarity(grey, warped(aligned, residual), blur=2, levels=12) * ~grown(moving | ~visible, 3)
+    )
     residual = _continued(residual, weight)
     return Motion(residual + warped(camera, residual), moving, gain, measured)
 
@@ -69,7 +72,10 @@ def _continued(residual: Flow, weight: np.ndarray) -> Flow:
 
 
 def _gain(rgb: Picture, aligned: Picture, visible: Area) -> Float32[np.ndarray, "3"]:
-    """Compares means of small squares. Single pixels would bias the gain, because warping has blurred one of the frames."""
+    """Compares means of small squares.
+
+    Single pixels would bias the gain, because warping has blurred one of the frames.
+    """
     inside = ~grown(~visible, 4)[::4, ::4]
     now, before = (cv2.boxFilter(one, cv2.CV_32F, (9, 9))[::4, ::4][inside] + 1 for one in (rgb, aligned))
     if not len(now):

@@ -39,7 +39,8 @@ WIDE = 51
 LARGEST = 2.5
 """The shadows of an object have at most this many times its area."""
 HIGHEST, ON_GROUND = 0.35, 0.7
-"""A shadow reaches up to HIGHEST of the object's height. A dark area counts only if ON_GROUND of it lies below that line."""
+"""A shadow reaches up to HIGHEST of the object's height.
+A dark area counts only if ON_GROUND of it lies below that line."""
 ALONG = -30, -24, -18, -12, -6, 6, 12, 18, 24, 30
 SWAY = 4
 """A pixel keeps its place beside the object if half of the frames ALONG are dark there, or within SWAY pixels."""
@@ -65,7 +66,9 @@ class CastShadows:
         self._own = PerFrame[list[Area]](folder / "shadows")
         self._at: Callable[[int], Small] = lru_cache(2 * STEPS[-1] + 2)(self._small.__getitem__)
 
-    def find(self, frames: Iterable[tuple[Picture, list[Area], Area]], with_progress: Callable[[Iterable], Iterator]) -> None:
+    def find(
+        self, frames: Iterable[tuple[Picture, list[Area], Area]], with_progress: Callable[[Iterable], Iterator]
+    ) -> None:
         """Takes each frame with the objects that cast a shadow, and with all that are marked."""
         waiting = deque[tuple[int, Small]](maxlen=STEPS[-1] + 1)
         with_object = list[int]()
@@ -95,11 +98,13 @@ class CastShadows:
 
     def _lit(self, t: int) -> Picture:
         now = self._at(t)
-        colours, is_seen = map(np.stack, zip((now.rgb, ~now.hidden), *self._aligned(t, -1), *self._aligned(t, 1), strict=True))
+        colours, is_seen = map(
+            np.stack, zip((now.rgb, ~now.hidden), *self._aligned(t, -1), *self._aligned(t, 1), strict=True)
+        )
         # Each value also holds the index of its frame, as the remainder. So a plain sort replaces an argsort.
-        brightness = (colours[..., 1].astype(np.int16) + 1) * is_seen * len(colours) + np.arange(len(colours), dtype=np.int16)[
-            :, None, None
-        ]
+        brightness = (colours[..., 1].astype(np.int16) + 1) * is_seen * len(colours) + np.arange(
+            len(colours), dtype=np.int16
+        )[:, None, None]
         rank = len(colours) - 1 - ((1 - BRIGHT) * is_seen.sum(axis=0)).astype(int)
         chosen = np.take_along_axis(np.sort(brightness, axis=0), rank[None], axis=0) % len(colours)
         return np.take_along_axis(colours, chosen[..., None], axis=0)[0]
@@ -114,7 +119,9 @@ class CastShadows:
             points = points + sampled(self._at(other + (direction < 0)).flows[direction], points)
             if step in STEPS or other in (self._frames[0], self._frames[-1]):
                 small = self._at(other)
-                is_seen = stays_inside(points - grid) & (sampled(small.hidden.view(np.uint8), points, cv2.INTER_NEAREST) == 0)
+                is_seen = stays_inside(points - grid) & (
+                    sampled(small.hidden.view(np.uint8), points, cv2.INTER_NEAREST) == 0
+                )
                 yield cv2.transform(sampled(small.rgb, points), np.diag(now.light / small.light)), is_seen
 
     def _of_object(self, t: int, n: int) -> Area:
@@ -138,14 +145,23 @@ class CastShadows:
         return [t + step for step in steps if t + step in self._frames]
 
     def _moved(self, area: Area, start: int, end: int, n: int) -> Area:
-        """Moves an area from one frame to another with object n. It also stays at its height, as the shadow of a jump does."""
+        """Moves an area from one frame to another with object n.
+
+        It also stays at its height, as the shadow of a jump does.
+        """
         before, after = (Box.of(self._at(t).casting[n]) for t in (start, end))
         if not (before.width and after.width):
             return np.zeros_like(area)
         scale = float(np.clip(np.sqrt(after.size.prod() / before.size.prod()), 0.5, 2))
-        x, y = after.centre[0] - scale * before.centre[0], after.top + after.height - scale * (before.top + before.height)
+        x, y = (
+            after.centre[0] - scale * before.centre[0],
+            after.top + after.height - scale * (before.top + before.height),
+        )
         ways = np.array([[[scale, 0, x], [0, scale, y]], [[1, 0, after.centre[0] - before.centre[0]], [0, 1, 0]]])
-        return np.any([cv2.warpAffine(area.astype(np.uint8), way, area.shape[::-1], flags=cv2.INTER_NEAREST) for way in ways], axis=0)
+        return np.any(
+            [cv2.warpAffine(area.astype(np.uint8), way, area.shape[::-1], flags=cv2.INTER_NEAREST) for way in ways],
+            axis=0,
+        )
 
 
 def _shrunk(rgb: Picture, casting: list[Area], marked: Area) -> Small:
@@ -165,18 +181,28 @@ def _darkened(now: Small, lit: Picture) -> Area:
     usual = _usual(dark)
     inner = eroded(certain - usual, 1) > CLEAR
     core = inner & (_own_detail(filmed, lit, inner & ~grown(now.hidden, 1)) < DETAIL)
-    return touching((dark - usual > FAINT) & grown(certain - usual > FAINT, 2) & ~now.hidden & ~grown(inner & ~core, 2), core)
+    return touching(
+        (dark - usual > FAINT) & grown(certain - usual > FAINT, 2) & ~now.hidden & ~grown(inner & ~core, 2), core
+    )
 
 
 def _own_detail(filmed: Picture, lit: Picture, where: Area) -> Weight:
-    """In levels: the mean of the detail that the lit ground does not have. A dark object brings its own, and a shadow none."""
+    """In levels: the mean of the detail that the lit ground does not have.
+
+    A dark object brings its own, and a shadow none.
+    """
     now, ground = (np.abs(cv2.Laplacian(cv2.cvtColor(one, cv2.COLOR_RGB2GRAY), cv2.CV_32F)) for one in (filmed, lit))
     inside = eroded(where.astype(np.uint8), 2).astype(np.float32)
-    return cv2.blur((now - dilated(ground, 1)).clip(0) * inside, (15, 15)) / (cv2.blur(inside, (15, 15)) + np.float32(0.02))
+    return cv2.blur((now - dilated(ground, 1)).clip(0) * inside, (15, 15)) / (
+        cv2.blur(inside, (15, 15)) + np.float32(0.02)
+    )
 
 
 def _usual(dark: Weight) -> Weight:
-    """The median over a wide area. It is no shadow, but the dark corners of a lens, or a background that cannot be aligned."""
+    """The median over a wide area.
+
+    It is no shadow, but the dark corners of a lens, or a background that cannot be aligned.
+    """
     size = dark.shape[::-1]
     levels = as_levels(255 * dark)[::2, ::2]
     return resized(cv2.medianBlur(np.ascontiguousarray(levels), WIDE), size) / np.float32(255)

@@ -1,4 +1,7 @@
-"""Fills the hole of each frame from its sources. What has none is invented once, and is then a source for the next frames."""
+"""Fills the hole of each frame from its sources.
+
+What has none is invented once, and is then a source for the next frames.
+"""
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
@@ -74,7 +77,9 @@ class Filling:
             inventions = inventions.with_source(t, new, doubtful=np.zeros_like(new))
         background = self._with_mover(t, window, background)
         invented = (window.mask & ~seen).sum() / window.mask.sum()
-        return FilledHole(window.box, blended(window, background), window.distance < window.margins.patch, float(invented)), inventions
+        return FilledHole(
+            window.box, blended(window, background), window.distance < window.margins.patch, float(invented)
+        ), inventions
 
     def _with_mover(self, t: int, window: Window, background: Colours) -> Colours:
         if t not in self._search.mover_sources:
@@ -82,11 +87,16 @@ class Filling:
         maps = self._search.mover_sources[t]
         light = self._search.views[t].light
         wanted = (window.distance <= window.margins.ring) & ~window.painted
-        earlier, later = (estimate(t, window, sources=one, crops=self._filmed, wanted=wanted, light=light) for one in maps)
+        earlier, later = (
+            estimate(t, window, sources=one, crops=self._filmed, wanted=wanted, light=light) for one in maps
+        )
         return with_mover(background, earlier, later, wanted=wanted, fade=window.margins.patch)
 
     def _background(self, t: int, window: Window, inventions: SourceMap) -> tuple[Colours, Area, Area]:
-        """Returns the colours, where a frame or plate shows them, and where that or an invention does. The rest is as filmed."""
+        """Returns the colours, where a frame or plate shows them, and where that or an invention does.
+
+        The rest is as filmed.
+        """
         light = self._search.views[t].light
         fade = window.margins.patch
         wanted = window.distance <= window.margins.ring

@@ -29,7 +29,8 @@ MIN_POINTS = 20
 MIN_SHARE = 0.2
 """If a smaller share of the moving points agrees, they are not one rigid thing."""
 MAJORITY = 0.4
-"""From -1 for the background to 1 for the mover. It is above 0, so that the mover takes little of its surroundings along."""
+"""From -1 for the background to 1 for the mover.
+It is above 0, so that the mover takes little of its surroundings along."""
 OWN_MOTION = 2.0
 """In pixels a frame. What moves this much like the removed object may be a part of it, or its shadow."""
 MAX_AGE = 25
@@ -63,11 +64,13 @@ def find_mover(view: View, before: View, motion: Motion) -> Mover | None:
 
 
 def mover_sources(t: int, step: int, *, wanted: Area, movers: PerFrame[Mover]) -> SourceMap:
-    """Follows the wanted pixels along the mover's motion, back in time if `step` is -1, to the first frame that shows them.
+    """Follows the wanted pixels along the mover's motion, back in time if `step` is -1, to the first frame that shows
+    them.
 
     Those that are not a part of the mover there are marked as doubtful.
     """
-    sources = replace(SourceMap.empty(*wanted.shape), offset=np.zeros((*wanted.shape, 2), np.float32))  # an array of its own, to write to
+    # an array of its own, to write to
+    sources = replace(SourceMap.empty(*wanted.shape), offset=np.zeros((*wanted.shape, 2), np.float32))
     points = pixel_grid(*wanted.shape)[wanted]
     for other, matrix, mover in _chain(t, step, movers):
         if not len(points):
@@ -86,7 +89,9 @@ def mover_sources(t: int, step: int, *, wanted: Area, movers: PerFrame[Mover]) -
 
 
 def _chain(t: int, step: int, movers: PerFrame[Mover]) -> Iterator[tuple[int, Homography, Mover]]:
-    """Yields the frames on one side of t for as long as they have a mover, each with the mover's motion from t to there."""
+    """Yields the frames on one side of t for as long as they have a mover, each with the mover's motion from t to
+    there.
+    """
     matrix = np.eye(3)
     for other in range(t + step, t + step * (MAX_AGE + 1), step):
         if other not in movers or other - step not in movers:
@@ -96,26 +101,43 @@ def _chain(t: int, step: int, movers: PerFrame[Mover]) -> Iterator[tuple[int, Ho
         yield other, matrix, mover
 
 
-def _affine_motion(grey: Grey, before: Grey, *, candidates: Area, guess: Flow, own_motion: Float[np.ndarray, "2"]) -> Homography | None:
+def _affine_motion(
+    grey: Grey, before: Grey, *, candidates: Area, guess: Flow, own_motion: Float[np.ndarray, "2"]
+) -> Homography | None:
     """Returns the motion that most of the candidates share. None if they are too few."""
     start, shift = (one[::STEP, ::STEP][candidates[::STEP, ::STEP]] for one in (pixel_grid(*grey.shape), guess))
     if len(start) < MIN_POINTS:
         return None
     end, found, _ = cv2.calcOpticalFlowPyrLK(
-        grey, before, start, start + shift, winSize=(WINDOW, WINDOW), maxLevel=0, flags=cv2.OPTFLOW_USE_INITIAL_FLOW, minEigThreshold=1e-3
+        grey,
+        before,
+        start,
+        start + shift,
+        winSize=(WINDOW, WINDOW),
+        maxLevel=0,
+        flags=cv2.OPTFLOW_USE_INITIAL_FLOW,
+        minEigThreshold=1e-3,
     )
     good = (found.ravel() > 0) & (np.linalg.norm(end - start - own_motion, axis=-1) > OWN_MOTION)
     if good.sum() < MIN_POINTS:
         return None
     matrix, inliers = cv2.estimateAffine2D(start[good], end[good], ransacReprojThreshold=INLIER)
-    return None if matrix is None or inliers.sum() < max(MIN_POINTS, MIN_SHARE * good.sum()) else np.vstack([matrix, [0, 0, 1]])
+    return (
+        None
+        if matrix is None or inliers.sum() < max(MIN_POINTS, MIN_SHARE * good.sum())
+        else np.vstack([matrix, [0, 0, 1]])
+    )
 
 
 def _mover_area(evidence: Float[np.ndarray, "h w"]) -> Area:
-    """Evidence is positive where the mover's motion fits better. Plain areas fit both, and take the side of what is around them."""
+    """Evidence is positive where the mover's motion fits better.
+
+    Plain areas fit both, and take the side of what is around them.
+    """
     height, width = evidence.shape
     half = resized(evidence, (width // 2, height // 2))
-    signs = smooth_fill(cv2.merge([np.sign(half)] * 2), np.minimum(np.square(2 * half), 1))  # smooth_fill needs two channels
+    # smooth_fill needs two channels
+    signs = smooth_fill(cv2.merge([np.sign(half)] * 2), np.minimum(np.square(2 * half), 1))
     return resized(signs[..., 0], (width, height)) > MAJORITY
 
 

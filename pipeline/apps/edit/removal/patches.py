@@ -18,7 +18,8 @@ from pipeline.vision.warping import pixel_grid, sampled
 GROWTH = 1 / 170
 FEATHER = 1 / 280
 RING = 1 / 140
-"""As shares of the frame's longer side. The mask grows to cover motion blur and its own errors. Around that, the patch fades out.
+"""As shares of the frame's longer side. The mask grows to cover motion blur and its own errors.
+Around that, the patch fades out.
 A ring around both is used to match the brightness."""
 MIN_WIDTH = 2
 """In pixels, for each of the three."""
@@ -58,7 +59,9 @@ class Window:
 
     def around_mask(self, margin: int) -> "Window":
         box = Box.of(self.mask, margin)
-        rgb, mask, others, painted = (one[box.slices].copy() for one in (self.rgb, self.mask, self.others, self.painted))
+        rgb, mask, others, painted = (
+            one[box.slices].copy() for one in (self.rgb, self.mask, self.others, self.painted)
+        )
         return Window(box.moved(self.box.left, self.box.top), self.frame_shape, rgb, mask, others, painted)
 
     @cached_property
@@ -82,7 +85,9 @@ class Estimate:
     doubtful: Area
 
 
-def estimate(t: int, window: Window, *, sources: SourceMap, crops: Crops, wanted: Area, light: Float32[np.ndarray, "3"]) -> Estimate:
+def estimate(
+    t: int, window: Window, *, sources: SourceMap, crops: Crops, wanted: Area, light: Float32[np.ndarray, "3"]
+) -> Estimate:
     points = pixel_grid(*window.frame_shape)[window.box.slices]
     scale = np.divide(window.frame_shape[::-1], sources.frame.shape[::-1])
     small_points = cv2.transform(points, np.column_stack([np.diag(1 / scale), 0.5 / scale - 0.5]))
@@ -95,7 +100,9 @@ def estimate(t: int, window: Window, *, sources: SourceMap, crops: Crops, wanted
 
 def merged(earlier: Estimate, later: Estimate, *, wanted: Area, fade: int) -> Colours:
     """Fades from the earlier to the later source over time, and over `fade` pixels where one of them ends."""
-    odds = (earlier.age / later.age) ** AGE_POWER * np.exp(np.float32(np.log(DOUBT)) * _doubt_of_later(earlier, later, fade))
+    odds = (earlier.age / later.age) ** AGE_POWER * np.exp(
+        np.float32(np.log(DOUBT)) * _doubt_of_later(earlier, later, fade)
+    )
     share = cv2.blur(odds / (1 + odds), (fade, fade)).clip(1e-3, 1 - 1e-3)
     earlier_weight = (1 - share) * fading(earlier.found, wanted, fade)
     later_weight = share * fading(later.found, wanted, fade)
@@ -103,12 +110,15 @@ def merged(earlier: Estimate, later: Estimate, *, wanted: Area, fade: int) -> Co
 
 
 def _doubt_of_later(earlier: Estimate, later: Estimate, blur: int) -> Float32[np.ndarray, "h w"]:
-    """From 1 where the later source is wrong, to -1 where the earlier one is. It changes gradually, so that the fill does not jump.
+    """From 1 where the later source is wrong, to -1 where the earlier one is.
+    It changes gradually, so that the fill does not jump.
 
     Where they disagree, the doubtful one is wrong. If both are doubtful, the darker one is taken for a shadow.
     """
     both = (earlier.found & later.found).view(np.uint8)
-    difference = cv2.blur(cv2.subtract(earlier.colours, later.colours, np.zeros_like(later.colours), both), (blur, blur))
+    difference = cv2.blur(
+        cv2.subtract(earlier.colours, later.colours, np.zeros_like(later.colours), both), (blur, blur)
+    )
     disagreement = np.clip(strength(difference) / DIFFERENT - 0.5, 0, 1)
     later_is_darker = np.clip(difference[..., 1] / DIFFERENT, -1, 1)
     only_later = later.doubtful.astype(np.float32) - earlier.doubtful
@@ -116,7 +126,10 @@ def _doubt_of_later(earlier: Estimate, later: Estimate, blur: int) -> Float32[np
 
 
 def with_mover(background: Colours, earlier: Estimate, later: Estimate, *, wanted: Area, fade: int) -> Colours:
-    """Takes the estimates of a mover. It covers the background where one of them has found it, and neither is doubtful."""
+    """Takes the estimates of a mover.
+
+    It covers the background where one of them has found it, and neither is doubtful.
+    """
     agreed = (earlier.found | later.found) & ~earlier.doubtful & ~later.doubtful
     without_specks = cv2.blur(agreed.astype(np.float32), (fade, fade)) > 0.5
     opacity = fading(without_specks & (earlier.found | later.found), wanted, fade // 2)
@@ -129,7 +142,10 @@ def fading(found: Area, wanted: Area, pixels: int) -> Weight:
 
 
 def blended(window: Window, background: Colours) -> Picture:
-    """Returns the window with the background in its hole. The ring around the hole corrects what is left of the light."""
+    """Returns the window with the background in its hole.
+
+    The ring around the hole corrects what is left of the light.
+    """
     margins = window.margins
     distance = window.distance
     colours = window.rgb.astype(np.float32)

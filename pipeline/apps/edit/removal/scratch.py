@@ -53,7 +53,10 @@ class Crops:
         self._boxes[t], self._lights[t] = box, light
 
     def colours(self, frame: np.ndarray, points: Flow, light: Float32[np.ndarray, "3"]) -> Float32[np.ndarray, "_ _ 3"]:
-        """Samples each point in its own frame, and brings it into this light. Points whose frame is NOWHERE are black."""
+        """Samples each point in its own frame, and brings it into this light.
+
+        Points whose frame is NOWHERE are black.
+        """
         colours = np.zeros((frame.size, 3), np.uint8)
         for t, group in _pixels_by_frame(frame):
             found = self._sample(t, points.reshape(-1, 2).take(group, axis=0))

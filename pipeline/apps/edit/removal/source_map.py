@@ -24,7 +24,8 @@ SHADOW_REACH = 0.4
 BLURRED = 0.85
 """A frame with less than this share of a source's sharpness does not replace it."""
 AGEING = 0.985
-"""With each frame, a source loses this factor of its sharpness in that comparison, because its position gets less exact."""
+"""With each frame, a source loses this factor of its sharpness in that comparison, because its position gets less
+exact."""
 
 
 @dataclass(frozen=True)
@@ -60,11 +61,14 @@ class SourceMap:
         return SourceMap(frame, offset + flow, doubtful, rounding)
 
     def _nearest(self, points: Flow) -> tuple[Flow, Flow]:
-        """Of the four pixels around each point, returns the one whose unrounded position is nearest, and the way to that position."""
+        """Of the four pixels around each point, returns the one whose unrounded position is nearest, and the way to
+        that position.
+        """
         nearest = np.rint(points)
         rounding = nearest - points
         rounded = (self.rounding[..., 0] != 0) | (self.rounding[..., 1] != 0)
-        where = np.flatnonzero(sampled(grown(rounded, 2).view(np.uint8), nearest, cv2.INTER_NEAREST))  # elsewhere, rint is right
+        # elsewhere, rint is right
+        where = np.flatnonzero(sampled(grown(rounded, 2).view(np.uint8), nearest, cv2.INTER_NEAREST))
         x, y = points.reshape(-1, 2).take(where, axis=0).T
         columns = np.floor(x) + np.array([[0], [1], [0], [1]], np.float32)
         rows = np.floor(y) + np.array([[0], [0], [1], [1]], np.float32)
@@ -77,7 +81,10 @@ class SourceMap:
         return nearest, rounding
 
     def at(self, points: Flow, nearest: Flow) -> tuple[np.ndarray, Flow]:
-        """Returns the frame at the `nearest` pixels, and the offset at the points. Offsets to different frames are never mixed."""
+        """Returns the frame at the `nearest` pixels, and the offset at the points.
+
+        Offsets to different frames are never mixed.
+        """
         frame = sampled(self.frame, nearest, cv2.INTER_NEAREST)
         mixed = np.abs(sampled(self.frame, points, cv2.INTER_LINEAR) - frame) > 1e-3
         offset = sampled(self.offset, points, cv2.INTER_LINEAR)
@@ -93,7 +100,12 @@ class SourceMap:
     def only(self, area: Area) -> "SourceMap":
         """Forgets all else, and the rounding. The result compresses well."""
         zero = np.zeros_like(self.offset)
-        return SourceMap(np.where(area, self.frame, np.float32(NOWHERE)), _replaced(zero, self.offset, area), self.doubtful & area, zero)
+        return SourceMap(
+            np.where(area, self.frame, np.float32(NOWHERE)),
+            _replaced(zero, self.offset, area),
+            self.doubtful & area,
+            zero,
+        )
 
 
 @dataclass(frozen=True)
@@ -137,10 +149,15 @@ def sweep(steps: Iterable[tuple[int, View, Flow]]) -> Iterator[tuple[int, Source
 
 
 def _judge(view: View, known: Colours, sources: SourceMap) -> tuple[Area, Area]:
-    """Returns where a frame shows the background, and where that is doubtful. `known` is the background as it was last seen."""
+    """Returns where a frame shows the background, and where that is doubtful.
+
+    `known` is the background as it was last seen.
+    """
     colours = view.rgb.astype(np.float32)
     darkest, brightest = cv2.erode(known, np.ones((3, 3))), cv2.dilate(known, np.ones((3, 3)))
-    differs = sources.found & (strength(cv2.blur(colours - cv2.min(cv2.max(colours, darkest), brightest), (3, 3))) > DIFFERENT)
+    differs = sources.found & (
+        strength(cv2.blur(colours - cv2.min(cv2.max(colours, darkest), brightest), (3, 3))) > DIFFERENT
+    )
     near = _shadow_zone(view.hole)
     shadow = near & sources.found & ~view.hidden & (cv2.blur(colours[..., 1], (3, 3)) < SHADOW * darkest[..., 1] - 2)
     shadow = cv2.morphologyEx(shadow.astype(np.uint8), cv2.MORPH_OPEN, np.ones((3, 3))) > 0

@@ -1,4 +1,7 @@
-"""Finds the frames that show the background behind each hole. It works on small frames, whatever the size of the footage."""
+"""Finds the frames that show the background behind each hole.
+
+It works on small frames, whatever the size of the footage.
+"""
 
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
@@ -42,7 +45,9 @@ class SourceSearch:
         for t, whole in whole_frames:
             view = _small_view(whole)
             if before:
-                motion = background_motion(view.rgb, before.rgb, hidden=view.hidden | view.hole, other_hidden=before.hidden | before.hole)
+                motion = background_motion(
+                    view.rgb, before.rgb, hidden=view.hidden | view.hole, other_hidden=before.hidden | before.hole
+                )
                 view = replace(view, moving=motion.moving, light=before.light * motion.gain)
                 self._flows[t] = motion.flow
                 if mover := find_mover(view, before, motion):
@@ -58,7 +63,9 @@ class SourceSearch:
         for t, _ in with_progress(zip(forwards, backwards, strict=True)):
             if t in self._movers:
                 wanted = grown(self.views[t].hole, AROUND_HOLE)
-                self.mover_sources[t] = maps = [mover_sources(t, step, wanted=wanted, movers=self._movers) for step in (-1, 1)]
+                self.mover_sources[t] = maps = [
+                    mover_sources(t, step, wanted=wanted, movers=self._movers) for step in (-1, 1)
+                ]
                 for sources in maps:
                     self._extend_source_boxes(sources)
 
@@ -109,4 +116,6 @@ def _small_view(whole: Window) -> View:
     hole = grown(touched(whole.mask), reach)
     painted = ~touched(~whole.painted)
     hidden = (hole | grown(touched(whole.others), reach)) & ~painted
-    return View(resized(whole.rgb, size), hole, hidden, painted, moving=np.zeros_like(hole), light=np.ones(3, np.float32))
+    return View(
+        resized(whole.rgb, size), hole, hidden, painted, moving=np.zeros_like(hole), light=np.ones(3, np.float32)
+    )

@@ -1,4 +1,7 @@
-"""The layers of things. The bottom one computes the matte of each thing, and the others remove it, colour it, blur it or cut it out."""
+"""The layers of things.
+
+The bottom one computes the matte of each thing, and the others remove it, colour it, blur it or cut it out.
+"""
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -41,7 +44,9 @@ class Remove:
             return frame
         rgb, invented = self.fill(t, frame.filmed)
         if inactive := [thing for thing in self.things if thing not in active]:  # they are only removed in other frames
-            to_active, to_inactive = (cv2.distanceTransform(~union(group, t), cv2.DIST_L2, 3) for group in (active, inactive))
+            to_active, to_inactive = (
+                cv2.distanceTransform(~union(group, t), cv2.DIST_L2, 3) for group in (active, inactive)
+            )
             rgb = np.where((to_active <= to_inactive)[..., None], rgb, frame.rgb)
         return replace(frame, rgb=rgb, cleared=rgb, invented=invented)
 

@@ -1,4 +1,7 @@
-"""The footage that things were marked in. A model recognizes each of its frames, because a skipped thing could be a face."""
+"""The footage that things were marked in.
+
+A model recognizes each of its frames, because a skipped thing could be a face.
+"""
 
 import json
 from collections.abc import Mapping, Sequence
@@ -13,7 +16,8 @@ from pipeline.errors import InputError
 
 THUMBNAIL = 32, 32
 MEAN_DIFFERENCE, LARGEST_DIFFERENCE = 2.5, 12.0
-"""In levels of 255. Thumbnails of one frame differ by less in brightness, also after it has been compressed or scaled."""
+"""In levels of 255.
+Thumbnails of one frame differ by less in brightness, also after it has been compressed or scaled."""
 
 Thumbnails = UInt8[np.ndarray, "_ 32 32 3"]
 
@@ -26,21 +30,37 @@ class MarkedFootage:
     shots: Sequence[range]
 
     def found_in(self, thumbnails: Thumbnails, size: tuple[int, ...], model: str) -> "MarkedFootage":
-        """Returns the things and the shots of a trimmed, scaled or compressed copy. Raises InputError for any other video."""
+        """Returns the things and the shots of a trimmed, scaled or compressed copy.
+
+        Raises InputError for any other video.
+        """
         start = self._start_of(thumbnails)
         if start is None:
-            raise InputError(f"{model} has things, which are marked in other footage: for this video, make a data set with its own masks")
+            raise InputError(
+                f"{model} has things, which are marked in other footage: "
+                "for this video, make a data set with its own masks"
+            )
         kept = range(start, start + len(thumbnails))
         shots = [shot for shot in self.shots if shot.start < kept.stop and shot.stop > kept.start]
         for thing in self.things:
-            if cut_off := [t for t in thing.masks if t not in kept and (thing.settings.still or any(t in shot for shot in shots))]:
-                problem = f"{model} needs the mask of {thing.name} in frame {cut_off[0]}, but this video begins at frame {kept[0]}"
+            if cut_off := [
+                t for t in thing.masks if t not in kept and (thing.settings.still or any(t in shot for shot in shots))
+            ]:
+                problem = (
+                    f"{model} needs the mask of {thing.name} in frame {cut_off[0]}, "
+                    f"but this video begins at frame {kept[0]}"
+                )
                 raise InputError(f"{problem} and ends at {kept[-1]}: edit the whole footage, and trim the result")
         things = [thing.within(kept).moved(-start, size) for thing in self.things]
-        return MarkedFootage(things, thumbnails, [range(max(one.start - start, 0), min(one.stop, kept.stop) - start) for one in shots])
+        return MarkedFootage(
+            things, thumbnails, [range(max(one.start - start, 0), min(one.stop, kept.stop) - start) for one in shots]
+        )
 
     def _start_of(self, copy: Thumbnails) -> int | None:
-        """Returns the frame with which the copy begins, if all of its frames are known. Of equally good ones, the earliest."""
+        """Returns the frame with which the copy begins, if all of its frames are known.
+
+        Of equally good ones, the earliest.
+        """
         starts = range(len(self.thumbnails) - len(copy) + 1)
         possible = np.flatnonzero(np.isfinite(_differences(self.thumbnails[: len(starts)], copy[:1]))).tolist()
         totals = {start: _differences(self.thumbnails[start : start + len(copy)], copy).sum() for start in possible}
@@ -48,8 +68,16 @@ class MarkedFootage:
 
     def as_arrays(self) -> dict[str, np.ndarray]:
         """Returns it as a model stores it."""
-        things, shots = np.array(json.dumps(to_json(self.things))), np.array([(shot.start, shot.stop) for shot in self.shots])
-        return {"things": things, "masks": np.stack(masks_of(self.things)), "thumbnails": self.thumbnails, "shots": shots}
+        things, shots = (
+            np.array(json.dumps(to_json(self.things))),
+            np.array([(shot.start, shot.stop) for shot in self.shots]),
+        )
+        return {
+            "things": things,
+            "masks": np.stack(masks_of(self.things)),
+            "thumbnails": self.thumbnails,
+            "shots": shots,
+        }
 
     @classmethod
     def from_arrays(cls, stored: Mapping[str, np.ndarray]) -> "MarkedFootage | None":
@@ -60,7 +88,9 @@ class MarkedFootage:
 
 
 def _differences(known: Thumbnails, given: Thumbnails) -> np.ndarray:
-    """Returns the mean difference of each pair of frames, or infinity if they are not the same, beyond an offset in brightness."""
+    """Returns the mean difference of each pair of frames, or infinity if they are not the same, beyond an offset in
+    brightness.
+    """
     difference = given.mean(axis=-1, dtype=np.float32) - known.mean(axis=-1, dtype=np.float32)
     error = np.abs(difference - difference.mean(axis=(1, 2), keepdims=True).clip(-READER_ERROR, READER_ERROR))
     is_same = (error.mean(axis=(1, 2)) < MEAN_DIFFERENCE) & (error.max(axis=(1, 2), initial=0) < LARGEST_DIFFERENCE)

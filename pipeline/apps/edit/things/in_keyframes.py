@@ -21,7 +21,8 @@ from pipeline.io.images.pixels import LUMA, Picture, as_levels
 from pipeline.vision.masks import Area, Mask, within_distance
 
 REACH = 0.02
-"""As a share of the longer side. Changes this near to a thing belong to it, because nobody paints exactly within an outline."""
+"""As a share of the longer side.
+Changes this near to a thing belong to it, because nobody paints exactly within an outline."""
 EDGE = 2
 """In pixels. Colours this near to the outline are mixed with the background."""
 COLOURED_SHARE = 0.3
@@ -56,7 +57,9 @@ class Things:
     def hole(self) -> Hole:
         """Frames outside the range of a removed thing have a hole, too, because it hides the background there."""
         casting = tuple(thing.mask for thing in self.removed if thing.settings.shadow)
-        return Hole(partial(union, self.removed), partial(union, self.staying) if self.staying else None, self.plates, casting)
+        return Hole(
+            partial(union, self.removed), partial(union, self.staying) if self.staying else None, self.plates, casting
+        )
 
     @cached_property
     def luts(self) -> dict[FollowedThing, LUT]:
@@ -74,7 +77,9 @@ class Things:
             if thing.masks and not thing.settings.colour and thing.name not in self._coloured:
                 first, last = (thing.shot.numbers[thing.shot.frames[end]] for end in (0, -1))
                 problem = f"no keyframe of frames {first} to {last} changes the colours of {thing.name}"
-                raise InputError(f'{problem}: colour it in one, or name a colour in source.things, as in {thing.name}: "#2060ff"')
+                raise InputError(
+                    f'{problem}: colour it in one, or name a colour in source.things, as in {thing.name}: "#2060ff"'
+                )
 
     def taken_from(self, keyframes: Keyframes) -> dict[int, Keyframe]:
         """Returns the keyframes without what belongs to things. Keyframes that have nothing else are left out."""
@@ -82,8 +87,14 @@ class Things:
         return {t: keyframe for t, keyframe in rest.items() if keyframe is keyframes[t] or keyframe.changed.any()}
 
     def _without_things(self, t: int, keyframe: Keyframe) -> Keyframe:
-        things = [thing for thing in self.followed if t in thing.frames and thing.settings.do in ("remove", "colour", "blur")]
-        areas = {thing: area for thing in things if (area := ~thing.mask(t) if thing.settings.invert else thing.mask(t)).any()}
+        things = [
+            thing for thing in self.followed if t in thing.frames and thing.settings.do in ("remove", "colour", "blur")
+        ]
+        areas = {
+            thing: area
+            for thing in things
+            if (area := ~thing.mask(t) if thing.settings.invert else thing.mask(t)).any()
+        }
         if not areas:
             return keyframe
         near = {thing: within_distance(area, REACH * max(area.shape)) > 0 for thing, area in areas.items()}
@@ -103,15 +114,16 @@ class Things:
             return keyframe
         edited = np.where(explained[..., None], graded_keyframe.source, keyframe.edited)
         return replace(
-            keyframe, edited=edited, changed=keyframe.changed if grade else with_margin((edited != keyframe.source).any(axis=-1))
+            keyframe,
+            edited=edited,
+            changed=keyframe.changed if grade else with_margin((edited != keyframe.source).any(axis=-1)),
         )
 
     def _record_plate(self, t: int, keyframe: Keyframe, *, thing: FollowedThing, near: Area, grade: LUT | None) -> bool:
         """Returns whether somebody has painted the thing out."""
         gap = REACH * max(near.shape) / 2
-        painted = ~within_distance(
-            ~within_distance(255 * (_changed(keyframe) & near).astype(np.uint8), gap), gap - 1
-        )  # closes the gaps in it
+        # Close the gaps in it.
+        painted = ~within_distance(~within_distance(255 * (_changed(keyframe) & near).astype(np.uint8), gap), gap - 1)
         on_thing = (painted > 0) & (thing.mask(t) > 0)
         if not on_thing.any() or _same_detail(keyframe, on_thing) > STILL_THERE:
             return False
@@ -175,7 +187,10 @@ def _same_detail(keyframe: Keyframe, where: Area) -> float:
 
 
 def _usual_brightness(thing: FollowedThing) -> float:
-    """Returns the median brightness of the coloured area in the first marked frame. One value for all frames avoids flicker."""
+    """Returns the median brightness of the coloured area in the first marked frame.
+
+    One value for all frames avoids flicker.
+    """
     t = next((t for t, mask in thing.masks.items() if mask.any()), None)
     if t is None:
         return 128.0

@@ -10,7 +10,8 @@ from pipeline.vision.cut_outs import mean_around, smooth
 from pipeline.vision.masks import Mask, composited
 
 BLUR, BLUR_MARGIN = 1 / 6, 1 / 16
-"""As shares of a thing's size, the root of its area: the Gaussian that hides it, and how far that reaches beyond its outline."""
+"""As shares of a thing's size, the root of its area: the Gaussian that hides it, and how far that reaches beyond its
+outline."""
 LEAST_BLUR = 4.0
 """In pixels."""
 BACKGROUND_BLUR = 0.015
@@ -32,21 +33,31 @@ def with_lut(rgb: Picture, lut: LUT, matte: Mask) -> Picture:
 
 
 def tint(colour: str, usual: float) -> LUT:
-    """Returns a LUT that gives a colour, #rrggbb, to pixels of the `usual` brightness, and keeps shadows and highlights."""
-    target, brightness = np.frombuffer(bytes.fromhex(colour[1:]), np.uint8).astype(np.float32), (NODES @ LUMA)[..., None]
+    """Returns a LUT that gives a colour, #rrggbb, to pixels of the `usual` brightness, and keeps shadows and
+    highlights.
+    """
+    target, brightness = (
+        np.frombuffer(bytes.fromhex(colour[1:]), np.uint8).astype(np.float32),
+        (NODES @ LUMA)[..., None],
+    )
     shade = np.minimum((brightness + DARKEST) / (usual + DARKEST), 1)
     highlight = HIGHLIGHTS * np.maximum(brightness - usual, 0) / max(255 - usual, 1)
     return LUT((target * shade + (255 - target) * highlight).astype(np.float32))
 
 
 def blurred_inside(rgb: Picture, matte: Mask, least_area: float, strength: float) -> Picture:
-    """Hides a thing. The blur fades outside its outline, so nothing of it shows through. A half hidden thing counts as `least_area`."""
+    """Hides a thing. The blur fades outside its outline, so nothing of it shows through.
+
+    A half hidden thing counts as `least_area`.
+    """
     result, size = rgb.copy(), max(cv2.countNonZero(matte), least_area) ** 0.5
     if matte.any():
         sigma, margin = strength * max(BLUR * size, LEAST_BLUR), blur_margin(size)
         box = Box.of(matte, round(2 * margin + sigma)).slices
         distance = cv2.distanceTransform((matte[box] == 0).astype(np.uint8), cv2.DIST_L2, 3)
-        result[box] = composited(rgb[box], smooth(rgb[box].astype(np.float32), sigma), as_levels(255 * (2 - distance / margin)))
+        result[box] = composited(
+            rgb[box], smooth(rgb[box].astype(np.float32), sigma), as_levels(255 * (2 - distance / margin))
+        )
     return result
 
 

@@ -28,7 +28,10 @@ class Thing:
     """Where something is done with it."""
 
     def within(self, shot: range) -> "Thing":
-        """Returns the thing with only the masks of this shot. Without any, it is not in the shot. A still mask also holds across cuts."""
+        """Returns the thing with only the masks of this shot.
+
+        Without any, it is not in the shot. A still mask also holds across cuts.
+        """
         masks = {t: mask for t, mask in self.masks.items() if t in shot}
         if self.settings.still and self.masks and not masks:
             masks = {shot.start: self.masks[min(self.masks, key=lambda t: min(abs(t - shot[0]), abs(t - shot[-1])))]}
@@ -79,7 +82,10 @@ class FollowedThing:
         return float(max(map(cv2.countNonZero, self.masks.values()), default=0))
 
     def _track_at(self, t: int) -> MaskTrack | None:
-        """Returns a track that has frame t, if there is one. The first call follows the thing through the whole shot."""
+        """Returns a track that has frame t, if there is one.
+
+        The first call follows the thing through the whole shot.
+        """
         return self._track if self.masks else None
 
     @cached_property
@@ -102,7 +108,12 @@ def union(things: Sequence[FollowedThing], t: int) -> Mask:
 def to_json(things: Sequence[Thing]) -> list[dict[str, Any]]:
     """Returns all but the pixels, as JSON values."""
     return [
-        {"name": one.name, "settings": one.settings.counted(), "masks": [*one.masks], "frames": [one.frames.start, one.frames.stop]}
+        {
+            "name": one.name,
+            "settings": one.settings.counted(),
+            "masks": [*one.masks],
+            "frames": [one.frames.start, one.frames.stop],
+        }
         for one in things
     ]
 
@@ -115,6 +126,11 @@ def from_json(descriptions: Sequence[dict[str, Any]], masks: Iterable[Mask]) -> 
     """Undoes `to_json` and `masks_of`."""
     masks = iter(masks)
     return [
-        Thing(one["name"], params.Thing.model_validate(one["settings"]), {t: next(masks) for t in one["masks"]}, range(*one["frames"]))
+        Thing(
+            one["name"],
+            params.Thing.model_validate(one["settings"]),
+            {t: next(masks) for t in one["masks"]},
+            range(*one["frames"]),
+        )
         for one in descriptions
     ]

@@ -8,11 +8,16 @@ from pipeline.apps.edit.things.thing import FollowedThing
 from pipeline.frame_lists import format_frames
 from pipeline.vision.shots import LOST
 
-ORIGINALS = "only the result is blurred: do not share the report, keyframes, data/{dataset}/ or an export, which hold original frames"
+ORIGINALS = (
+    "only the result is blurred: "
+    "do not share the report, keyframes, data/{dataset}/ or an export, which hold original frames"
+)
 UNMARKED = "{name} is not followed in frames {frames}, because their shot has no mask: add one if it is there"
 UNSURE = "{name} is lost or unsure in frames {frames}: look at them, and add a mask of one that is wrong"
 PAINT_UNSURE = "the {name} is lost or unsure in frames {frames}: paint it in one of them, too"
-ABSENT = "{name} is not seen in frames {frames}, so nothing is blurred there: look whether it has really left the picture"
+ABSENT = (
+    "{name} is not seen in frames {frames}, so nothing is blurred there: look whether it has really left the picture"
+)
 WEAK = "the blur of {name} is too weak to hide a face in frames {frames}: for that, set its strength to 1 or more"
 
 
@@ -38,7 +43,10 @@ class Warnings:
 
     def __iter__(self) -> Iterator[str]:
         """Names all frames, however many there are."""
-        return (sentence.format(name=name, frames=format_frames(numbers)) for (name, sentence), numbers in self._frames.items())
+        return (
+            sentence.format(name=name, frames=format_frames(numbers))
+            for (name, sentence), numbers in self._frames.items()
+        )
 
 
 def title(name: str) -> str:

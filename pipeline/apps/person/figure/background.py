@@ -18,7 +18,8 @@ from pipeline.vision.masks import Area, grown
 Sample = tuple[Picture, Float32[np.ndarray, "h w"]]
 
 FAR, NEAR = 0.12, 0.02
-"""Distances from the person, relative to their height. Far pixels are preferred: near ones may show a shadow, or a hand that was missed."""
+"""Distances from the person, relative to their height.
+Far pixels are preferred: near ones may show a shadow, or a hand that was missed."""
 ENOUGH = 5, 2
 """How many frames must show a pixel from far, or else from near."""
 ROWS = 64
@@ -60,12 +61,17 @@ def median(frames: Iterable[Sample]) -> tuple[Picture, Area]:
     level = np.stack(levels)
     used = level > ((level == 2).sum(axis=0) >= ENOUGH[0])
     strips = (slice(top, top + ROWS) for top in range(0, level.shape[1], ROWS))
-    colours = np.concatenate([_median(np.stack([rgb[rows] for rgb in pictures], axis=-1), used[:, rows]) for rows in strips])
+    colours = np.concatenate(
+        [_median(np.stack([rgb[rows] for rgb in pictures], axis=-1), used[:, rows]) for rows in strips]
+    )
     return colours, used.sum(axis=0) >= min(ENOUGH[1], len(pictures))
 
 
 def without_shadows(frames: Sequence[Sample], people: Sequence[Skeleton]) -> Iterator[Sample]:
-    """Marks the person's shadow as near to them. The median then avoids it wherever enough frames show the lit ground."""
+    """Marks the person's shadow as near to them.
+
+    The median then avoids it wherever enough frames show the lit ground.
+    """
     scale = min(1.0, ground.HEIGHT / float(np.median([person.height for person in people])))
     size = frames[0][0].shape[1::-1]
     small = np.stack([resized(rgb, (round(size[0] * scale), round(size[1] * scale))) for rgb, _ in frames])

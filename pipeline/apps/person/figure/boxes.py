@@ -18,7 +18,10 @@ MARGIN = 0.11
 
 
 def following(keypoints: Float32[np.ndarray, "t 137 3"]) -> Float[np.ndarray, "t 3"]:
-    """The box moves with the person, and slowly grows and shrinks so that they fit. It glides through frames without them."""
+    """The box moves with the person, and slowly grows and shrinks so that they fit.
+
+    It glides through frames without them.
+    """
     seen = np.flatnonzero((keypoints[..., 2] > 0).any(axis=1))
     points = np.where(keypoints[seen, :, 2:] > 0, keypoints[seen, :, :2], np.nan)
     low, high = np.nanmin(points, axis=1), np.nanmax(points, axis=1)
@@ -36,7 +39,10 @@ def following(keypoints: Float32[np.ndarray, "t 137 3"]) -> Float[np.ndarray, "t
 
 
 def into(box: PersonBox, width: int, height: int) -> Float[np.ndarray, "2 3"]:
-    """Returns the affine map from the whole frame to a picture of the box. A picture of another shape shows its middle."""
+    """Returns the affine map from the whole frame to a picture of the box.
+
+    A picture of another shape shows its middle.
+    """
     scale = max(height, width / ASPECT) / box[2]
     return np.array([[scale, 0, (width - 1) / 2 - scale * box[0]], [0, scale, (height - 1) / 2 - scale * box[1]]])
 
@@ -44,7 +50,9 @@ def into(box: PersonBox, width: int, height: int) -> Float[np.ndarray, "2 3"]:
 def window(box: PersonBox, shape: tuple[int, ...]) -> Box:
     """Returns the pixels of the box that are inside a frame of this shape."""
     reach = box[2] * np.array([ASPECT, 1]) / 2
-    (left, top), (right, bottom) = np.array([box[:2] - reach, box[:2] + reach]).round().astype(int).clip(0, shape[1::-1]).tolist()
+    (left, top), (right, bottom) = (
+        np.array([box[:2] - reach, box[:2] + reach]).round().astype(int).clip(0, shape[1::-1]).tolist()
+    )
     return Box(left, top, right - left, bottom - top)
 
 
@@ -53,10 +61,14 @@ def cut(image: np.ndarray, box: PersonBox, width: int, height: int, margin: int 
     matrix = into(box, width, height)
     matrix[0, 2] += margin
     smooth = cv2.GaussianBlur(image, (0, 0), 0.35 / matrix[0, 0]) if matrix[0, 0] < 0.7 else image
-    return cv2.warpAffine(smooth, matrix, (width + 2 * margin, height), flags=cv2.INTER_CUBIC, borderMode=cv2.BORDER_REPLICATE)
+    return cv2.warpAffine(
+        smooth, matrix, (width + 2 * margin, height), flags=cv2.INTER_CUBIC, borderMode=cv2.BORDER_REPLICATE
+    )
 
 
-def out_of(points: Float[np.ndarray, "t n 2"], boxes: Float[np.ndarray, "t 3"], width: int, height: int) -> Float[np.ndarray, "t n 2"]:
+def out_of(
+    points: Float[np.ndarray, "t n 2"], boxes: Float[np.ndarray, "t 3"], width: int, height: int
+) -> Float[np.ndarray, "t n 2"]:
     """Returns the places in the whole frame of points in pictures of the boxes."""
     matrices = np.stack([into(box, width, height) for box in boxes])
     return (points - matrices[:, None, :, 2]) / matrices[:, :1, :1]

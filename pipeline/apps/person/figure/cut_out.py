@@ -58,19 +58,33 @@ class CutOut:
     corrects_all_outlines = True
     """Whether the still background is taken out of each outline, or only out of the first."""
 
-    def __init__(self, name: str, footage: Footage, clips: Sequence[range], *, train_frames: int = 0, marked: Marked | None = None) -> None:
+    def __init__(
+        self,
+        name: str,
+        footage: Footage,
+        clips: Sequence[range],
+        *,
+        train_frames: int = 0,
+        marked: Marked | None = None,
+    ) -> None:
         """Only the first `train_frames` give the background; 0 = all."""
         self.name, self.footage, self.marked = name, footage, marked
         self.used = [t for clip in clips for t in clip]
         self.train_frames = train_frames or footage.num_frames
 
     def _find(self) -> tuple[dict[int, np.ndarray], dict[int, Homography | None]]:
-        """Returns the keypoints in the frames that show the person, and the homographies of those in which the sway was looked for."""
+        """Returns the keypoints in the frames that show the person, and the homographies of those in which the sway was
+        looked for.
+        """
         needed = [*self.used, self.marked.frame] if self.marked else self.used
-        frames = np.unique(np.add.outer(needed, range(-AROUND, AROUND + 1)).clip(0, self.footage.num_frames - 1)).tolist()
+        frames = np.unique(
+            np.add.outer(needed, range(-AROUND, AROUND + 1)).clip(0, self.footage.num_frames - 1)
+        ).tolist()
         training = [t for t in self.used if t < self.train_frames]
         everybody, homographies = {}, {}
-        for t, people, sway in people_and_sway(self.footage, frames, training[len(training) // 2], "finding the person"):
+        for t, people, sway in people_and_sway(
+            self.footage, frames, training[len(training) // 2], "finding the person"
+        ):
             everybody[t] = people
             if t % EVERY == 0:
                 homographies[t] = sway()
@@ -88,14 +102,23 @@ class CutOut:
         person, sway = self._find()
         found = {t: homography for t, homography in sway.items() if homography is not None}
         if len(found) < (STABILIZED - 0.1) * len(sway):
-            raise InputError(f"{self.name}: the camera moves too much: set source.cut_out to false, and pose.backend to mediapipe")
+            raise InputError(
+                f"{self.name}: the camera moves too much: set source.cut_out to false, and pose.backend to mediapipe"
+            )
         if not person or min(person) >= self.train_frames:
-            raise InputError(f"{self.name}: no person was found: use footage that shows one, with their head and their hips")
+            raise InputError(
+                f"{self.name}: no person was found: use footage that shows one, with their head and their hips"
+            )
         if max(person) < self.train_frames < self.footage.num_frames:
-            raise InputError(f"{self.name}: the person is not in the last frames, which are for testing: end source.frame_range earlier")
+            raise InputError(
+                f"{self.name}: the person is not in the last frames, which are for testing: "
+                "end source.frame_range earlier"
+            )
         people = [person.get(t, np.zeros((POINTS, 3), np.float32)) for t in range(self.footage.num_frames)]
         entries = np.reshape([one / one[2, 2] for one in found.values()], (-1, 9)).T
-        homographies = np.stack([np.interp(range(len(people)), list(found), entry) for entry in entries], axis=1).reshape(-1, 3, 3)
+        homographies = np.stack(
+            [np.interp(range(len(people)), list(found), entry) for entry in entries], axis=1
+        ).reshape(-1, 3, 3)
         for keypoints, homography in zip(people, homographies, strict=True):
             keypoints[:, :2] = np.where(keypoints[:, 2:] > 0, transformed(keypoints[:, :2], homography), 0)
         return list(map(Seen, homographies, people))
@@ -107,7 +130,11 @@ class CutOut:
     @cached_property
     def least_seen(self) -> float:
         """A reference shows at least this share of the person: as much as the usual training frame."""
-        return float(np.median([skeleton.share_seen(one.keypoints) for one in self.seen[: self.train_frames] if one.keypoints.any()]))
+        return float(
+            np.median(
+                [skeleton.share_seen(one.keypoints) for one in self.seen[: self.train_frames] if one.keypoints.any()]
+            )
+        )
 
     @cached_property
     def size(self) -> tuple[int, int]:
@@ -124,8 +151,13 @@ class CutOut:
         return round(height * boxes.ASPECT), height
 
     def steady(self, t: int, image: np.ndarray, behind: np.ndarray) -> np.ndarray:
-        """Returns a stabilized frame. Its border is repeated, so that cut-off legs go on. Older data sets show `behind` there."""
-        return cv2.warpPerspective(image, self.seen[t].homography, self.size, flags=cv2.INTER_CUBIC, borderMode=cv2.BORDER_REPLICATE)
+        """Returns a stabilized frame. Its border is repeated, so that cut-off legs go on.
+
+        Older data sets show `behind` there.
+        """
+        return cv2.warpPerspective(
+            image, self.seen[t].homography, self.size, flags=cv2.INTER_CUBIC, borderMode=cv2.BORDER_REPLICATE
+        )
 
     def read(self, frames: Sequence[int], title: str = "") -> Iterator[tuple[int, Picture]]:
         return zip(frames, track(ahead(self.footage.pictures_at(frames)), title, len(frames)), strict=True)
@@ -133,7 +165,8 @@ class CutOut:
     @cached_property
     def scene(self) -> screen.Scene:
         around, colours = self.boxes, [np.zeros((1, 3), np.uint8)]
-        with_person = np.flatnonzero([one.keypoints.any() for one in self.seen[: self.train_frames]])  # others may show a part of them
+        # others may show a part of them
+        with_person = np.flatnonzero([one.keypoints.any() for one in self.seen[: self.train_frames]])
         chosen = np.unique(with_person[np.linspace(0, len(with_person) - 1, BACKGROUND_FRAMES).astype(int)]).tolist()
 
         def frames() -> Iterator[tuple[Picture, np.ndarray]]:
@@ -142,7 +175,9 @@ class CutOut:
                 square, probability, matrix = _square(rgb, homography, around[t], 256)
                 colours.append(square[probability > 0.9][::20])
                 free = cv2.warpAffine(probability, matrix, size, flags=cv2.INTER_LINEAR | cv2.WARP_INVERSE_MAP) < 0.1
-                distance = cv2.distanceTransform(free.astype(np.uint8), cv2.DIST_L2, 3).clip(0, 1e4) / np.float32(around[t, 2])
+                distance = cv2.distanceTransform(free.astype(np.uint8), cv2.DIST_L2, 3).clip(0, 1e4) / np.float32(
+                    around[t, 2]
+                )
                 yield stabilized(rgb, homography, rgb), distance * shown(homography, size)
 
         return screen.Scene(background(frames()), screen.screen_for(np.concatenate(colours)), around, self.footage.bars)
@@ -150,7 +185,9 @@ class CutOut:
     def in_boxes(self) -> Iterator[InBox]:
         yield from self.in_all_frames(self._before_screen, self.used, self.scene.screen)
 
-    def in_all_frames(self, cut: Callable[[int, Picture], InBox], frames: Sequence[int], colour: screen.Colour) -> Iterator[InBox]:
+    def in_all_frames(
+        self, cut: Callable[[int, Picture], InBox], frames: Sequence[int], colour: screen.Colour
+    ) -> Iterator[InBox]:
         """Calls `cut` for these frames. The others are an empty screen."""
         empty = np.broadcast_to(colour, (*self.box_size[::-1], 3)).copy(), np.zeros((0, POINTS, 3), np.float32)
         read, chosen = self.read(frames), set(frames)
@@ -175,7 +212,9 @@ class CutOut:
             yield stabilized(rgb, self.seen[t].homography, self.scene.background)
 
 
-def people_and_sway(footage: Footage, frames: Sequence[int], reference: int, title: str) -> Iterator[tuple[int, list[Sighting], Sway]]:
+def people_and_sway(
+    footage: Footage, frames: Sequence[int], reference: int, title: str
+) -> Iterator[tuple[int, list[Sighting], Sway]]:
     """Yields each frame with everybody in it, and a function that finds its homography to the frame `reference`."""
     ((_, still, people),) = identity.sightings(footage, [reference], "")
     stabilizer = Stabilizer(still, _bodies(people, still.shape))
@@ -193,13 +232,19 @@ def only_sways(footage: Footage) -> bool:
 def _bodies(people: Sequence[Sighting], shape: tuple[int, ...]) -> Area:
     """Returns where the people are, at a small size."""
     pixels = skeleton.pixels_of(shape, max(1, max(shape) // 160))
-    return np.any([np.zeros(pixels.shape, bool), *(one.body.distances(pixels).min(axis=0) < LOOSE for one in people)], axis=0)
+    return np.any(
+        [np.zeros(pixels.shape, bool), *(one.body.distances(pixels).min(axis=0) < LOOSE for one in people)], axis=0
+    )
 
 
-def _square(rgb: Picture, homography: Homography, box: boxes.PersonBox, height: int) -> tuple[Picture, np.ndarray, np.ndarray]:
-    """Returns a stabilized square around the box, the probability of the person in each pixel, and the affine map to the square.
+def _square(
+    rgb: Picture, homography: Homography, box: boxes.PersonBox, height: int
+) -> tuple[Picture, np.ndarray, np.ndarray]:
+    """Returns a stabilized square around the box, the probability of the person in each pixel, and the affine map to
+    the square.
 
-    `height` is the height of the box in the square. The probability comes from MediaPipe's network for the points of a body.
+    `height` is the height of the box in the square.
+    The probability comes from MediaPipe's network for the points of a body.
     """
     net, side = network("person_points"), height + 2 * (height // 14)
     matrix = Square(box[0], box[1], box[2] * side / height).to_input(side)

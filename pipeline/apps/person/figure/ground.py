@@ -1,4 +1,7 @@
-"""The shadow of a person. It is stored as a picture of the ground, with their feet in the middle and in units of their height."""
+"""The shadow of a person.
+
+It is stored as a picture of the ground, with their feet in the middle and in units of their height.
+"""
 
 import cv2
 import numpy as np
@@ -20,7 +23,8 @@ NEAR_FEET = 0.1
 FADING = 16
 """In pixels of a Shadow: a longer one fades out at the border."""
 CONTACT = 0.4, 0.07, 0.018
-"""The soft shadow under a foot: its darkness, and its width and depth as standard deviations, relative to the height."""
+"""The soft shadow under a foot: its darkness, and its width and depth as standard deviations, relative to the
+height."""
 LIFTED = 0.08
 """Relative to the height: the shadow of a foot that is so far above the other has faded to a third."""
 
@@ -42,7 +46,9 @@ def at_feet(dark: Area, person: Skeleton) -> Area:
     near = np.zeros(dark.shape, np.uint8)
     for foot in person.points[FEET]:
         cv2.circle(near, (round(foot.real), round(foot.imag)), round(NEAR_FEET * person.height), 1, cv2.FILLED)
-    return shadows.touching(cv2.morphologyEx(dark.astype(np.uint8), cv2.MORPH_OPEN, np.ones((2, 2), np.uint8)) > 0, near > 0)
+    return shadows.touching(
+        cv2.morphologyEx(dark.astype(np.uint8), cv2.MORPH_OPEN, np.ones((2, 2), np.uint8)) > 0, near > 0
+    )
 
 
 def shaded(background: Picture, filmed: Weight, person: Skeleton) -> Picture:

@@ -1,7 +1,8 @@
 """Tells one person from the others in a video, also in frames that are minutes apart.
 
-Poses in successive frames are linked to tracks. The person's first track is the marked one, or else that of the clothes which are seen
-most and largest. Other tracks join it if their clothes are alike, and the person could have walked there.
+Poses in successive frames are linked to tracks.
+The person's first track is the marked one, or else that of the clothes which are seen most and largest.
+Other tracks join it if their clothes are alike, and the person could have walked there.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -29,11 +30,13 @@ SURVEYED = 30
 NEAR_ENDS = 30, 60, 120, 180, 240, 360, 480
 """It also takes the frames at these distances from both ends of a long one, where people walk in and out."""
 JUMP, SPEED = 0.15, 0.05
-"""Relative to the person's height: how far the torso may be from its last place, and how much further with each frame."""
+"""Relative to the person's height: how far the torso may be from its last place, and how much further with each
+frame."""
 ALIKE = 0.25
 """The largest mean difference between the logarithms of the colours of the same clothes."""
 AROUND, OUTLIER, SMALLEST_OUTLIER = 30, 2.2, 0.18
-"""A frame is left out if it differs from those AROUND it by OUTLIER times as much as usual, and by at least SMALLEST_OUTLIER."""
+"""A frame is left out if it differs from those AROUND it by OUTLIER times as much as usual, and by at least
+SMALLEST_OUTLIER."""
 SIZE_COST = 0.2
 """The logarithm of the ratio of two heights counts this much towards ALIKE. Bystanders are mostly further away."""
 PLACE_COST = 0.3
@@ -96,12 +99,15 @@ def survey(footage: Footage, marked: Marked | None) -> Track:
     frames.update(near_ends, (footage.num_frames - t for t in near_ends))
     if marked:
         frames.add(marked.frame)
-    return one_person({t: people for t, _, people in sightings(footage, sorted(frames), "looking for the person")}, marked)
+    return one_person(
+        {t: people for t, _, people in sightings(footage, sorted(frames), "looking for the person")}, marked
+    )
 
 
 def one_person(found: Mapping[int, Sequence[Sighting]], marked: Marked | None) -> Track:
     """Takes everybody in each frame. Frames that show only others are not in the result."""
-    is_alone = all(len(people) < 2 for people in found.values())  # then other colours only come from a turn, or from what they hold
+    # then other colours only come from a turn, or from what they hold
+    is_alone = all(len(people) < 2 for people in found.values())
     tracks = _tracks(found, is_alone=is_alone)
     if not tracks:
         return {}
@@ -124,7 +130,10 @@ def one_person(found: Mapping[int, Sequence[Sighting]], marked: Marked | None) -
 
 
 def _without_outliers(person: Track) -> Track:
-    """Where two people overlap, the pose can slide onto the other one for a while. Its clothes then differ from those around that time."""
+    """Where two people overlap, the pose can slide onto the other one for a while.
+
+    Its clothes then differ from those around that time.
+    """
     differences = {}
     for t, one in person.items():
         around = {other: person[other] for other in range(t - AROUND, t + AROUND + 1) if other in person}
@@ -173,7 +182,10 @@ def _marked_track(tracks: Sequence[Track], marked: Marked) -> int:
     bodies = {n: one[marked.frame].body for n, one in enumerate(tracks) if marked.frame in one}
     fitting = [n for n, body in bodies.items() if body.fits(marked.mask > 127)]
     if not fitting:
-        raise InputError("no person was found inside source.mask: check the frame's number in its name, or paint it for another frame")
+        raise InputError(
+            "no person was found inside source.mask: "
+            "check the frame's number in its name, or paint it for another frame"
+        )
     return max(fitting, key=lambda n: bodies[n].colours(marked.mask[..., None]).mean())
 
 

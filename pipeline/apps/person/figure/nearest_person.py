@@ -1,4 +1,7 @@
-"""How data sets of 0.2.0 to 0.4.0 find their person: `source.same_person: false`. Their trainings depend on these exact results."""
+"""How data sets of 0.2.0 to 0.4.0 find their person: `source.same_person: false`.
+
+Their trainings depend on these exact results.
+"""
 
 import numpy as np
 
@@ -44,6 +47,10 @@ def _main_person(found: list[tuple[np.ndarray, float]], before: np.ndarray | Non
         return keypoints[BODY][keypoints[BODY, 2] > 0, :2]
 
     def cost(one: np.ndarray) -> float:
-        return float(-np.ptp(body(one)[:, 1]) if before is None else np.linalg.norm(body(one).mean(axis=0) - body(before).mean(axis=0)))
+        return float(
+            -np.ptp(body(one)[:, 1])
+            if before is None
+            else np.linalg.norm(body(one).mean(axis=0) - body(before).mean(axis=0))
+        )
 
     return min((one for one, _ in found if one[BODY, 2].any()), key=cost, default=np.zeros((POINTS, 3), np.float32))

@@ -23,13 +23,17 @@ SIZE = 576, 768
 SURE = 2.0
 """A mask is sure if few of its logits are nearer to 0 than this."""
 STILL, MOVING = 10, 30
-"""In levels: a pixel is background if it differs less from it than the first, and something else if more than the second."""
+"""In levels: a pixel is background if it differs less from it than the first, and something else if more than the
+second."""
 REACH = 0.1
-"""Relative to the person's height: how far from the bones moving pieces are looked at. Those mostly on the bones are the person."""
+"""Relative to the person's height: how far from the bones moving pieces are looked at.
+Those mostly on the bones are the person."""
 BINS, RARE = 4, 0.02
-"""Colours are counted in so many steps of each channel. The person wears those that have more than this share of their pixels."""
+"""Colours are counted in so many steps of each channel.
+The person wears those that have more than this share of their pixels."""
 THINNEST = 0.01
-"""Relative to the person's height: corrections are at least twice as thick. Thinner ones come from noise, or from blurred edges."""
+"""Relative to the person's height: corrections are at least twice as thick.
+Thinner ones come from noise, or from blurred edges."""
 
 
 @torch.inference_mode()
@@ -55,7 +59,9 @@ def held_against(mask: Area, view: View) -> Area:
     return shadows.touching(kept, depth < 0)
 
 
-def followed(marked: Picture, mask: Area, views: Iterable[tuple[int, View]], device: str, *, without_still: bool) -> Iterator[CoarseMask]:
+def followed(
+    marked: Picture, mask: Area, views: Iterable[tuple[int, View]], device: str, *, without_still: bool
+) -> Iterator[CoarseMask]:
     """Yields the outline in each frame. Its coverage is 0 if it does not fit the pose, and else 1.
 
     After a gap in the frame numbers, or an outline that does not fit, SAM starts again from the marked picture.
@@ -91,7 +97,8 @@ def _without_area(logits: np.ndarray, area: Area) -> np.ndarray:
 def taken_in(mask: Area, view: View, worn: UInt8[np.ndarray, "n 3"]) -> Area:
     """Returns the still background in a mask. `worn`: the pixels of the person in another frame.
 
-    Clothes can look like the background. So a still piece stays if it lies on the bones, and has a colour that the person wears.
+    Clothes can look like the background.
+    So a still piece stays if it lies on the bones, and has a colour that the person wears.
     """
     still = _thick(mask & view.is_known & (view.difference < STILL), _radius(view))
     is_worn = np.bincount(_colour_bins(worn), minlength=BINS**3) > RARE * len(worn)

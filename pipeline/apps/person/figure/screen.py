@@ -1,4 +1,5 @@
-"""A cut-out person stands before a screen of one colour, as in a film studio. So the three colours of a frame also hold their outline.
+"""A cut-out person stands before a screen of one colour, as in a film studio.
+So the three colours of a frame also hold their outline.
 
 Networks learn the screen at once, and all stages and exported models can treat these frames as any others.
 """
@@ -26,13 +27,16 @@ SURE = 0.15, 0.75
 """A pixel is all person below the first share of the screen's colour, and all background above the second."""
 FILE = paths.SCENE
 PERSON_FILE = "person.zip"
-"""With `source.real_pixels`. In a training clip: see tracked.py. In a synthesized clip: the whole frames, without bars."""
+"""With `source.real_pixels`. In a training clip: see tracked.py.
+In a synthesized clip: the whole frames, without bars."""
 BOX_DECIMALS = 3
 """Boxes are stored with this precision."""
 
 
 def share_of(screen: Colour, rgb: np.ndarray) -> np.ndarray:
-    """Returns how much of the screen's colour is in each pixel: 1 for the screen itself, 0 or less for grey and for other colours."""
+    """Returns how much of the screen's colour is in each pixel: 1 for the screen itself, 0 or less for grey and for
+    other colours.
+    """
     high = screen == screen.max()
     return (rgb[..., high].min(axis=-1).astype(np.float32) - rgb[..., ~high].max(axis=-1)) / np.ptp(screen)
 
@@ -43,7 +47,10 @@ def screen_for(colours: UInt8[np.ndarray, "n 3"]) -> Colour:
 
 
 def _spill(screen: Colour, rgb: np.ndarray) -> np.ndarray:
-    """Returns how much the screen's channels exceed the mean of the others. This also finds skin that a green screen tints yellow."""
+    """Returns how much the screen's channels exceed the mean of the others.
+
+    This also finds skin that a green screen tints yellow.
+    """
     high = screen == screen.max()
     return np.maximum(rgb[..., high].min(axis=-1) - rgb[..., ~high].mean(axis=-1, dtype=np.float32), 0)
 
@@ -59,7 +66,9 @@ def keyed(rgb: Picture, behind: Picture, screen: Colour) -> Picture:
 
 
 def layer(rgb: Picture, box: boxes.PersonBox, window: Box, screen: Colour) -> Float32[np.ndarray, "h w 4"]:
-    """Returns a picture of the box in a window of the whole frame: its colours, multiplied by its matte, and that matte."""
+    """Returns a picture of the box in a window of the whole frame: its colours, multiplied by its matte, and that
+    matte.
+    """
     back = cv2.invertAffineTransform(boxes.into(box, *rgb.shape[1::-1]))
     back[:, 2] -= window.left, window.top
     large = cv2.warpAffine(rgb, back, (window.width, window.height), flags=cv2.INTER_CUBIC, borderValue=screen.tolist())
@@ -85,7 +94,9 @@ def laid_over(background: Picture, rgb: Picture, box: boxes.PersonBox, screen: C
     (left, top), (right, bottom) = corners.astype(int).clip(0, background.shape[1::-1]).tolist()
     if left < right and top < bottom:
         back[:, 2] -= left, top
-        large = cv2.warpAffine(rgb, back, (right - left, bottom - top), flags=cv2.INTER_CUBIC, borderValue=screen.tolist())
+        large = cv2.warpAffine(
+            rgb, back, (right - left, bottom - top), flags=cv2.INTER_CUBIC, borderValue=screen.tolist()
+        )
         whole[top:bottom, left:right] = keyed(large, whole[top:bottom, left:right], screen)
     return whole
 
@@ -108,11 +119,18 @@ class Scene:
             return None
         file = arrays.reading(clip / FILE)
         about = file.attributes
-        return cls(file["background"][0], np.array(about["screen"], np.uint8), np.array(about["boxes"]), about.get("bars", ()))
+        return cls(
+            file["background"][0], np.array(about["screen"], np.uint8), np.array(about["boxes"]), about.get("bars", ())
+        )
 
     def write(self, clip: Path, frames: range, real: Iterable[Picture] = ()) -> None:
-        about = {"screen": self.screen.tolist(), "boxes": self.boxes[frames.start : frames.stop].round(BOX_DECIMALS).tolist()}
-        arrays.write(clip / FILE, about | ({"bars": self.bars} if self.bars else {}), background=[self.background], rgb=real)
+        about = {
+            "screen": self.screen.tolist(),
+            "boxes": self.boxes[frames.start : frames.stop].round(BOX_DECIMALS).tolist(),
+        }
+        arrays.write(
+            clip / FILE, about | ({"bars": self.bars} if self.bars else {}), background=[self.background], rgb=real
+        )
 
     def whole(self, rgb: Picture, t: int) -> Picture:
         return with_bars(laid_over(self.background, rgb, self.boxes[t], self.screen), self.bars)
@@ -130,7 +148,10 @@ class Scene:
 
 
 def statistics(dataset: str, source: params.Source) -> dict[str, np.ndarray]:
-    """Returns what the model of a cut-out person remembers of the scene of its training clips. Empty for other clips."""
+    """Returns what the model of a cut-out person remembers of the scene of its training clips.
+
+    Empty for other clips.
+    """
     folder = paths.stage(dataset, "clips")
     clips = [folder / row["clip"] for row in manifest.clips(folder, "train")]
     scene = Scene.of(clips[0])
@@ -138,7 +159,12 @@ def statistics(dataset: str, source: params.Source) -> dict[str, np.ndarray]:
         return {}
     all_boxes = np.concatenate([arrays.reading(clip / FILE).attributes["boxes"] for clip in clips])
     height, width = arrays.reading(clips[0] / "frames.zip")["rgb"].shape[1:3]
-    statistics = {"background": scene.background, "screen": scene.screen, "boxes": all_boxes, "box_size": np.array((width, height))}
+    statistics = {
+        "background": scene.background,
+        "screen": scene.screen,
+        "boxes": all_boxes,
+        "box_size": np.array((width, height)),
+    }
     return statistics | ({"bars": np.array(scene.bars)} if scene.bars else {})
 
 

@@ -31,7 +31,8 @@ class Bone(NamedTuple):
     radius: float
     """Relative to the height of the person."""
     beyond: float = 0.0
-    """How far it goes on after its end, as a share of its length. A forearm includes the hand, and the neck ends early."""
+    """How far it goes on after its end, as a share of its length.
+    A forearm includes the hand, and the neck ends early."""
 
 
 BONES = (
@@ -45,7 +46,9 @@ BONES = (
     *(Bone(TORSO, NECK, shoulder, 0.032) for shoulder in (2, 5)),
     *(Bone(TORSO, NECK, ear, 0.022, beyond=-0.35) for ear in EARS),
 )
-PART, START, END, RADIUS, BEYOND = (np.array(column, np.float32 if n > 2 else int) for n, column in enumerate(zip(*BONES, strict=True)))
+PART, START, END, RADIUS, BEYOND = (
+    np.array(column, np.float32 if n > 2 else int) for n, column in enumerate(zip(*BONES, strict=True))
+)
 NEEDED = sorted({*START.tolist(), *END.tolist(), *OF_HEAD, *FEET})
 PARENTS = {NECK: NECK, **dict.fromkeys([*OF_HEAD, 2, 5, MIDDLE_OF_HIPS], NECK), 9: MIDDLE_OF_HIPS, 12: MIDDLE_OF_HIPS}
 PARENTS |= {bone.end: bone.start for bone in BONES[2:]} | {21: 14, 24: 11}
@@ -115,7 +118,9 @@ class Skeleton:
         direction = np.where(along == 0, 1j, along / (np.abs(along) + 1e-6))
         spots = start + along * SPOTS.real + direction * 1j * SPOTS.imag * RADIUS[:, None, None] * self.height
         smooth = cv2.blur(image, (round(SPOT_SIZE * self.height) | 1,) * 2)
-        return np.atleast_3d(sampled(smooth, np.dstack([spots[:, 0].real, spots[:, 0].imag]).astype(np.float32))).astype(np.float32)
+        return np.atleast_3d(
+            sampled(smooth, np.dstack([spots[:, 0].real, spots[:, 0].imag]).astype(np.float32))
+        ).astype(np.float32)
 
     def fits(self, outline: Area) -> bool:
         """Whether an outline has a part of the head and of the torso. Limbs may be hidden."""
@@ -123,7 +128,10 @@ class Skeleton:
         return bool(covered[[HEAD, TORSO]].min() >= LEAST_COVERED)
 
     def carried(self, pixels: Pixels, other: "Skeleton") -> Complex64[np.ndarray, "bones h w"]:
-        """Where each bone takes the pixels in the other pose. Bones stretch, but keep their thickness. The head is rigid."""
+        """Where each bone takes the pixels in the other pose.
+
+        Bones stretch, but keep their thickness. The head is rigid.
+        """
         (start, along), (other_start, other_along) = self._bones(), other._bones()
         position = self._position(pixels).clip(0, 1)
         turn = other_along * along.conj() / (self.height * other.height) + SHORT**2
@@ -155,14 +163,18 @@ def of_frames(keypoints: Float32[np.ndarray, "t 137 3"]) -> list[Skeleton]:
         return np.interp(range(len(values)), np.flatnonzero(known), values[known]) if known.any() else 0 * values
 
     points = np.zeros_like(places)
-    points[:] = in_all_frames((places * is_seen).sum(axis=1) / is_seen.sum(axis=1).clip(1), is_seen.sum(axis=1) > 0)[:, None]
+    points[:] = in_all_frames((places * is_seen).sum(axis=1) / is_seen.sum(axis=1).clip(1), is_seen.sum(axis=1) > 0)[
+        :, None
+    ]
     for n, parent in PARENTS.items():  # a point that is never seen stays at its parent
         points[:, n] = points[:, parent] + in_all_frames(places[:, n] - points[:, parent], is_seen[:, n])
     points = scipy.ndimage.gaussian_filter1d(points, JITTER, axis=0, mode="nearest")
     legs = [np.abs(np.diff(points[:, hip : hip + 3])).sum(axis=1) for hip in (9, 12)]
     torso = np.abs(points[:, NECK] - points[:, MIDDLE_OF_HIPS])
     heights = (torso + np.max([*legs, torso], axis=0)) / TORSO_AND_LEG
-    heights = scipy.ndimage.gaussian_filter1d(scipy.ndimage.percentile_filter(heights, 80, 45, mode="nearest"), 10, mode="nearest")
+    heights = scipy.ndimage.gaussian_filter1d(
+        scipy.ndimage.percentile_filter(heights, 80, 45, mode="nearest"), 10, mode="nearest"
+    )
     return list(map(Skeleton, points, heights.clip(8).tolist()))
 
 

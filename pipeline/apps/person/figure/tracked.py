@@ -1,4 +1,5 @@
-"""Cuts a person out with the outline that SAM 2 follows, for `source.real_pixels`. SAM sees only the frames of the clips.
+"""Cuts a person out with the outline that SAM 2 follows, for `source.real_pixels`.
+SAM sees only the frames of the clips.
 
 Training clips also get person.zip, from which the model takes its references:
     rgba        the person in their box, at about the size of the footage
@@ -35,7 +36,8 @@ from pipeline.vision.tracking.coarse_mask import CoarseMask
 from pipeline.vision.tracking.matte import matte
 
 TRIALS = 6
-"""SAM is asked for the first mask in the frame with the most usual colours of so many periods. The surest mask counts."""
+"""SAM is asked for the first mask in the frame with the most usual colours of so many periods.
+The surest mask counts."""
 
 
 class Tracked:
@@ -56,19 +58,27 @@ class Tracked:
         """Clips must come in their order, because the video is read only once for all of them."""
         filmed, background = islice(self._unwritten, len(frames)), self._scene.background
         if is_test:
-            return self._scene.write(clip, frames, (stabilized(rgb, self._person.seen[t].homography, background) for t, rgb in filmed))
+            return self._scene.write(
+                clip, frames, (stabilized(rgb, self._person.seen[t].homography, background) for t, rgb in filmed)
+            )
         real = ((t, self._stabilized(t, rgb, background)) for t, rgb in filmed)
         self._scene.write(clip, frames)
         size = self._person.usual_size(self._person.largest_reference)
         in_boxes = [self._skeleton_in_box(t, size) for t in frames]
-        about = {"heights": [one.height for one in in_boxes], "is_whole": [t in self._outlines and self._is_whole(t) for t in frames]}
+        about = {
+            "heights": [one.height for one in in_boxes],
+            "is_whole": [t in self._outlines and self._is_whole(t) for t in frames],
+        }
         with arrays.writing(clip / screen.PERSON_FILE, about, fast=True) as writer:
             for (t, rgb), in_box in zip(track(real, f"storing {clip.name}", len(frames)), in_boxes, strict=True):
                 picture = boxes.cut(rgb, self._person.boxes[t], *size)
                 alpha = matte(picture, replace(self._outlines.get(t, CoarseMask.absent(0.0)), window=Box(0, 0, *size)))
                 writer.append("rgba", as_rgba(picture, alpha))
                 writer.append("points", np.stack([in_box.points.real, in_box.points.imag], axis=-1))
-                writer.append("shadow", ground.shadow(rgb, self._scene.background, self._in_frame(alpha > 0, t), self._skeletons[t]))
+                writer.append(
+                    "shadow",
+                    ground.shadow(rgb, self._scene.background, self._in_frame(alpha > 0, t), self._skeletons[t]),
+                )
 
     def _is_whole(self, t: int) -> bool:
         return skeleton.share_seen(self._person.seen[t].keypoints) >= self._person.least_seen
@@ -80,10 +90,19 @@ class Tracked:
     @cached_property
     def _samples(self) -> dict[int, Picture]:
         """Stabilized frames from all over the training clips. They give the background."""
-        usable = [t for t in self._person.used if t < self._person.train_frames and self._person.seen[t].keypoints.any()]
+        usable = [
+            t for t in self._person.used if t < self._person.train_frames and self._person.seen[t].keypoints.any()
+        ]
         if not usable:
-            raise InputError(f"{self._person.name}: nobody is in the training clips: set source.frame_range to the part with the person")
-        return dict(self._read({usable[n] for n in np.linspace(0, len(usable) - 1, BACKGROUND_FRAMES).astype(int)}, "reading the video"))
+            raise InputError(
+                f"{self._person.name}: nobody is in the training clips: "
+                "set source.frame_range to the part with the person"
+            )
+        return dict(
+            self._read(
+                {usable[n] for n in np.linspace(0, len(usable) - 1, BACKGROUND_FRAMES).astype(int)}, "reading the video"
+            )
+        )
 
     @cached_property
     def _rough_background(self) -> tuple[Picture, Mask]:
@@ -102,31 +121,49 @@ class Tracked:
             ((_, rgb),) = self._read({t}, "")
             mask = self._in_box(self._stabilized(t, given, 0 * given), t) > 127
             if not self._skeleton_in_box(t).fits(mask):
-                raise InputError(f"source.mask does not show the person of {self._person.name}: check the frame's number in its name")
+                raise InputError(
+                    f"source.mask does not show the person of {self._person.name}: check the frame's number in its name"
+                )
             return self._in_box(rgb, t), mask
         whole = [t for t in self._samples if self._is_whole(t)] or list(self._samples)
         colours = np.stack([self._skeleton_in_box(t).colours(self._in_box(self._samples[t], t)) for t in whole])
         unusual = skeleton.unusual(colours) @ skeleton.RADIUS**2
-        trials = [whole[period[unusual[period].argmin()]] for period in np.array_split(range(len(whole)), min(TRIALS, len(whole)))]
+        trials = [
+            whole[period[unusual[period].argmin()]]
+            for period in np.array_split(range(len(whole)), min(TRIALS, len(whole)))
+        ]
         outline = import_module(OUTLINE)
-        found = {t: outline.first_mask(self._in_box(self._samples[t], t), self._skeleton_in_box(t), self._device) for t in trials}
+        found = {
+            t: outline.first_mask(self._in_box(self._samples[t], t), self._skeleton_in_box(t), self._device)
+            for t in trials
+        }
         t = max(found, key=lambda t: found[t][0])
         view = self._view(self._samples[t], t)
         return view.rgb, outline.held_against(found[t][1], view)
 
     @cached_property
     def _outlines(self) -> dict[int, CoarseMask]:
-        """In the pictures of the box. Frames without the person are left out, and so are training frames with a wrong outline."""
+        """In the pictures of the box.
+
+        Frames without the person are left out, and so are training frames with a wrong outline.
+        """
         first, frames = self._first_mask(), [t for t in self._person.used if self._person.seen[t].keypoints.any()]
         pictures = ((t, self._view(rgb, t)) for t, rgb in self._read(set(frames), "following the outline"))
-        outlines = import_module(OUTLINE).followed(*first, pictures, self._device, without_still=self._person.corrects_all_outlines)
+        outlines = import_module(OUTLINE).followed(
+            *first, pictures, self._device, without_still=self._person.corrects_all_outlines
+        )
         found = dict(zip(frames, outlines, strict=True))
         wrong = [t for t, outline in found.items() if not outline.coverage and t < self._person.train_frames]
         if self._samples.keys() <= {*wrong}:
-            raise InputError(f"{self._person.name}: the outline of the person was not found: give a mask of them in source.mask")
+            raise InputError(
+                f"{self._person.name}: the outline of the person was not found: give a mask of them in source.mask"
+            )
         if wrong:
             numbers = self._person.named(wrong)
-            notice(f"{self._person.name}: frames {numbers} are left out, because the outline does not fit the pose; source.mask can help")
+            notice(
+                f"{self._person.name}: frames {numbers} are left out, because the outline does not fit the pose; "
+                "source.mask can help"
+            )
         return {t: found[t] for t in found.keys() - {*wrong}}
 
     @cached_property
@@ -134,7 +171,10 @@ class Tracked:
         shape = self._person.box_size[::-1]
         masks = {t: self._outlines[t].pixels(shape) for t in self._samples if t in self._outlines}
         colours = np.concatenate([self._in_box(self._samples[t], t)[mask][::80] for t, mask in masks.items()])
-        frames = [(self._samples[t], self._distance(self._in_frame(mask, t) | self._body(t, 0.0), t)) for t, mask in masks.items()]
+        frames = [
+            (self._samples[t], self._distance(self._in_frame(mask, t) | self._body(t, 0.0), t))
+            for t, mask in masks.items()
+        ]
         background, is_known = median(without_shadows(frames, [self._skeletons[t] for t in masks]))
         if not is_known.all():
             background = as_levels(textured_fill(background.astype(np.float32), ~is_known, is_known))
@@ -151,7 +191,12 @@ class Tracked:
 
     def _in_frame(self, in_box: Area, t: int) -> Area:
         matrix = boxes.into(self._person.boxes[t], *in_box.shape[::-1])
-        return cv2.warpAffine(in_box.astype(np.uint8), matrix, self._person.size, flags=cv2.INTER_NEAREST | cv2.WARP_INVERSE_MAP) > 0
+        return (
+            cv2.warpAffine(
+                in_box.astype(np.uint8), matrix, self._person.size, flags=cv2.INTER_NEAREST | cv2.WARP_INVERSE_MAP
+            )
+            > 0
+        )
 
     def _skeleton_in_box(self, t: int, size: tuple[int, int] | None = None) -> Skeleton:
         matrix = boxes.into(self._person.boxes[t], *(size or self._person.box_size))
@@ -163,4 +208,8 @@ class Tracked:
 
     def _distance(self, person: Area, t: int) -> Float32[np.ndarray, "h w"]:
         """See `background`."""
-        return distance_to(person) / np.float32(self._person.boxes[t, 2]) * shown(self._person.seen[t].homography, self._person.size)
+        return (
+            distance_to(person)
+            / np.float32(self._person.boxes[t, 2])
+            * shown(self._person.seen[t].homography, self._person.size)
+        )

@@ -1,4 +1,5 @@
-"""Gives the small frames of a label model the size of the footage, with real pixels of its training frames. It works on arrays.
+"""Gives the small frames of a label model the size of the footage, with real pixels of its training frames.
+It works on arrays.
 
 film.py          the loop: keyframes of the background, optical flow between them, and objects on top
 guides.py        what is compared between a generated frame and a reference

@@ -12,7 +12,16 @@ import numpy as np
 from jaxtyping import Float32
 
 from pipeline.apps.place.detail.fallback import has_learned, is_unknown, wrong_class
-from pipeline.apps.place.detail.guides import OBJECTS, SHAPES, Guide, Layout, blurred, enlarged, ramp, squared_difference
+from pipeline.apps.place.detail.guides import (
+    OBJECTS,
+    SHAPES,
+    Guide,
+    Layout,
+    blurred,
+    enlarged,
+    ramp,
+    squared_difference,
+)
 from pipeline.apps.place.detail.patches import PatchSearch
 from pipeline.apps.place.detail.pieces import PieceSearch
 from pipeline.apps.place.detail.references import References
@@ -34,7 +43,8 @@ FLOOR = 30.0
 FRESH_MISFIT = 1500.0
 """In squared levels. From this misfit to twice as much, the enlarged frame replaces the patches of a single frame."""
 COLOUR_SIGMA = 5.0
-"""Real pixels take COLOUR_SHARE of the generated colour, blurred over so many pixels. That hides the seams between references."""
+"""Real pixels take COLOUR_SHARE of the generated colour, blurred over so many pixels.
+That hides the seams between references."""
 COLOUR_SHARE = 0.45
 PATCH_PENALTY = 1.8
 """The extra cost of patches, as a multiple of `References.generator_error`. It favours whole pieces."""
@@ -87,7 +97,9 @@ class Compositor:
         candidates += self._piece_candidates(wanted, layout, visible > 0)
         patches = self._patches.cover(wanted, np.ones_like(layout.objects))
         of_patches = patches.large(self.references)
-        candidates.append(Candidate(patches.small(self.references.guides), PATCH_COST, lambda box: of_patches[box.slices]))
+        candidates.append(
+            Candidate(patches.small(self.references.guides), PATCH_COST, lambda box: of_patches[box.slices])
+        )
 
         weights = _choose(candidates, wanted, visible, PATCH_PENALTY * self.references.generator_error)
         shown = np.einsum("nhw,nhwc->hwc", weights, np.stack([one.guide for one in candidates]))
@@ -107,17 +119,23 @@ class Compositor:
         patches = self._patches.cover(wanted, grown(opacity > 0, 1))
         fresh = patches.large(self.references)
         fresh += self._missing(fresh, layout, opacity, FRESH_SIGMA)
-        misfit = blurred(squared_difference(patches.small(self.references.guides)[..., SHAPES], layout.shapes) * opacity, 1.5)
+        misfit = blurred(
+            squared_difference(patches.small(self.references.guides)[..., SHAPES], layout.shapes) * opacity, 1.5
+        )
         fresh = mixed(enlarged(layout.rgb, size), fresh, resized(ramp(misfit, 2 * FRESH_MISFIT, FRESH_MISFIT), size))
         return mixed(picture, fresh, resized(opacity, size))
 
     def _piece_candidates(self, wanted: Guide, layout: Layout, visible: Area) -> list[Candidate]:
         regions, candidates = [region for region in _regions(layout) if (region & visible).any()], []
-        for region, piece in zip(regions, self._pieces.best(wanted, [region & visible for region in regions]), strict=True):
+        for region, piece in zip(
+            regions, self._pieces.best(wanted, [region & visible for region in regions]), strict=True
+        ):
             points = piece.points(*region.shape)
             usable = grown(region, 3) & is_inside(points, region.shape)
             guide = sampled(self.references.guides[piece.reference], points)
-            candidates.append(Candidate(guide, np.where(usable, 1, np.inf).astype(np.float32), partial(piece.large, self.references)))
+            candidates.append(
+                Candidate(guide, np.where(usable, 1, np.inf).astype(np.float32), partial(piece.large, self.references))
+            )
         return candidates
 
     def _composed(self, candidates: list[Candidate], weights: Float32[np.ndarray, "n h w"]) -> Colours:
@@ -140,7 +158,8 @@ def _regions(layout: Layout) -> list[Area]:
     regions = []
     for label in np.unique(layout.label):
         area = layout.label == label
-        count, parts = cv2.connectedComponents(grown(area, 2).astype(np.uint8))  # a pole or a marking does not divide a region
+        # a pole or a marking does not divide a region
+        count, parts = cv2.connectedComponents(grown(area, 2).astype(np.uint8))
         regions += [region for n in range(1, count) if (region := area & (parts == n)).sum() >= SMALLEST_REGION]
     largest = sorted(regions, key=lambda region: -region.sum())[:MOST_REGIONS]
     return [np.ones_like(layout.objects), *(grown(region, 2) for region in largest)]
@@ -149,16 +168,23 @@ def _regions(layout: Layout) -> list[Area]:
 def _carried(last: Keyframe, flow: Flow) -> Candidate:
     warp_blur = warped(last.warp_blur, flow) + BLUR_PER_KEYFRAME + BLUR_PER_ZOOM * zoom_of(flow)
     factor = np.where(stays_inside(flow), CARRIED_COST * np.exp(np.minimum(warp_blur, 10)), np.inf).astype(np.float32)
-    return Candidate(warped(last.shown, flow), factor, lambda box: warped(last.picture, flow, cv2.INTER_CUBIC)[box.slices], warp_blur)
+    return Candidate(
+        warped(last.shown, flow), factor, lambda box: warped(last.picture, flow, cv2.INTER_CUBIC)[box.slices], warp_blur
+    )
 
 
 def zoom_of(flow: Flow) -> Float32[np.ndarray, "h w"]:
-    """Returns the logarithm of the largest stretch, across or down, of a picture that is warped by this flow. 0 if it shrinks."""
+    """Returns the logarithm of the largest stretch, across or down, of a picture that is warped by this flow.
+
+    0 if it shrinks.
+    """
     step = 1 + np.minimum(np.gradient(flow[..., 0], axis=1), np.gradient(flow[..., 1], axis=0))
     return blurred(-np.log(step.clip(0.1, 1)), 2)
 
 
-def _choose(candidates: list[Candidate], wanted: Guide, visible: Weight, patch_penalty: float) -> Float32[np.ndarray, "n h w"]:
+def _choose(
+    candidates: list[Candidate], wanted: Guide, visible: Weight, patch_penalty: float
+) -> Float32[np.ndarray, "n h w"]:
     """Returns the weight of each candidate; patches are the last.
 
     The misfit is smoothed, so that one of them wins a larger area; only its border is soft.

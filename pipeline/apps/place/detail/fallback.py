@@ -1,4 +1,5 @@
-"""Says where the enlarged frame is better than real pixels: in a place that no reference shows, and where they have the wrong class.
+"""Says where the enlarged frame is better than real pixels: in a place that no reference shows, and where they have the
+wrong class.
 
 A pixel shows one or the other. A mix of both has each wheel and window twice.
 """
@@ -12,20 +13,26 @@ from pipeline.vision.masks import Area, Colours, Weight
 KNOWN, UNKNOWN = 0.22, 0.25
 """A place is unknown above the second misfit, and known again below the first. So detail does not come and go."""
 STRUCTURE = 1.5, 6.0
-"""In pixels: the two blurs between which houses and trees show. Leaves never fit, and labels do not say the colour of a whole area."""
+"""In pixels: the two blurs between which houses and trees show.
+Leaves never fit, and labels do not say the colour of a whole area."""
 VISIBLE = 2.0
-"""A wrong class must differ by this many times the variance of the frame. Classes that were found in the footage can look alike."""
+"""A wrong class must differ by this many times the variance of the frame.
+Classes that were found in the footage can look alike."""
 
 
 def has_learned(references: References) -> bool:
-    """Whether the generator explains half of the variance of its own training frames. Otherwise, any real pixels look better."""
+    """Whether the generator explains half of the variance of its own training frames.
+
+    Otherwise, any real pixels look better.
+    """
     return bool(references.generator_error < references.colours.var(axis=(0, 1, 2), dtype=np.float64).sum() / 2)
 
 
 def is_unknown(shown: Guide, wanted: Guide, visible: Weight, *, was_unknown: bool) -> bool:
     """Whether the references lack this place. `shown`: the guide of the real pixels. `visible`: 0 behind objects.
 
-    misfit = sqrt(share of the pixels with a wrong class * |a - b|^2 / (|a|^2 + |b|^2)), where a and b are the structure of both guides
+    misfit = sqrt(share of the pixels with a wrong class * |a - b|^2 / (|a|^2 + |b|^2)), where a and b are the structure
+    of both guides
     """
     real, generated = (_structure(guide[..., SHAPES]) * visible[..., None] for guide in (shown, wanted))
     of_structure = np.square(real - generated).sum() / (np.square(real).sum() + np.square(generated).sum() + 1)

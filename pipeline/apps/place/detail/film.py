@@ -26,11 +26,14 @@ from pipeline.vision.warping import Flow, inverse, stays_inside, warped
 
 KEYFRAME_EVERY = 6
 CHANGED = 900.0
-"""In squared levels. Where the generated frame differs this much from that of a warped keyframe, the other keyframe is preferred."""
+"""In squared levels.
+Where the generated frame differs this much from that of a warped keyframe, the other keyframe is preferred."""
 THIN_CHANGED, ALL_CHANGED = 600.0, 8000.0
-"""In squared levels. Above these differences, patches replace both keyframes. The first is for thin things, such as road markings."""
+"""In squared levels. Above these differences, patches replace both keyframes.
+The first is for thin things, such as road markings."""
 STANDS_OUT = 12.0
-"""A thin thing must also change by this many times the texture around it. A marking on asphalt does, but no window among windows."""
+"""A thin thing must also change by this many times the texture around it.
+A marking on asphalt does, but no window among windows."""
 
 
 @dataclass(frozen=True)
@@ -74,7 +77,10 @@ def film(references: References, frames: Iterable[SmallFrame]) -> Iterator[Pictu
         to_last = list(accumulate((step.flow for step in group), _chained))
         following = compositor.keyframe(group[-1].layout, last, to_last[-1]) if group else last
         if last.is_unknown or following.is_unknown:
-            notice("The references do not show a place like this, so parts of the film stay soft: train on more footage of it")
+            notice(
+                "The references do not show a place like this, so parts of the film stay soft: "
+                "train on more footage of it"
+            )
             yield from (enlarged(step.generated, references.size) for step in waiting + group)
         else:
             yield from (finished(step, Warped.of(last)) for step in waiting)
@@ -110,7 +116,10 @@ def _chained(further: Flow, first: Flow) -> Flow:
 
 
 def _between(layout: Layout, *sides: tuple[Keyframe, Flow, float]) -> Warped:
-    """Mixes two keyframes, each with the flow to it and its share. The one that fits better, and is stretched less, counts more."""
+    """Mixes two keyframes, each with the flow to it and its share.
+
+    The one that fits better, and is stretched less, counts more.
+    """
     pictures, errors, weights = [], [], []
     thin = _thin(layout)
     thin_limit = THIN_CHANGED + np.square(STANDS_OUT * _texture(layout))
@@ -129,7 +138,10 @@ def _between(layout: Layout, *sides: tuple[Keyframe, Flow, float]) -> Warped:
 
 
 def _thin(layout: Layout) -> Float32[np.ndarray, "h w"]:
-    """Returns how much lighter or darker each pixel is than most of those around it. That is 0 at the border of a large area."""
+    """Returns how much lighter or darker each pixel is than most of those around it.
+
+    That is 0 at the border of a large area.
+    """
     grey = as_levels(layout.rgb.mean(axis=-1))
     return grey.astype(np.float32) - cv2.medianBlur(grey, 7)
 

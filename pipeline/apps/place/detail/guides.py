@@ -1,6 +1,8 @@
-"""A guide describes each pixel of a small frame. Real pixels fit where the guide of their reference equals that of the generated frame.
+"""A guide describes each pixel of a small frame.
+Real pixels fit where the guide of their reference equals that of the generated frame.
 
-The guide of a reference is also made of a generated frame, so the generator's blur cancels (image analogies, Hertzmann et al. 2001).
+The guide of a reference is also made of a generated frame, so the generator's blur cancels (image analogies, Hertzmann
+et al. 2001).
 """
 
 from collections.abc import Sequence
@@ -16,11 +18,13 @@ from pipeline.vision.inpainting import smooth_fill
 from pipeline.vision.masks import Area, Colours, grown
 
 SIDE = 224
-"""Frames are compared with at most this many pixels a side. Sizes in this package are in these pixels, unless they are called large."""
+"""Frames are compared with at most this many pixels a side.
+Sizes in this package are in these pixels, unless they are called large."""
 
 Guide = Float32[np.ndarray, "_ _ 11"]
 SHAPES, CLASSES, OBJECTS = slice(0, 3), slice(3, 7), 7
-"""The channels of a guide, in levels of 255. The last three are real colours: those of the reference, or of the film so far."""
+"""The channels of a guide, in levels of 255.
+The last three are real colours: those of the reference, or of the film so far."""
 
 CLASS_LEVELS = 20.0
 """Each class is a random vector of this length."""
@@ -68,7 +72,9 @@ class Layout:
         hidden = self.near_objects
         if hidden.all() or not hidden.any():
             return self
-        _, nearest = cv2.distanceTransformWithLabels(hidden.astype(np.uint8), cv2.DIST_L2, 3, labelType=cv2.DIST_LABEL_PIXEL)
+        _, nearest = cv2.distanceTransformWithLabels(
+            hidden.astype(np.uint8), cv2.DIST_L2, 3, labelType=cv2.DIST_LABEL_PIXEL
+        )
         label = self.label[~hidden][nearest - 1]
         return Layout(smooth_fill(self.rgb, ~hidden), label, np.zeros_like(self.instance), np.zeros_like(hidden))
 

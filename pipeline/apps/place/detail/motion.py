@@ -25,10 +25,14 @@ INERTIA = 0.6
 
 
 def measured(frame: Picture, before: Picture, objects: Area) -> Flow:
-    """Returns the flow between two real frames, at the size of `objects`. Behind these, it is continued from the sides."""
+    """Returns the flow between two real frames, at the size of `objects`.
+
+    Behind these, it is continued from the sides.
+    """
     height, width = objects.shape
     doubled = (
-        enlarged(resized(cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY), (width, height)), (2 * width, 2 * height)) for rgb in (frame, before)
+        enlarged(resized(cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY), (width, height)), (2 * width, 2 * height))
+        for rgb in (frame, before)
     )
     flow = resized(optical_flow(*doubled), (width, height)) / 2
     return blurred(smooth_fill(flow, ~grown(objects, 3)), SMOOTHING)
@@ -36,7 +40,10 @@ def measured(frame: Picture, before: Picture, objects: Area) -> Flow:
 
 @dataclass(frozen=True)
 class MeanFlow:
-    """How each class moves at each pixel, on average over the references. In a drive, everything moves outwards, and near things faster."""
+    """How each class moves at each pixel, on average over the references.
+
+    In a drive, everything moves outwards, and near things faster.
+    """
 
     classes: UInt8[np.ndarray, " n"]
     flows: Float32[np.ndarray, "n_and_all h w 2"]
@@ -44,7 +51,10 @@ class MeanFlow:
 
     @classmethod
     def of(cls, examples: Iterable[tuple[Layout, Flow, Picture]]) -> "MeanFlow":
-        """Takes frames with their flow and their real pixels. The flow counts where they have texture, which is where it can be seen."""
+        """Takes frames with their flow and their real pixels.
+
+        The flow counts where they have texture, which is where it can be seen.
+        """
         sums: dict[int, np.ndarray] = {}
         for layout, flow, real in examples:
             grey = resized(cv2.cvtColor(real, cv2.COLOR_RGB2GRAY), layout.label.shape[::-1])
@@ -65,7 +75,10 @@ class MeanFlow:
 
 
 class Camera:
-    """Finds the flow from labels alone. It is the mean flow, at the speed and with the turn that the borders of the classes show."""
+    """Finds the flow from labels alone.
+
+    It is the mean flow, at the speed and with the turn that the borders of the classes show.
+    """
 
     def __init__(self, mean: MeanFlow) -> None:
         self._mean = mean
@@ -80,6 +93,8 @@ class Camera:
         points = alignment.some_points(visible)
         x, y = points.astype(int).T
         basis = np.concatenate([mean[y, x, :, None], np.broadcast_to(np.eye(2), (len(points), 2, 2))], axis=-1)
-        change = alignment.fit(earlier.classes, now.classes, points=points, start=points + mean[y, x], basis=basis, stiffness=STIFFNESS)
+        change = alignment.fit(
+            earlier.classes, now.classes, points=points, start=points + mean[y, x], basis=basis, stiffness=STIFFNESS
+        )
         self._change = change if self._change is None else INERTIA * self._change + (1 - INERTIA) * change
         return (mean * (1 + self._change[0]) + self._change[1:]).astype(np.float32)

@@ -1,4 +1,7 @@
-"""Draws cars, people and other objects in each frame, each from one real view. They are never warped with the background."""
+"""Draws cars, people and other objects in each frame, each from one real view.
+
+They are never warped with the background.
+"""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
@@ -45,7 +48,8 @@ class Fit:
 
 NEW_FIT = {"upright": Fit(0.72, 1.3, limbs=0.06), "rigid": Fit(0.65, 1.3)}
 KEPT_FIT = {"upright": Fit(0.6, 1.5, limbs=0.1), "rigid": Fit(0.45, 2.2)}
-"""Looser limits for keeping the view of the frame before. They are loosest for cars, whose outlines mostly change by label errors."""
+"""Looser limits for keeping the view of the frame before.
+They are loosest for cars, whose outlines mostly change by label errors."""
 SLIVER = {"upright": 1, "rigid": 3}
 """In pixels: the radius of the largest part that a view may lack. Thicker ones get patches."""
 
@@ -65,7 +69,8 @@ class Outline:
     def of(cls, label: int, area: Area, rgb: Colours) -> "Outline":
         box = Box.of(area)
         shape, colours = (
-            cv2.resize(one[box.slices], (THUMBNAIL,) * 2, interpolation=cv2.INTER_AREA) for one in (area.astype(np.float32), rgb)
+            cv2.resize(one[box.slices], (THUMBNAIL,) * 2, interpolation=cv2.INTER_AREA)
+            for one in (area.astype(np.float32), rgb)
         )
         return cls(label, area, box.centre + np.outer([-0.5, 0.5], box.size), shape, colours)
 
@@ -78,7 +83,10 @@ class Outline:
         return "upright" if self.size[1] > 1.3 * self.size[0] else "rigid"
 
     def split_column(self) -> int:
-        """Returns the column near the centre with the fewest pixels of the object. Two cars that touch are split there."""
+        """Returns the column near the centre with the fewest pixels of the object.
+
+        Two cars that touch are split there.
+        """
         left, right = self.corners[:, 0].astype(int)
         columns = np.arange(left + 1, right)
         from_middle = 2 * (columns - left) / (right - left) - 1
@@ -87,7 +95,11 @@ class Outline:
     def divided(self, cuts: list[float], rgb: Colours) -> list["Outline"]:
         """Returns the parts between these columns. Cars that touch have one outline."""
         number = np.searchsorted(cuts, np.arange(self.area.shape[1]) + 0.5)
-        return [Outline.of(self.label, part, rgb) for n in range(len(cuts) + 1) if (part := self.area & (number == n)).sum() >= SMALLEST]
+        return [
+            Outline.of(self.label, part, rgb)
+            for n in range(len(cuts) + 1)
+            if (part := self.area & (number == n)).sum() >= SMALLEST
+        ]
 
 
 @dataclass(frozen=True)
@@ -109,7 +121,9 @@ def outlines(layout: Layout, rgb: Colours) -> Iterator[Outline]:
     for one in np.unique(ids[layout.objects]).tolist():
         area = ids == one
         count, parts = cv2.connectedComponents(grown(area, 1).astype(np.uint8))
-        yield from (Outline.of(one >> 32, part, rgb) for n in range(1, count) if (part := area & (parts == n)).sum() >= SMALLEST)
+        yield from (
+            Outline.of(one >> 32, part, rgb) for n in range(1, count) if (part := area & (parts == n)).sum() >= SMALLEST
+        )
 
 
 class Objects:
@@ -124,23 +138,35 @@ class Objects:
         self._placed = list[Placed]()
 
     def place(self, layout: Layout) -> Area:
-        """Chooses the views for the next frame. Returns the objects that no view fits, and the parts that their views lack."""
+        """Chooses the views for the next frame.
+
+        Returns the objects that no view fits, and the parts that their views lack.
+        """
         placed = [one for outline in outlines(layout, layout.rgb) for one in self._with_views(outline, layout.rgb)]
-        self._placed = sorted(placed, key=lambda one: one.outline.corners[1, 1])  # nearer ones stand lower, and are drawn later
+        # nearer ones stand lower, and are drawn later
+        self._placed = sorted(placed, key=lambda one: one.outline.corners[1, 1])
         without_view = layout.objects.copy()
         for one in placed:
             lacking = one.outline.area & (self._matte(one.outline, one.view) < 0.5)
             radius = SLIVER[one.outline.kind]
-            without_view &= ~one.outline.area | (lacking & (dilated(eroded(lacking.astype(np.uint8), radius), radius + 1) > 0))
+            without_view &= ~one.outline.area | (
+                lacking & (dilated(eroded(lacking.astype(np.uint8), radius), radius + 1) > 0)
+            )
         return without_view
 
     def draw(self, picture: Colours) -> None:
         for one in self._placed:
-            box = Box.of_points(one.outline.corners * self._references.scale, picture.shape, margin=4 * float(self._references.scale.max()))
+            box = Box.of_points(
+                one.outline.corners * self._references.scale,
+                picture.shape,
+                margin=4 * float(self._references.scale.max()),
+            )
             picture[box.slices] = self._drawn(picture, box, one.outline, one.view)
 
     def _with_views(self, outline: Outline, rgb: Colours) -> list[Placed]:
-        """An outline is divided between the objects that were there in the frame before, or else if it is too wide for any view."""
+        """An outline is divided between the objects that were there in the frame before, or else if it is too wide for
+        any view.
+        """
         before = [one.outline for one in self._placed if one.outline.label == outline.label]
         inside = [one.corners[:, 0] for one in before if outline.area[*one.corners.mean(axis=0).astype(int)[::-1]]]
         cuts = [(left[1] + right[0]) / 2 for left, right in pairwise(sorted(inside, key=sum))]
@@ -164,11 +190,15 @@ class Objects:
         moved = outline.corners - before.outline.corners
         shift = moved.mean(axis=0)
         growth = (moved - shift) * (RIGID_GAIN if outline.kind == "rigid" else 1)
-        outline = replace(outline, corners=before.outline.corners + growth + shift * np.clip(np.abs(shift) / JITTER, 0.3, 1))
+        outline = replace(
+            outline, corners=before.outline.corners + growth + shift * np.clip(np.abs(shift) / JITTER, 0.3, 1)
+        )
         return Placed(outline, view)
 
     def _before(self, outline: Outline) -> Placed | None:
-        """Returns the same object in the frame before: the nearest of its class, unless that is further than its own size."""
+        """Returns the same object in the frame before: the nearest of its class, unless that is further than its own
+        size.
+        """
         same = [one for one in self._placed if one.outline.label == outline.label]
         distances = [np.abs(one.outline.corners - outline.corners).max() for one in same]
         return same[np.argmin(distances)] if same and min(distances) < outline.size.max() else None
@@ -187,7 +217,10 @@ class Objects:
 def _piece(outline: Outline, view: View) -> Piece:
     """Lays the box of a view on that of the outline."""
     zoom = view.outline.size / outline.size
-    return Piece(view.reference, np.column_stack([np.diag(zoom), view.outline.corners[0] - 0.5 - zoom * (outline.corners[0] - 0.5)]))
+    return Piece(
+        view.reference,
+        np.column_stack([np.diag(zoom), view.outline.corners[0] - 0.5 - zoom * (outline.corners[0] - 0.5)]),
+    )
 
 
 def _soft(area: Area) -> Weight:
@@ -208,7 +241,12 @@ def _cost(view: View, outline: Outline, current: View | None) -> float:
     if overlap < needed.overlap or limbs > needed.limbs:
         return np.inf
     others = [outline.colours, *([current.outline.colours] if current else [])]  # a red car stays red
-    colours = sum(np.average(np.abs(real.colours - other).mean(axis=-1), weights=shared) for other in others) / COLOUR_LEVELS
-    elsewhere = abs(real.corners[:, 0].mean() - outline.corners[:, 0].mean()) / outline.area.shape[1]  # it is seen from another side there
+    colours = (
+        sum(np.average(np.abs(real.colours - other).mean(axis=-1), weights=shared) for other in others) / COLOUR_LEVELS
+    )
+    # it is seen from another side there
+    elsewhere = abs(real.corners[:, 0].mean() - outline.corners[:, 0].mean()) / outline.area.shape[1]
     blur = max(zoom.mean(), 0)
-    return float(1 - overlap + colours + 0.4 * (abs(zoom[0] - zoom[1]) + blur + elsewhere) + (0 if is_kept else CHANGE_COST))
+    return float(
+        1 - overlap + colours + 0.4 * (abs(zoom[0] - zoom[1]) + blur + elsewhere) + (0 if is_kept else CHANGE_COST)
+    )

@@ -1,4 +1,7 @@
-"""Covers an area with small, overlapping squares of the references. They suit leaves and asphalt, and whatever no piece fits."""
+"""Covers an area with small, overlapping squares of the references.
+
+They suit leaves and asphalt, and whatever no piece fits.
+"""
 
 from dataclasses import dataclass
 
@@ -18,7 +21,8 @@ ROWS = 5
 COMPONENTS = 31
 """Patches are compared by this many principal components."""
 NEIGHBOUR_DISCOUNT = 0.8
-"""A patch that continues its neighbour is preferred, so that larger parts of a reference stay whole (PatchMatch, Barnes et al. 2009)."""
+"""A patch that continues its neighbour is preferred, so that larger parts of a reference stay whole (PatchMatch, Barnes
+et al. 2009)."""
 SIDES = np.array([[1, 0], [0, 1], [-1, 0], [0, -1]])
 
 Corners = Int[np.ndarray, "n 2"]
@@ -35,18 +39,26 @@ class Patches:
     """From each patch to its source."""
 
     def laid(self, images: np.ndarray | list[np.ndarray], scale: np.ndarray) -> np.ndarray:
-        """Lays the patches of these images of the references on each other. `scale`: their pixels for one of a guide."""
+        """Lays the patches of these images of the references on each other.
+
+        `scale`: their pixels for one of a guide.
+        """
         height, width, channels = images[0].shape
         side = np.ceil(PATCH * scale).astype(int)
-        across, down = (np.hanning(pixels + 2)[1:-1].astype(np.float32) ** 4 for pixels in side)  # the nearest wins: a mean is blurred
+        # the nearest wins: a mean is blurred
+        across, down = (np.hanning(pixels + 2)[1:-1].astype(np.float32) ** 4 for pixels in side)
         window = np.outer(down, across) + np.float32(1e-9)
         windows = np.repeat(window[..., None], channels, axis=-1)
         total, weight = np.zeros((height, width, channels), np.float32), np.full((height, width), 1e-12, np.float32)
         last = (width, height) - side
         targets = np.rint(self.corners * scale).astype(int).clip(0, last)
         sources = np.rint(targets + self.shifts * scale).astype(int).clip(0, last)
-        for n, (x, y), (from_x, from_y) in zip(self.references.tolist(), targets.tolist(), sources.tolist(), strict=True):
-            total[y : y + side[1], x : x + side[0]] += images[n][from_y : from_y + side[1], from_x : from_x + side[0]] * windows
+        for n, (x, y), (from_x, from_y) in zip(
+            self.references.tolist(), targets.tolist(), sources.tolist(), strict=True
+        ):
+            total[y : y + side[1], x : x + side[0]] += (
+                images[n][from_y : from_y + side[1], from_x : from_x + side[0]] * windows
+            )
             weight[y : y + side[1], x : x + side[0]] += window
         return total / weight[..., None]
 
@@ -104,11 +116,17 @@ class PatchSearch:
             for tried, discount in ((sources + step, 1.0), (continued, NEIGHBOUR_DISCOUNT)):
                 tried[:, :2] = tried[:, :2].clip(0, self._last)
                 tried_costs = self._costs(tried, codes) * discount
-                sources, costs = np.where((tried_costs < costs)[:, None], tried, sources), np.minimum(tried_costs, costs)
+                sources, costs = (
+                    np.where((tried_costs < costs)[:, None], tried, sources),
+                    np.minimum(tried_costs, costs),
+                )
         return sources
 
     def _fractions(self, sources: Sources, codes: np.ndarray) -> np.ndarray:
-        """Returns the shift by less than a pixel at the lowest point of a parabola through three costs. It joins the parts of a line."""
+        """Returns the shift by less than a pixel at the lowest point of a parabola through three costs.
+
+        It joins the parts of a line.
+        """
         middle, fractions = self._costs(sources, codes), []
         for step in np.eye(2, 3, dtype=int):
             before, after = self._costs(sources - step, codes), self._costs(sources + step, codes)
@@ -121,4 +139,9 @@ class PatchSearch:
 
 
 def _touches(area: Area, corners: Corners) -> np.ndarray:
-    return cv2.dilate(area.astype(np.uint8), np.ones((PATCH, PATCH), np.uint8), anchor=(0, 0))[corners[:, 1], corners[:, 0]] > 0
+    return (
+        cv2.dilate(area.astype(np.uint8), np.ones((PATCH, PATCH), np.uint8), anchor=(0, 0))[
+            corners[:, 1], corners[:, 0]
+        ]
+        > 0
+    )

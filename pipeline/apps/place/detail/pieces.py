@@ -27,7 +27,8 @@ REACH = np.array([40, 16])
 OUTSIDE = OBJECT_LEVELS**2
 """The cost of a pixel that the reference does not show."""
 STIFFNESS = np.array([300.0, 100.0, 0.1, 1000.0, 300.0, 0.1])
-"""What a change of each number of the affine map costs. Shearing across is cheap: a road does that when the car changes its lane."""
+"""What a change of each number of the affine map costs.
+Shearing across is cheap: a road does that when the car changes its lane."""
 
 
 @dataclass(frozen=True)
@@ -53,13 +54,17 @@ class Piece:
 class PieceSearch:
     """Compares a region with all references at all zooms and shifts, at half the size of the guides.
 
-    The masked squared difference, sum m (r - w)^2 = sum m r^2 - 2 sum m w r + sum m w^2, is a sum of correlations, which the FFT computes.
+    The masked squared difference, sum m (r - w)^2 = sum m r^2 - 2 sum m w r + sum m w^2, is a sum of correlations,
+    which the FFT computes.
     """
 
     def __init__(self, references: References) -> None:
         self._references = references
         height, width = cv2.pyrDown(references.guides[0]).shape[:2]
-        self._shape = [fft.next_fast_len(side + reach // 2, real=True) for side, reach in zip((height, width), REACH[::-1], strict=True)]
+        self._shape = [
+            fft.next_fast_len(side + reach // 2, real=True)
+            for side, reach in zip((height, width), REACH[::-1], strict=True)
+        ]
         self._choices = [Piece(n, self._zoomed(zoom)) for n in range(len(references.guides)) for zoom in ZOOMS]
         self._spectra = np.stack([self._spectrum(self._planes(piece)) for piece in self._choices], axis=-1)
         down, across = (2 * fft.fftfreq(side, 1 / side) for side in self._shape)
@@ -89,9 +94,13 @@ class PieceSearch:
         centre = points.mean(axis=0)
         basis = np.zeros((len(points), 2, 6), np.float32)
         basis[:, 0, :3] = basis[:, 1, 3:] = np.column_stack([points - centre, np.ones(len(points))])
-        source, target = (np.delete(guide, OBJECTS, axis=-1) for guide in (self._references.guides[piece.reference], wanted))
+        source, target = (
+            np.delete(guide, OBJECTS, axis=-1) for guide in (self._references.guides[piece.reference], wanted)
+        )
         start = points @ piece.affine[:, :2].T + piece.affine[:, 2]
-        change = alignment.fit(source, target, points=points, start=start, basis=basis, stiffness=STIFFNESS).reshape(2, 3)
+        change = alignment.fit(source, target, points=points, start=start, basis=basis, stiffness=STIFFNESS).reshape(
+            2, 3
+        )
         change[:, 2] -= change[:, :2] @ centre
         return Piece(piece.reference, piece.affine + change)
 

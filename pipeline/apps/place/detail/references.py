@@ -82,14 +82,19 @@ class References:
 
     @cached_property
     def generator_error(self) -> float:
-        """The mean squared difference between generated and real colours. The larger it is, the more real pixels have to offer."""
+        """The mean squared difference between generated and real colours.
+
+        The larger it is, the more real pixels have to offer.
+        """
         return float(squared_difference(np.stack([layout.rgb for layout in self.layouts]), self.colours).mean())
 
     def save(self, file: Path) -> None:
         values: dict[str, Any] = {
             "generated": np.stack([frame.rgb for frame in self.frames]),
             "label": np.stack([frame.label for frame in self.frames]),
-            "instance": np.stack([np.zeros_like(frame.label) if frame.instance is None else frame.instance for frame in self.frames]),
+            "instance": np.stack(
+                [np.zeros_like(frame.label) if frame.instance is None else frame.instance for frame in self.frames]
+            ),
             "object_classes": np.array(self.object_classes, np.uint8),
             "moving_classes": self.motion.classes,
             "usual_flows": self.motion.flows.astype(np.float16),

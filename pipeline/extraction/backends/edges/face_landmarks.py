@@ -1,4 +1,7 @@
-"""The landmarks that face_sketch finds, without sketches. A model of them is a portrait: see pipeline/apps/portrait/."""
+"""The landmarks that face_sketch finds, without sketches.
+
+A model of them is a portrait: see pipeline/apps/portrait/.
+"""
 
 from dataclasses import replace
 

@@ -15,14 +15,18 @@ INTEGERS = 10_000
 
 
 def build(device: str, low: Fraction = 0.2, high: Fraction = 0.5) -> Draw:
-    """`low`, `high`: a line is drawn where edges are at least `low` probable, if they are `high` somewhere along the line."""
+    """`low`, `high`: a line is drawn where edges are at least `low` probable, if they are `high` somewhere along the
+    line.
+    """
     network = Hed(device)
 
     def draw(rgb: UInt8[np.ndarray, "h w 3"]) -> UInt8[np.ndarray, "h w 1"]:
         height, width = rgb.shape[:2]
         scale = LARGEST / max(height, width)  # the edges of smaller pictures are blurred
         resized = cv2.resize(
-            rgb, (round(width * scale), round(height * scale)), interpolation=cv2.INTER_AREA if scale < 1 else cv2.INTER_CUBIC
+            rgb,
+            (round(width * scale), round(height * scale)),
+            interpolation=cv2.INTER_AREA if scale < 1 else cv2.INTER_CUBIC,
         )
         (probability,) = network.edges(resized[None])
         back = cv2.INTER_LINEAR if scale <= 0.5 else cv2.INTER_AREA  # which repeats pixels when it doubles the size

@@ -31,4 +31,5 @@ class Objects:
 
 
 Find = Callable[[UInt8[np.ndarray, "b h w 3"], UInt8[np.ndarray, "b h w"]], list[Objects]]
-"""Takes the next RGB frames of the clip and their label maps. Returns the objects of each frame. Equal frames must give equal objects."""
+"""Takes the next RGB frames of the clip and their label maps. Returns the objects of each frame.
+Equal frames must give equal objects."""

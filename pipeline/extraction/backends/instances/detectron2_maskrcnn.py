@@ -55,10 +55,16 @@ def _load(file: Path, config: str, score: float, shortest_side: int | None, devi
     with unreadable(f"instances.options.config: detectron2 has no {config}"):
         settings = model_zoo.get_config(config)
     if not settings.MODEL.MASK_ON:
-        raise InputError(f"instances.options.config: {config} finds no masks: choose one from COCO-InstanceSegmentation or Cityscapes")
+        raise InputError(
+            f"instances.options.config: {config} finds no masks: "
+            "choose one from COCO-InstanceSegmentation or Cityscapes"
+        )
     if shortest_side is not None:
         sizes = settings.INPUT  # the limit for the longer side changes in proportion
-        sizes.MIN_SIZE_TEST, sizes.MAX_SIZE_TEST = shortest_side, shortest_side * sizes.MAX_SIZE_TEST // sizes.MIN_SIZE_TEST
+        sizes.MIN_SIZE_TEST, sizes.MAX_SIZE_TEST = (
+            shortest_side,
+            shortest_side * sizes.MAX_SIZE_TEST // sizes.MIN_SIZE_TEST,
+        )
     settings.MODEL.WEIGHTS, settings.MODEL.DEVICE, settings.MODEL.ROI_HEADS.SCORE_THRESH_TEST = "", device, score
     predictor = DefaultPredictor(settings)
     _detectron2.load_weights(predictor.model, file)

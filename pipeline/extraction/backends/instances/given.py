@@ -15,7 +15,11 @@ def build(clips: Path, palette: Palette) -> Find:
     instances = iter(maps["instance"])
 
     def objects(instance: UInt16[np.ndarray, "h w"], label: UInt8[np.ndarray, "h w"]) -> Objects:
-        things = {id_: DetectedObject(main_label(label[instance == id_], palette), 1.0) for id_ in np.unique(instance).tolist() if id_}
+        things = {
+            id_: DetectedObject(main_label(label[instance == id_], palette), 1.0)
+            for id_ in np.unique(instance).tolist()
+            if id_
+        }
         return Objects(instance, things, maps.attributes["linked"])
 
     def find(rgb: UInt8[np.ndarray, "b h w 3"], labels: UInt8[np.ndarray, "b h w"]) -> list[Objects]:
@@ -25,6 +29,9 @@ def build(clips: Path, palette: Palette) -> Find:
 
 
 def main_label(labels: UInt8[np.ndarray, " pixel"], palette: Palette) -> int:
-    """Returns the most frequent label of an object. Parts such as wheels only count if no countable class, such as car, is visible."""
+    """Returns the most frequent label of an object.
+
+    Parts such as wheels only count if no countable class, such as car, is visible.
+    """
     things = labels[np.isin(labels, palette.things)]
     return int(np.bincount(things if things.size else labels).argmax())

@@ -32,7 +32,8 @@ def build(
     margin: CountOrZero,
     rest: Literal["none", "components"],
 ) -> Find:
-    """`shortest_side`: frames are resized so that their shorter side has this many pixels, or fewer if `longest_side` would be exceeded.
+    """`shortest_side`: frames are resized so that their shorter side has this many pixels, or fewer if `longest_side`
+    would be exceeded.
 
     `score`: detections with a lower score are ignored.
     `margin`, `rest`: see pipeline/extraction/instance_masks.py.

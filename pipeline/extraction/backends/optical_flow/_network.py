@@ -28,7 +28,9 @@ def measure_with(network: Callable[[Tensor, Tensor], Tensor], *, stride: int, de
         return F.pad(image, (0, right, 0, bottom), mode="replicate")
 
     @torch.inference_mode()
-    def measure(source: UInt8[np.ndarray, "b h w 3"], target: UInt8[np.ndarray, "b h w 3"]) -> Float32[np.ndarray, "b h w 2"]:
+    def measure(
+        source: UInt8[np.ndarray, "b h w 3"], target: UInt8[np.ndarray, "b h w 3"]
+    ) -> Float32[np.ndarray, "b h w 2"]:
         with torch.autocast(device, torch.bfloat16, enabled=precision == "bfloat16"):
             flow = network(images(source), images(target))[..., : source.shape[1], : source.shape[2]]
         return flow.movedim(1, -1).float().cpu().contiguous().numpy()

@@ -13,7 +13,9 @@ def build(preset: Literal["ultrafast", "fast", "medium"]) -> Measure:
     """`preset`: slower presets are more accurate."""
     dis = cv2.DISOpticalFlow.create(getattr(cv2, f"DISOPTICAL_FLOW_PRESET_{preset.upper()}"))
 
-    def measure(source: UInt8[np.ndarray, "b h w 3"], target: UInt8[np.ndarray, "b h w 3"]) -> Float32[np.ndarray, "b h w 2"]:
+    def measure(
+        source: UInt8[np.ndarray, "b h w 3"], target: UInt8[np.ndarray, "b h w 3"]
+    ) -> Float32[np.ndarray, "b h w 2"]:
         pairs = zip(map(_grey, source), map(_grey, target), strict=True)
         return np.stack([dis.calc(start, end, None) for start, end in pairs])  # type: ignore[call-overload]
 

@@ -30,7 +30,8 @@ def build(model: str, device: str, weights: str, precision: Literal["float32", "
 
 
 def _load(file: Path, model: str, device: str) -> nn.Module:
-    logging.getLogger("dinov2").setLevel(logging.ERROR)  # its other networks warn in three ways about libraries that they lack
+    # its other networks warn in three ways about libraries that they lack
+    logging.getLogger("dinov2").setLevel(logging.ERROR)
     with warnings.catch_warnings(action="ignore"), redirect_stdout(StringIO()):
         import ptlflow  # here, because it takes seconds
 

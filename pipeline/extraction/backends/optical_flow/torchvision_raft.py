@@ -30,7 +30,8 @@ AUTHORS_NAMES = {
     r"^update_block\.mask\.0\.": "mask_predictor.convrelu.0.",
     r"^update_block\.mask\.2\.": "mask_predictor.conv.",
 }
-"""Regular expression for weight names in the authors' files -> replacement that gives torchvision's name. They are applied in order."""
+"""Regular expression for weight names in the authors' files -> replacement that gives torchvision's name.
+They are applied in order."""
 
 
 def build(
@@ -44,7 +45,8 @@ def build(
     network = load_once(_load, path_of(weights), model, device)
 
     def flow(source: Tensor, target: Tensor) -> Tensor:
-        refined: list[Tensor] = network(source * 2 - 1, target * 2 - 1, num_flow_updates=updates)  # one flow for each update
+        # one flow for each update
+        refined: list[Tensor] = network(source * 2 - 1, target * 2 - 1, num_flow_updates=updates)
         return refined[-1]
 
     return measure_with(flow, stride=8, device=device, precision=precision)

@@ -12,10 +12,11 @@ class Person:
     """A person in one frame."""
 
     keypoints: Float32[np.ndarray, "137 3"] | None
-    """(x, y, score) of each point, with x and y in pixels. Missing points are 0. pipeline/io/keypoints.py has the order."""
+    """(x, y, score) of each point, with x and y in pixels.
+    Missing points are 0. pipeline/io/keypoints.py has the order."""
     surface: UInt8[np.ndarray, "h w 3"] | None
-    """DensePose's result, as large as the frame: the body part (1 to 24; 0 = background), and the position (U, V) on its surface,
-    scaled to 0..255."""
+    """DensePose's result, as large as the frame: the body part (1 to 24; 0 = background), and the position (U, V) on
+    its surface, scaled to 0..255."""
     score: float
     """Where surfaces overlap, the one with the highest score is in front."""
 

@@ -12,7 +12,8 @@ from pipeline.io.keypoints import BODY
 
 
 def match(skeletons: list[Person], surfaces: list[Person]) -> list[Person]:
-    """Merges people with keypoints (`skeletons`) and people with surfaces, so that as many keypoints as possible lie inside the surfaces.
+    """Merges people with keypoints (`skeletons`) and people with surfaces, so that as many keypoints as possible lie
+    inside the surfaces.
 
     People without a partner stay as they are.
     """
@@ -30,7 +31,9 @@ def match(skeletons: list[Person], surfaces: list[Person]) -> list[Person]:
     return [*people, *unmatched.values()]
 
 
-def _at_keypoints(keypoints: Float32[np.ndarray, "137 3"], image: Shaped[np.ndarray, "h w"]) -> Shaped[np.ndarray, " n"]:
+def _at_keypoints(
+    keypoints: Float32[np.ndarray, "137 3"], image: Shaped[np.ndarray, "h w"]
+) -> Shaped[np.ndarray, " n"]:
     """Returns the values of the image at the keypoints that were found."""
     x, y = np.rint(keypoints[keypoints[:, 2] > 0, :2]).astype(int).clip(0, np.array(image.shape[::-1]) - 1).T
     return image[y, x]
@@ -55,7 +58,11 @@ def divide(keypoints: list[Float32[np.ndarray, "137 3"]], iuv: UInt8[np.ndarray,
 
 
 def _owner(keypoints: list[Float32[np.ndarray, "137 3"]], piece: np.ndarray) -> int:
-    """Returns the index of the person with the most keypoints in this piece, or of the nearest person if none has any."""
+    """Returns the index of the person with the most keypoints in this piece, or of the nearest person if
+    none has any.
+    """
     distance = cv2.distanceTransform((~piece).astype(np.uint8), cv2.DIST_L2, 3)
     distances = [_at_keypoints(points, distance) for points in keypoints]
-    return max(range(len(keypoints)), key=lambda n: (np.count_nonzero(distances[n] == 0), -distances[n].min(initial=np.inf)))
+    return max(
+        range(len(keypoints)), key=lambda n: (np.count_nonzero(distances[n] == 0), -distances[n].min(initial=np.inf))
+    )

@@ -28,7 +28,8 @@ def build(
 ) -> Poses:
     """`network`: the name in DensePose's model zoo, without densepose_rcnn_.
 
-    `min_score`: people with a lower score are ignored. `shortest_side`: frames are resized so that their shorter side has this many pixels.
+    `min_score`: people with a lower score are ignored.
+    `shortest_side`: frames are resized so that their shorter side has this many pixels.
     """
     predictor = load_once(_load, path_of(weights), network, min_score, shortest_side, device)
 

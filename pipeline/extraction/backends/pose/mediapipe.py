@@ -8,4 +8,8 @@ WEIGHTS = ("mediapipe-*",)
 
 def build() -> Poses:
     people = People()
-    return Poses(lambda rgb: [[Person(points, None, score) for points, score in people.find(one)] for one in rgb], True, surface=False)
+    return Poses(
+        lambda rgb: [[Person(points, None, score) for points, score in people.find(one)] for one in rgb],
+        True,
+        surface=False,
+    )

@@ -33,7 +33,12 @@ def _people(wrapper: Any, rgb: UInt8[np.ndarray, "h w 3"]) -> list[Person]:
     wrapper.emplaceAndPop(pyopenpose.VectorDatum([datum]))
     keypoints = np.zeros((len(_points(datum.poseKeypoints)), POINTS, 3), np.float32)
     left, right = datum.handKeypoints if datum.handKeypoints is not None else (None, None)
-    for where, found in ((BODY, datum.poseKeypoints), (FACE, datum.faceKeypoints), (LEFT_HAND, left), (RIGHT_HAND, right)):
+    for where, found in (
+        (BODY, datum.poseKeypoints),
+        (FACE, datum.faceKeypoints),
+        (LEFT_HAND, left),
+        (RIGHT_HAND, right),
+    ):
         if len(points := _points(found)):
             keypoints[:, where] = np.where(points[..., 2:] > 0, points, 0)
     return [Person(person, None, float(person[BODY, 2].mean())) for person in keypoints]
@@ -47,7 +52,13 @@ def _points(found: np.ndarray | None) -> Float32[np.ndarray, "person n 3"]:
 def _start(models: Path, net_resolution: str, face: bool, hands: bool) -> Any:
     wrapper = pyopenpose.WrapperPython()
     wrapper.configure(
-        {"model_folder": f"{models}/", "model_pose": "BODY_25", "net_resolution": net_resolution, "face": face, "hand": hands}
+        {
+            "model_folder": f"{models}/",
+            "model_pose": "BODY_25",
+            "net_resolution": net_resolution,
+            "face": face,
+            "hand": hands,
+        }
     )
     with unreadable(f"OpenPose does not start with {models}"):
         wrapper.start()

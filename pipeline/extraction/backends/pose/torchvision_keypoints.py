@@ -11,7 +11,9 @@ from pipeline.params import Fraction, Pixels
 from pipeline.weights import load_once, path_of
 
 
-def build(weights: str, device: str, min_score: Fraction = 0.7, min_point_score: float = 0.0, shortest_side: Pixels = 800) -> Poses:
+def build(
+    weights: str, device: str, min_score: Fraction = 0.7, min_point_score: float = 0.0, shortest_side: Pixels = 800
+) -> Poses:
     """`min_score`: people with a lower score are ignored. `min_point_score`: points with a lower logit are missing.
 
     `shortest_side`: frames are resized so that their shorter side has this many pixels.
@@ -31,4 +33,7 @@ def _people(found: dict[str, Tensor], min_point_score: float) -> list[Person]:
     score = np.where(logit >= min_point_score, 1 / (1 + np.exp(-logit.astype(np.float64))), 0)
     # Pixel centres are whole numbers here, but end in .5 in torchvision.
     points = np.concatenate([position - 0.5, score[..., None]], axis=-1).astype(np.float32)
-    return [Person(person(of_one, COCO_BODY), None, total) for of_one, total in zip(points, found["scores"].tolist(), strict=True)]
+    return [
+        Person(person(of_one, COCO_BODY), None, total)
+        for of_one, total in zip(points, found["scores"].tolist(), strict=True)
+    ]

@@ -15,4 +15,5 @@ class Labels:
 
     palette: Palette
     find: Callable[[UInt8[np.ndarray, "b h w 3"]], UInt8[np.ndarray, "b h w"]]
-    """Takes the next RGB frames of the clip. Returns label ids of the palette; 255 = no label. Equal frames must give equal labels."""
+    """Takes the next RGB frames of the clip. Returns label ids of the palette; 255 = no label.
+    Equal frames must give equal labels."""

@@ -13,16 +13,23 @@ from pipeline.weights import load_once
 
 
 def build(
-    segmentation_model: Path, device: str, precision: Literal["float32", "bfloat16"] = "float32", light_lines: bool = False
+    segmentation_model: Path,
+    device: str,
+    precision: Literal["float32", "bfloat16"] = "float32",
+    light_lines: bool = False,
 ) -> Labels:
-    """`light_lines`: add a class for road markings, poles and other thin, light structures, except on cars, people and other objects."""
+    """`light_lines`: add a class for road markings, poles and other thin, light structures, except on cars, people and
+    other objects.
+    """
     segmenter = load_once(Segmenter.load, segmentation_model / "network.safetensors", device)
     palette = lines.with_class(segmenter.palette) if light_lines else segmenter.palette
 
     def find(rgb: UInt8[np.ndarray, "b h w 3"]) -> UInt8[np.ndarray, "b h w"]:
         label = segmenter.predict(rgb, precision, successive=True)
         if light_lines:
-            label[np.stack([lines.find(frame) for frame in rgb]) & ~np.isin(label, palette.things)] = palette.classes[-1].id
+            label[np.stack([lines.find(frame) for frame in rgb]) & ~np.isin(label, palette.things)] = palette.classes[
+                -1
+            ].id
         return label
 
     return Labels(palette, find)

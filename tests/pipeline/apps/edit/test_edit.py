@@ -37,7 +37,13 @@ def vignetted(rgb: np.ndarray) -> np.ndarray:
 
 
 def edit_of(pictures: dict[int, np.ndarray], carry: str = "auto", shot: Shot = SHOT) -> Edit:
-    return Edit.of({t: replace(Keyframe.of(FILMED[t], passing(picture, LENGTH)[t]), carry=carry) for t, picture in pictures.items()}, shot)
+    return Edit.of(
+        {
+            t: replace(Keyframe.of(FILMED[t], passing(picture, LENGTH)[t]), carry=carry)
+            for t, picture in pictures.items()
+        },
+        shot,
+    )
 
 
 def no_network(rgb: np.ndarray) -> np.ndarray:
@@ -54,7 +60,14 @@ def no_network(rgb: np.ndarray) -> np.ndarray:
         ({1: painted(WALL), 4: graded(WALL)}, graded(painted(WALL)), "paint in 1 region"),
         ({1: with_ring(with_dot(WALL))}, with_ring(with_dot(WALL)), "paint in 2 regions"),
     ],
-    ids=["paint", "grade", "paint on a grade", "paint in two keyframes", "paint and grade in two keyframes", "regions with one centre"],
+    ids=[
+        "paint",
+        "grade",
+        "paint on a grade",
+        "paint in two keyframes",
+        "paint and grade in two keyframes",
+        "regions with one centre",
+    ],
 )
 def test_paint_and_grades_need_no_network(keyframes, true, found):
     edit = edit_of(keyframes)
@@ -78,7 +91,8 @@ def test_a_change_that_is_no_surface_goes_to_the_look_without_the_grade_and_the_
 
 
 @pytest.mark.parametrize(
-    ("carry", "found"), [("look", "a look, which needs a training"), ("grade", "a grade; your setting drops its other changes")]
+    ("carry", "found"),
+    [("look", "a look, which needs a training"), ("grade", "a grade; your setting drops its other changes")],
 )
 def test_a_setting_overrules_what_is_found(carry, found):
     assert edit_of({1: painted(graded(WALL))}, carry).described(1) == found
@@ -95,11 +109,14 @@ def test_a_faint_spot_on_a_grade_is_kept():
 
 def test_the_look_does_not_learn_the_paint_of_a_draft():
     edit = edit_of({1: painted(WALL), 4: painted(vignetted(WALL))})
-    assert np.abs(edit.look_keyframes[4].edited.astype(int) - passing(vignetted(WALL), 5)[4])[32:48, 74:90].mean() < 20  # the paint: 90
+    # the paint: 90
+    assert np.abs(edit.look_keyframes[4].edited.astype(int) - passing(vignetted(WALL), 5)[4])[32:48, 74:90].mean() < 20
 
 
 def test_a_trimmed_copy_keeps_the_grade_of_a_keyframe_that_is_cut_off():
-    grade, word = (replace(Keyframe.of(FILMED[0], passing(one, 1)[0]), carry="auto") for one in (graded(WALL), painted(WALL)))
+    grade, word = (
+        replace(Keyframe.of(FILMED[0], passing(one, 1)[0]), carry="auto") for one in (graded(WALL), painted(WALL))
+    )
     (drawn,) = Edit.of({0: word}, SHOT, cut_off=[grade]).render(no_network, range(3, 4))
     assert cv2.PSNR(drawn.rgb, passing(graded(painted(WALL)), 4)[3]) > 38
 
@@ -107,7 +124,10 @@ def test_a_trimmed_copy_keeps_the_grade_of_a_keyframe_that_is_cut_off():
 def test_a_region_is_followed_once_whatever_its_colour(tmp_path, monkeypatch):
     followed, save = [], tracks.save_arrays
     monkeypatch.setattr(tracks, "save_arrays", lambda *arguments: followed.append(1) or save(*arguments))
-    shot, blue = replace(SHOT, store=Store(tmp_path), content="wall"), cv2.rectangle(WALL.copy(), (80, 30), (100, 50), (9, 9, 250), -1)
+    shot, blue = (
+        replace(SHOT, store=Store(tmp_path), content="wall"),
+        cv2.rectangle(WALL.copy(), (80, 30), (100, 50), (9, 9, 250), -1),
+    )
     for picture in (painted(WALL), blue, with_dot(blue)):
         list(edit_of({1: picture}, shot=shot).render(no_network, shot.frames))
     assert sum(followed) == 2

@@ -25,7 +25,9 @@ TRUE = passing(painted(wall(0, 20)), 20)
 def new(*arguments: str, steps: int = 2, carry: str = "look") -> None:
     main(["new", *arguments, "--task", "edit", "--name", "shot", "--quick"])
     train = {"steps": steps, "generator": {"width": 8}, "augmentation": {"crop": [32, 32]}}
-    change_params(paths.PARAMS, {"machine": IN_PROCESS, "datasets": {"shot": {"train": train, "source": {"carry": carry}}}})
+    change_params(
+        paths.PARAMS, {"machine": IN_PROCESS, "datasets": {"shot": {"train": train, "source": {"carry": carry}}}}
+    )
 
 
 def result() -> np.ndarray:
@@ -53,7 +55,10 @@ def test_one_keyframe_edits_its_shot_and_no_other(project, capsys):
     assert abs((shown - filmed)[:, 60:].mean()) < 0.2
     page = Path("reports/shot/index.html").read_text()
     assert "and 20 of 26 follow" in page and "frames 20 to 25 stay as they are" in capsys.readouterr().err
-    assert "not edited: frame_0002.png, frame_0017.png, frame_0022.png" in page and "Frames 20 to 25 stay as they were filmed" in page
+    assert (
+        "not edited: frame_0002.png, frame_0017.png, frame_0022.png" in page
+        and "Frames 20 to 25 stay as they were filmed" in page
+    )
 
     # The exported model finds the keyframe by its content, also in a copy that begins later.
     main(["export", "shot", "model"])
@@ -68,7 +73,11 @@ def test_one_keyframe_edits_its_shot_and_no_other(project, capsys):
     before = {file: file.read_bytes() for file in paths.keys("shot").iterdir()}
     main(["keys", "shot", "--add", "2", "--frame", "10"])
     added = {*paths.keys("shot").glob("*.png")} - before.keys()
-    assert len(added) == 2 and max(added).name > "frame_0019.png" and all(file.read_bytes() == old for file, old in before.items())
+    assert (
+        len(added) == 2
+        and max(added).name > "frame_0019.png"
+        and all(file.read_bytes() == old for file, old in before.items())
+    )
     for command in ("play shot", "export shot web --onnx", "synthesize --model shot --clip shot_000000 --out x.mp4"):
         with pytest.raises(SystemExit, match="is an edit"):
             main(command.split())
@@ -115,7 +124,10 @@ def test_a_pair_is_learned_from_and_its_last_fifth_is_scored(project):
     for part, frames in {"A": FIRST, "B": [cv2.add(rgb, (30, 0, -20, 0)) for rgb in FIRST]}.items():
         save(Path(f"pair/train_{part}/seq1"), frames)
     new("pair", steps=200)
-    assert len(result()) == 4 and max(row["first_frame"] for row in manifest.clips(paths.stage("shot", "clips"), "train")) == 15
+    assert (
+        len(result()) == 4
+        and max(row["first_frame"] for row in manifest.clips(paths.stage("shot", "clips"), "train")) == 15
+    )
     scores = json.loads((paths.stage("shot", "evaluate") / "metrics.json").read_text())
     assert scores["unedited"]["psnr"] == pytest.approx(10 * np.log10(255**2 / ((30**2 + 20**2) / 3)), abs=0.1)
     assert scores["vid2vid"]["psnr"] > scores["unedited"]["psnr"] + 10
@@ -133,7 +145,8 @@ def test_a_folder_of_frames_comes_out_with_its_numbers(project):
 
 def test_a_changed_keyframe_changes_the_table_that_dvc_watches(project):
     save(Path("frames"), FIRST, first=1)
-    new("frames", "--edited", str(save(Path("all"), [*FIRST[:4], TRUE[4], *FIRST[5:]], first=1)))  # only one of them is edited
+    # only one of them is edited
+    new("frames", "--edited", str(save(Path("all"), [*FIRST[:4], TRUE[4], *FIRST[5:]], first=1)))
     assert [file.name for file in paths.keys("shot").iterdir()] == ["take2_0005.png"]
     before = paths.files_table("shot").read_text()
     save(paths.keys("shot"), {5: 255 - TRUE[4]})

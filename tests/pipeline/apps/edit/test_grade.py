@@ -50,4 +50,6 @@ def test_a_grade_of_deep_footage_has_no_steps(gamma):
 
 def test_one_grade_fades_into_the_next(gamma):
     grade = Grade({2: gamma, 6: LUT(gamma.entries + 8)})
-    np.testing.assert_allclose([(grade.lut_at(t).entries - gamma.entries).mean() for t in (0, 3, 9)], [0, 2, 8], atol=1e-3)
+    np.testing.assert_allclose(
+        [(grade.lut_at(t).entries - gamma.entries).mean() for t in (0, 3, 9)], [0, 2, 8], atol=1e-3
+    )

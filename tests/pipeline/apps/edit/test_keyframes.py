@@ -50,7 +50,9 @@ def test_a_keyframe_has_the_edit_and_nothing_else(tmp_path, name):
     assert not keyframe_in(tmp_path / name).changed.any()
     WAYS[name](tmp_path / name, painted(FRAMES[0]))
     keyframe = keyframe_in(tmp_path / name)
-    np.testing.assert_allclose(keyframe.edited[35:45, 85:95].mean(axis=(0, 1)), RED, atol=22 if name.startswith("other") else 3)
+    np.testing.assert_allclose(
+        keyframe.edited[35:45, 85:95].mean(axis=(0, 1)), RED, atol=22 if name.startswith("other") else 3
+    )
     np.testing.assert_array_equal(keyframe.edited[:, :50], FRAMES[0][:, :50])
 
 
@@ -88,11 +90,14 @@ def test_a_keyframe_of_the_inaccurate_reader_does_not_darken_the_frame(tmp_path,
 
 
 @pytest.mark.parametrize(
-    ("scale", "shift", "said", "psnr"), [(1, (2, 1), "shifted by (2.0, 1.0) pixels", 60), (1.03, (-3, -1), "% in height", 45)]
+    ("scale", "shift", "said", "psnr"),
+    [(1, (2, 1), "shifted by (2.0, 1.0) pixels", 60), (1.03, (-3, -1), "% in height", 45)],
 )
 def test_a_keyframe_beside_its_frame_is_aligned(tmp_path, scale, shift, said, psnr):
     matrix = np.array([[scale, 0, shift[0]], [0, scale, shift[1]]], np.float32)
-    moved = cv2.warpAffine(painted(FRAMES[0]), matrix, (WIDTH, HEIGHT), flags=cv2.INTER_CUBIC, borderMode=cv2.BORDER_REFLECT)
+    moved = cv2.warpAffine(
+        painted(FRAMES[0]), matrix, (WIDTH, HEIGHT), flags=cv2.INTER_CUBIC, borderMode=cv2.BORDER_REFLECT
+    )
     Image.fromarray(moved).save(tmp_path / "0.png")
     file = read_keyframe(tmp_path / "0.png", read_video(save(tmp_path / "frames", FRAMES)), 0)
     assert said in file.notices[0] and cv2.PSNR(file.keyframe.edited[55:], FRAMES[0][55:]) > psnr

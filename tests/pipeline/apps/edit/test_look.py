@@ -17,7 +17,9 @@ LENGTH = 12
 FILMED, TRUE = (passing(picture, LENGTH) for picture in (wall(0, LENGTH), painted(wall(0, LENGTH))))
 
 
-def rendered(keyframes: list[int], network: EditNetwork, side: int = 160, frames: range = range(LENGTH)) -> list[np.ndarray]:
+def rendered(
+    keyframes: list[int], network: EditNetwork, side: int = 160, frames: range = range(LENGTH)
+) -> list[np.ndarray]:
     shot = Shot(range(LENGTH), lambda span: FILMED[span.start : span.stop])
     look = Look(LookNetwork(network, side), {t: Keyframe.of(FILMED[t], TRUE[t]) for t in keyframes}, shot)
     return [drawn.rgb for drawn in render([look], shot, frames)]

@@ -34,7 +34,10 @@ def with_dot(picture: np.ndarray, x: int = 80, colour: tuple[int, int, int] = RE
 
 
 def panned(picture: np.ndarray, shifts: Sequence[float] = SLOW) -> Frames:
-    return [cv2.warpAffine(picture, np.array([[1.0, 0, -x], [0, 1, 0]]), (WIDTH, HEIGHT), flags=cv2.INTER_CUBIC) for x in shifts]
+    return [
+        cv2.warpAffine(picture, np.array([[1.0, 0, -x], [0, 1, 0]]), (WIDTH, HEIGHT), flags=cv2.INTER_CUBIC)
+        for x in shifts
+    ]
 
 
 def shot_of(frames: Frames, first: int = 0) -> Shot:
@@ -42,7 +45,9 @@ def shot_of(frames: Frames, first: int = 0) -> Shot:
 
 
 def region_of(filmed: Frames, right: Frames, t: int = 0) -> Region:
-    return Region(f"keyframe {t}", t, filmed[t], filmed[t], right[t], (filmed[t] != right[t]).any(axis=-1).astype(np.uint8) * 255)
+    return Region(
+        f"keyframe {t}", t, filmed[t], filmed[t], right[t], (filmed[t] != right[t]).any(axis=-1).astype(np.uint8) * 255
+    )
 
 
 def drawn(filmed: Frames, *regions: Region) -> list[Drawn]:
@@ -52,7 +57,9 @@ def drawn(filmed: Frames, *regions: Region) -> list[Drawn]:
 
 def worst_error(result: list[Drawn], right: Frames) -> float:
     """The largest mean error of 5 x 5 pixels, in levels. A missing dot has about 100."""
-    return max(cv2.blur(cv2.absdiff(one.rgb, rgb).mean(axis=-1), (5, 5)).max() for one, rgb in zip(result, right, strict=True))
+    return max(
+        cv2.blur(cv2.absdiff(one.rgb, rgb).mean(axis=-1), (5, 5)).max() for one, rgb in zip(result, right, strict=True)
+    )
 
 
 def coverage(result: list[Drawn]) -> list[float]:
@@ -74,7 +81,9 @@ def test_a_track_depends_only_on_footage_frame_and_mask(monkeypatch: pytest.Monk
     region, other = region_of(filmed, panned(with_dot(wall())), 2), region_of(filmed, panned(with_dot(wall(), 120)), 3)
     alone = follow_regions([region], shot_of(filmed))[region.name]
     monkeypatch.setattr(shots, "CHUNK", 2)
-    _, together = follow_regions([replace(other, t=13), replace(region, t=12, edited=filmed[0])], shot_of(filmed, first=10)).values()
+    _, together = follow_regions(
+        [replace(other, t=13), replace(region, t=12, edited=filmed[0])], shot_of(filmed, first=10)
+    ).values()
     assert all(alone[name].tobytes() == together[name].tobytes() for name in alone)
 
 
@@ -91,7 +100,9 @@ def test_paint_on_a_grade_takes_the_light_in_any_range_of_frames() -> None:
 
 def test_a_thing_hides_paint_without_lowering_its_coverage() -> None:
     def behind_a_board(frames: Frames) -> Frames:
-        return [cv2.rectangle(rgb, (20 * t - 60, 0), (20 * t, HEIGHT), (30, 160, 60), -1) for t, rgb in enumerate(frames)]
+        return [
+            cv2.rectangle(rgb, (20 * t - 60, 0), (20 * t, HEIGHT), (30, 160, 60), -1) for t, rgb in enumerate(frames)
+        ]
 
     filmed, right = (behind_a_board(panned(one, [0] * 10)) for one in (wall(), with_dot(wall())))
     result = drawn(filmed, region_of(filmed, right))
@@ -100,7 +111,9 @@ def test_a_thing_hides_paint_without_lowering_its_coverage() -> None:
 
 
 def test_a_growing_highlight_makes_no_hole() -> None:
-    spot = cv2.GaussianBlur(cv2.circle(np.zeros((HEIGHT, WIDTH, 3), np.uint8), (80, 48), 4, (255, 255, 255), -1), (0, 0), 1.5)
+    spot = cv2.GaussianBlur(
+        cv2.circle(np.zeros((HEIGHT, WIDTH, 3), np.uint8), (80, 48), 4, (255, 255, 255), -1), (0, 0), 1.5
+    )
     filmed = [cv2.addWeighted(rgb, 1, spot, 0.05 * t, 0) for t, rgb in enumerate(panned(wall(), [0] * 9))]
     assert drawn(filmed, region_of(filmed, [with_dot(filmed[0])]))[-1].rgb[45:52, 77:84, 1].max() < 40
 
@@ -127,7 +140,10 @@ def test_lost_paint_goes_with_its_coverage_until_its_surface_is_found(returns: b
 
 def test_paint_turns_away_with_its_surface() -> None:
     def turned(picture: np.ndarray) -> Frames:
-        return [cv2.warpAffine(picture, np.array([[0.9**t, 0, 80 * (1 - 0.9**t)], [0, 1, 0]]), (WIDTH, HEIGHT)) for t in range(8)]
+        return [
+            cv2.warpAffine(picture, np.array([[0.9**t, 0, 80 * (1 - 0.9**t)], [0, 1, 0]]), (WIDTH, HEIGHT))
+            for t in range(8)
+        ]
 
     filmed, right = turned(wall()), turned(with_dot(wall()))
     assert worst_error(drawn(filmed, region_of(filmed, right)), right) < 15
@@ -141,7 +157,9 @@ def half_transparent(picture: np.ndarray) -> np.ndarray:
 def test_the_footage_shows_through_soft_paint(painted: Callable[[np.ndarray], np.ndarray], limit: float) -> None:
     """The footage gets fine stripes that the keyframe does not have."""
     striped = wall() + (np.arange(HEIGHT) % 2 * 20).astype(np.uint8)[:, None, None] - 10
-    filmed, right = (panned(one, [0]) + panned(other, [0]) for one, other in ((wall(), striped), (painted(wall()), painted(striped))))
+    filmed, right = (
+        panned(one, [0]) + panned(other, [0]) for one, other in ((wall(), striped), (painted(wall()), painted(striped)))
+    )
     assert worst_error(drawn(filmed, region_of(filmed, right)), right) < limit
 
 
@@ -167,8 +185,14 @@ def test_a_keyframe_that_shows_half_of_the_paint_does_not_cut_it() -> None:
 
 @pytest.mark.parametrize("softness", [0.5, 4], ids=["hard", "soft"])
 def test_a_shadow_darkens_paint_and_does_not_hide_it(softness: float) -> None:
-    light = 1 - cv2.GaussianBlur((np.arange(WIDTH) > 78).astype(np.float32)[None], (0, 0), softness)[..., None] * (0.55, 0.5, 0.45)
-    filmed, right = ([rgb, (rgb * light).astype(np.uint8)] for rgb in (wall()[:, :WIDTH].copy(), with_dot(wall()[:, :WIDTH])))
+    light = 1 - cv2.GaussianBlur((np.arange(WIDTH) > 78).astype(np.float32)[None], (0, 0), softness)[..., None] * (
+        0.55,
+        0.5,
+        0.45,
+    )
+    filmed, right = (
+        [rgb, (rgb * light).astype(np.uint8)] for rgb in (wall()[:, :WIDTH].copy(), with_dot(wall()[:, :WIDTH]))
+    )
     assert worst_error(drawn(filmed, region_of(filmed, right)), right) < 8
 
 
@@ -179,7 +203,9 @@ def test_the_matte_of_a_thing_hides_paint_that_is_not_on_it(is_on_the_thing: boo
     regions, shot, matte = [region_of(filmed, right)], shot_of(filmed), np.zeros((HEIGHT, WIDTH), np.uint8)
     matte[:, 80:] = 255
     thing = FollowedThing(Thing("board", params.Thing(do="blur"), {0: matte * is_on_the_thing}), shot)
-    result = Paint(regions, follow_regions(regions, shot), shot, [thing]).draw(1, Drawn(filmed[1], filmed[1], mattes={"board": matte}))
+    result = Paint(regions, follow_regions(regions, shot), shot, [thing]).draw(
+        1, Drawn(filmed[1], filmed[1], mattes={"board": matte})
+    )
     assert worst_error([result], [right[1] if is_on_the_thing else np.where(matte[..., None], filmed[1], right[1])]) < 3
 
 
@@ -222,7 +248,9 @@ def test_a_tinted_thing_is_a_surface_only_if_it_keeps_its_shape(is_rigid: bool) 
     assert is_surface(region, follow_regions([region], shot_of(filmed))[region.name], shot_of(filmed)) == is_rigid
 
 
-@pytest.mark.parametrize(("in_the_hole", "is_hidden"), [(0.03, True), (0.0, False)], ids=["of the surface's colour", "a real gap"])
+@pytest.mark.parametrize(
+    ("in_the_hole", "is_hidden"), [(0.03, True), (0.0, False)], ids=["of the surface's colour", "a real gap"]
+)
 def test_a_hole_in_a_thing_shows_paint_only_if_it_shows_the_surface(in_the_hole, is_hidden):
     differs = np.zeros((100, 100), np.float32)
     differs[25:75, 25:75] = 1

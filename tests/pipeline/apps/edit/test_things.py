@@ -126,7 +126,10 @@ def test_a_bad_mask_adds_no_data_set(project, arguments, problem):
 
 
 def write_screen(path: str, pixels: str) -> None:
-    """Writes a lossless video of a screen that is brighter than white. Its text is, too, so 8-bit RGB shows none of it."""
+    """Writes a lossless video of a screen that is brighter than white.
+
+    Its text is, too, so 8-bit RGB shows none of it.
+    """
     scale, dtype = (4, np.uint16) if "10" in pixels else (1, np.uint8)
     luma = np.full(MASKS[0].shape, 100 * scale, dtype)
     luma[20:90, :70] = 254 * scale
@@ -136,8 +139,12 @@ def write_screen(path: str, pixels: str) -> None:
         for _ in range(2):
             planes = np.concatenate([luma, np.full_like(luma[: len(luma) // 2], 128 * scale)])
             frame = av.VideoFrame(luma.shape[1], luma.shape[0], pixels)
-            for plane, values in zip(frame.planes, np.split(planes.ravel(), [luma.size, luma.size * 5 // 4]), strict=True):
-                np.frombuffer(plane, dtype).reshape(plane.height, -1)[:, : plane.width] = values.reshape(plane.height, -1)
+            for plane, values in zip(
+                frame.planes, np.split(planes.ravel(), [luma.size, luma.size * 5 // 4]), strict=True
+            ):
+                np.frombuffer(plane, dtype).reshape(plane.height, -1)[:, : plane.width] = values.reshape(
+                    plane.height, -1
+                )
             file.mux(stream.encode(frame))
         file.mux(stream.encode())
 
@@ -149,11 +156,17 @@ def contrast_of_text(path: str) -> float:
     else:
         frame = next(video.Video(path).decoded())
         plane = frame.planes[0]
-        values = np.frombuffer(plane, "u2" if frame.format.components[0].bits > 8 else "u1").reshape(plane.height, -1).astype(float)
+        values = (
+            np.frombuffer(plane, "u2" if frame.format.components[0].bits > 8 else "u1")
+            .reshape(plane.height, -1)
+            .astype(float)
+        )
     return abs(values[44:66:4, 24:46].mean() - values[46:68:4, 24:46].mean())
 
 
-@pytest.mark.parametrize(("option", "pixels"), [("--blur", "yuv420p"), ("--remove", "yuv420p10le"), ("--cut-out", "yuv420p")])
+@pytest.mark.parametrize(
+    ("option", "pixels"), [("--blur", "yuv420p"), ("--remove", "yuv420p10le"), ("--cut-out", "yuv420p")]
+)
 def test_over_exposed_text_is_gone_from_what_is_hidden(project, option, pixels):
     write_screen("shot.mkv", pixels)
     mask = MASKS[7] if option == "--cut-out" else MASKS[0]
@@ -162,10 +175,16 @@ def test_over_exposed_text_is_gone_from_what_is_hidden(project, option, pixels):
     change_params(paths.PARAMS, {"machine": IN_PROCESS})
     result()
     main(["synthesize", "--model", "shot", "--video", "shot.mkv", "--out", "again.mov", "--lossless", "again"])
-    vid2vid.write_video("python.mp4", (frame.copy() for frame in vid2vid.load("shot").translate("shot.mkv")), like="shot.mkv")
+    vid2vid.write_video(
+        "python.mp4", (frame.copy() for frame in vid2vid.load("shot").translate("shot.mkv")), like="shot.mkv"
+    )
     assert contrast_of_text("shot.mkv") >= 16
     written = [*map(str, Path("reports/shot").glob("result.m*")), "again.mov", "again", "python.mp4"]
-    assert [path for path in written if contrast_of_text(path) > 1 and not (option == "--cut-out" and path.endswith("result.mp4"))] == []
+    assert [
+        path
+        for path in written
+        if contrast_of_text(path) > 1 and not (option == "--cut-out" and path.endswith("result.mp4"))
+    ] == []
 
 
 def test_masks_that_are_counted_from_one_get_their_frames(project):

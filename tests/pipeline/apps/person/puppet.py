@@ -36,8 +36,12 @@ def drawn(person, shape=SHAPE):
     """RGBA. The face is a chessboard."""
     rgba = np.zeros((*shape, 4), np.uint8)
     for bone in BONES[::-1]:
-        start, end = ((round(point.real), round(point.imag)) for point in person.points[[bone.start, bone.end]].tolist())
-        cv2.line(rgba, start, end, (*COLOURS[bone.part], 255), round((1.2 if bone.part == 0 else 1.7) * bone.radius * HEIGHT))
+        start, end = (
+            (round(point.real), round(point.imag)) for point in person.points[[bone.start, bone.end]].tolist()
+        )
+        cv2.line(
+            rgba, start, end, (*COLOURS[bone.part], 255), round((1.2 if bone.part == 0 else 1.7) * bone.radius * HEIGHT)
+        )
     x, y = round(float(person.points[0].real)), round(float(person.points[0].imag))
     rgba[y - 8 : y + 4, x - 6 : x + 6, :3] = FACE
     return rgba

@@ -70,7 +70,10 @@ def test_a_reference_with_a_ball_before_it_is_avoided(tmp_path):
 
 
 def test_jitter_does_not_change_the_references(tmp_path):
-    choices = choose(filmed(tmp_path, [pose(arm=0.5), pose(arm=2.0), pose(arm=0.7)]), [pose(arm=0.6 + 0.02 * (-1) ** t) for t in range(12)])
+    choices = choose(
+        filmed(tmp_path, [pose(arm=0.5), pose(arm=2.0), pose(arm=0.7)]),
+        [pose(arm=0.6 + 0.02 * (-1) ** t) for t in range(12)],
+    )
     assert len({tuple(choice.weights) for choice in choices}) == 1
 
 

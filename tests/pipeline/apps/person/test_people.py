@@ -1,4 +1,6 @@
-"""From `vid2vid new --task person` to a video that another person drives, with real footage and a few steps of training."""
+"""From `vid2vid new --task person` to a video that another person drives, with real footage and a few steps of
+training.
+"""
 
 import json
 from itertools import count
@@ -32,7 +34,9 @@ def walking(frames: range) -> list[np.ndarray]:
 
 
 def test_a_moving_camera_gets_the_settings_for_the_whole_picture(project, capsys):
-    video.write_mp4(Path("pan.mp4"), [rgb[:, 12 * t : 12 * t + 256] for t, rgb in enumerate(walking(range(90, 130)))], "25/1", 14)
+    video.write_mp4(
+        Path("pan.mp4"), [rgb[:, 12 * t : 12 * t + 256] for t, rgb in enumerate(walking(range(90, 130)))], "25/1", 14
+    )
     main(["new", "pan.mp4", "--task", "person", "--name", "pan", "--quick"])
     assert "The camera moves" in capsys.readouterr().err and not load(paths.PARAMS).entry("pan").source.cut_out
 
@@ -42,7 +46,11 @@ def test_a_person_is_cut_out_and_put_back(project, monkeypatch, real_pixels):
     filmed = walking(range(70, 170))[::2]
     video.write_mp4(Path("ben.mp4"), [with_bars(rgb, BARS) for rgb in filmed], "25/1", 14)
     main(["new", "ben.mp4", "--task", "person", "--name", "ben", "--quick"])
-    changes = {"clips": {"width": 72, "height": 96}, "train": {"earlier_phases": [], "steps": 1}, "evaluate": {"pairs": 1}}
+    changes = {
+        "clips": {"width": 72, "height": 96},
+        "train": {"earlier_phases": [], "steps": 1},
+        "evaluate": {"pairs": 1},
+    }
     assert load(paths.PARAMS).entry("ben").source.real_pixels
     changes["source"] = {"real_pixels": real_pixels}
     change_params(paths.PARAMS, {"machine": IN_PROCESS, "datasets": {"ben": changes}})
@@ -57,25 +65,36 @@ def test_a_person_is_cut_out_and_put_back(project, monkeypatch, real_pixels):
     assert next(video.frames(paths.stage("ben", "synthesize") / clip.name / "video.mp4")).shape == (260, 748, 3)
     whole = scene.made(paths.stage("ben", "synthesize") / clip.name, 0)(0)
     assert (
-        np.array_equal(whole, scene.whole(arrays.reading(paths.stage("ben", "synthesize") / clip.name / "frames.zip")["rgb"][0], 0))
+        np.array_equal(
+            whole, scene.whole(arrays.reading(paths.stage("ben", "synthesize") / clip.name / "frames.zip")["rgb"][0], 0)
+        )
         != real_pixels
     )
 
     main(["export", "ben", "model"])
-    assert Path("model/references.npz").is_file() == ("photographs of the person" in Path("model/README.md").read_text()) == real_pixels
+    assert (
+        Path("model/references.npz").is_file()
+        == ("photographs of the person" in Path("model/README.md").read_text())
+        == real_pixels
+    )
     made = list(vid2vid.load("model").translate([rgb[:, ::-1].copy() for rgb in filmed[20:26]]))
     changed = (made[-1] != with_bars(scene.background, BARS)).any(axis=(0, 2))
     assert len(made) == 6 and 20 < changed.sum() < 250
 
     first = filmed[20:26]
     Path("maps").mkdir()
+    # The video has a cut.
     assert (
-        not vid2vid.load("model").find_maps([*first, *(np.roll(rgb, 250, axis=1) // 2 for rgb in first)], Path("maps")).missing()
-    )  # a cut
+        not vid2vid.load("model")
+        .find_maps([*first, *(np.roll(rgb, 250, axis=1) // 2 for rgb in first)], Path("maps"))
+        .missing()
+    )
 
     def visit(application, listener, *_):
         listener.close()
-        answer = TestClient(application, base_url="http://localhost").post("/frame?video=1", content=bytes(96 * 72 * 15))
+        answer = TestClient(application, base_url="http://localhost").post(
+            "/frame?video=1", content=bytes(96 * 72 * 15)
+        )
         made.append(np.frombuffer(answer.content, np.uint8).reshape(96, 72, 3))
 
     monkeypatch.setattr(local_page, "serve", visit)
@@ -95,7 +114,8 @@ def test_somebody_without_feet_who_comes_late_and_leaves_early(project, monkeypa
     change_params(paths.PARAMS, {"machine": IN_PROCESS, "datasets": {"ben": changes}})
 
     calls, find = count(1), People.find
-    monkeypatch.setattr(People, "find", lambda self, rgb: [] if next(calls) == 10 else find(self, rgb))  # misses frame 8 of the clip
+    # misses frame 8 of the clip
+    monkeypatch.setattr(People, "find", lambda self, rgb: [] if next(calls) == 10 else find(self, rgb))
     run("ben", "clips", "pose")
     assert next(calls) < 25
     clip = f"ben_{first:06d}"

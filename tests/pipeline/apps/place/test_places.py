@@ -39,7 +39,11 @@ def finished(tmp_path_factory):
         main(["new", "raw", "--task", "street", "--name", "place", "--quick", "--palette", "sample_street"])
         clips = load(paths.PARAMS).entry("place").clips
         assert (clips.full_size, clips.reference_every) == ([WIDTH, HEIGHT], 1)
-        faster = {"clips": {**SMALL, "reference_every": 7}, "train": TINY_TRAINING, "segmentation_model": {"architecture": None}}
+        faster = {
+            "clips": {**SMALL, "reference_every": 7},
+            "train": TINY_TRAINING,
+            "segmentation_model": {"architecture": None},
+        }
         change_params(paths.PARAMS, {"datasets": {"place": faster | {"tables": {"methods": ["vid2vid"]}}}})
         run("place")
     return folder
@@ -60,7 +64,9 @@ def test_clips_store_the_test_frames_and_the_last_training_frame_as_they_were_fi
     clips = paths.stage("place", "clips")
     last = manifest.clips(clips, "train")[-1]
     assert np.array_equal(large_frames.read(clips / clip)[0], raw(FRAMES - TEST_FRAMES))
-    assert np.array_equal(large_frames.read(clips / last["clip"])[-1], raw(last["first_frame"] + last["num_frames"] - 1))
+    assert np.array_equal(
+        large_frames.read(clips / last["clip"])[-1], raw(last["first_frame"] + last["num_frames"] - 1)
+    )
     assert len(vid2vid.load("place").references.pictures) == 6  # every seventh of 40
 
 
@@ -113,7 +119,9 @@ def test_a_video_is_squeezed_as_the_clips_were(clip, tmp_path):
     from pipeline.trained.video_maps import write_clip
 
     model = vid2vid.load("place")
-    write_clip([raw(FRAMES - TEST_FRAMES)], model.kind, model.folder.preprocessing(model.kind), tmp_path, None, model.full_size)
+    write_clip(
+        [raw(FRAMES - TEST_FRAMES)], model.kind, model.folder.preprocessing(model.kind), tmp_path, None, model.full_size
+    )
     stored = arrays.reading(paths.stage("place", "clips") / clip / "frames.zip")["rgb"][0]
     assert np.array_equal(arrays.reading(tmp_path / "frames.zip")["rgb"][0], stored)
 
@@ -148,5 +156,7 @@ def test_the_button_of_play_renders_what_was_drawn(clip, tmp_path, serve, chromi
     assert np.shape(list(video.frames(tmp_path / "film.mp4"))) == (TEST_FRAMES, HEIGHT, WIDTH, 3) and not page.errors
 
     inputs = json.loads((tmp_path / "model.json").read_text())["inputs"]
-    sent = np.frombuffer(request.value.post_data_buffer, [(name, one["type"], tuple(one["shape"])) for name, one in inputs.items()])
+    sent = np.frombuffer(
+        request.value.post_data_buffer, [(name, one["type"], tuple(one["shape"])) for name, one in inputs.items()]
+    )
     assert [names[label[-2, SMALL["width"] // 2]] for label in sent["label"]] == ["vegetation"] * TEST_FRAMES

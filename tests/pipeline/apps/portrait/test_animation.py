@@ -59,9 +59,15 @@ def test_frames_are_those_that_the_training_sees(references):
         "varies": references.varies,
     }
     maps = torch.from_numpy(face_shape.masks(points, SMALL)).movedim(-1, 0)[None, None] / 255
-    (trained,) = tensor_to_frames(network(maps, **{name: torch.from_numpy(one)[None] for name, one in given.items()}).image[0])
+    (trained,) = tensor_to_frames(
+        network(maps, **{name: torch.from_numpy(one)[None] for name, one in given.items()}).image[0]
+    )
     assert (
-        cv2.PSNR(animation.composed(*animation.mixed(points, choice)), cv2.resize(trained, (SIDE, SIDE), interpolation=cv2.INTER_AREA)) > 36
+        cv2.PSNR(
+            animation.composed(*animation.mixed(points, choice)),
+            cv2.resize(trained, (SIDE, SIDE), interpolation=cv2.INTER_AREA),
+        )
+        > 36
     )
 
 

@@ -11,7 +11,10 @@ OTHER = {"size": 70.0, "long": 1.3}
 
 def driven(*changes: dict) -> tuple[np.ndarray, Driving]:
     """The driver mostly keeps still, and then makes these movements."""
-    driving, theirs = Driving(filmed()), measures(np.stack([face(**OTHER)] * 20 + [face(**OTHER | one) for one in changes]))
+    driving, theirs = (
+        Driving(filmed()),
+        measures(np.stack([face(**OTHER)] * 20 + [face(**OTHER | one) for one in changes])),
+    )
     return driving.landmarks(theirs, theirs)[19:], driving
 
 
@@ -32,4 +35,6 @@ def test_the_mouth_closes_and_blinks_arrive():
 def test_movements_stay_within_the_footage_and_a_notice_says_what_to_film():
     made, driving = driven(*[{"roll": 0.8}] * 3)
     assert 0.05 < measures(made)[-1, 3] <= 0.1
-    assert driving.advice().startswith("in 3 of 23 frames") and driving.advice().endswith("film the person tilting the head")
+    assert driving.advice().startswith("in 3 of 23 frames") and driving.advice().endswith(
+        "film the person tilting the head"
+    )

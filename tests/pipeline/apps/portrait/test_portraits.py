@@ -1,4 +1,6 @@
-"""From `vid2vid new --task portrait` to a video that another face drives, with real faces and a few steps of training."""
+"""From `vid2vid new --task portrait` to a video that another face drives, with real faces and a few steps
+of training.
+"""
 
 import json
 from contextlib import chdir
@@ -37,21 +39,33 @@ def width_of_face(rgb: np.ndarray) -> float:
 
 
 def test_a_hand_before_the_face_is_seen():
-    assert [_has_hand(rgb, Landmarks.of_largest_face(rgb)) for t in (180, 280) for rgb in faces(range(t, t + 1))] == [True, False]
+    assert [_has_hand(rgb, Landmarks.of_largest_face(rgb)) for t in (180, 280) for rgb in faces(range(t, t + 1))] == [
+        True,
+        False,
+    ]
 
 
 def test_a_cut_to_a_closer_view_keeps_the_size_of_the_face():
-    far = [cv2.copyMakeBorder(rgb, 180, 180, 320, 320, cv2.BORDER_CONSTANT, value=(0, 90, 0)) for rgb in faces(range(280, 286))]
+    far = [
+        cv2.copyMakeBorder(rgb, 180, 180, 320, 320, cv2.BORDER_CONSTANT, value=(0, 90, 0))
+        for rgb in faces(range(280, 286))
+    ]
     near = [cv2.resize(rgb[90:450, 160:800], (960, 540)) for rgb in far]
     cropped, cuts = cropped_to_face([*[0 * far[0]] * 6, *far, *near], CROP, None)
     cropped = list(cropped)
-    assert cuts == (6, 12) and not cropped[0].any() and width_of_face(cropped[12]) == pytest.approx(width_of_face(cropped[6]), rel=0.2)
+    assert (
+        cuts == (6, 12)
+        and not cropped[0].any()
+        and width_of_face(cropped[12]) == pytest.approx(width_of_face(cropped[6]), rel=0.2)
+    )
 
 
 @pytest.mark.parametrize(("face", "number"), [(None, 2), (1, 1)])
 def test_one_of_two_faces_is_chosen_and_named(capsys, face, number):
     (rgb,) = faces(range(280, 281))
-    both = np.hstack([cv2.resize(np.pad(rgb, ((40, 40), (70, 70), (0, 0))), rgb.shape[1::-1]) * np.uint8([1, 1, 0]), rgb])
+    both = np.hstack(
+        [cv2.resize(np.pad(rgb, ((40, 40), (70, 70), (0, 0))), rgb.shape[1::-1]) * np.uint8([1, 1, 0]), rgb]
+    )
     crop = next(cropped_to_face([both] * 3, CROP, face)[0])
     assert f"shows 2 faces; number {number} from the left is followed" in capsys.readouterr().err
     assert crop[len(crop) // 2, len(crop) // 2, 2].any() == (number == 2)  # the left one has no blue
@@ -80,7 +94,9 @@ def test_the_longest_shot_is_stored_with_one_crop_and_landmarks_alone(trained):
     data = trained / "data/anna"
     rows = manifest.clips(data / "clips")
     assert sum(row["num_frames"] for row in rows) == 60 and not manifest.read(data / "optical_flow")
-    assert {tuple(arrays.reading(data / "clips" / row["clip"] / "frames.zip").attributes["box"][2:]) for row in rows} == {(180, 180)}
+    assert {
+        tuple(arrays.reading(data / "clips" / row["clip"] / "frames.zip").attributes["box"][2:]) for row in rows
+    } == {(180, 180)}
     assert arrays.reading(data / "edges" / rows[0]["clip"] / "edges.zip").names() == ["landmarks"]
     scores = json.loads((data / "evaluate/metrics.json").read_text())
     assert scores["vid2vid"]["sharpness"] > 0.6 and scores["vid2vid"]["psnr"] > scores["copy_first_frame"]["psnr"] - 3
@@ -98,10 +114,13 @@ def test_an_exported_portrait_follows_a_video_and_a_camera(trained, project, mon
 
     def visit(application, listener, *_):
         listener.close()
-        client, rgba = TestClient(application, base_url="http://localhost"), cv2.cvtColor(list(video.Video(driver))[5], cv2.COLOR_RGB2RGBA)
-        frame, _ = np.frombuffer(client.post("/picture?video=1&height=180", content=rgba.tobytes()).content, np.uint8).reshape(
-            2, 180, 180, 3
+        client, rgba = (
+            TestClient(application, base_url="http://localhost"),
+            cv2.cvtColor(list(video.Video(driver))[5], cv2.COLOR_RGB2RGBA),
         )
+        frame, _ = np.frombuffer(
+            client.post("/picture?video=1&height=180", content=rgba.tobytes()).content, np.uint8
+        ).reshape(2, 180, 180, 3)
         made.append(frame)
         assert client.get("/model.json").json()["frames_per_second"] == 30
 
@@ -112,7 +131,10 @@ def test_an_exported_portrait_follows_a_video_and_a_camera(trained, project, mon
 
 def test_what_a_portrait_cannot_do_names_the_task_face(trained, monkeypatch):
     monkeypatch.chdir(trained)
-    for command in ("export anna web --onnx", "synthesize --model anna --video driver.mp4 --first-frames . --out x.mp4"):
+    for command in (
+        "export anna web --onnx",
+        "synthesize --model anna --video driver.mp4 --first-frames . --out x.mp4",
+    ):
         with pytest.raises(SystemExit, match="is a portrait.* face"):
             main(command.split())
     with pytest.raises(InputError, match="is a portrait.* --task face"):

@@ -36,7 +36,10 @@ def write(root: Path, files: Mapping[str, np.ndarray | str]) -> None:
 
 
 def write_openpose(path: Path, keypoints: np.ndarray) -> None:
-    people = [{name: points[where].ravel().tolist() for name, where in keypoint_files.OPENPOSE.items()} for points in keypoints]
+    people = [
+        {name: points[where].ravel().tolist() for name, where in keypoint_files.OPENPOSE.items()}
+        for points in keypoints
+    ]
     path.write_text(json.dumps({"people": people}))
 
 

@@ -20,7 +20,13 @@ def write_record(root: Path, sequence: str, road: str = "road01_ins") -> None:
     camera = sequence[-1]
     for t, time in enumerate(TIMES):
         name = f"170908_{time}_Camera_{camera}"
-        write(root, {f"{road}/ColorImage/{sequence}/{name}.jpg": grey(20 * t), f"{road}/Label/{sequence}/{name}_bin.png": label})
+        write(
+            root,
+            {
+                f"{road}/ColorImage/{sequence}/{name}.jpg": grey(20 * t),
+                f"{road}/Label/{sequence}/{name}_bin.png": label,
+            },
+        )
         if road.endswith("_ins"):
             write(root, {f"{road}/Label/{sequence}/{name}_instanceIds.png": instance})
 
@@ -48,7 +54,11 @@ def test_frames_have_labels_and_single_objects(tmp_path):
     with_instances, without = footage(SOURCE, tmp_path).values()
     frames = list(with_instances.frames)
     assert [round(frame.rgb.mean()) for frame in frames] == [0, 20, 40, 60]
-    assert [frame.label is not None for frame in frames] == [frame.instance is not None for frame in frames] == [True, False, True, True]
+    assert (
+        [frame.label is not None for frame in frames]
+        == [frame.instance is not None for frame in frames]
+        == [True, False, True, True]
+    )
     names = palettes.load("apolloscape").names() | {255: "void"}
     assert [names[id_] for id_ in frames[3].label[0, :5].tolist()] == ["car", "car", "car", "void", "road"]
     assert frames[3].instance[0, :5].tolist() == [33001, 33002, 0, 0, 0]
@@ -56,7 +66,18 @@ def test_frames_have_labels_and_single_objects(tmp_path):
 
 
 def test_label_ids():
-    published = [*range(2), 17, *range(33, 41), *range(161, 169), 49, 50, *range(65, 68), *range(81, 87), *range(97, 101), 113]
+    published = [
+        *range(2),
+        17,
+        *range(33, 41),
+        *range(161, 169),
+        49,
+        50,
+        *range(65, 68),
+        *range(81, 87),
+        *range(97, 101),
+        113,
+    ]
     assert sorted(id_ for group in PUBLISHED_IDS for id_ in group) == sorted(published)
     palette = palettes.load("apolloscape")
     assert len(PUBLISHED_IDS) == len(palette.classes) == 27 and len(palette.learned) == 22

@@ -24,7 +24,9 @@ def write_snippet(root: Path, part: str, sequence: str, first: int) -> None:
     write_frames(root, part, sequence, range(first, first + 30))
     label, instance = ids(CAR), ids(CAR, np.uint16)
     label[1], instance[1], instance[0, 0] = 7, 7, 26001
-    truth = f"{part.replace('leftImg8bit_sequence', 'gtFine')}/{sequence.split('_')[0]}/{sequence}_{first + 19:06d}_gtFine"
+    truth = (
+        f"{part.replace('leftImg8bit_sequence', 'gtFine')}/{sequence.split('_')[0]}/{sequence}_{first + 19:06d}_gtFine"
+    )
     write(root, {f"{truth}_labelIds.png": label, f"{truth}_instanceIds.png": instance, f"{truth}_color.png": grey(0)})
 
 
@@ -64,7 +66,9 @@ def test_incomplete_snippet_raises(tmp_path):
     write_snippet(tmp_path, TRAIN, "ulm_000001", 0)
     broken, whole = items(SOURCE, tmp_path).values()
     assert (whole.name, whole.problem) == ("ulm_000001_000019", "")
-    with pytest.raises(InputError, match=r"ulm_000000_000000_leftImg8bit\.png: this snippet has 29 frames instead of 30"):
+    with pytest.raises(
+        InputError, match=r"ulm_000000_000000_leftImg8bit\.png: this snippet has 29 frames instead of 30"
+    ):
         open_item(broken, tmp_path)
 
 

@@ -14,13 +14,34 @@ FOLDER = "original_sequences/youtube/c23/videos"
 
 
 def source(**changes: object) -> params.FaceForensics:
-    values = {"kind": "faceforensics", "path": ".", "frames_per_second": None, "scene_threshold": None, "folders": [FOLDER], "splits": None}
-    values |= {"test_share": 0.0, "test_frames": 0, "face_every": 5, "face_lost": 0, "face_enlarge": 2.5, "face_follow": None}
+    values = {
+        "kind": "faceforensics",
+        "path": ".",
+        "frames_per_second": None,
+        "scene_threshold": None,
+        "folders": [FOLDER],
+        "splits": None,
+    }
+    values |= {
+        "test_share": 0.0,
+        "test_frames": 0,
+        "face_every": 5,
+        "face_lost": 0,
+        "face_enlarge": 2.5,
+        "face_follow": None,
+    }
     return params.FaceForensics(**{**values, **changes})
 
 
 def test_only_videos_in_the_chosen_folders_are_used(tmp_path):
-    write(tmp_path, {f"{FOLDER}/000.mp4": "", f"{FOLDER.replace('c23', 'c40')}/000.mp4": "", "manipulated_sequences/x/000_003.mp4": ""})
+    write(
+        tmp_path,
+        {
+            f"{FOLDER}/000.mp4": "",
+            f"{FOLDER.replace('c23', 'c40')}/000.mp4": "",
+            "manipulated_sequences/x/000_003.mp4": "",
+        },
+    )
     assert [item.files for item in items(source(), tmp_path).values()] == [(f"{FOLDER}/000.mp4",)]
     with pytest.raises(InputError, match=r"source\.folders: manipulated_sequences/x has manipulated videos"):
         items(source(folders=["manipulated_sequences/x"]), tmp_path)

@@ -12,8 +12,22 @@ from tests.pipeline.clips.sources.raw_folder import footage, grey, ids, items, s
 
 
 def source(**changes: object) -> params.Frames:
-    values = {"kind": "frames", "path": ".", "frames": "images", "labels": "labels", "labels_cover": "all", "palette": "camvid"}
-    values |= {"splits": None, "test_sequences": [], "test_frames": 0, "take_every": 1, "frames_per_second": 15, "scene_threshold": None}
+    values = {
+        "kind": "frames",
+        "path": ".",
+        "frames": "images",
+        "labels": "labels",
+        "labels_cover": "all",
+        "palette": "camvid",
+    }
+    values |= {
+        "splits": None,
+        "test_sequences": [],
+        "test_frames": 0,
+        "take_every": 1,
+        "frames_per_second": 15,
+        "scene_threshold": None,
+    }
     return params.Frames(**{**values, **changes})
 
 
@@ -55,7 +69,11 @@ def test_take_every(tmp_path):
     write(tmp_path, {f"images/{t}.png": grey(t) for t in range(5)} | {"labels/2.png": ids(7)})
     (found,) = footage(source(take_every=2, frames_per_second=7.5, labels_cover="some"), tmp_path).values()
     assert (found.num_frames, found.frames_per_second) == (3, "15/2")
-    assert [(frame.rgb[0, 0, 0], frame.label is not None) for frame in found.frames] == [(0, False), (2, True), (4, False)]
+    assert [(frame.rgb[0, 0, 0], frame.label is not None) for frame in found.frames] == [
+        (0, False),
+        (2, True),
+        (4, False),
+    ]
 
 
 def test_label_images_with_a_colour_table(tmp_path):
@@ -73,7 +91,10 @@ TWO_SIZES = {"images": grey(0), "labels": ids(0)}
 @pytest.mark.parametrize(
     ("files", "problem"),
     [
-        ({"images/0.png": grey(0)}, r"images/0\.png: has no label image .*; if this is intended, set source\.labels_cover to some"),
+        (
+            {"images/0.png": grey(0)},
+            r"images/0\.png: has no label image .*; if this is intended, set source\.labels_cover to some",
+        ),
         ({"labels/0.png": ids(0)}, r"labels/0\.png: has no frame with the same name \(0 frames, 1 label images"),
         ({"images/0.png": grey(0), "images/0.jpg": grey(0)}, "two images differ only in the extension"),
         ({"images/0.png": grey(0), "labels/0.png": ids(12)}, r"0\.png: label id 12 .* is not in palette camvid"),
@@ -97,7 +118,13 @@ def test_mismatched_files_raise(tmp_path, files, problem):
 def test_labels_of_another_size_are_scaled_without_smoothing(tmp_path, scale):
     label = np.random.default_rng(0).integers(0, 11, (12, 16)).astype(np.uint8)
     write(tmp_path, {"images/0.png": np.zeros((12 * scale, 16 * scale, 3), np.uint8), "labels/0.png": label})
-    write(tmp_path, {"images/1.png": np.zeros((12 * scale, 16 * scale, 3), np.uint8), "labels/1.png": label.repeat(6, 0).repeat(6, 1)})
+    write(
+        tmp_path,
+        {
+            "images/1.png": np.zeros((12 * scale, 16 * scale, 3), np.uint8),
+            "labels/1.png": label.repeat(6, 0).repeat(6, 1),
+        },
+    )
     (found,) = footage(source(), tmp_path).values()
     for frame in found.frames:
         np.testing.assert_array_equal(frame.label, label.repeat(scale, 0).repeat(scale, 1))
@@ -113,7 +140,10 @@ def write_pages(path: Path, values: Sequence[int]) -> None:
 def test_each_page_is_a_frame(tmp_path, ending):
     for n in range(3):
         write_pages(tmp_path / f"images/{n}.{ending}", range(10 * n, 10 * n + 5))
-    for take_every, expected in ((1, [0, 1, 2, 3, 4, 10, 11, 12, 13, 14, 20, 21, 22, 23, 24]), (2, [0, 2, 4, 11, 13, 20, 22, 24])):
+    for take_every, expected in (
+        (1, [0, 1, 2, 3, 4, 10, 11, 12, 13, 14, 20, 21, 22, 23, 24]),
+        (2, [0, 2, 4, 11, 13, 20, 22, 24]),
+    ):
         (found,) = footage(source(path=str(tmp_path), labels=None, take_every=take_every), tmp_path).values()
         assert [frame.rgb[0, 0, 0] for frame in found.frames] == expected
         assert found.num_frames == len(expected)
@@ -132,7 +162,9 @@ def test_pages_of_a_file_with_labels_are_refused(tmp_path):
     write(tmp_path, {"labels/0.png": ids(0)})
     (item,) = items(source(path=str(tmp_path)), tmp_path).values()
     assert item.parameters["conversion"] == {"pages": 5}
-    with pytest.raises(InputError, match=r"0\.tif: has 5 pages, but must be a single image here: save each page as a file of its own"):
+    with pytest.raises(
+        InputError, match=r"0\.tif: has 5 pages, but must be a single image here: save each page as a file of its own"
+    ):
         list(open_item(item, tmp_path).frames)
 
 
@@ -165,7 +197,9 @@ def test_only_items_with_converted_images_have_the_parameter(tmp_path):
     write(tmp_path, {"clear/0.png": clear, "opaque/0.png": opaque, "turned/0.jpg": grey(0)})
     Image.fromarray(grey(0)).save(tmp_path / "turned/0.jpg", exif=exif)
     found = items(source(path=str(tmp_path), frames=".", labels=None), tmp_path)
-    conversions = {name: item.parameters["conversion"] for name, item in found.items() if "conversion" in item.parameters}
+    conversions = {
+        name: item.parameters["conversion"] for name, item in found.items() if "conversion" in item.parameters
+    }
     assert conversions == {
         "clear": {"orientation": 1, "mode": "RGBA"},
         "deep": {"orientation": 1, "mode": "I;16"},
@@ -177,5 +211,7 @@ def test_photos_in_other_formats_are_refused_if_there_is_no_copy(tmp_path):
     write(tmp_path, {"images/0.png": grey(0), "images/0.HEIC": "", "labels/0.png": ids(0)})
     assert items(source(), tmp_path)["images"].files == ("images/0.png",)
     write(tmp_path, {"images/1.HEIC": ""})
-    with pytest.raises(InputError, match=r"images/1\.HEIC: this format cannot be read: convert the photos to JPEG or PNG"):
+    with pytest.raises(
+        InputError, match=r"images/1\.HEIC: this format cannot be read: convert the photos to JPEG or PNG"
+    ):
         items(source(), tmp_path)

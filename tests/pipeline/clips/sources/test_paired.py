@@ -6,7 +6,17 @@ from pipeline.clips.clips import run_item
 from pipeline.clips.sources import open_item
 from pipeline.errors import InputError
 from pipeline.io import arrays
-from tests.pipeline.clips.sources.raw_folder import HEIGHT, WIDTH, footage, grey, ids, items, split_of, write, write_openpose
+from tests.pipeline.clips.sources.raw_folder import (
+    HEIGHT,
+    WIDTH,
+    footage,
+    grey,
+    ids,
+    items,
+    split_of,
+    write,
+    write_openpose,
+)
 
 ROAD, CAR, VOID = 3, 8, 11  # of the palette camvid
 
@@ -21,7 +31,10 @@ def test_label_maps_and_instances_are_matched_by_order(tmp_path):
     for t in range(11):
         instance = ids(t)
         instance[1] = 255
-        write(tmp_path, {f"train_B/s/{t}.png": grey(t), f"train_A/s/map{t:03d}.png": label, f"train_inst/s/{t}.png": instance})
+        write(
+            tmp_path,
+            {f"train_B/s/{t}.png": grey(t), f"train_A/s/map{t:03d}.png": label, f"train_inst/s/{t}.png": instance},
+        )
     write(tmp_path, {"test_B/0.png": grey(0), "test_A/0.png": label})
     found = footage(source(), tmp_path)
     assert split_of(source(), tmp_path) == {"train-s": 0, "test": "all"}
@@ -53,7 +66,10 @@ def test_without_test_frames_the_end_of_each_sequence_is_for_testing(tmp_path):
     [
         (["train_A/s/1.png"], "train_A/s has 2 files for 3 frames: each frame needs one"),
         (["train_B/s/0.png", "train_B/s/1.png", "train_B/s/2.png"], "train_A/s has 3 files for 0 frames"),
-        (["train_A/s/1.png", "train_B/s/2.png"], "train_A/s: its file names do not match those of the frames, for example 1"),
+        (
+            ["train_A/s/1.png", "train_B/s/2.png"],
+            "train_A/s: its file names do not match those of the frames, for example 1",
+        ),
     ],
 )
 def test_sequence_with_missing_files_has_a_problem(tmp_path, missing, problem):
@@ -79,7 +95,10 @@ def test_landmarks_and_poses(tmp_path):
     surface = grey(0)
     surface[2, 4] = 200, 100, 3  # V, U, part
     for t in range(2):
-        write(tmp_path, {f"train_img/{t}.png": grey(t), f"train_densepose/{t}.png": surface, f"train_keypoints/{t}.txt": ""})
+        write(
+            tmp_path,
+            {f"train_img/{t}.png": grey(t), f"train_densepose/{t}.png": surface, f"train_keypoints/{t}.txt": ""},
+        )
         np.savetxt(tmp_path / f"train_keypoints/{t}.txt", face + t, delimiter=",")
         write(tmp_path, {f"train_openpose/{t}_keypoints.json": ""})
         write_openpose(tmp_path / f"train_openpose/{t}_keypoints.json", people[: 2 * t])

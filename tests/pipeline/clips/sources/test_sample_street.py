@@ -16,7 +16,11 @@ def test_clips_do_not_depend_on_their_number(tmp_path):
         "test-0000": "all",
         "long-0000": "all",
     }
-    seeds = [item.parameters["render"]["seed"] for seed in (0, 1) for item in items(source(seed=seed, long_frames=2), tmp_path).values()]
+    seeds = [
+        item.parameters["render"]["seed"]
+        for seed in (0, 1)
+        for item in items(source(seed=seed, long_frames=2), tmp_path).values()
+    ]
     assert len(set(seeds)) == len(seeds) == 8
 
 

@@ -34,7 +34,11 @@ def number(rgb: np.ndarray) -> int:
 
 
 def encode(
-    path: Path, pictures: list[np.ndarray], codec: str = "libx264", pix_fmt: str = "yuv420p", milliseconds: list[int] | None = None
+    path: Path,
+    pictures: list[np.ndarray],
+    codec: str = "libx264",
+    pix_fmt: str = "yuv420p",
+    milliseconds: list[int] | None = None,
 ) -> None:
     """Writes a video with 30 frames/s, or with the given frame times."""
     base = Fraction(1, 1000) if milliseconds else Fraction(1, 30)
@@ -87,7 +91,10 @@ def test_variable_frame_rate_becomes_constant(tmp_path, capsys, ending, rate, ti
     path = tmp_path / f"a.{ending}"
     encode(path, numbered(len(GAPS)), milliseconds=GAPS)
     assert [number(rgb) for rgb in video.frames(path, rate)] == [GAPS.index(time) for time in times]
-    assert (video.properties(path, rate).num_frames, video.properties(path, rate).frames_per_second) == (len(times), f"{rate or 30:.0f}/1")
+    assert (video.properties(path, rate).num_frames, video.properties(path, rate).frames_per_second) == (
+        len(times),
+        f"{rate or 30:.0f}/1",
+    )
     (line,) = capsys.readouterr().err.splitlines()
     repeated, left_out = len(times) - len({*times}), len(GAPS) - len({*times})
     assert line.startswith(f"{path}: its frame rate varies, 5 to 30")
@@ -121,7 +128,9 @@ def test_items_change_only_for_videos_that_the_first_release_showed_wrongly(tmp_
     ]
 
 
-@pytest.mark.parametrize(("rate", "frames"), [(15.0, list(range(0, 30, 2))), (20.0, [n for n in range(30) if n % 3 != 2]), (1.0, [0])])
+@pytest.mark.parametrize(
+    ("rate", "frames"), [(15.0, list(range(0, 30, 2))), (20.0, [n for n in range(30) if n % 3 != 2]), (1.0, [0])]
+)
 def test_lower_frame_rate(tmp_path, rate, frames):
     encode(tmp_path / "a.mkv", numbered(30))  # with times in whole milliseconds
     (found,) = footage(source(frames_per_second=rate), tmp_path).values()
@@ -142,7 +151,9 @@ def test_changing_frame_size_raises(tmp_path):
         for n, width in enumerate((48, 48, 64)):
             encoder = av.CodecContext.create("mjpeg", "w")
             encoder.width, encoder.height, encoder.pix_fmt, encoder.time_base = width, 32, "yuvj420p", Fraction(1, 30)
-            frame = av.VideoFrame.from_ndarray(np.zeros((32, width, 3), np.uint8), format="rgb24").reformat(format="yuvj420p")
+            frame = av.VideoFrame.from_ndarray(np.zeros((32, width, 3), np.uint8), format="rgb24").reformat(
+                format="yuvj420p"
+            )
             frame.pts, frame.time_base = n, Fraction(1, 30)
             for packet in (*encoder.encode(frame), *encoder.encode(None)):
                 packet.stream = stream
@@ -156,11 +167,15 @@ def test_test_videos_can_be_files_or_folders(tmp_path):
     write(tmp_path, {"first/a b.mp4": "", "second/c.mov": "", "d.avi": "", "notes.txt": ""})
     names = {"first-a_b": 5, "second-c": "all", "d": "all"}
     assert split_of(source(test_videos=["second", "d.avi"], test_frames=5), tmp_path) == names
-    with pytest.raises(InputError, match=r"source\.test_videos: there is no sec in \.; there are d\.avi, first/a b\.mp4"):
+    with pytest.raises(
+        InputError, match=r"source\.test_videos: there is no sec in \.; there are d\.avi, first/a b\.mp4"
+    ):
         items(source(test_videos=["sec"]), tmp_path)
 
 
-@pytest.mark.parametrize(("test_videos", "found"), [([], {"day-a": 5}), (["day"], {"day-a": "all"}), (["latest"], {"latest-a": "all"})])
+@pytest.mark.parametrize(
+    ("test_videos", "found"), [([], {"day-a": 5}), (["day"], {"day-a": "all"}), (["latest"], {"latest-a": "all"})]
+)
 def test_a_recording_behind_a_link_counts_once(tmp_path, test_videos, found):
     write(tmp_path, {"day/a.mp4": ""})
     (tmp_path / "latest").symlink_to("day")
@@ -183,9 +198,14 @@ def test_names_that_fit_into_a_report_stay():
 @pytest.mark.parametrize("letter", ["a", "舞"])
 def test_long_names_leave_room_for_the_names_of_clips(letter):
     longest = letter * (251 // len(letter.encode()))
-    names = [item.name for item in items_of(source(), [f"{longest}.mp4", f"{longest}/{longest}.mp4", f"{letter * 70}.mp4"])]
+    names = [
+        item.name for item in items_of(source(), [f"{longest}.mp4", f"{longest}/{longest}.mp4", f"{letter * 70}.mp4"])
+    ]
     assert names[2] == letter * 70 and len({*names}) == 3
-    assert all(name.startswith(letter * 60) and len(f"{name}_000000.no_video_discriminator-1.unfinished".encode()) <= 255 for name in names)
+    assert all(
+        name.startswith(letter * 60) and len(f"{name}_000000.no_video_discriminator-1.unfinished".encode()) <= 255
+        for name in names
+    )
 
 
 def test_cuts_in_videos(tmp_path):
@@ -200,7 +220,9 @@ def test_cuts_in_videos(tmp_path):
 def test_only_the_setting_accurate_colours_changes_frames_and_keys(tmp_path, accurate):
     encode(tmp_path / "a.mp4", numbered(20))
     (item,) = items_of(source(path=str(tmp_path), accurate_colours=accurate), ["a.mp4"])
-    assert item.parameters.keys() - {"test_frames", "frames_per_second", "scene_threshold"} == ({"accurate_colours"} if accurate else set())
+    assert item.parameters.keys() - {"test_frames", "frames_per_second", "scene_threshold"} == (
+        {"accurate_colours"} if accurate else set()
+    )
     read = [frame.rgb for frame in open_item(item, tmp_path).frames]
     assert np.array_equal(read, list(video.frames(tmp_path / "a.mp4", accurate=accurate)))
     assert not np.array_equal(read, list(video.frames(tmp_path / "a.mp4", accurate=not accurate)))
@@ -210,7 +232,12 @@ def test_only_the_setting_accurate_colours_changes_frames_and_keys(tmp_path, acc
 def test_chosen_frames_of_a_range_are_those_of_the_whole_video(tmp_path, rate):
     noise = np.random.default_rng(0).integers(0, 256, (32, 32, 3), np.uint8)
     video.write_mp4(tmp_path / "a.mp4", (np.roll(noise, t, axis=0) // 2 + t // 2 for t in range(200)), "30/1", 20)
-    parameters = {"frames_per_second": rate, "scene_threshold": None, "accurate_colours": True, "frame_range": [10, 120]}
+    parameters = {
+        "frames_per_second": rate,
+        "scene_threshold": None,
+        "accurate_colours": True,
+        "frame_range": [10, 120],
+    }
     footage, chosen = open_item(Item("a", "videos", ("a.mp4",), parameters), tmp_path), [0, 1, 5, 90, 91, 110]
     whole = np.stack([*video.frames(tmp_path / "a.mp4", rate)])[10:121]
     assert np.array_equal([frame.rgb for frame in footage.frames], whole) and footage.numbers == [*range(10, 121)]

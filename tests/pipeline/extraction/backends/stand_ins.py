@@ -56,7 +56,11 @@ def pyopenpose(folder: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[object
 
 
 def _forget() -> None:
-    for name in ("pyopenpose", "pipeline.extraction.backends.pose.openpose", "pipeline.extraction.backends.pose.densepose_and_openpose"):
+    for name in (
+        "pyopenpose",
+        "pipeline.extraction.backends.pose.openpose",
+        "pipeline.extraction.backends.pose.densepose_and_openpose",
+    ):
         sys.modules.pop(name, None)
 
 
@@ -64,7 +68,9 @@ def maskrcnn_of_cars() -> detection.MaskRCNN:
     """Detects cars everywhere. Their masks fill their boxes."""
     torch.manual_seed(0)
     network = detection.maskrcnn_resnet50_fpn(weights=None, weights_backbone=None)
-    make_confident(network.roi_heads.box_predictor.cls_score, network.roi_heads.mask_predictor.mask_fcn_logits, class_=3)
+    make_confident(
+        network.roi_heads.box_predictor.cls_score, network.roi_heads.mask_predictor.mask_fcn_logits, class_=3
+    )
     return network
 
 
@@ -111,7 +117,12 @@ def shape_predictor(path: Path, points: int = 68) -> Path:
     import dlib
 
     options = dlib.shape_predictor_training_options()
-    options.cascade_depth, options.tree_depth, options.num_trees_per_cascade_level, options.oversampling_amount = 1, 1, 1, 1
+    options.cascade_depth, options.tree_depth, options.num_trees_per_cascade_level, options.oversampling_amount = (
+        1,
+        1,
+        1,
+        1,
+    )
     shape = dlib.full_object_detection(dlib.rectangle(8, 8, 56, 56), [dlib.point(n, n) for n in range(points)])
     noise = np.random.default_rng(0).integers(0, 256, (64, 64, 3)).astype(np.uint8)
     dlib.train_shape_predictor([noise] * 2, [[shape]] * 2, options).save(str(path))

@@ -52,7 +52,10 @@ def clip(tmp_path) -> Path:
             {"strides": [1, 2]},
             {"optical_flow_1": flow, "optical_flow_2": 2 * flow, "confidence_1": sure, "confidence_2": sure},
         ),
-        "pose": ({}, {"keypoints": people, "iuv": np.stack([3 * cars, 100 * cars, 200 * cars], axis=-1).astype(np.uint8)}),
+        "pose": (
+            {},
+            {"keypoints": people, "iuv": np.stack([3 * cars, 100 * cars, 200 * cars], axis=-1).astype(np.uint8)},
+        ),
         "edges": ({}, {"landmarks": faces}),
     }
     for modality, (attributes, values) in maps.items():
@@ -129,7 +132,12 @@ def test_optical_flow(backend, clip, raft_weights):
     assert result.names() == ["confidence_1", "confidence_2", "optical_flow_1", "optical_flow_2"]
     for k in (1, 2):
         flow, trust = result[f"optical_flow_{k}"], result[f"confidence_{k}"]
-        assert (flow.shape, flow.dtype, trust.shape, trust.dtype) == ((LENGTH, *SIZE, 2), np.float16, (LENGTH, *SIZE), np.uint8)
+        assert (flow.shape, flow.dtype, trust.shape, trust.dtype) == (
+            (LENGTH, *SIZE, 2),
+            np.float16,
+            (LENGTH, *SIZE),
+            np.uint8,
+        )
         assert np.isfinite(flow[:].astype(np.float32)).all()
 
 
@@ -142,7 +150,11 @@ def test_pose(backend, clip, weights, monkeypatch):
         "torchvision_keypoints": {"weights": str(weights / "keypoints.pth"), "min_score": 0.0, "shortest_side": 16},
     }
     if "densepose" in backend:
-        options["densepose"] = {"weights": str(stand_ins.densepose_weights(weights)), "min_score": 0.504, "shortest_side": 64}
+        options["densepose"] = {
+            "weights": str(stand_ins.densepose_weights(weights)),
+            "min_score": 0.504,
+            "shortest_side": 64,
+        }
         options["densepose_and_openpose"] = options["densepose"] | options["openpose"]
     p = params.Pose(backend=backend, options=options.get(backend, {}), people=2, batch_size=2, carry=0, missing="cut")
     with stand_ins.pyopenpose(clip.parent, monkeypatch) as openpose:
@@ -172,7 +184,10 @@ def test_edges(backend, clip):
     if backend == "face_landmarks":
         assert result.names() == ["landmarks"] and result.attributes["missing"] == list(range(LENGTH))
         return
-    assert (result["edge"].shape, result["edge"].dtype) == ((LENGTH, *SIZE, 15 if backend.startswith("face_sketch") else 1), np.uint8)
+    assert (result["edge"].shape, result["edge"].dtype) == (
+        (LENGTH, *SIZE, 15 if backend.startswith("face_sketch") else 1),
+        np.uint8,
+    )
     assert set(np.unique(result["edge"][:][..., 0])) <= {0, 255}
     if backend.startswith("face_sketch"):
         found = backend == "face_sketch_given"

@@ -55,7 +55,9 @@ def backend(monkeypatch, tmp_path):
     settings = MagicMock()
     settings.INPUT.MIN_SIZE_TEST, settings.INPUT.MAX_SIZE_TEST = 800, 1333
     contents = {
-        "detectron2": {"model_zoo": SimpleNamespace(get_config=lambda name: settings, get_config_file=lambda name: name)},
+        "detectron2": {
+            "model_zoo": SimpleNamespace(get_config=lambda name: settings, get_config_file=lambda name: name)
+        },
         "detectron2.config": {"get_cfg": lambda: settings},
         "detectron2.engine": {"DefaultPredictor": DefaultPredictor},
         "detectron2.structures": {"Instances": Instances},
@@ -91,13 +93,19 @@ def test_masks_are_converted_to_objects(backend, monkeypatch):
     np.testing.assert_array_equal(result.instance, mask[0])
     assert (result.things[1].label, result.things[1].score) == (car, 0.75)
     np.testing.assert_array_equal(DefaultPredictor.images[0], RGB[0, ..., ::-1])
-    assert (settings.INPUT.MIN_SIZE_TEST, settings.INPUT.MAX_SIZE_TEST, settings.MODEL.ROI_HEADS.SCORE_THRESH_TEST) == (400, 666, 0.5)
+    assert (settings.INPUT.MIN_SIZE_TEST, settings.INPUT.MAX_SIZE_TEST, settings.MODEL.ROI_HEADS.SCORE_THRESH_TEST) == (
+        400,
+        666,
+        0.5,
+    )
 
 
 def test_surfaces_are_placed_in_the_frame(backend, monkeypatch):
     module, weights, _ = backend("pose.densepose")
     result = SimpleNamespace(labels=torch.tensor([[0, 7]]), uv=torch.tensor([[[0.5, 1.2]], [[0.5, 0.2]]]))
-    found = Instances(pred_densepose=[result], pred_boxes=torch.tensor([[3.7, 2.1, 2.0, 1.0]]), scores=torch.tensor([0.75]))
+    found = Instances(
+        pred_densepose=[result], pred_boxes=torch.tensor([[3.7, 2.1, 2.0, 1.0]]), scores=torch.tensor([0.75])
+    )
     monkeypatch.setattr(DefaultPredictor, "found", found, raising=False)
     ((person,),) = module.build(weights, "cpu").find(RGB)
     assert person.score == 0.75 and np.argwhere(person.surface[..., 0]).tolist() == [[2, 4]]
@@ -108,7 +116,9 @@ def test_surfaces_are_placed_in_the_frame(backend, monkeypatch):
 def test_published_weights_are_read(ending, tmp_path):
     """They have buffers that the configuration sets, and no num_batches_tracked."""
     file, wanted, model = tmp_path / f"model.{ending}", network(2, seed=1).state_dict(), network(2)
-    published = {name: weight for name, weight in wanted.items() if "num_batches" not in name} | {"pixel_mean": torch.ones(3)}
+    published = {name: weight for name, weight in wanted.items() if "num_batches" not in name} | {
+        "pixel_mean": torch.ones(3)
+    }
     if ending == "pkl":
         arrays = {name: weight.numpy() for name, weight in published.items()}
         file.write_bytes(pickle.dumps({"model": arrays, "__author__": "Detectron2 Model Zoo"}, protocol=2))
@@ -120,7 +130,9 @@ def test_published_weights_are_read(ending, tmp_path):
 
 def test_weights_in_a_pickled_ordered_dict_are_loaded(tmp_path):
     wanted, model = network(1, seed=1).state_dict(), network(1)
-    (tmp_path / "model.pkl").write_bytes(pickle.dumps({"model": OrderedDict((name, value.numpy()) for name, value in wanted.items())}))
+    (tmp_path / "model.pkl").write_bytes(
+        pickle.dumps({"model": OrderedDict((name, value.numpy()) for name, value in wanted.items())})
+    )
     _detectron2.load_weights(model, tmp_path / "model.pkl")
     torch.testing.assert_close(model.state_dict(), wanted)
 

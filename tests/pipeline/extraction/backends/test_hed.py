@@ -20,4 +20,5 @@ def test_hed_finds_the_outline_of_a_disc():
 def test_wide_edges_become_lines_of_one_pixel():
     lines = hed.thin(np.exp(-((FROM_OUTLINE / 2) ** 2)).astype(np.float32), 0.2, 0.5)
     assert FROM_OUTLINE[lines > 0].max() < 1
-    assert 4 * 2**0.5 * 25 <= np.count_nonzero(lines) <= 8 * 25  # a circle of steps to all 8 neighbours, and of steps to 4
+    # a circle of steps to all 8 neighbours, and of steps to 4
+    assert 4 * 2**0.5 * 25 <= np.count_nonzero(lines) <= 8 * 25

@@ -30,5 +30,11 @@ def test_bodies_faces_and_hands_are_converted(shared_data, tmp_path, monkeypatch
     wanted[:, 25 + 7] = 0
     np.testing.assert_array_equal(np.stack([person.keypoints for person in people]), wanted)
     np.testing.assert_array_equal(openpose.IMAGES[0], rgb[..., ::-1])
-    expected = {"model_folder": f"{folder}/", "model_pose": "BODY_25", "net_resolution": "-1x160", "face": True, "hand": True}
+    expected = {
+        "model_folder": f"{folder}/",
+        "model_pose": "BODY_25",
+        "net_resolution": "-1x160",
+        "face": True,
+        "hand": True,
+    }
     assert expected == openpose.OPTIONS

@@ -17,11 +17,23 @@ def section(backend: str, options: dict[str, object]) -> params.OpticalFlow:
     ("backend", "options", "sentence"),
     [
         ("dis", {}, r"optical_flow.backend is 'dis': there are given, opencv_dis, ptlflow, torchvision_raft"),
-        ("opencv_dis", {"preset": "slow"}, r"optical_flow.options.preset is 'slow': input should be 'ultrafast', 'fast' or 'medium'"),
+        (
+            "opencv_dis",
+            {"preset": "slow"},
+            r"optical_flow.options.preset is 'slow': input should be 'ultrafast', 'fast' or 'medium'",
+        ),
         ("opencv_dis", {"preset": "fast", "speed": 1}, r"optical_flow.options.speed: unknown parameter"),
         ("ptlflow", {"model": "flownet2"}, r"optical_flow.options.weights is missing"),
-        ("torchvision_raft", {**RAFT, "updates": 0}, r"optical_flow.options.updates is 0: input should be greater than 0"),
-        ("torchvision_raft", {**RAFT, "updates": "3"}, r"optical_flow.options.updates is '3': input should be a valid integer"),
+        (
+            "torchvision_raft",
+            {**RAFT, "updates": 0},
+            r"optical_flow.options.updates is 0: input should be greater than 0",
+        ),
+        (
+            "torchvision_raft",
+            {**RAFT, "updates": "3"},
+            r"optical_flow.options.updates is '3': input should be a valid integer",
+        ),
     ],
 )
 def test_wrong_options_are_refused(backend, options, sentence):

@@ -31,8 +31,14 @@ BUILT = {
     "edges": ("edge", "lambda rgb: np.full((*rgb.shape[:2], 1), n, np.uint8)"),
     "optical_flow": ("optical_flow_1", "lambda a, b: np.full((*a.shape[:3], 2), n, np.float32)"),
     "segmentation": ("label", "Labels(palettes.load('camvid'), lambda rgb: np.full(rgb.shape[:3], n, np.uint8))"),
-    "instances": ("instance", "lambda rgb, ids: [Objects(np.full(x.shape, n, np.uint16), {n: Thing(2, 1.0)}, True) for x in ids]"),
-    "pose": ("keypoints", "Poses(lambda rgb: [[Person(np.full((137, 3), n, np.float32), None, 1.0)] for _ in rgb], True, False)"),
+    "instances": (
+        "instance",
+        "lambda rgb, ids: [Objects(np.full(x.shape, n, np.uint16), {n: Thing(2, 1.0)}, True) for x in ids]",
+    ),
+    "pose": (
+        "keypoints",
+        "Poses(lambda rgb: [[Person(np.full((137, 3), n, np.float32), None, 1.0)] for _ in rgb], True, False)",
+    ),
 }
 """The array that each kind stores, and a back-end that fills it with `n`."""
 WRONG = {
@@ -48,11 +54,17 @@ WRONG = {
 @pytest.fixture
 def use(project):
     paths.PARAMS.write_text(PARAMS_TEXT)
-    smoke = {"source": {"train_clips": 1}, "segmentation_model": {"architecture": None}, "segmentation": {"backend": "given"}}
+    smoke = {
+        "source": {"train_clips": 1},
+        "segmentation_model": {"architecture": None},
+        "segmentation": {"backend": "given"},
+    }
     change_params(paths.PARAMS, {"machine": IN_PROCESS, "datasets": {"smoke": smoke}})
 
     def write(kind, built):
-        Path(f"{kind}.py").write_text(IMPORTS.format(kind=kind) + f"def build(n: int, device, unused=0):\n    return {built}\n")
+        Path(f"{kind}.py").write_text(
+            IMPORTS.format(kind=kind) + f"def build(n: int, device, unused=0):\n    return {built}\n"
+        )
         change_params(paths.PARAMS, {"datasets": {"smoke": {kind: {"backend": f"{kind}.py", "options": {"n": 3}}}}})
 
     return write
@@ -68,10 +80,17 @@ def test_its_maps_are_stored_and_a_wrong_type_names_the_contract(use, kind):
     use(kind, BUILT[kind][1])
     run("smoke", *in_order([kind]))
     assert stored(kind) == [3]
-    for wrong, found in ((BUILT[kind][1].replace(*WRONG[kind][:2]), WRONG[kind][2]), ("None", "NoneType as the result of")):
+    for wrong, found in (
+        (BUILT[kind][1].replace(*WRONG[kind][:2]), WRONG[kind][2]),
+        ("None", "NoneType as the result of"),
+    ):
         use(kind, wrong)
         failed = runner.run(kind, "smoke").failed[0]
-        assert f"{kind}.py returned {found}" in failed.problem and f"the contract of {kind} asks" in failed.problem and not failed.trace
+        assert (
+            f"{kind}.py returned {found}" in failed.problem
+            and f"the contract of {kind} asks" in failed.problem
+            and not failed.trace
+        )
 
 
 def test_an_edit_is_noticed_and_its_undoing_brings_the_results_back(use):
@@ -89,10 +108,15 @@ def test_an_edit_is_noticed_and_its_undoing_brings_the_results_back(use):
 
 def test_options_get_their_types_and_new_weights_are_noticed(use):
     use("edges", "None")
-    code = "def build(weights: Path, palette: tuple[int, int]):\n    return lambda rgb: rgb[..., :1] * 0 + int(weights.read_text())\n"
+    code = (
+        "def build(weights: Path, palette: tuple[int, int]):\n    return lambda rgb: "
+        "rgb[..., :1] * 0 + int(weights.read_text())\n"
+    )
     Path("edges.py").write_text("from pathlib import Path\n" + code)
     Path("net.pt").write_text("5")
-    change_params(paths.PARAMS, {"datasets": {"smoke": {"edges": {"options": {"weights": "net.pt", "palette": [1, 2]}}}}})
+    change_params(
+        paths.PARAMS, {"datasets": {"smoke": {"edges": {"options": {"weights": "net.pt", "palette": [1, 2]}}}}}
+    )
     run("smoke", "clips", "edges")
     assert stored("edges") == [5] and options_to_heal(["smoke"]) == ["--no-run-cache"]
     Path("net.pt").write_text("20")

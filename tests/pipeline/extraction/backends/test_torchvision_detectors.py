@@ -27,7 +27,9 @@ def published(network: nn.Module, file: Path, monkeypatch: pytest.MonkeyPatch) -
                 module.running_var.fill_(1e-5)
                 module.weight.fill_(2e-3)
     torch.save({name: weight for name, weight in network.state_dict().items() if "num_batches" not in name}, file)
-    monkeypatch.setattr(torchvision.models._api, "load_state_dict_from_url", lambda *_, **__: torch.load(file, weights_only=True))
+    monkeypatch.setattr(
+        torchvision.models._api, "load_state_dict_from_url", lambda *_, **__: torch.load(file, weights_only=True)
+    )
     return str(file)
 
 

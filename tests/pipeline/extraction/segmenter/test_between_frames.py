@@ -15,7 +15,9 @@ def test_scores_move_with_the_picture():
 
     def square(rgb: np.ndarray) -> torch.Tensor:
         asked.append(len(rgb))
-        return F.interpolate(torch.from_numpy((rgb[:, None, ..., 0] >= 150).astype(np.float32)), patches.cells(96, 192), mode="area")
+        return F.interpolate(
+            torch.from_numpy((rgb[:, None, ..., 0] >= 150).astype(np.float32)), patches.cells(96, 192), mode="area"
+        )
 
     found, truth = between_frames.scores(video, square), square(video)
     assert asked == [3, 6] and found.shape == truth.shape
@@ -26,4 +28,6 @@ def test_scores_move_with_the_picture():
 
 def test_a_single_frame_is_seen():
     frame = np.zeros((1, 20, 24, 3), np.uint8)
-    torch.testing.assert_close(between_frames.scores(frame, lambda rgb: torch.ones(len(rgb), 2, 3, 4)), torch.ones(1, 2, 20, 24))
+    torch.testing.assert_close(
+        between_frames.scores(frame, lambda rgb: torch.ones(len(rgb), 2, 3, 4)), torch.ones(1, 2, 20, 24)
+    )

@@ -25,6 +25,8 @@ def test_names_of_one_thing_are_joined(bottles, name):
 def test_a_thing_that_was_missed_is_no_part_of_its_own():
     label = np.stack([np.array([0, 2, 1 if t < 2 else 3, 4], np.uint8)[OBJECTS] for t in range(6)])
     label[:, 0, 0] = VOID
-    found = kinds.with_missed_objects(Found(label, ["part 1", "part 2", "part 3", "cup", "person"], [False] * 3 + [True] * 2), FEATURES)
+    found = kinds.with_missed_objects(
+        Found(label, ["part 1", "part 2", "part 3", "cup", "person"], [False] * 3 + [True] * 2), FEATURES
+    )
     assert (found.names, found.are_objects) == (["part 1", "part 2", "cup", "person"], [False, False, True, True])
     assert (found.label == np.where(label == VOID, VOID, OBJECTS)).all()

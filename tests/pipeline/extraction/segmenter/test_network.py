@@ -59,12 +59,16 @@ def test_a_training_can_start_from_a_classifier(tmp_path, architecture, classifi
 
 
 def test_a_training_can_start_from_a_deeplabv3_with_other_classes(tmp_path):
-    coco = segmentation.deeplabv3_mobilenet_v3_large(weights=None, weights_backbone=None, num_classes=21, aux_loss=True).state_dict()
+    coco = segmentation.deeplabv3_mobilenet_v3_large(
+        weights=None, weights_backbone=None, num_classes=21, aux_loss=True
+    ).state_dict()
     torch.save(coco, tmp_path / "a.pth")
     segmenter = untrained()
     segmenter.start_from(tmp_path / "a.pth")
     found = segmenter.network.state_dict()
-    assert all(torch.equal(weight, coco[name]) for name, weight in found.items() if not name.startswith("classifier.4."))
+    assert all(
+        torch.equal(weight, coco[name]) for name, weight in found.items() if not name.startswith("classifier.4.")
+    )
 
 
 @pytest.mark.slow

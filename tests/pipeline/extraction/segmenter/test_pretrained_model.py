@@ -49,7 +49,9 @@ def test_only_classes_that_occur_are_kept(tmp_path):
     clip = tmp_path / "clips" / "a"
     clip.mkdir(parents=True)
     arrays.write(clip / "frames.zip", {}, rgb=frames(4))
-    manifest.write(clip.parent, [{"clip": "a", "key": "k", "split": "train", "sequence": "s", "first_frame": 0, "num_frames": 4}])
+    manifest.write(
+        clip.parent, [{"clip": "a", "key": "k", "split": "train", "sequence": "s", "first_frame": 0, "num_frames": 4}]
+    )
     p = DEFAULTS.model_copy(update={"pretrained_weights": str(save_segformer(tmp_path / "segformer"))})
     segmentation_model.run(clip.parent, None, tmp_path, tmp_path, p, "toy", "cpu")
     (tmp_path / "segformer" / "model.safetensors").unlink()  # everything is in the result
@@ -70,13 +72,20 @@ def test_palette_has_the_colours_of_cityscapes_and_others_that_differ():
 
 def test_a_model_without_trained_classes_is_refused(tmp_path):
     file = save_segformer(tmp_path / "model") / "model.safetensors"
-    save_file({name: value for name, value in load_file(file).items() if "classifier" not in name}, file, metadata={"format": "pt"})
-    with pytest.raises(InputError, match=r"model has no weights for decode_head.classifier.bias: it has not been trained for segm"):
+    save_file(
+        {name: value for name, value in load_file(file).items() if "classifier" not in name},
+        file,
+        metadata={"format": "pt"},
+    )
+    with pytest.raises(
+        InputError, match=r"model has no weights for decode_head.classifier.bias: it has not been trained for segm"
+    ):
         PretrainedNetwork(file.parent)
 
 
 @pytest.mark.parametrize(
-    ("save", "unused"), [(save_mask2former, r"encoder\.(swin\.)?layernorm\."), (save_dpt, r"fusion_stage\.layers\.0\.residual_layer1\.")]
+    ("save", "unused"),
+    [(save_mask2former, r"encoder\.(swin\.)?layernorm\."), (save_dpt, r"fusion_stage\.layers\.0\.residual_layer1\.")],
 )
 def test_layers_that_do_not_change_the_scores_may_be_missing(tmp_path, save, unused):
     """Files of transformers 4, and the original files of DPT, lack them."""

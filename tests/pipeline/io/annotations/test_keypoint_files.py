@@ -53,7 +53,8 @@ def test_real_densepose_image(shared_data):
 
 
 @pytest.mark.parametrize(
-    ("image", "problem"), [(np.full((4, 4, 3), 25, np.uint8), r"parts are 0\.\.24"), (np.zeros((4, 4), np.uint8), "three channels")]
+    ("image", "problem"),
+    [(np.full((4, 4, 3), 25, np.uint8), r"parts are 0\.\.24"), (np.zeros((4, 4), np.uint8), "three channels")],
 )
 def test_wrong_densepose_image_raises(tmp_path, image, problem):
     Image.fromarray(image).save(tmp_path / "a.png")
@@ -62,7 +63,10 @@ def test_wrong_densepose_image_raises(tmp_path, image, problem):
 
 
 def test_densepose_images_with_red_parts(tmp_path):
-    """OpenCV writes the first channel as blue, Pillow as red. A small person, as in the first image, does not show which one it is."""
+    """OpenCV writes the first channel as blue, Pillow as red.
+
+    A small person, as in the first image, does not show which one it is.
+    """
     iuv = np.zeros((2, 4, 4, 3), np.uint8)
     iuv[0, 0, 0], iuv[1, :2] = (3, 20, 24), (24, 100, 200)
     files = {order: [tmp_path / f"{order}{n}.png" for n in range(2)] for order in ("rgb", "bgr")}
@@ -73,7 +77,9 @@ def test_densepose_images_with_red_parts(tmp_path):
         np.testing.assert_array_equal([DensePoseImages(paths).read(path) for path in paths], iuv)
 
 
-@pytest.mark.parametrize("scale", [lambda xy: xy, lambda xy: xy / (79, 59), lambda xy: 2 * xy / (79, 59) - 1], ids=["0", "3", "4"])
+@pytest.mark.parametrize(
+    "scale", [lambda xy: xy, lambda xy: xy / (79, 59), lambda xy: 2 * xy / (79, 59) - 1], ids=["0", "3", "4"]
+)
 def test_openpose_files_with_any_keypoint_scale(tmp_path, scale):
     """See --keypoint_scale of OpenPose. In the first file, all points are on the lower right."""
     Image.new("RGB", (80, 60)).save(tmp_path / "frame.png")
@@ -84,7 +90,9 @@ def test_openpose_files_with_any_keypoint_scale(tmp_path, scale):
         keypoints = np.column_stack([scale(points), np.ones(25)])
         keypoints[7] = 0  # not found
         hand = [*scale(np.array([-1.0, 5.0])).tolist(), 1.0] * 21  # a hand can lie outside the frame
-        path.write_text(json.dumps({"people": [{"pose_keypoints_2d": keypoints.ravel().tolist(), "hand_left_keypoints_2d": hand}]}))
+        path.write_text(
+            json.dumps({"people": [{"pose_keypoints_2d": keypoints.ravel().tolist(), "hand_left_keypoints_2d": hand}]})
+        )
     found = np.stack([OpenPoseFiles(files, tmp_path / "frame.png").read(path)[0, :25] for path in files])
     assert not found[:, 7].any()
     np.testing.assert_allclose(np.delete(found[..., :2], 7, axis=1), np.delete(xy, 7, axis=1), atol=1e-4)

@@ -15,7 +15,9 @@ LABELS = np.random.default_rng(0).choice([0, 7, 11, 23, 26, 255], (3, 12, 16)).a
 LABELS[1][LABELS[1] == 11] = 7  # frames with other classes
 
 
-def read(folder: Path, images: list[Image.Image], palette: palettes.Palette = CITYSCAPES, ending: str = "png") -> list[np.ndarray]:
+def read(
+    folder: Path, images: list[Image.Image], palette: palettes.Palette = CITYSCAPES, ending: str = "png"
+) -> list[np.ndarray]:
     paths = [folder / f"{n}.{ending}" for n in range(len(images))]
     for path, image in zip(paths, images, strict=True):
         image.save(path)
@@ -24,7 +26,10 @@ def read(folder: Path, images: list[Image.Image], palette: palettes.Palette = CI
 
 
 def with_table(label: np.ndarray, colours: dict[int, tuple[int, int, int]], *, renumber: bool) -> Image.Image:
-    """Returns an image with a colour table. `renumber`: the first colour has index 0, and so on, as many programs save it."""
+    """Returns an image with a colour table.
+
+    `renumber`: the first colour has index 0, and so on, as many programs save it.
+    """
     ids = np.unique(label).tolist()
     image = Image.fromarray(np.searchsorted(ids, label).astype(np.uint8) if renumber else label).convert("P")
     table = [colours[id_] for id_ in ids] if renumber else [colours.get(id_, (9, 9, 9)) for id_ in range(256)]
@@ -42,7 +47,9 @@ SAVED = {
     "opaque RGBA": lambda label: Image.fromarray(label).convert("RGBA"),
     "colours of the classes": lambda label: with_table(label, COLOURS, renumber=False),
     "other colours": lambda label: with_table(label, {n: (n, 255 - n, 99) for n in range(256)}, renumber=False),
-    "greys for people": lambda label: with_table(label, {n: (min(9 * n, 255),) * 3 for n in range(256)}, renumber=False),
+    "greys for people": lambda label: with_table(
+        label, {n: (min(9 * n, 255),) * 3 for n in range(256)}, renumber=False
+    ),
     "white objects": lambda label: with_table(label, {n: (255 * (n > 7),) * 3 for n in range(256)}, renumber=False),
     "colours of most classes": lambda label: with_table(label, {**COLOURS, 23: (0, 255, 0)}, renumber=False),
     "own table of greys": lambda label: with_table(label, GREYS, renumber=True),
@@ -83,7 +90,11 @@ SMOOTH = Image.fromarray(np.add.outer(np.arange(20), np.arange(20)).astype(np.ui
     [
         ([SMOOTH], "jpg", "0.jpg: .* the compression of this file changes these values: save the original as PNG"),
         ([SMOOTH.convert("RGB")], "webp", "0.webp: .* changes these values"),
-        ([Image.new("RGB", (4, 4), (250, 170, 160))], "png", r"the colour \(250, 170, 160\) is not in palette camvid: save class ids"),
+        (
+            [Image.new("RGB", (4, 4), (250, 170, 160))],
+            "png",
+            r"the colour \(250, 170, 160\) is not in palette camvid: save class ids",
+        ),
         (
             [Image.fromarray(np.arange(1200, dtype=np.uint16).reshape(30, 40))],
             "png",
@@ -116,6 +127,8 @@ def test_the_key_depends_on_the_whole_sequence(tmp_path):
     """The only colour of the first frame happens to be that of another class."""
     table = {n: (n, 255 - n, 99) for n in range(256)} | {7: COLOURS[26]}
     labels = [np.full_like(LABELS[0], 7), *LABELS]
-    np.testing.assert_array_equal(read(tmp_path, [with_table(label, table, renumber=False) for label in labels]), labels)
+    np.testing.assert_array_equal(
+        read(tmp_path, [with_table(label, table, renumber=False) for label in labels]), labels
+    )
     assert read_conversion([tmp_path / f"{n}.png" for n in range(4)], CITYSCAPES) == {}
     assert read_conversion([tmp_path / "0.png"], CITYSCAPES) == {"label": "colour"}

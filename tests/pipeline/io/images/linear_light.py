@@ -22,4 +22,6 @@ def save_linear(path: Path, srgb: np.ndarray) -> None:
     light = np.where(signal > 0.04045, ((signal + 0.055) / 1.055) ** 2.4, signal / 12.92)
     content = cv2.imencode(".png", np.rint(65535 * light[..., ::-1]).astype(np.uint16))[1].tobytes()
     chunk = b"iCCP" + b"linear\0\0" + zlib.compress(linear_profile())
-    path.write_bytes(content[:33] + struct.pack(">I", len(chunk) - 4) + chunk + struct.pack(">I", zlib.crc32(chunk)) + content[33:])
+    path.write_bytes(
+        content[:33] + struct.pack(">I", len(chunk) - 4) + chunk + struct.pack(">I", zlib.crc32(chunk)) + content[33:]
+    )

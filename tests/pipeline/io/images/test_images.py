@@ -142,17 +142,31 @@ def test_profiles_that_change_nothing(tmp_path, picture, profile):
 def ink_profile() -> bytes:
     """Returns a profile for CMYK in which only black ink has an effect: it lowers the lightness from 100 to 0."""
     identity = bytes(range(256))
-    colours = bytes(value for ink in range(16) for value in (0 if ink % 2 else 255, 128, 128))  # Lab; the last ink changes fastest
+    # Lab; the last ink changes fastest
+    colours = bytes(value for ink in range(16) for value in (0 if ink % 2 else 255, 128, 128))
     matrix = struct.pack(">9i", *(65536 * (n % 4 == 0) for n in range(9)))
     table = b"mft1" + bytes(4) + bytes([4, 3, 2, 0]) + matrix + 4 * identity + colours + 3 * identity
-    header = struct.pack(">I4xI4s4s4s12x4s28x3I48x", 144 + len(table), 0x02400000, b"prtr", b"CMYK", b"Lab ", b"acsp", 63190, 65536, 54061)
+    header = struct.pack(
+        ">I4xI4s4s4s12x4s28x3I48x",
+        144 + len(table),
+        0x02400000,
+        b"prtr",
+        b"CMYK",
+        b"Lab ",
+        b"acsp",
+        63190,
+        65536,
+        54061,
+    )
     return header + struct.pack(">I4sII", 1, b"A2B0", 144, len(table)) + table
 
 
 @pytest.mark.parametrize("ending", ["jpg", "tif"])
 def test_cmyk_with_a_profile(tmp_path, ending):
     """Lightness 50 is grey 119 in sRGB."""
-    Image.new("CMYK", (16, 16), (200, 0, 90, 128)).save(tmp_path / f"a.{ending}", icc_profile=ink_profile(), quality=100)
+    Image.new("CMYK", (16, 16), (200, 0, 90, 128)).save(
+        tmp_path / f"a.{ending}", icc_profile=ink_profile(), quality=100
+    )
     np.testing.assert_allclose(next(read_frames([tmp_path / f"a.{ending}"]))[8, 8], 119, atol=2)
 
 

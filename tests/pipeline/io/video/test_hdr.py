@@ -26,13 +26,17 @@ def hlg(light: np.ndarray) -> np.ndarray:
     """For a screen with 1000 cd/m2."""
     light = light / 1000
     scene = light * np.maximum(light @ BRIGHTNESS, 1e-9)[..., None] ** (1 / 1.2 - 1)
-    return np.where(scene <= 1 / 12, np.sqrt(3 * scene), 0.17883277 * np.log(np.maximum(12 * scene - 0.28466892, 1e-9)) + 0.55991073)
+    return np.where(
+        scene <= 1 / 12, np.sqrt(3 * scene), 0.17883277 * np.log(np.maximum(12 * scene - 0.28466892, 1e-9)) + 0.55991073
+    )
 
 
 CURVES: dict[int, Callable[[np.ndarray], np.ndarray]] = {16: pq, 18: hlg}
 
 
-def write(path: Path, signal: np.ndarray, curve: int, *, codec: str = "ffv1", full_range: bool = False, degrees: int = 0) -> None:
+def write(
+    path: Path, signal: np.ndarray, curve: int, *, codec: str = "ffv1", full_range: bool = False, degrees: int = 0
+) -> None:
     """Writes a video with 10 bits and one frame."""
     luma = signal @ BRIGHTNESS
     planes = [luma, (signal[..., 2] - luma) / 1.8814, (signal[..., 0] - luma) / 1.4746]
@@ -58,7 +62,16 @@ def write(path: Path, signal: np.ndarray, curve: int, *, codec: str = "ffv1", fu
 def test_ordinary_colours_stay_as_they_are(tmp_path, curve, full_range):
     """White paper has 203 cd/m2, and only colours near it are compressed."""
     colours = np.array(
-        [[0, 0, 0], [40, 40, 40], [128, 128, 128], [200, 60, 40], [60, 180, 60], [30, 50, 200], [210, 190, 70], [90, 20, 110]]
+        [
+            [0, 0, 0],
+            [40, 40, 40],
+            [128, 128, 128],
+            [200, 60, 40],
+            [60, 180, 60],
+            [30, 50, 200],
+            [210, 190, 70],
+            [90, 20, 110],
+        ]
     )
     picture = colours.repeat(8, 0)[None].repeat(32, 0)
     write(tmp_path / "a.mkv", CURVES[curve](203 * (picture / 255) ** 2.4 @ TO_BT2020.T), curve, full_range=full_range)

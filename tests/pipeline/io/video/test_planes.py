@@ -18,7 +18,9 @@ FRAMES = passing(wall(1, 3), 3)
 P3, BT2020, SRGB = 12, 9, 13
 
 
-def footage(path: Path, codec: str, pixels: str, *, turn: int = 0, options: dict | None = None, frames=FRAMES, **tags) -> Video:
+def footage(
+    path: Path, codec: str, pixels: str, *, turn: int = 0, options: dict | None = None, frames=FRAMES, **tags
+) -> Video:
     """Alpha, if there is one, rises from the left to the middle."""
     with av.open(str(path), "w") as container:
         stream = container.add_stream(codec, rate=25, options=options or {})
@@ -81,7 +83,9 @@ def test_untouched_pixels_reach_the_encoder_as_they_were_decoded(tmp_path, kind)
     frame, rgb = next(source.decoded()), next(iter(source))
     after = cv2.rectangle(rgb.copy(), (20, 20), (39, 39), RED, -1)
     result = source.format.as_prores() if source.bits > 8 else source.format.as_h264()
-    for old, new in zip(numbers(frame), numbers(planes.edited_frame(frame, rgb, after, source.format, result)), strict=True):
+    for old, new in zip(
+        numbers(frame), numbers(planes.edited_frame(frame, rgb, after, source.format, result)), strict=True
+    ):
         assert (old != new).mean() == pytest.approx(20 * 20 / (96 * 160), rel=0.02)
 
 
@@ -103,7 +107,9 @@ def test_paint_hides_what_is_brighter_than_white(tmp_path):
         np.concatenate([np.full((96, 160), 254), np.full((48, 160), 128)]).astype(np.uint8), format="yuv420p"
     )
     white = source.display.rgb(frame)
-    made = planes.edited_frame(frame, white, cv2.rectangle(white.copy(), (0, 0), (9, 9), (0, 0, 0), -1), source.format, source.format)
+    made = planes.edited_frame(
+        frame, white, cv2.rectangle(white.copy(), (0, 0), (9, 9), (0, 0, 0), -1), source.format, source.format
+    )
     assert numbers(made)[0][0, 0] <= 17 and numbers(made)[0][50, 50] == 254
 
 
@@ -111,7 +117,9 @@ def test_prores_keeps_its_alpha_and_an_mp4_says_that_it_cannot(tmp_path, capsys)
     source = footage(tmp_path / "keyed.mov", "prores_ks", "yuva444p10le")
     for out in ("out.mov", "out.mp4"):
         write_video(tmp_path / out, map(painted, source), like=source)
-    np.testing.assert_array_equal(*(numbers(next(video.decoded()))[3] for video in (source, Video(tmp_path / "out.mov"))))
+    np.testing.assert_array_equal(
+        *(numbers(next(video.decoded()))[3] for video in (source, Video(tmp_path / "out.mov")))
+    )
     assert capsys.readouterr().err.count("has an alpha channel") == 1
 
 
@@ -131,7 +139,8 @@ def test_frames_of_16_bits_keep_their_names_and_all_other_pixels(tmp_path, chann
     list(saving_images(tmp_path / "out", [after], plate, is_edit=True))
     made = cv2.imread(str(tmp_path / "out/sh010.1001.png"), cv2.IMREAD_UNCHANGED)
     assert plate.numbers == [1001] and made.dtype == np.uint16 and (made[60:] == values[60:]).all()
-    assert np.abs(next(iter(vid2vid.read_video(tmp_path / "out"))).astype(int) - after).max() <= 3  # with alpha, both are rounded twice
+    # with alpha, both are rounded twice
+    assert np.abs(next(iter(vid2vid.read_video(tmp_path / "out"))).astype(int) - after).max() <= 3
 
 
 def test_frames_with_a_linear_profile_keep_it(tmp_path):
@@ -141,7 +150,9 @@ def test_frames_with_a_linear_profile_keep_it(tmp_path):
     np.testing.assert_array_equal(next(iter(plate)), FRAMES[0] // 2)
     list(saving_images(tmp_path / "out", map(painted, plate), plate, is_edit=True))
     np.testing.assert_array_equal(next(iter(vid2vid.read_video(tmp_path / "out"))), painted(FRAMES[0] // 2))
-    np.testing.assert_array_equal(*(cv2.imread(str(tmp_path / name / "1.png"), cv2.IMREAD_UNCHANGED)[60:] for name in ("plate", "out")))
+    np.testing.assert_array_equal(
+        *(cv2.imread(str(tmp_path / name / "1.png"), cv2.IMREAD_UNCHANGED)[60:] for name in ("plate", "out"))
+    )
 
 
 def test_dpx_frames_are_read_and_keep_their_10_bits(tmp_path):
@@ -149,7 +160,9 @@ def test_dpx_frames_are_read_and_keep_their_10_bits(tmp_path):
     encoder = av.CodecContext.create("dpx", "w")
     encoder.width, encoder.height, encoder.pix_fmt = 64, 32, "gbrp10le"
     (tmp_path / "plate").mkdir()
-    (tmp_path / "plate/a.1001.dpx").write_bytes(bytes(encoder.encode(av.VideoFrame.from_ndarray(ramp, format="gbrp10le"))[0]))
+    (tmp_path / "plate/a.1001.dpx").write_bytes(
+        bytes(encoder.encode(av.VideoFrame.from_ndarray(ramp, format="gbrp10le"))[0])
+    )
     plate = vid2vid.read_video(tmp_path / "plate")
     np.testing.assert_array_equal(next(iter(plate)), ramp >> 2)
     write_video(tmp_path / "out.mov", saving_images(tmp_path / "out", plate, plate, is_edit=True), like=plate)
@@ -161,9 +174,12 @@ def test_dpx_frames_are_read_and_keep_their_10_bits(tmp_path):
 def test_any_frame_of_a_video_without_complete_keyframes_is_read(tmp_path):
     options = {"x264-params": "intra-refresh=1:keyint=8:bframes=0"}
     source = footage(tmp_path / "in.mp4", "libx264", "yuv420p", options=options, frames=passing(wall(1, 30), 30))
-    np.testing.assert_array_equal([next(source.read(range(t, t + 1))) for t in (9, 17, 29)], [list(source)[t] for t in (9, 17, 29)])
+    np.testing.assert_array_equal(
+        [next(source.read(range(t, t + 1))) for t in (9, 17, 29)], [list(source)[t] for t in (9, 17, 29)]
+    )
 
-    with av.open(str(source.path)) as whole, av.open(str(tmp_path / "later.mp4"), "w") as later:  # a recording that begins in the middle
+    # a recording that begins in the middle
+    with av.open(str(source.path)) as whole, av.open(str(tmp_path / "later.mp4"), "w") as later:
         stream = later.add_stream_from_template(whole.streams.video[0])
         for packet in list(whole.demux(video=0))[8:-1]:
             packet.stream = stream
@@ -173,7 +189,8 @@ def test_any_frame_of_a_video_without_complete_keyframes_is_read(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("given", "rate"), [(np.float32(25), "25"), ("25", "25"), (23.976, "24000/1001"), (12.5, "25/2"), (29.97, "30000/1001")]
+    ("given", "rate"),
+    [(np.float32(25), "25"), ("25", "25"), (23.976, "24000/1001"), (12.5, "25/2"), (29.97, "30000/1001")],
 )
 def test_a_frame_rate_may_be_any_kind_of_number(tmp_path, given, rate):
     write_video(tmp_path / "out.mp4", FRAMES, frames_per_second=given)

@@ -1,4 +1,6 @@
-"""A written video keeps each channel and the description of each sound track, and names what it converts or leaves out."""
+"""A written video keeps each channel and the description of each sound track, and names what it converts or
+leaves out.
+"""
 
 from fractions import Fraction
 from pathlib import Path
@@ -48,7 +50,9 @@ def original(path: Path, codec: str, layout: str, rate: int) -> Path:
 
 
 def heard(path: Path) -> tuple[str, int, list[int], float]:
-    """Returns the codec, the sample rate, the tone of each channel, and the time from the first frame to the first tone."""
+    """Returns the codec, the sample rate, the tone of each channel, and the time from the first frame to the first
+    tone.
+    """
     with av.open(str(path)) as container:
         codec = container.streams.audio[0].codec.canonical_name
         interleave = av.AudioResampler("dbl")
@@ -89,7 +93,9 @@ def write_like(source: Path, suffix: str, capsys: pytest.CaptureFixture[str]) ->
         ("in.mov", "mp3", "mono", 44_100, ".mp4", "mp3", 44_100),
     ],
 )
-def test_each_channel_keeps_its_tone_and_its_time(tmp_path, capsys, name, codec, layout, rate, suffix, new_codec, new_rate):
+def test_each_channel_keeps_its_tone_and_its_time(
+    tmp_path, capsys, name, codec, layout, rate, suffix, new_codec, new_rate
+):
     source = original(tmp_path / name, codec, layout, rate)
     out, said = write_like(source, suffix, capsys)
     count = av.AudioLayout(layout).nb_channels
@@ -145,7 +151,9 @@ def test_subtitles_are_named(tmp_path, capsys):
 def test_chapters_are_named_but_not_the_tracks_that_store_them_and_the_timecode(tmp_path, capsys):
     with av.open(str(tmp_path / "in.mov"), "w") as container:
         container.metadata["timecode"] = "01:00:00:00"
-        container.set_chapters([{"id": 0, "start": 0, "end": 2, "time_base": Fraction(1, 10), "metadata": {"title": "One"}}])
+        container.set_chapters(
+            [{"id": 0, "start": 0, "end": 2, "time_base": Fraction(1, 10), "metadata": {"title": "One"}}]
+        )
         track = container.add_stream("aac", rate=8_000, layout="mono")
         add_picture(container)
         add_tones(container, track)

@@ -27,7 +27,8 @@ def written(tmp_path) -> Path:
 
 
 def test_written_video_can_be_read_and_is_reproducible(written, tmp_path):
-    assert video.properties(written) == video.VideoProperties(20, HEIGHT + 1, WIDTH + 1, "30000/1001")  # odd sizes are padded
+    # odd sizes are padded
+    assert video.properties(written) == video.VideoProperties(20, HEIGHT + 1, WIDTH + 1, "30000/1001")
     for frame, original in zip(video.frames(written), moving_ramp(), strict=True):
         assert np.abs(frame[:HEIGHT, :WIDTH].astype(int) - original).mean() < 3
         assert np.abs(frame[-1].astype(int) - frame[-2]).mean() < 3
@@ -90,7 +91,11 @@ def numbered_video(path, codec: str, options: dict) -> None:
         stream = file.add_stream(codec, 25, options, width=64, height=64)
         for t in range(72):
             file.mux(
-                stream.encode(av.VideoFrame.from_ndarray(np.roll(np.tile(np.arange(64, dtype=np.uint8)[:, None] * 4, (64, 1, 3)), t, 1)))
+                stream.encode(
+                    av.VideoFrame.from_ndarray(
+                        np.roll(np.tile(np.arange(64, dtype=np.uint8)[:, None] * 4, (64, 1, 3)), t, 1)
+                    )
+                )
             )
         file.mux(stream.encode())
 
@@ -108,12 +113,15 @@ def test_a_file_without_an_index_is_decoded_once_if_it_is_read_piece_by_piece(tm
     opened = video.Video(tmp_path / "a.ts")
     whole = list(opened)
     decoded.clear()
-    np.testing.assert_array_equal([rgb for start in range(0, 72, 6) for rgb in opened.read(range(start, start + 6))], whole)
+    np.testing.assert_array_equal(
+        [rgb for start in range(0, 72, 6) for rgb in opened.read(range(start, start + 6))], whole
+    )
     assert len(decoded) == 72
 
 
 @pytest.mark.parametrize(
-    ("codec", "options"), [("libx265", {"x265-params": "keyint=12:scenecut=0:log-level=0"}), ("mpeg2video", {"g": "12", "bf": "2"})]
+    ("codec", "options"),
+    [("libx265", {"x265-params": "keyint=12:scenecut=0:log-level=0"}), ("mpeg2video", {"g": "12", "bf": "2"})],
 )
 @pytest.mark.parametrize("ending", ["mov", "mkv"])
 def test_a_jump_into_an_open_gop_does_not_decode_from_the_start(tmp_path, decoded, codec, options, ending):

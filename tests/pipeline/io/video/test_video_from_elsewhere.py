@@ -14,7 +14,16 @@ from pipeline.io import video
 from tests.pipeline.io import field_pictures
 
 BARS = np.array(
-    [[235, 235, 235], [200, 200, 20], [20, 200, 200], [20, 200, 20], [200, 20, 200], [200, 20, 20], [20, 20, 200], [90, 90, 90]]
+    [
+        [235, 235, 235],
+        [200, 200, 20],
+        [20, 200, 200],
+        [20, 200, 20],
+        [200, 20, 200],
+        [200, 20, 20],
+        [20, 20, 200],
+        [90, 90, 90],
+    ]
 )
 """RGB."""
 
@@ -34,7 +43,9 @@ def number(rgb: np.ndarray) -> int:
     return sum(int(rgb[height // 4, (2 * bit + 1) * width // 16].mean() > 127) << bit for bit in range(8))
 
 
-def encode(path: Path, numbers: Iterable[int], codec: str = "libx264", prepare: Callable[[Any], None] = lambda stream: None) -> Path:
+def encode(
+    path: Path, numbers: Iterable[int], codec: str = "libx264", prepare: Callable[[Any], None] = lambda stream: None
+) -> Path:
     with av.open(str(path), "w") as container:
         stream: Any = container.add_stream(codec, rate=30)
         stream.width, stream.height, stream.pix_fmt = 96, 64, "yuv420p"
@@ -50,7 +61,9 @@ def copy(source: Path, target: Path, *, after: float = 0, only: Callable[[int], 
     with av.open(str(source)) as old, av.open(str(target), "w") as new:
         stream = new.add_stream_from_template(old.streams.video[0])
         packets = [packet for packet in old.demux(video=0) if packet.size]
-        first = next(n for n, packet in enumerate(packets) if packet.is_keyframe and packet.pts * packet.time_base >= after)
+        first = next(
+            n for n, packet in enumerate(packets) if packet.is_keyframe and packet.pts * packet.time_base >= after
+        )
         start = min(packet.dts for packet in packets[first:])
         for n, packet in enumerate(packets[first:]):
             if only(n):
@@ -77,7 +90,11 @@ def test_videos_are_turned_and_mirrored_as_the_file_says(tmp_path, degrees, mirr
 
 @pytest.mark.parametrize(("ratio", "shape"), [("4/3", (64, 128)), ("1/2", (64, 48)), ("1280/1281", (64, 96))])
 def test_frames_have_the_shape_that_players_show(tmp_path, ratio, shape):
-    path = encode(tmp_path / "a.mp4", [5], prepare=lambda stream: setattr(stream.codec_context, "sample_aspect_ratio", Fraction(ratio)))
+    path = encode(
+        tmp_path / "a.mp4",
+        [5],
+        prepare=lambda stream: setattr(stream.codec_context, "sample_aspect_ratio", Fraction(ratio)),
+    )
     frame, found = next(video.frames(path)), video.properties(path)
     assert frame.shape[:2] == (found.height, found.width) == shape
     assert number(frame) == 5
@@ -105,7 +122,8 @@ def test_colours_are_right(tmp_path, height, tag, matrix, full_range):
 
 @pytest.mark.parametrize(
     ("ending", "notice"),
-    [("mkv", "was cut without re-encoding: its first 3 frames refer to missing ones, and are left out"), ("mp4", "")],  # mp4 hides them
+    # mp4 hides them
+    [("mkv", "was cut without re-encoding: its first 3 frames refer to missing ones, and are left out"), ("mp4", "")],
 )
 def test_a_cut_within_an_open_group_of_frames(tmp_path, capsys, ending, notice):
     whole = encode(tmp_path / "whole.mkv", range(40), prepare=open_groups)
@@ -117,7 +135,9 @@ def test_a_cut_within_an_open_group_of_frames(tmp_path, capsys, ending, notice):
 
 def test_avi_files_may_leave_out_repeated_frames(tmp_path, capsys):
     """Such a file promises more frames than it has."""
-    whole = encode(tmp_path / "whole.avi", range(20), "mpeg4", lambda stream: setattr(stream.codec_context, "gop_size", 1))
+    whole = encode(
+        tmp_path / "whole.avi", range(20), "mpeg4", lambda stream: setattr(stream.codec_context, "gop_size", 1)
+    )
     path = copy(whole, tmp_path / "a.avi", only=lambda n: n not in (5, 6))
     assert [number(rgb) for rgb in video.frames(path)] == [0, 1, 2, 3, 4, 4, 7, *range(7, 20)]
     assert "at 30 frames/s, 2 frames are repeated and 0 are left out" in capsys.readouterr().err
@@ -153,7 +173,12 @@ def test_several_videos_in_a_file(tmp_path, capsys):
 def test_a_cover_picture_is_no_video(tmp_path):
     with av.open(str(tmp_path / "a.mp4"), "w") as container:
         sound, cover = container.add_stream("aac", rate=8000), container.add_stream("mjpeg", rate=1)
-        cover.width, cover.height, cover.pix_fmt, cover.disposition = 96, 64, "yuvj420p", av.stream.Disposition.attached_pic
+        cover.width, cover.height, cover.pix_fmt, cover.disposition = (
+            96,
+            64,
+            "yuvj420p",
+            av.stream.Disposition.attached_pic,
+        )
         silence = av.AudioFrame.from_ndarray(np.zeros((1, 1024), np.float32), format="fltp", layout="mono")
         silence.rate = 8000
         container.mux([*sound.encode(silence), *sound.encode(None)])
@@ -174,7 +199,10 @@ def test_a_cover_picture_is_no_video(tmp_path):
 )
 @pytest.mark.parametrize("opacities", [(255, 0), (0, 255), (255, 255), (0, 0)])
 def test_transparent_parts_are_black(tmp_path, name, codec, pix_fmt, opacities):
-    """Each half of the video has one opacity. If all is transparent, the alpha channel is a mistake, and the colours are good."""
+    """Each half of the video has one opacity.
+
+    If all is transparent, the alpha channel is a mistake, and the colours are good.
+    """
     colour = np.array([200, 60, 40])
     with av.open(str(tmp_path / name), "w") as container:
         stream: Any = container.add_stream(codec, rate=30)
@@ -206,9 +234,13 @@ def test_formats_of_cameras_and_recorders(tmp_path, capsys, names, codec):
     assert capsys.readouterr().err == ""
 
 
-@pytest.mark.parametrize(("name", "codec", "end"), [("a.ts", "libx264", 0.5), ("a.mpg", "mpeg1video", 0.8), ("a.h264", "libx264", 0.8)])
+@pytest.mark.parametrize(
+    ("name", "codec", "end"), [("a.ts", "libx264", 0.5), ("a.mpg", "mpeg1video", 0.8), ("a.h264", "libx264", 0.8)]
+)
 def test_recordings_may_begin_and_end_within_a_frame(tmp_path, capsys, name, codec, end):
-    whole = encode(tmp_path / name, range(30), codec, lambda stream: setattr(stream.codec_context, "gop_size", 6)).read_bytes()
+    whole = encode(
+        tmp_path / name, range(30), codec, lambda stream: setattr(stream.codec_context, "gop_size", 6)
+    ).read_bytes()
     path = tmp_path / f"part-{name}"
     path.write_bytes(whole[len(whole) // 4 : round(end * len(whole))])
     numbers = [number(rgb) for rgb in video.frames(path)]

@@ -37,7 +37,10 @@ def original(path: Path, seconds: list[float], sound: str | None = "aac", *, cli
 def click_of(path: Path) -> float:
     """Returns the time from the first frame to the click."""
     with av.open(str(path)) as container:
-        frames = [(frame.time, np.abs(frame.to_ndarray()[0].astype(float)), frame.sample_rate) for frame in container.decode(audio=0)]
+        frames = [
+            (frame.time, np.abs(frame.to_ndarray()[0].astype(float)), frame.sample_rate)
+            for frame in container.decode(audio=0)
+        ]
     time, samples, rate = max(frames, key=lambda one: one[1].max())
     return time + np.argmax(samples > samples.max() / 2) / rate - Video(path).seconds[0]
 
@@ -63,7 +66,9 @@ def test_each_frame_and_the_sound_come_at_the_same_time(tmp_path, seconds, out):
     written = Video(tmp_path / out)
     np.testing.assert_allclose(written.seconds, seconds, atol=0.0015)
     np.testing.assert_allclose([rgb.mean() for rgb in written], 8 * np.arange(len(seconds)), atol=3.5)
-    assert packets_of(tmp_path / out) == packets_of(source) and click_of(tmp_path / out) == pytest.approx(click_of(source), abs=0.002)
+    assert packets_of(tmp_path / out) == packets_of(source) and click_of(tmp_path / out) == pytest.approx(
+        click_of(source), abs=0.002
+    )
     with av.open(str(tmp_path / out)) as container:
         assert "generated" in container.metadata["comment"]
         assert container.streams.video[0].codec_context.name == ("h264" if out == "out.mp4" else "prores")

@@ -36,7 +36,9 @@ class Trained:
         self.maps = {name: export.as_input(values) for name, values in self.clip.read(range(FRAMES)).items()}
 
     def frames(self) -> np.ndarray:
-        return np.stack(list(generate(self.generator, read_one_by_one(self.clip, range(FRAMES), self.generator), "cpu")))
+        return np.stack(
+            list(generate(self.generator, read_one_by_one(self.clip, range(FRAMES), self.generator), "cpu"))
+        )
 
 
 @pytest.mark.parametrize(
@@ -61,7 +63,8 @@ SLOW = pytest.mark.slow  # an export takes half a minute
 
 
 @pytest.fixture(
-    scope="module", params=[pytest.param(False, marks=SLOW, id="learned flow"), pytest.param(True, marks=SLOW, id="flow from maps")]
+    scope="module",
+    params=[pytest.param(False, marks=SLOW, id="learned flow"), pytest.param(True, marks=SLOW, id="flow from maps")],
 )
 def exported(tmp_path_factory, request) -> tuple[Path, Trained]:
     root = tmp_path_factory.mktemp("exported")
@@ -98,7 +101,8 @@ def largest_difference(some: list[np.ndarray], others: list[np.ndarray]) -> floa
 def test_the_script_in_the_folder_makes_the_example(exported, tmp_path):
     folder, trained = exported
     subprocess.run([sys.executable, folder / "run_model.py"], cwd=tmp_path, check=True)
-    allowed = 2 if trained.generator.network.scales[0].flow_from_maps else 1  # bicubic sampling amplifies rounding errors of random weights
+    # bicubic sampling amplifies rounding errors of random weights
+    allowed = 2 if trained.generator.network.scales[0].flow_from_maps else 1
     assert np.abs(np.load(tmp_path / "example.npy").astype(int) - trained.frames()).max() <= allowed
 
 

@@ -100,21 +100,30 @@ def test_a_part_is_named_corrected_and_saved(street, given, serve, chromium: "Br
 
 
 @pytest.mark.browser
-def test_any_frame_can_be_added_and_gets_the_classes_of_the_page(street, given, serve, chromium: "Browser", tmp_path: "Path") -> None:
+def test_any_frame_can_be_added_and_gets_the_classes_of_the_page(
+    street, given, serve, chromium: "Browser", tmp_path: "Path"
+) -> None:
     for t, frame in enumerate(street):
         Image.fromarray(frame.rgb).save(tmp_path / f"{t}.png")
     shared, saved = load(REPOSITORY / "params.yaml"), []
-    source = shared.example("camvid").source.model_copy(update={"path": str(tmp_path), "frames": ".", "labels": None, "palette": None})
+    source = shared.example("camvid").source.model_copy(
+        update={"path": str(tmp_path), "frames": ".", "labels": None, "palette": None}
+    )
     frames = Frames(
-        source.model_copy(update={"test_sequences": []}), shared.shared(params.Clips).model_copy(update={"width": 208, "height": 104})
+        source.model_copy(update={"test_sequences": []}),
+        shared.shared(params.Clips).model_copy(update={"width": 208, "height": 104}),
     )
     two = replace(given, rgb=given.rgb[:2], label=given.label[:2])
     page = chromium.new_page(viewport={"width": 1280, "height": 900})
-    page.goto(serve(server.application("mine", two, "trains", lambda corrected: saved.append(corrected) or "Saved.", frames)))
+    page.goto(
+        serve(server.application("mine", two, "trains", lambda corrected: saved.append(corrected) or "Saved.", frames))
+    )
     page.locator(".paper canvas").nth(1).wait_for()
     for x in (0.45, 0.55):
         name(page, x, 0.2, "the sky above the houses")
-    assert page.evaluate("[...document.querySelectorAll('#classes input')].every(one => one.scrollWidth <= one.clientWidth)")
+    assert page.evaluate(
+        "[...document.querySelectorAll('#classes input')].every(one => one.scrollWidth <= one.clientWidth)"
+    )
     page.get_by_role("slider", name="Frame of the footage").fill("2")
     page.get_by_role("button", name="Add frame 2").click()
     page.locator(".paper canvas").nth(2).wait_for()

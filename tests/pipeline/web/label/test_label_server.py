@@ -25,7 +25,9 @@ from pipeline.web.label.pictures import Pictures
 def test_pages_of_other_sites_cannot_save_labels(monkeypatch, headers, status):
     monkeypatch.setattr(server, "Follower", lambda _: None)  # takes seconds, and saving does not use it
     saved = []
-    pictures = Pictures(np.zeros((1, 32, 32, 3), np.uint8), np.zeros((1, 32, 32), np.uint8), (Class(0, "road", (1, 2, 3)),))
+    pictures = Pictures(
+        np.zeros((1, 32, 32, 3), np.uint8), np.zeros((1, 32, 32), np.uint8), (Class(0, "road", (1, 2, 3)),)
+    )
     client = TestClient(server.application("mine", pictures, "trains", saved.append), base_url="http://localhost:4210")
     body = json.dumps({"ids": pictures.label.tolist(), "classes": [{"id": 0, "name": "sky", "colour": [1, 2, 3]}]})
     answer = client.post("/save", content=body, headers={"content-type": "text/plain", **headers})
@@ -35,6 +37,10 @@ def test_pages_of_other_sites_cannot_save_labels(monkeypatch, headers, status):
 @pytest.mark.parametrize("address", ["/save", "/labels"])
 def test_a_malformed_request_gets_a_sentence(monkeypatch, address):
     monkeypatch.setattr(server, "Follower", lambda _: None)
-    pictures = Pictures(np.zeros((1, 32, 32, 3), np.uint8), np.zeros((1, 32, 32), np.uint8), (Class(0, "road", (1, 2, 3)),))
-    answer = TestClient(server.application("mine", pictures, "trains", str), base_url="http://localhost").post(address, content="[]")
+    pictures = Pictures(
+        np.zeros((1, 32, 32, 3), np.uint8), np.zeros((1, 32, 32), np.uint8), (Class(0, "road", (1, 2, 3)),)
+    )
+    answer = TestClient(server.application("mine", pictures, "trains", str), base_url="http://localhost").post(
+        address, content="[]"
+    )
     assert answer.status_code == 400 and "the request is malformed" in answer.text

@@ -19,8 +19,16 @@ def test_pictures_that_differ_are_chosen():
 
 def test_saved_labels_can_be_opened_again(tmp_path):
     rng = np.random.default_rng(0)
-    classes = (Class(0, "road", (1, 2, 3)), Class(7, 'Straße: "A", #1', (200, 100, 0)), Class(8, "car", (0, 0, 255), thing=True))
-    given = Pictures(rng.integers(0, 255, (3, 12, 20, 3), np.uint8), rng.choice(np.array([0, 7, 8, VOID], np.uint8), (3, 12, 20)), classes)
+    classes = (
+        Class(0, "road", (1, 2, 3)),
+        Class(7, 'Straße: "A", #1', (200, 100, 0)),
+        Class(8, "car", (0, 0, 255), thing=True),
+    )
+    given = Pictures(
+        rng.integers(0, 255, (3, 12, 20, 3), np.uint8),
+        rng.choice(np.array([0, 7, 8, VOID], np.uint8), (3, 12, 20)),
+        classes,
+    )
     for _ in range(2):  # the second time, it replaces the first
         pictures.save(given, tmp_path / "drive.labels")
     opened = pictures.saved(tmp_path / "drive.labels")

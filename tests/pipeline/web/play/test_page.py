@@ -49,7 +49,9 @@ FILM = "() => document.getElementById('film').toDataURL()"
 
 def exported(root: Path, has: set[str], **about: object) -> Path:
     trained = Trained(root, has, foreground=False)
-    example = Example(trained.maps, frames_per_second=15.0, objects=objects.choose([trained.maps] if "labels" in has else [], PALETTE))
+    example = Example(
+        trained.maps, frames_per_second=15.0, objects=objects.choose([trained.maps] if "labels" in has else [], PALETTE)
+    )
     write(trained.generator, example, root / "model", {"name": "mine", **about})
     return root / "model"
 
@@ -143,7 +145,8 @@ def test_a_click_adds_a_car_of_the_training(chromium, street, serve):
     np.testing.assert_array_equal(added - added.min(axis=0), np.argwhere(np.ones((10, 12))))
     draw(page, (0.2, 0.25), (0.2 - 2 / WIDTH, 0.25))  # moves it, and adds no second one
     np.testing.assert_array_equal(np.argwhere((labels(page) == CAR) & (before != CAR)), added - np.array([0, 2]))
-    # Whoever has chosen the brush wants to paint the next object, too. Without a choice, a class has the tool that fits.
+    # Whoever has chosen the brush wants to paint the next object, too.
+    # Without a choice, a class has the tool that fits.
     tool = {name: page.get_by_role("radio", name=name) for name in ("Add", "Brush", "Move")}
     tool["Brush"].click()
     page.get_by_role("radio", name=PALETTE.names()[CAR], exact=True).click()
@@ -167,7 +170,8 @@ def test_objects_can_be_moved_and_areas_filled(chromium, street, serve):
     page.get_by_role("button", name="Play").click()
     page.wait_for_timeout(500)
     pause(page)
-    np.testing.assert_array_equal(labels(page) == CAR, after == CAR)  # it does not come back with the next frames of the example
+    # it does not come back with the next frames of the example
+    np.testing.assert_array_equal(labels(page) == CAR, after == CAR)
     draw(page, (0.5, 0.02), (0.5, 0.5))
     assert "cannot be moved" in page.locator("#hint").inner_text() and (labels(page)[0] == SKY).all()
     page.get_by_role("radio", name="Fill").click()
@@ -217,7 +221,8 @@ def test_the_clip_of_a_slow_machine_has_the_speed_of_the_footage(chromium, stree
         """codec => {
             const [fetch, isSupported] = [window.fetch, VideoEncoder.isConfigSupported];
             window.fetch = (...given) => new Promise(resolve => setTimeout(resolve, 200)).then(() => fetch(...given));
-            VideoEncoder.isConfigSupported = one => (codec === 'vp09' && !one.codec.startsWith(codec) ? {} : isSupported(one));
+            VideoEncoder.isConfigSupported = one =>
+                (codec === 'vp09' && !one.codec.startsWith(codec) ? {} : isSupported(one));
         }""",
         codec,
     )
@@ -265,7 +270,12 @@ def test_a_video_file_drives_the_model_like_a_camera(chromium, outlines, serve, 
 def test_a_page_that_cannot_use_a_camera_says_so(chromium, serve, tmp_path):
     face = np.zeros((1, 32, 32, Face().channels), np.uint8)
     (tmp_path / "edge.bin").write_bytes(zlib.compress(face.tobytes()))
-    about = {"steps": [], "inputs": {"edge": {"type": "uint8", "count": 1, "shape": face.shape[1:]}}, "width": 32, "height": 32}
+    about = {
+        "steps": [],
+        "inputs": {"edge": {"type": "uint8", "count": 1, "shape": face.shape[1:]}},
+        "width": 32,
+        "height": 32,
+    }
     (tmp_path / "model.json").write_text(json.dumps({**about, "name": "face", "people": True}))
     page = chromium.new_page()
     page.goto(serve(application(tmp_path, None)))
@@ -366,7 +376,8 @@ def test_a_drawn_object_has_the_details_of_a_known_one(chromium, street, serve):
         """async ([ids, lines, classes, width, height, road, car]) => {
             const { Painting } = await import('./painting.js');
             const empty = Uint8Array.from(ids, () => road), things = { label: [ids], instance: [ids], edge: [lines] };
-            const painting = new Painting(width, height, classes, [{ ids: empty, instances: new Int32Array(ids.length) }], [empty], things);
+            const bare = { ids: empty, instances: new Int32Array(ids.length) };
+            const painting = new Painting(width, height, classes, [bare], [empty], things);
             for (let y = 12; y < 22; y++) for (let x = 20; x < 34; x++) painting.set(y * width + x, car, 1);
             return Array.from(painting.edges());
         }""",
@@ -412,7 +423,8 @@ def test_an_added_object_stays_behind_a_nearer_one_when_it_is_picked_up(chromium
             const empty = { ids: Uint8Array.from(maps[0], () => road), instances: new Int32Array(width * height) };
             const painting = new Painting(width, height, classes, [empty], null, { label: maps, instance: maps });
             const put = (one, down) => (painting.put(one, 0, down), Array.from(painting.instances));
-            return [put(painting.lend(car), 0), put(painting.lend(car), 0), put(painting.lift(6 * width + 12, false), 0)];
+            return [put(painting.lend(car), 0), put(painting.lend(car), 0),
+                put(painting.lift(6 * width + 12, false), 0)];
         }""",
         [label.reshape(3, -1).tolist(), PALETTE.as_attributes()["classes"], WIDTH, HEIGHT, ROAD, CAR],
     )
@@ -422,7 +434,10 @@ def test_an_added_object_stays_behind_a_nearer_one_when_it_is_picked_up(chromium
 
 
 def test_ctrl_c_during_the_conversion_prints_nothing_and_leaves_nothing(chromium, tmp_path):
-    command, environment = [sys.executable, "-m", "pipeline", "play", "--no-browser"], os.environ | {"V2V_WEIGHTS": str(tmp_path)}
+    command, environment = (
+        [sys.executable, "-m", "pipeline", "play", "--no-browser"],
+        os.environ | {"V2V_WEIGHTS": str(tmp_path)},
+    )
     pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE, "text": True}
     with subprocess.Popen(command, cwd=tmp_path, env=environment, start_new_session=True, **pipes) as process:
         try:

@@ -82,7 +82,10 @@ def test_wrong_arguments_are_explained(started):
     Path("exported/model.json").touch()
     with pytest.raises(InputError, match="exported is an exported model of one size"):
         started("exported", "64x32")
-    with socket.create_server((local_page.HOST, 0)) as used, pytest.raises(InputError, match="choose another with --port"):
+    with (
+        socket.create_server((local_page.HOST, 0)) as used,
+        pytest.raises(InputError, match="choose another with --port"),
+    ):
         play.play("nothing", None, used.getsockname()[1], browser=False)
 
 
@@ -94,7 +97,11 @@ def test_each_training_of_a_data_set_is_exported(project):
         play.export("smoke", Path("0"), onnx=False, size=None)
     save_untrained(paths.stage("smoke", "train"), kind)
     save_untrained_image_generator(paths.stage("smoke", "train_image_generator"), kind)
-    names = {"smoke": "generator", "data/smoke/train": "generator", "data/smoke/train_image_generator": "image_generator"}
+    names = {
+        "smoke": "generator",
+        "data/smoke/train": "generator",
+        "data/smoke/train_image_generator": "image_generator",
+    }
     for number, (model, name) in enumerate(names.items()):
         play.export(model, Path(f"{number}"), onnx=False, size=None)
         assert sorted(path.name for path in Path(f"{number}").iterdir()) == [f"{name}.json", f"{name}.safetensors"]
@@ -117,7 +124,10 @@ def test_the_included_street_begins_with_a_rendered_one():
     To write it again: `examples.without_dataset(TrainedModel(str(folder), None).kind, *examples.SIZE).save(folder)`
     """
     folder = REPOSITORY / "pretrained/street"
-    included, rendered = examples.Example.load(folder), examples.without_dataset(TrainedModel(str(folder), None).kind, *examples.SIZE)
+    included, rendered = (
+        examples.Example.load(folder),
+        examples.without_dataset(TrainedModel(str(folder), None).kind, *examples.SIZE),
+    )
     for one, other in ((included.maps, rendered.maps), (included.objects, rendered.objects)):
         assert all((one[name] == other[name]).mean() > 0.999 for name in other) and one.keys() == other.keys()
 
@@ -126,7 +136,11 @@ def test_without_npm_the_command_says_what_to_copy(tmp_path, monkeypatch, capsys
     monkeypatch.setenv("V2V_WEIGHTS", str(tmp_path / "weights"))
     monkeypatch.setattr(page.shutil, "which", lambda program: None)
     page.write(tmp_path / "folder")
-    assert "npm is not installed" in (said := capsys.readouterr().out) and "ort.wasm.min.mjs" in said and "folder/ort" in said
+    assert (
+        "npm is not installed" in (said := capsys.readouterr().out)
+        and "ort.wasm.min.mjs" in said
+        and "folder/ort" in said
+    )
 
 
 def test_no_web_host_refuses_the_files_of_the_runtime(tmp_path, monkeypatch):

@@ -42,7 +42,9 @@ def client(project):
     save(Path("shot/b"), EMPTY[3:6], first=3)
     edit_page.find_or_add("shot")
     visualize.save(STAMP / "frame_0001.png", MASKS[0])
-    change_params(paths.PARAMS, {"datasets": {"shot": {"source": {"things": {"stamp": {"do": "blur", "still": True}}}}}})
+    change_params(
+        paths.PARAMS, {"datasets": {"shot": {"source": {"things": {"stamp": {"do": "blur", "still": True}}}}}}
+    )
     Path("temporary").mkdir()
     with TestClient(edit_page.application("shot", Path("temporary")), base_url="http://localhost:4210") as client:
         state_when(client, lambda found: found["cuts"] == [3])
@@ -175,7 +177,9 @@ def test_the_outline_shows_the_shadow_that_is_removed(client, monkeypatch):
     shadow[2:8, 2:12] = True
     monkeypatch.setattr(background.CastShadows, "area", lambda *_: shadow)
     for is_on in (True, False):
-        revision = change(client, "set_thing", thing="stamp", settings={"do": "remove", "still": True, "shadow": is_on}).json()["revision"]
+        revision = change(
+            client, "set_thing", thing="stamp", settings={"do": "remove", "still": True, "shadow": is_on}
+        ).json()["revision"]
         state_when(client, lambda found, least=revision: found["revision"] >= least and is_finished(found))
         outlines = json.loads(client.get("/frames/1.jpg").headers["X-Outlines"])["stamp"]
         assert ([2, 2, 2, 7, 11, 7, 11, 2] in outlines) == is_on
@@ -197,7 +201,8 @@ def with_look(client, monkeypatch):
     change_params(paths.PARAMS, {"datasets": {"shot": {"source": {"carry": "look"}}}})
     visualize.save(paths.keys("shot") / "frame_0000.png", painted(EMPTY[0]))
     state_when(client, lambda found: found["needsTraining"])
-    manifest.write(paths.stage("shot", "train"), [{"clip": manifest.WHOLE, "key": "first"}])  # as a run in a terminal does
+    # as a run in a terminal does
+    manifest.write(paths.stage("shot", "train"), [{"clip": manifest.WHOLE, "key": "first"}])
     state_when(client, lambda found: len(seen) == 4 and is_finished(found))  # the keyframe, and three frames
     return preview, seen
 
@@ -226,22 +231,31 @@ def test_a_renamed_thing_keeps_its_masks_and_its_place_in_the_list(client):
         assert [*load(paths.PARAMS).entry("shot").source.things] == [name, "thing-1"] and not STAMP.exists()
         assert (STAMP.with_name(name) / "frame_0001.png").read_bytes() == before[STAMP / "frame_0001.png"]
         change(client, "undo")
-        assert [*load(paths.PARAMS).entry("shot").source.things] == ["stamp", "thing-1"] and contents(STAMP.parent) == before
+        assert [*load(paths.PARAMS).entry("shot").source.things] == ["stamp", "thing-1"] and contents(
+            STAMP.parent
+        ) == before
 
 
 def test_a_logo_is_moved_without_a_loss_and_keeps_its_range(client):
     def region() -> str:
         return state_when(client, lambda found: found["revision"] >= revision)["layers"][1]["name"]
 
-    file, picture = paths.keys("shot") / "frame_0002.strokes.png", np.random.default_rng(0).integers(0, 255, (20, 20, 3), np.uint8)
+    file, picture = (
+        paths.keys("shot") / "frame_0002.strokes.png",
+        np.random.default_rng(0).integers(0, 255, (20, 20, 3), np.uint8),
+    )
     square = np.array([(0, 0), (1, 0), (1, 1), (0, 1)])
     png = base64.b64encode(as_png(picture)).decode()
-    revision = change(client, "picture", t=2, png=png, corners=(9.5 + 8 * square).tolist(), opacity=0.4).json()["revision"]
+    revision = change(client, "picture", t=2, png=png, corners=(9.5 + 8 * square).tolist(), opacity=0.4).json()[
+        "revision"
+    ]
     assert np.asarray(Image.open(file))[14, 14, 3] == 102
     change(client, "limit_region", region=region(), frames=[1, 2])
     before, logo = file.read_bytes(), change(client, "logo", region=region()).json()
     assert logo["opacity"] == 0.4
-    revision = change(client, "picture", t=2, png=logo["png"], corners=(49.5 + 20 * square).tolist(), replaces=region()).json()["revision"]
+    revision = change(
+        client, "picture", t=2, png=logo["png"], corners=(49.5 + 20 * square).tolist(), replaces=region()
+    ).json()["revision"]
     moved = np.asarray(Image.open(file))
     assert np.array_equal(moved[50:70, 50:70, :3], picture) and moved[..., 3].sum() == 255 * 20 * 20
     (limit,) = load(paths.PARAMS).entry("shot").source.places

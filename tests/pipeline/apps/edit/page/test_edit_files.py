@@ -67,7 +67,10 @@ def test_undo_keeps_a_copy_of_what_another_program_has_saved_since(files):
 def test_one_setting_changes_and_the_comments_around_it_stay(source):
     things = {"Zoë: 1": {"do": "colour", "colour": "#2060ff"}}
     changed = put_nested(f"shot:\n  source:{source}  clips: 1\n", ["shot", "source"], "things", things)
-    assert yaml_file.values(changed, Path()) == {"shot": {"source": {"kind": "edit", "things": things}, "clips": 1}} and "# mine" in changed
+    assert (
+        yaml_file.values(changed, Path()) == {"shot": {"source": {"kind": "edit", "things": things}, "clips": 1}}
+        and "# mine" in changed
+    )
 
 
 def test_strokes_over_a_keyframe_reach_the_result_and_the_model_in_their_frames(project):
@@ -78,7 +81,9 @@ def test_strokes_over_a_keyframe_reach_the_result_and_the_model_in_their_frames(
     limit = {"key": 2, "at": [90, 40], "frames": [1, 4], "strokes": True}
     change_params(paths.PARAMS, {"machine": IN_PROCESS, "datasets": {name: {"source": {"places": [limit]}}}})
     made = result()
-    np.testing.assert_allclose([made[4, 40, 88], made[4, 33, 88], made[0, 40, 96]], [(0, 255, 0), (230, 20, 20), (230, 20, 20)], atol=12)
+    np.testing.assert_allclose(
+        [made[4, 40, 88], made[4, 33, 88], made[0, 40, 96]], [(0, 255, 0), (230, 20, 20), (230, 20, 20)], atol=12
+    )
     main(["export", name, "model"])
     np.testing.assert_array_equal(list(vid2vid.load("model").translate(Path("shot"))), made)
 

@@ -1,4 +1,7 @@
-"""The page of `vid2vid edit` in a real browser. A red square crosses a wall, which passes the camera by 2 pixels in each frame."""
+"""The page of `vid2vid edit` in a real browser.
+
+A red square crosses a wall, which passes the camera by 2 pixels in each frame.
+"""
 
 from io import BytesIO
 from pathlib import Path
@@ -48,7 +51,9 @@ class Editor:
         self.until(f"model.state.revision >= {answer.value.json()['revision']}")
 
     def until(self, condition):
-        self.page.wait_for_function(f"({{ model }}) => {condition}", arg=self.page.evaluate_handle("import('./model.js')"), timeout=60_000)
+        self.page.wait_for_function(
+            f"({{ model }}) => {condition}", arg=self.page.evaluate_handle("import('./model.js')"), timeout=60_000
+        )
 
     def seek(self, t):
         self.page.fill("#frame", str(t))
@@ -62,7 +67,9 @@ class Editor:
         return self.pixels()
 
     def pixels(self):
-        rgba = self.page.evaluate(f"[...document.getElementById('picture').getContext('2d').getImageData(0, 0, {WIDTH}, {HEIGHT}).data]")
+        rgba = self.page.evaluate(
+            f"[...document.getElementById('picture').getContext('2d').getImageData(0, 0, {WIDTH}, {HEIGHT}).data]"
+        )
         return np.array(rgba, np.uint8).reshape(HEIGHT, WIDTH, 4)[..., :3].copy()
 
     def paint(self, *points):
@@ -238,12 +245,15 @@ def test_keyframes_of_other_programs_are_taken_up_and_never_lost(editor):
 
     visualize.save(file, cv2.add(written, (0, 40, 40, 0)))
     expect(page.locator("#layers")).to_contain_text("a grade")
-    assert cv2.PSNR(editor.seen(5)[30:], cv2.add(FILMED[5], (0, 40, 40, 0))[30:]) > 29 and is_yellow(editor.seen(5)[18, 115])
+    assert cv2.PSNR(editor.seen(5)[30:], cv2.add(FILMED[5], (0, 40, 40, 0))[30:]) > 29 and is_yellow(
+        editor.seen(5)[18, 115]
+    )
 
     graded, look = file.read_bytes(), BytesIO()
     Image.fromarray(cv2.applyColorMap(written, cv2.COLORMAP_JET)[:, ::-1]).save(look, "png")
     dropped = page.evaluate_handle(
-        "bytes => { const data = new DataTransfer(); data.items.add(new File([new Uint8Array(bytes)], 'frame_0.png')); return data; }",
+        "bytes => { const data = new DataTransfer(); "
+        "data.items.add(new File([new Uint8Array(bytes)], 'frame_0.png')); return data; }",
         [*look.getvalue()],
     )
     editor.changing(lambda: page.dispatch_event("body", "drop", {"dataTransfer": dropped}))
@@ -252,7 +262,8 @@ def test_keyframes_of_other_programs_are_taken_up_and_never_lost(editor):
     assert not paths.stage("shot", "train").exists()
 
     change_params(
-        paths.PARAMS, {"datasets": {"shot": {"train": {"steps": 2, "generator": {"width": 8}, "augmentation": {"crop": [32, 32]}}}}}
+        paths.PARAMS,
+        {"datasets": {"shot": {"train": {"steps": 2, "generator": {"width": 8}, "augmentation": {"crop": [32, 32]}}}}},
     )
     page.click("#train")
     expect(page.locator("#training")).to_be_hidden(timeout=180_000)

@@ -7,7 +7,9 @@ from pipeline.apps.edit.removal.background import Background, Hole
 from pipeline.vision.shots import Shot
 
 LENGTH, TREE, BIRD = 16, np.s_[76:88, 60:100], np.s_[2:12]
-GROUND = cv2.resize(np.random.default_rng(0).integers(130, 170, (12, 20, 3), np.uint8), (160, 90), interpolation=cv2.INTER_CUBIC)
+GROUND = cv2.resize(
+    np.random.default_rng(0).integers(130, 170, (12, 20, 3), np.uint8), (160, 90), interpolation=cv2.INTER_CUBIC
+)
 GROUND[TREE] //= 2
 
 

@@ -22,7 +22,9 @@ def test_a_car_behind_the_thing_comes_back() -> None:
         masks[t, 60:120, 85 + 5 * t : 100 + 5 * t] = 255
     filmed = np.where(masks[..., None] > 0, np.uint8(255), right)
 
-    background = Background(Hole(masks.__getitem__), Shot(range(FRAMES), lambda frames: filmed[frames.start : frames.stop]))
+    background = Background(
+        Hole(masks.__getitem__), Shot(range(FRAMES), lambda frames: filmed[frames.start : frames.stop])
+    )
     middle = FRAMES // 2
     error = cv2.absdiff(background.fill(middle, filmed[middle])[0], right[middle])
 

@@ -60,7 +60,9 @@ def removed(background: np.ndarray, masks: np.ndarray, **more: object) -> list[F
 
 def worst_error(result: list[Filled], right: np.ndarray, masks: np.ndarray) -> float:
     """The mean error in the hole of the worst frame, in levels."""
-    return max(cv2.absdiff(frame.rgb, rgb)[mask > 0].mean() for frame, rgb, mask in zip(result, right, masks, strict=True))
+    return max(
+        cv2.absdiff(frame.rgb, rgb)[mask > 0].mean() for frame, rgb, mask in zip(result, right, masks, strict=True)
+    )
 
 
 @pytest.mark.parametrize(("left", "speed"), [(30, 8), (150, -8), (70, 2)])

@@ -25,8 +25,12 @@ from tests.pipeline.apps.edit.things.square import EMPTY, FILMED, LENGTH, MASKS
 
 def edited(settings, keyframes=None, frames=ALWAYS, masks=None, filmed=FILMED):
     shot = Shot(range(LENGTH), lambda span: (filmed[t] for t in span))
-    thing = Thing("square", params.Thing.model_validate(settings), dict(enumerate(MASKS)) if masks is None else masks, frames)
-    keyframes = {t: Keyframe(filmed[t], rgb, Keyframe.of(filmed[t], rgb).changed, "auto") for t, rgb in (keyframes or {}).items()}
+    thing = Thing(
+        "square", params.Thing.model_validate(settings), dict(enumerate(MASKS)) if masks is None else masks, frames
+    )
+    keyframes = {
+        t: Keyframe(filmed[t], rgb, Keyframe.of(filmed[t], rgb).changed, "auto") for t, rgb in (keyframes or {}).items()
+    }
     edit = Edit.of(keyframes, shot, things=[FollowedThing(thing, shot)])
     return edit, [drawn.rgb for drawn in edit.render(lambda rgb: np.zeros(rgb.shape, np.float32), shot.frames)]
 
@@ -92,7 +96,9 @@ def test_a_weak_blur_gets_a_warning(strength):
 def test_a_blur_hides_all_of_the_thing_in_its_range_of_frames():
     made, inside = edited("blur", frames=range(2, 5))[1], MASKS[3] > 0
     assert detail(made[3], inside) < 0.1 * detail(FILMED[3], inside)
-    np.testing.assert_array_equal(made[3][within_distance(MASKS[3], 5) == 0], FILMED[3][within_distance(MASKS[3], 5) == 0])
+    np.testing.assert_array_equal(
+        made[3][within_distance(MASKS[3], 5) == 0], FILMED[3][within_distance(MASKS[3], 5) == 0]
+    )
     np.testing.assert_array_equal(made[5], FILMED[5])
 
 
@@ -120,7 +126,9 @@ def test_the_keyframe_of_a_look_does_not_bring_it_back():
 
 
 def test_a_keyframe_shows_what_no_frame_does():
-    edit, made = edited({"do": "remove", "still": True}, {3: EMPTY[0]}, masks={0: MASKS[0]}, filmed=[FILMED[0]] * LENGTH)
+    edit, made = edited(
+        {"do": "remove", "still": True}, {3: EMPTY[0]}, masks={0: MASKS[0]}, filmed=[FILMED[0]] * LENGTH
+    )
     assert edit.described(3) == "what is behind square" and cv2.PSNR(made[7], EMPTY[0]) > 40
 
 
@@ -174,7 +182,9 @@ def test_settings_have_short_forms_and_other_spellings():
             params.Thing.model_validate(wrong)
 
 
-@pytest.mark.parametrize("colours", [[(0, 0, 0), (128, 0, 0)], [PURPLE, (253, 231, 36)], [(0, 0, 0), (128, 0, 0), (255, 127, 14)]])
+@pytest.mark.parametrize(
+    "colours", [[(0, 0, 0), (128, 0, 0)], [PURPLE, (253, 231, 36)], [(0, 0, 0), (128, 0, 0), (255, 127, 14)]]
+)
 def test_coloured_jpeg_masks_are_opaque(tmp_path, colours):
     in_colours(halves(MASKS[1]) if len(colours) == 3 else MASKS[1], *colours).save(tmp_path / "a.jpg")
     mask = read_mask(tmp_path / "a.jpg", (160, 96))

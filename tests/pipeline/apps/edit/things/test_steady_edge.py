@@ -37,7 +37,9 @@ def test_an_edge_stops_flickering_in_any_order_of_frames():
     assert np.abs(np.diff(steady[1:], axis=0)).max() <= 255 / 6
     np.testing.assert_array_equal(steady[0], MASKS[0])
     np.testing.assert_array_equal(mattes(STILL, JITTERING, order=[5, 6, 1, 7, 0, 4, 3, 2]), steady)
-    np.testing.assert_array_equal(mattes(STILL, JITTERING, thing=Thing("old", params.Thing(do="cut_out"), THING.masks)), JITTERING)
+    np.testing.assert_array_equal(
+        mattes(STILL, JITTERING, thing=Thing("old", params.Thing(do="cut_out"), THING.masks)), JITTERING
+    )
 
 
 def test_a_moving_thing_leaves_no_trail():

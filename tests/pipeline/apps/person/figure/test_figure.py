@@ -8,7 +8,9 @@ from pipeline.vision.camera import Stabilizer
 from pipeline.vision.inpainting import tiled_fill
 from pipeline.vision.warping import transformed
 
-WALL = cv2.resize(np.random.default_rng(0).integers(0, 256, (45, 80, 3), np.uint8), (640, 360), interpolation=cv2.INTER_CUBIC)
+WALL = cv2.resize(
+    np.random.default_rng(0).integers(0, 256, (45, 80, 3), np.uint8), (640, 360), interpolation=cv2.INTER_CUBIC
+)
 
 
 def test_a_sway_is_found_but_a_pan_and_an_empty_wall_are_not():
@@ -25,7 +27,9 @@ def test_somebody_who_walks_before_a_plain_wall_is_no_sway():
         rgb[60:300, left : left + 100] = WALL[:240, :100]
         return rgb
 
-    np.testing.assert_array_equal(Stabilizer(frame(200)).find(frame(240), np.array([[185.0, 40], [395, 320]])), np.eye(3))
+    np.testing.assert_array_equal(
+        Stabilizer(frame(200)).find(frame(240), np.array([[185.0, 40], [395, 320]])), np.eye(3)
+    )
 
 
 def test_the_background_has_no_rest_of_somebody_who_mostly_stands_still():
@@ -49,10 +53,16 @@ def test_a_person_comes_back_from_the_screen_without_a_halo(shirt):
     cover = cv2.GaussianBlur(cv2.circle(np.zeros((360, 640), np.float32), (300, 180), 50, 1, -1), (0, 0), 1).clip(0, 1)
     person, box = np.full_like(WALL, shirt), np.array([300.0, 180, 200])
     colour = screen.screen_for(person[0])
-    whole = screen.laid_over(WALL, boxes.cut(screen.before_screen(person, cover, colour), box, 96, 128), box, colour).astype(int)
-    np.testing.assert_array_equal(whole[cv2.dilate(cover, np.ones((5, 5))) == 0], WALL[cv2.dilate(cover, np.ones((5, 5))) == 0])
+    whole = screen.laid_over(
+        WALL, boxes.cut(screen.before_screen(person, cover, colour), box, 96, 128), box, colour
+    ).astype(int)
+    np.testing.assert_array_equal(
+        whole[cv2.dilate(cover, np.ones((5, 5))) == 0], WALL[cv2.dilate(cover, np.ones((5, 5))) == 0]
+    )
     assert np.abs(whole[150:210, 275:325] - shirt).max() <= 2
-    on_grey = screen.laid_over(np.full_like(WALL, 128), boxes.cut(screen.before_screen(person, cover, colour), box, 96, 128), box, colour)
+    on_grey = screen.laid_over(
+        np.full_like(WALL, 128), boxes.cut(screen.before_screen(person, cover, colour), box, 96, 128), box, colour
+    )
     assert screen.share_of(colour, on_grey).max() < 0.05
 
 
@@ -64,7 +74,9 @@ def test_the_box_holds_a_walker_and_glides_through_a_gap():
     np.testing.assert_allclose(around[10:30, 0], 100 + 5 * np.arange(10, 30), atol=0.1)
     inside = boxes.keypoints_in(keypoints[25], around[25], 96, 128)[[0, 11]]
     assert 8 < inside[0, 1] < 16 and 115 < inside[1, 1] < 124
-    np.testing.assert_allclose(boxes.out_of(inside[None, :, :2], around[25:26], 96, 128)[0], [(225, 50), (225, 250)], atol=1e-3)
+    np.testing.assert_allclose(
+        boxes.out_of(inside[None, :, :2], around[25:26], 96, 128)[0], [(225, 50), (225, 250)], atol=1e-3
+    )
 
 
 def test_the_bars_come_back_and_cover_the_person(tmp_path):
@@ -79,8 +91,14 @@ def test_the_sway_of_an_upright_picture_is_found_beside_somebody_who_fills_it():
     wall, body = WALL.transpose(1, 0, 2).copy(), np.zeros((640, 360), bool)
     body[30:, 80:280] = True
     sway = np.vstack([cv2.getRotationMatrix2D((100, 200), 1.5, 1.01), (0, 0, 1)])
-    first, later = (np.where(body[..., None], wall[::-1], one) for one in (wall, cv2.warpPerspective(wall, sway, (360, 640))))
+    first, later = (
+        np.where(body[..., None], wall[::-1], one) for one in (wall, cv2.warpPerspective(wall, sway, (360, 640)))
+    )
     steady, corners = Stabilizer(first, body), np.array([[0.0, 0], [360, 0], [0, 640], [360, 640]])
-    np.testing.assert_allclose(transformed(transformed(corners, sway), steady.find_beside(later, body)), corners, atol=0.5)
+    np.testing.assert_allclose(
+        transformed(transformed(corners, sway), steady.find_beside(later, body)), corners, atol=0.5
+    )
     assert steady.find_beside(np.roll(first, 250, axis=0), body) is None
-    np.testing.assert_array_equal(Stabilizer(first * body[..., None], body).find_beside(later * body[..., None], body), np.eye(3))
+    np.testing.assert_array_equal(
+        Stabilizer(first * body[..., None], body).find_beside(later * body[..., None], body), np.eye(3)
+    )

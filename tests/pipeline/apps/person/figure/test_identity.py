@@ -28,7 +28,14 @@ def test_a_bystander_does_not_take_the_place_of_a_person_who_is_missed(other_clo
 
 def test_the_person_is_known_minutes_later_also_in_the_shade():
     nearer = seen(100, other_clothes=True, size=1.1)
-    found = {0: [seen(100)], 2000: [nearer, seen(500, light=0.7)], 4000: [nearer], 6000: [seen(300)], 8000: [], 9000: [seen(200)]}
+    found = {
+        0: [seen(100)],
+        2000: [nearer, seen(500, light=0.7)],
+        4000: [nearer],
+        6000: [seen(300)],
+        8000: [],
+        9000: [seen(200)],
+    }
     assert places(found) == {0: 100, 2000: 500, 6000: 300, 9000: 200}
 
 
@@ -49,7 +56,9 @@ def test_somebody_who_steps_before_the_person_is_left_out():
 def test_a_pose_that_slides_onto_somebody_else_is_left_out():
     own, other = seen(100), seen(100, other_clothes=True)
     shares = np.interp(range(60), [20, 30, 40], [0, 1, 0]).astype(np.float32)
-    found = {t: [replace(own, clothes=own.clothes + share * (other.clothes - own.clothes))] for t, share in enumerate(shares)}
+    found = {
+        t: [replace(own, clothes=own.clothes + share * (other.clothes - own.clothes))] for t, share in enumerate(shares)
+    }
     assert len(places(found)) == 60, "nobody else was seen"
     kept = places(found | {0: [own, seen(500, other_clothes=True)]})
     assert {*range(20), *range(40, 60)} <= kept.keys() and kept.keys().isdisjoint(range(25, 36))

@@ -13,14 +13,20 @@ from pipeline.io import video
 from pipeline.vision.masks import distance_to
 from tests.pipeline.apps.person.puppet import COLOURS, HEIGHT, drawn, keypoints, pose
 
-FLOOR = cv2.resize(np.random.default_rng(0).integers(130, 170, (30, 50, 3), np.uint8), (500, 300), interpolation=cv2.INTER_CUBIC)
+FLOOR = cv2.resize(
+    np.random.default_rng(0).integers(130, 170, (30, 50, 3), np.uint8), (500, 300), interpolation=cv2.INTER_CUBIC
+)
 
 
 def in_the_sun(x):
     """Returns the frame, the person in it, and their long shadow."""
     rgba = drawn(pose(x=x), FLOOR.shape[:2])
     shadow = cv2.line(np.zeros(FLOOR.shape[:2], np.uint8), (round(x), 205), (round(x) + 150, 240), 1, 24) > 0
-    return np.where(rgba[..., 3:] > 0, rgba[..., :3], FLOOR // (1 + shadow[..., None]).astype(np.uint8)), rgba[..., 3] > 0, shadow
+    return (
+        np.where(rgba[..., 3:] > 0, rgba[..., :3], FLOOR // (1 + shadow[..., None]).astype(np.uint8)),
+        rgba[..., 3] > 0,
+        shadow,
+    )
 
 
 def test_a_still_cloth_leaves_the_first_mask_and_a_moving_head_joins_it():

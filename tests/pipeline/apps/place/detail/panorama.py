@@ -17,7 +17,9 @@ def _panorama():
     label[HEIGHT // 2 :] = GROUND
     for left in range(5, label.shape[1], 31):
         label[6 + left % 5 : HEIGHT // 2, left : left + 14] = HOUSE
-    rgb = np.array([[120, 160, 220], [80, 110, 60], [150, 120, 100]], np.float32)[label.repeat(SCALE, 0).repeat(SCALE, 1)]
+    rgb = np.array([[120, 160, 220], [80, 110, 60], [150, 120, 100]], np.float32)[
+        label.repeat(SCALE, 0).repeat(SCALE, 1)
+    ]
     for sigma, levels in ((0.8, 50), (5, 200)):
         rgb += levels * cv2.GaussianBlur(random.standard_normal(rgb.shape[:2], np.float32), (0, 0), sigma)[..., None]
     return rgb.clip(0, 255).astype(np.uint8), label

@@ -17,7 +17,10 @@ def surface(left: int, top: int, score: float) -> Person:
 
 
 def test_keypoints_and_surfaces_at_the_same_position_become_one_person():
-    people = match([skeleton(40, 4), skeleton(2, 4), skeleton(90, 90)], [surface(0, 0, 0.7), surface(39, 0, 0.9), surface(60, 60, 0.8)])
+    people = match(
+        [skeleton(40, 4), skeleton(2, 4), skeleton(90, 90)],
+        [surface(0, 0, 0.7), surface(39, 0, 0.9), surface(60, 60, 0.8)],
+    )
     keypoints = [None if person.keypoints is None else person.keypoints[0, 0] for person in people]
     lefts = [None if person.surface is None else person.surface.any(axis=(0, 2)).argmax() for person in people]
     assert (keypoints, lefts) == ([40, 2, 90, None], [39, 0, None, 60])

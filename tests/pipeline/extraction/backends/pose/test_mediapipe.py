@@ -28,12 +28,17 @@ def error(found: np.ndarray, truth: np.ndarray) -> float:
     """Returns the mean distance of the points that both have, relative to the size of the person."""
     both = (found[:, 2] > 0) & (truth[:, 2] > 0)
     assert both.sum() > 0.7 * (truth[:, 2] > 0).sum()
-    return float(np.linalg.norm(found[both, :2] - truth[both, :2], axis=1).mean() / np.ptp(truth[both, :2], axis=0).max())
+    return float(
+        np.linalg.norm(found[both, :2] - truth[both, :2], axis=1).mean() / np.ptp(truth[both, :2], axis=0).max()
+    )
 
 
 def test_body_is_where_openpose_finds_it(shared_data):
     folder = shared_data / "frames/openpose_ref"
-    truth = [np.reshape(one["pose_keypoints_2d"], (25, 3)) for one in json.loads((folder / "test_keypoints.json").read_text())["people"]]
+    truth = [
+        np.reshape(one["pose_keypoints_2d"], (25, 3))
+        for one in json.loads((folder / "test_keypoints.json").read_text())["people"]
+    ]
     (person,) = find(photo(folder / "test.png"))
     assert min(error(person.keypoints[BODY], one) for one in truth if (one[:, 2] > 0).sum() > 20) < 0.02
 
@@ -42,14 +47,22 @@ def test_body_is_where_openpose_finds_it(shared_data):
     ("name", "people"),
     [
         ("000000000785", 1),
-        pytest.param("000000040083", 2, marks=pytest.mark.xfail(strict=True, reason="the error of a man who sits sideways is 0.075")),
+        pytest.param(
+            "000000040083",
+            2,
+            marks=pytest.mark.xfail(strict=True, reason="the error of a man who sits sideways is 0.075"),
+        ),
     ],
 )
 def test_body_is_close_to_manual_annotations(shared_data, name, people):
     folder = shared_data / "frames/coco"
     marked = json.loads((folder / "test_coco.json").read_text())["annotations"]
     found = [person.keypoints[list(COCO_BODY)] for person in find(photo(folder / f"{name}.jpg"))]
-    truth = [np.reshape(one["keypoints"], (17, 3)) for one in marked if one["image_id"] == int(name) and one["num_keypoints"] > 9]
+    truth = [
+        np.reshape(one["keypoints"], (17, 3))
+        for one in marked
+        if one["image_id"] == int(name) and one["num_keypoints"] > 9
+    ]
     assert len(found) == len(truth) == people
     for one in truth:
         assert min(error(other, one) for other in found) < 0.06
