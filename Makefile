@@ -8,7 +8,7 @@ export DO_NOT_TRACK = 1
 unexport PYTHONDONTWRITEBYTECODE  # without compiled files, each stage would compile its imports again
 
 .DEFAULT_GOAL := help
-.PHONY: help install demo demo-street demo-edit demo-remove demo-portrait demo-face demo-person tables train-demo pretrained smoke camvid test test-fast test-slow test-all check format server test-detectron2 gpu-check release-hashes
+.PHONY: help install demo demo-street demo-edit demo-remove demo-portrait demo-face demo-person tables train-demo pretrained smoke camvid test test-fast test-slow test-all check format server test-detectron2 gpu-check release-hashes dvc-yaml
 
 help:  ## list the targets
 	@grep -E '^[a-z0-9-]+:.*##' Makefile | sed -E 's/:.*## /\t/' | expand -t 18
@@ -27,7 +27,7 @@ install: .venv/installed  ## install Python 3.11 and all packages into .venv
 demo: install  ## run the whole pipeline on rendered streets: reports/sample-street/index.html
 	@vid2vid demo
 
-demo-street: install  ## make a highway from labels, as sharp as its real video: reports/demo-street/index.html; VIDEO=FILE takes your copy
+demo-street: install  ## make a highway from labels, at the size of its real video: reports/demo-street/index.html; VIDEO=FILE takes your copy
 	@test -z "$(VIDEO)" || vid2vid weights add demo-street "$(VIDEO)"
 	@vid2vid demo-street
 
@@ -37,7 +37,7 @@ demo-edit: install  ## colour a grey video from three coloured frames, in minute
 demo-remove: install  ## remove a walking woman from a video, with one mask: reports/demo-remove/index.html
 	@vid2vid demo-remove
 
-demo-portrait: install  ## make a portrait, as sharp as its real video, in minutes: reports/demo-portrait/index.html
+demo-portrait: install  ## make a portrait, at the size of its real video, in minutes: reports/demo-portrait/index.html
 	@vid2vid demo-portrait
 
 demo-face: install  ## learn a face from a real video, in minutes: reports/demo-face/index.html
@@ -103,6 +103,9 @@ format: install  ## format the code and fix what ruff can fix
 release-hashes: install  ## after an edit of the code that changes no results: say so in pipeline/released.csv
 	OMP_NUM_THREADS=1 python -m pytest -q tests/test_releases.py
 	@python -m pipeline.fingerprint
+
+dvc-yaml: install  ## write dvc.yaml and tables/dvc.yaml from the table of stages
+	@python -m pipeline.project.stage_files
 
 server: install  ## run the Prefect server, its UI and the deployments
 	@vid2vid server

@@ -1,10 +1,10 @@
 # The stages of the pipeline, for every data set under `datasets` in params.yaml.
+# Do not edit: `make dvc-yaml` writes this file from pipeline/engine/stages.py.
 #
-# `deps` also lists the code that a stage runs; a test compares it with the imports. After an edit that changes no result,
-# such as a comment, the stage runs again but finds its results in the store.
+# `deps` also lists the code that a stage runs. After an edit that changes no result, such as a comment, the stage runs
+# again but finds its results in the store.
 #
-# DVC deletes the outputs of a stage before it runs the stage. `persist: true` keeps trained networks if the stage then fails.
-# `dvc checkout STAGE@NAME` or the next successful `dvc repro` restores other outputs.
+# DVC deletes the outputs of a stage before it runs the stage. `persist: true` keeps trained networks if it then fails.
 
 stages:
   clips:
@@ -12,335 +12,475 @@ stages:
     do:
       cmd: python -m flows.stage clips --dataset ${key}
       deps:
-        - data/${key}.files.csv
-        - pipeline/apps
-        - pipeline/clips
-        - pipeline/io
-        - pipeline/params
-        - pipeline/sample_world
-        - pipeline/vision
-        - pipeline/weights
-      params: [clips, "datasets.${key}.clips", "datasets.${key}.source"]
+      - data/${key}.files.csv
+      - pipeline/applications.py
+      - pipeline/apps
+      - pipeline/clips
+      - pipeline/errors.py
+      - pipeline/fingerprint.py
+      - pipeline/frame_lists.py
+      - pipeline/io
+      - pipeline/params
+      - pipeline/paths.py
+      - pipeline/prefetch.py
+      - pipeline/progress.py
+      - pipeline/sample_world
+      - pipeline/vision
+      - pipeline/weights
+      params:
+      - clips
+      - datasets.${key}.clips
+      - datasets.${key}.source
       outs:
-        - data/${key}/clips
-        - data/${key}.clips.csv: {cache: false}  # in git
-
+      - data/${key}/clips
+      - data/${key}.clips.csv:
+          cache: false
   segmentation_model:
     foreach: ${datasets}
     do:
       cmd: python -m flows.stage segmentation_model --dataset ${key}
       deps:
-        - data/${key}.files.csv
-        - data/${key}/clips/manifest.csv
-        - models/warp.py
-        - pipeline/extraction
-        - pipeline/io
-        - pipeline/params
-        - pipeline/weights
+      - data/${key}.files.csv
+      - data/${key}/clips/manifest.csv
+      - models
+      - pipeline/errors.py
+      - pipeline/extraction
+      - pipeline/fingerprint.py
+      - pipeline/io
+      - pipeline/params
+      - pipeline/paths.py
+      - pipeline/prefetch.py
+      - pipeline/progress.py
+      - pipeline/weights
       params:
-        - machine.device
-        - machine.threads
-        - segmentation_model
-        - datasets.${key}.segmentation_model
-        - segmentation
-        - datasets.${key}.segmentation
+      - machine.device
+      - machine.threads
+      - segmentation_model
+      - segmentation
+      - datasets.${key}.segmentation_model
+      - datasets.${key}.segmentation
       outs:
-        - data/${key}/segmentation_model: {persist: true}
-
+      - data/${key}/segmentation_model:
+          persist: true
   segmentation:
     foreach: ${datasets}
     do:
       cmd: python -m flows.stage segmentation --dataset ${key}
       deps:
-        - data/${key}/clips/manifest.csv
-        - data/${item.segmentation.weights_from}/segmentation_model/manifest.csv
-        - models/warp.py
-        - pipeline/extraction
-        - pipeline/io
-        - pipeline/params
-        - pipeline/weights
-      params: [machine.device, segmentation, "datasets.${key}.segmentation"]
-      outs: ["data/${key}/segmentation"]
-
+      - data/${item.segmentation.weights_from}/segmentation_model/manifest.csv
+      - data/${key}/clips/manifest.csv
+      - models
+      - pipeline/errors.py
+      - pipeline/extraction
+      - pipeline/fingerprint.py
+      - pipeline/io
+      - pipeline/params
+      - pipeline/paths.py
+      - pipeline/prefetch.py
+      - pipeline/progress.py
+      - pipeline/weights
+      params:
+      - machine.device
+      - segmentation
+      - datasets.${key}.segmentation
+      outs:
+      - data/${key}/segmentation
   segmentation_scores:
     foreach: ${datasets}
     do:
       cmd: python -m flows.stage segmentation_scores --dataset ${key}
       deps:
-        - data/${key}/clips/manifest.csv
-        - data/${key}/segmentation/manifest.csv
-        - pipeline/extraction
-        - pipeline/io
-      outs: ["data/${key}/segmentation_scores/manifest.csv"]
-      metrics: ["data/${key}/segmentation_scores/metrics.json"]
-
+      - data/${key}/clips/manifest.csv
+      - data/${key}/segmentation/manifest.csv
+      - pipeline/errors.py
+      - pipeline/extraction
+      - pipeline/io
+      - pipeline/paths.py
+      - pipeline/progress.py
+      outs:
+      - data/${key}/segmentation_scores/manifest.csv
+      metrics:
+      - data/${key}/segmentation_scores/metrics.json
   optical_flow:
     foreach: ${datasets}
     do:
       cmd: python -m flows.stage optical_flow --dataset ${key}
       deps:
-        - data/${key}/clips/manifest.csv
-        - pipeline/extraction
-        - pipeline/io
-        - pipeline/params
-        - pipeline/vision
-        - pipeline/weights
-      params: [machine.device, optical_flow, "datasets.${key}.optical_flow"]
-      outs: ["data/${key}/optical_flow"]
-
-  pose:
-    foreach: ${datasets}
-    do:
-      cmd: python -m flows.stage pose --dataset ${key}
-      deps:
-        - data/${key}/clips/manifest.csv
-        - pipeline/clips
-        - pipeline/extraction
-        - pipeline/io
-        - pipeline/params
-        - pipeline/vision
-        - pipeline/weights
-      params: [machine.device, pose, "datasets.${key}.pose"]
-      outs: ["data/${key}/pose"]
-
-  edges:
-    foreach: ${datasets}
-    do:
-      cmd: python -m flows.stage edges --dataset ${key}
-      deps:
-        - data/${key}/clips/manifest.csv
-        - pipeline/clips
-        - pipeline/extraction
-        - pipeline/io
-        - pipeline/params
-        - pipeline/vision
-        - pipeline/weights
-      params: [machine.device, edges, "datasets.${key}.edges"]
-      outs: ["data/${key}/edges"]
-
+      - data/${key}/clips/manifest.csv
+      - pipeline/errors.py
+      - pipeline/extraction
+      - pipeline/fingerprint.py
+      - pipeline/io
+      - pipeline/params
+      - pipeline/paths.py
+      - pipeline/prefetch.py
+      - pipeline/progress.py
+      - pipeline/vision
+      - pipeline/weights
+      params:
+      - machine.device
+      - optical_flow
+      - datasets.${key}.optical_flow
+      outs:
+      - data/${key}/optical_flow
   instances:
     foreach: ${datasets}
     do:
       cmd: python -m flows.stage instances --dataset ${key}
       deps:
-        - data/${key}/clips/manifest.csv
-        - data/${key}/optical_flow/manifest.csv
-        - data/${key}/segmentation/manifest.csv
-        - pipeline/extraction
-        - pipeline/io
-        - pipeline/params
-        - pipeline/vision
-        - pipeline/weights
-      params: [machine.device, instances, "datasets.${key}.instances"]
-      outs: ["data/${key}/instances"]
-
+      - data/${key}/clips/manifest.csv
+      - data/${key}/optical_flow/manifest.csv
+      - data/${key}/segmentation/manifest.csv
+      - pipeline/errors.py
+      - pipeline/extraction
+      - pipeline/fingerprint.py
+      - pipeline/io
+      - pipeline/params
+      - pipeline/paths.py
+      - pipeline/prefetch.py
+      - pipeline/progress.py
+      - pipeline/vision
+      - pipeline/weights
+      params:
+      - machine.device
+      - instances
+      - datasets.${key}.instances
+      outs:
+      - data/${key}/instances
+  pose:
+    foreach: ${datasets}
+    do:
+      cmd: python -m flows.stage pose --dataset ${key}
+      deps:
+      - data/${key}/clips/manifest.csv
+      - pipeline/applications.py
+      - pipeline/clips
+      - pipeline/errors.py
+      - pipeline/extraction
+      - pipeline/fingerprint.py
+      - pipeline/frame_lists.py
+      - pipeline/io
+      - pipeline/params
+      - pipeline/paths.py
+      - pipeline/prefetch.py
+      - pipeline/progress.py
+      - pipeline/vision
+      - pipeline/weights
+      params:
+      - machine.device
+      - pose
+      - datasets.${key}.pose
+      outs:
+      - data/${key}/pose
+  edges:
+    foreach: ${datasets}
+    do:
+      cmd: python -m flows.stage edges --dataset ${key}
+      deps:
+      - data/${key}/clips/manifest.csv
+      - pipeline/applications.py
+      - pipeline/clips
+      - pipeline/errors.py
+      - pipeline/extraction
+      - pipeline/fingerprint.py
+      - pipeline/frame_lists.py
+      - pipeline/io
+      - pipeline/params
+      - pipeline/paths.py
+      - pipeline/prefetch.py
+      - pipeline/progress.py
+      - pipeline/vision
+      - pipeline/weights
+      params:
+      - machine.device
+      - edges
+      - datasets.${key}.edges
+      outs:
+      - data/${key}/edges
   quality:
     foreach: ${datasets}
     do:
       cmd: python -m flows.stage quality --dataset ${key}
       deps:
-        - data/${key}/clips/manifest.csv
-        - data/${key}/edges/manifest.csv
-        - data/${key}/instances/manifest.csv
-        - data/${key}/optical_flow/manifest.csv
-        - data/${key}/pose/manifest.csv
-        - data/${key}/segmentation/manifest.csv
-        - pipeline/dataset
-        - pipeline/io
-        - pipeline/vision
-      outs: ["data/${key}/quality"]
-
+      - data/${key}/clips/manifest.csv
+      - data/${key}/edges/manifest.csv
+      - data/${key}/instances/manifest.csv
+      - data/${key}/optical_flow/manifest.csv
+      - data/${key}/pose/manifest.csv
+      - data/${key}/segmentation/manifest.csv
+      - pipeline/dataset
+      - pipeline/errors.py
+      - pipeline/frame_lists.py
+      - pipeline/io
+      - pipeline/paths.py
+      - pipeline/progress.py
+      - pipeline/vision
+      outs:
+      - data/${key}/quality
   quality_page:
     foreach: ${datasets}
     do:
       cmd: python -m flows.stage quality_page --dataset ${key}
       deps:
-        - data/${key}/clips/manifest.csv
-        - data/${key}/edges/manifest.csv
-        - data/${key}/instances/manifest.csv
-        - data/${key}/optical_flow/manifest.csv
-        - data/${key}/pose/manifest.csv
-        - data/${key}/quality/manifest.csv
-        - data/${key}/segmentation/manifest.csv
-        - pipeline/clips
-        - pipeline/conditions
-        - pipeline/dataset
-        - pipeline/extraction
-        - pipeline/io
-        - pipeline/params
-        - pipeline/report
-        - pipeline/vision
-        - pipeline/weights
-      params: [quality_page, "datasets.${key}.quality_page"]
-      outs: ["reports/${key}.quality"]
-
+      - data/${key}/clips/manifest.csv
+      - data/${key}/edges/manifest.csv
+      - data/${key}/instances/manifest.csv
+      - data/${key}/optical_flow/manifest.csv
+      - data/${key}/pose/manifest.csv
+      - data/${key}/quality/manifest.csv
+      - data/${key}/segmentation/manifest.csv
+      - pipeline/applications.py
+      - pipeline/clips
+      - pipeline/conditions
+      - pipeline/dataset
+      - pipeline/errors.py
+      - pipeline/extraction
+      - pipeline/fingerprint.py
+      - pipeline/frame_lists.py
+      - pipeline/io
+      - pipeline/params
+      - pipeline/paths.py
+      - pipeline/progress.py
+      - pipeline/report
+      - pipeline/vision
+      - pipeline/visualize.py
+      - pipeline/weights
+      params:
+      - quality_page
+      - datasets.${key}.quality_page
+      outs:
+      - reports/${key}.quality
   dataset:
     foreach: ${datasets}
     do:
       cmd: python -m flows.stage dataset --dataset ${key}
       deps:
-        - data/${key}/clips/manifest.csv
-        - data/${key}/edges/manifest.csv
-        - data/${key}/instances/manifest.csv
-        - data/${key}/optical_flow/manifest.csv
-        - data/${key}/pose/manifest.csv
-        - data/${key}/segmentation/manifest.csv
-        - pipeline/apps
-        - pipeline/clips
-        - pipeline/conditions
-        - pipeline/dataset
-        - pipeline/extraction
-        - pipeline/io
-        - pipeline/params
-        - pipeline/vision
-        - pipeline/weights
-      params: [dataset, "datasets.${key}.dataset"]
-      outs: ["data/${key}/dataset"]
-
+      - data/${key}/clips/manifest.csv
+      - data/${key}/edges/manifest.csv
+      - data/${key}/instances/manifest.csv
+      - data/${key}/optical_flow/manifest.csv
+      - data/${key}/pose/manifest.csv
+      - data/${key}/segmentation/manifest.csv
+      - pipeline/applications.py
+      - pipeline/apps
+      - pipeline/clips
+      - pipeline/conditions
+      - pipeline/dataset
+      - pipeline/errors.py
+      - pipeline/extraction
+      - pipeline/fingerprint.py
+      - pipeline/frame_lists.py
+      - pipeline/io
+      - pipeline/params
+      - pipeline/paths.py
+      - pipeline/progress.py
+      - pipeline/vision
+      - pipeline/weights
+      params:
+      - dataset
+      - datasets.${key}.dataset
+      outs:
+      - data/${key}/dataset
   train:
     foreach: ${datasets}
     do:
       cmd: python -m flows.stage train --dataset ${key}
       deps:
-        - data/${key}/clips/manifest.csv
-        - data/${key}/dataset/manifest.csv
-        - data/${key}/edges/manifest.csv
-        - data/${key}/instances/manifest.csv
-        - data/${key}/optical_flow/manifest.csv
-        - data/${key}/pose/manifest.csv
-        - data/${key}/segmentation/manifest.csv
-        - models
-        - pipeline/apps
-        - pipeline/clips
-        - pipeline/conditions
-        - pipeline/extraction
-        - pipeline/io
-        - pipeline/params
-        - pipeline/trained
-        - pipeline/training
-        - pipeline/vision
-        - pipeline/weights
-      params: [machine.device, machine.threads, train, "datasets.${key}.train"]
+      - data/${key}/clips/manifest.csv
+      - data/${key}/dataset/manifest.csv
+      - data/${key}/edges/manifest.csv
+      - data/${key}/instances/manifest.csv
+      - data/${key}/optical_flow/manifest.csv
+      - data/${key}/pose/manifest.csv
+      - data/${key}/segmentation/manifest.csv
+      - models
+      - pipeline/applications.py
+      - pipeline/apps
+      - pipeline/clips
+      - pipeline/conditions
+      - pipeline/errors.py
+      - pipeline/extraction
+      - pipeline/fingerprint.py
+      - pipeline/frame_lists.py
+      - pipeline/io
+      - pipeline/launch.py
+      - pipeline/params
+      - pipeline/paths.py
+      - pipeline/prefetch.py
+      - pipeline/progress.py
+      - pipeline/trained
+      - pipeline/training
+      - pipeline/vision
+      - pipeline/visualize.py
+      - pipeline/weights
+      params:
+      - machine.device
+      - machine.threads
+      - train
+      - datasets.${key}.train
       outs:
-        - data/${key}/train/manifest.csv: {persist: true}
-        - data/${key}/train/networks: {persist: true}
-        - data/${key}/train/previews: {persist: true}
+      - data/${key}/train/manifest.csv:
+          persist: true
+      - data/${key}/train/networks:
+          persist: true
+      - data/${key}/train/previews:
+          persist: true
       plots:
-        - data/${key}/train/losses.csv: {x: step, y: generator_total, title: "total loss of the generator", persist: true}
-
+      - data/${key}/train/losses.csv:
+          x: step
+          y: generator_total
+          title: total loss of the generator
+          persist: true
   train_image_generator:
     foreach: ${datasets}
     do:
       cmd: python -m flows.stage train_image_generator --dataset ${key}
       deps:
-        - data/${key}/clips/manifest.csv
-        - data/${key}/dataset/manifest.csv
-        - data/${key}/edges/manifest.csv
-        - data/${key}/instances/manifest.csv
-        - data/${key}/optical_flow/manifest.csv
-        - data/${key}/pose/manifest.csv
-        - data/${key}/segmentation/manifest.csv
-        - models
-        - pipeline/clips
-        - pipeline/conditions
-        - pipeline/extraction
-        - pipeline/io
-        - pipeline/params
-        - pipeline/trained
-        - pipeline/training
-        - pipeline/vision
-        - pipeline/weights
+      - data/${key}/clips/manifest.csv
+      - data/${key}/dataset/manifest.csv
+      - data/${key}/edges/manifest.csv
+      - data/${key}/instances/manifest.csv
+      - data/${key}/optical_flow/manifest.csv
+      - data/${key}/pose/manifest.csv
+      - data/${key}/segmentation/manifest.csv
+      - models
+      - pipeline/applications.py
+      - pipeline/clips
+      - pipeline/conditions
+      - pipeline/errors.py
+      - pipeline/extraction
+      - pipeline/fingerprint.py
+      - pipeline/frame_lists.py
+      - pipeline/io
+      - pipeline/launch.py
+      - pipeline/params
+      - pipeline/paths.py
+      - pipeline/prefetch.py
+      - pipeline/progress.py
+      - pipeline/trained
+      - pipeline/training
+      - pipeline/vision
+      - pipeline/visualize.py
+      - pipeline/weights
       params:
-        - machine.device
-        - machine.threads
-        - train
-        - datasets.${key}.train
-        - train_image_generator
-        - datasets.${key}.train_image_generator
+      - machine.device
+      - machine.threads
+      - train
+      - train_image_generator
+      - datasets.${key}.train
+      - datasets.${key}.train_image_generator
       outs:
-        - data/${key}/train_image_generator: {persist: true}
-
+      - data/${key}/train_image_generator:
+          persist: true
   synthesize:
     foreach: ${datasets}
     do:
       cmd: python -m flows.stage synthesize --dataset ${key}
       deps:
-        - data/${key}/clips/manifest.csv
-        - data/${key}/edges/manifest.csv
-        - data/${key}/instances/manifest.csv
-        - data/${key}/pose/manifest.csv
-        - data/${key}/segmentation/manifest.csv
-        - data/${key}/train/manifest.csv
-        - data/${key}/train_image_generator/manifest.csv
-        - models
-        - pipeline/apps
-        - pipeline/clips
-        - pipeline/conditions
-        - pipeline/extraction
-        - pipeline/io
-        - pipeline/params
-        - pipeline/synthesis
-        - pipeline/trained
-        - pipeline/vision
-        - pipeline/weights
-      params: [machine.device, synthesize, "datasets.${key}.synthesize"]
-      outs: ["data/${key}/synthesize"]
-
+      - data/${key}/clips/manifest.csv
+      - data/${key}/edges/manifest.csv
+      - data/${key}/instances/manifest.csv
+      - data/${key}/pose/manifest.csv
+      - data/${key}/segmentation/manifest.csv
+      - data/${key}/train/manifest.csv
+      - data/${key}/train_image_generator/manifest.csv
+      - models
+      - pipeline/applications.py
+      - pipeline/apps
+      - pipeline/clips
+      - pipeline/conditions
+      - pipeline/errors.py
+      - pipeline/extraction
+      - pipeline/fingerprint.py
+      - pipeline/frame_lists.py
+      - pipeline/io
+      - pipeline/launch.py
+      - pipeline/params
+      - pipeline/paths.py
+      - pipeline/prefetch.py
+      - pipeline/progress.py
+      - pipeline/synthesis
+      - pipeline/trained
+      - pipeline/vision
+      - pipeline/weights
+      params:
+      - machine.device
+      - synthesize
+      - datasets.${key}.synthesize
+      outs:
+      - data/${key}/synthesize
   evaluate:
     foreach: ${datasets}
     do:
       cmd: python -m flows.stage evaluate --dataset ${key}
       deps:
-        - data/${key}/clips/manifest.csv
-        - data/${key}/dataset/manifest.csv
-        - data/${key}/optical_flow/manifest.csv
-        - data/${key}/segmentation/manifest.csv
-        - data/${key}/synthesize/manifest.csv
-        - data/${item.segmentation.weights_from}/segmentation_model/manifest.csv
-        - models
-        - pipeline/apps
-        - pipeline/clips
-        - pipeline/evaluation
-        - pipeline/extraction
-        - pipeline/io
-        - pipeline/params
-        - pipeline/vision
-        - pipeline/weights
+      - data/${item.segmentation.weights_from}/segmentation_model/manifest.csv
+      - data/${key}/clips/manifest.csv
+      - data/${key}/dataset/manifest.csv
+      - data/${key}/optical_flow/manifest.csv
+      - data/${key}/segmentation/manifest.csv
+      - data/${key}/synthesize/manifest.csv
+      - models
+      - pipeline/applications.py
+      - pipeline/apps
+      - pipeline/clips
+      - pipeline/errors.py
+      - pipeline/evaluation
+      - pipeline/extraction
+      - pipeline/fingerprint.py
+      - pipeline/frame_lists.py
+      - pipeline/io
+      - pipeline/params
+      - pipeline/paths.py
+      - pipeline/prefetch.py
+      - pipeline/progress.py
+      - pipeline/vision
+      - pipeline/weights
       params:
-        - machine.device
-        - machine.threads
-        - evaluate
-        - datasets.${key}.evaluate
-      outs: ["data/${key}/evaluate/manifest.csv"]
-      metrics: ["data/${key}/evaluate/metrics.json"]
-
+      - machine.device
+      - machine.threads
+      - evaluate
+      - datasets.${key}.evaluate
+      outs:
+      - data/${key}/evaluate/manifest.csv
+      metrics:
+      - data/${key}/evaluate/metrics.json
   report:
     foreach: ${datasets}
     do:
       cmd: python -m flows.stage report --dataset ${key}
       deps:
-        - data/${key}/clips/manifest.csv
-        - data/${key}/dataset/manifest.csv
-        - data/${key}/edges/manifest.csv
-        - data/${key}/evaluate/manifest.csv
-        - data/${key}/instances/manifest.csv
-        - data/${key}/pose/manifest.csv
-        - data/${key}/segmentation/manifest.csv
-        - data/${key}/synthesize/manifest.csv
-        - data/${key}/train/manifest.csv
-        - pipeline/apps
-        - pipeline/clips
-        - pipeline/conditions
-        - pipeline/evaluation
-        - pipeline/extraction
-        - pipeline/io
-        - pipeline/params
-        - pipeline/report
-        - pipeline/vision
-        - pipeline/weights
+      - data/${key}/clips/manifest.csv
+      - data/${key}/dataset/manifest.csv
+      - data/${key}/edges/manifest.csv
+      - data/${key}/evaluate/manifest.csv
+      - data/${key}/instances/manifest.csv
+      - data/${key}/pose/manifest.csv
+      - data/${key}/segmentation/manifest.csv
+      - data/${key}/synthesize/manifest.csv
+      - data/${key}/train/manifest.csv
+      - pipeline/applications.py
+      - pipeline/apps
+      - pipeline/clips
+      - pipeline/conditions
+      - pipeline/errors.py
+      - pipeline/evaluation
+      - pipeline/extraction
+      - pipeline/fingerprint.py
+      - pipeline/frame_lists.py
+      - pipeline/io
+      - pipeline/params
+      - pipeline/paths.py
+      - pipeline/prefetch.py
+      - pipeline/progress.py
+      - pipeline/report
+      - pipeline/vision
+      - pipeline/visualize.py
+      - pipeline/weights
       params:
-        - report
-        - datasets.${key}.report
-        - train
-        - datasets.${key}.train
-      outs: ["reports/${key}"]
+      - report
+      - train
+      - datasets.${key}.report
+      - datasets.${key}.train
+      outs:
+      - reports/${key}

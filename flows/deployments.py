@@ -1,14 +1,13 @@
-"""The Prefect flows preprocess, train and evaluate.
-Each runs all DVC stages up to a target, independent ones in parallel.
+"""The Prefect flows preprocess, train and evaluate. Each runs all stages up to a target, independent ones in parallel.
 
-DVC decides which stages there are and which are out of date, so the results are the same as those of `dvc repro`.
+driver.py prepares the run, as for `vid2vid run`. DVC runs each stage, so the results are those of `dvc repro`.
 """
 
 import logging
 import os
 import signal
+from collections import Counter
 from contextlib import nullcontext, suppress
-from graphlib import TopologicalSorter
 from pathlib import Path
 from threading import Lock
 from typing import Any
@@ -24,19 +23,19 @@ from prefect.runtime import flow_run
 from prefect.states import Completed, Failed
 from prefect.task_runners import TaskRunner, ThreadPoolTaskRunner
 
-from flows import dvc_commands, environment
+from flows import driver, dvc_commands, environment
 from flows.artifacts import PAGES, Artifacts
 from flows.dvc_commands import Repro
 from pipeline import paths
-from pipeline.engine import preflight, store_admin
+from pipeline.engine.dry_run import table
 from pipeline.engine.plan import job_maker
-from pipeline.engine.stages import STAGES, has_own_model, is_unused
+from pipeline.engine.stages import STAGES, Target, has_own_model, is_unused, with_upstream
 from pipeline.errors import InputError
-from pipeline.io.manifest import WHOLE
+from pipeline.io.manifest import WHOLE, Row
 from pipeline.io.store import Store
 from pipeline.params.file import load
-from pipeline.project import new_dataset
 
+FAILED = ("failed", "busy")
 BUSY = "Busy"
 """State of a stage whose files are in use by another DVC command. It is tried again."""
 
@@ -57,68 +56,55 @@ def preprocess(dataset: str, path: str | None = None) -> State[Any]:
         dataset: One of `datasets` in params.yaml. Each deployment is for one.
         path: Folder of the raw files. Needed once, to add a data set of the catalog to params.yaml.
     """
-    try:
-        new_dataset.add_missing(dataset, Path(path) if path else None)
-        all_params = load(paths.PARAMS)
-        is_scored = not is_unused("segmentation_scores", dataset, all_params) and has_own_model(dataset, all_params)
-    except InputError as error:
-        return Failed(message=str(error))
-    state = run_up_to(["dataset", "quality_page", *["segmentation_scores"] * is_scored], dataset)
-    if is_scored and state.is_completed():
-        _artifacts().show_label_scores(dataset)
-    return state
+    return run_up_to(["dataset", "quality_page", "segmentation_scores"], dataset, path)
 
 
 @flow(flow_run_name="train {dataset}", task_runner=IN_PARALLEL)
-def train(dataset: str) -> State[Any]:
-    """Runs all stages up to the trained networks."""
-    return run_up_to(["train"], dataset)
+def train(dataset: str, path: str | None = None) -> State[Any]:
+    """Runs all stages up to the trained networks. The parameters are those of `preprocess`."""
+    return run_up_to(["train"], dataset, path)
 
 
 @flow(flow_run_name="evaluate {dataset}", task_runner=IN_PARALLEL)
-def evaluate(dataset: str) -> State[Any]:
-    """Runs all stages up to the scores and the report."""
-    return run_up_to(["report"], dataset)
+def evaluate(dataset: str, path: str | None = None) -> State[Any]:
+    """Runs all stages up to the scores and the report. The parameters are those of `preprocess`."""
+    return run_up_to(["report"], dataset, path)
 
 
-def run_up_to(targets: list[str], dataset: str) -> State[Any]:
-    """Scans the raw files, then runs the stages `targets` and all that they depend on.
-
-    Returns a failed state if any stage fails.
-    """
+def run_up_to(stages: list[str], dataset: str, path: str | None = None) -> State[Any]:
+    """Runs these stages and all that they depend on. Returns a failed state if any stage fails."""
     try:
-        load(paths.PARAMS).require(dataset)
-        stages: dict[str, set[str]] = {}
-        for target in targets:
-            stages |= dvc_commands.upstream_stages(f"{target}@{dataset}")
-        # the segmentation model may come from another data set
-        datasets = sorted({stage.split("@")[1] for stage in stages})
-        for name in datasets:
-            get_run_logger().info("%s: %d raw files", name, len(store_admin.scan(name)))
+        driver.add_missing(dataset, Path(path) if path else None)
+        if not has_own_model(dataset, load(paths.PARAMS)):
+            stages = [stage for stage in stages if stage != "segmentation_scores"]
+        prepared = driver.prepare([Target(stage, dataset) for stage in stages])
     except InputError as error:
         return Failed(message=str(error))
-    states = _run_all(stages, " ".join(f"{target}@{dataset}" for target in targets))
-    rows = [_row(stage, state) for stage, state in states.items()]
-    _artifacts().show_table(
-        targets[0], dataset, "stages", rows=rows, description=f"Stages up to {targets[0]}@{dataset}"
-    )
-    for stage in PAGES:
-        if (
-            (state := states.get(f"{stage}@{dataset}"))
-            and state.is_completed()
-            and (paths.stage(dataset, stage) / "index.html").is_file()
-        ):
-            _artifacts().show_page(stage, dataset)
-    if failed := [f"{row['stage']}: {row['why']}" for row in rows if row["result"] == "failed"]:
+    for line in prepared.repetitions():
+        get_run_logger().info("%s", line)
+    rows = _rows(prepared, _run_all(prepared))
+    _show(rows, prepared.targets[0])
+    if failed := [f"{row['stage']}: {row['why']}" for row in rows.values() if row["result"] == "failed"]:
         return Failed(message="\n".join(failed))
-    ran, unchanged = (sum(row["result"] == result for row in rows) for result in ("ran", "unchanged"))
-    return Completed(
-        message=f"{ran} stage{'s' * (ran != 1)} ran, {unchanged} {'was' if unchanged == 1 else 'were'} up to date"
-    )
+    if prepared.steps:
+        prepared.succeeded()
+    results = Counter(row["result"] for row in rows.values())
+    ran = f"{results['ran']} stage{'s' * (results['ran'] != 1)} ran"
+    unchanged = f"{results['unchanged']} {'was' if results['unchanged'] == 1 else 'were'} up to date"
+    return Completed(message=f"{ran}, {unchanged}")
 
 
-def _artifacts() -> Artifacts:
-    return Artifacts(get_client(sync_client=True), UUID(flow_run.id))
+def _show(rows: dict[Target, Row], last: Target) -> None:
+    """Shows the table of stages, and the pages and scores that they have made."""
+    artifacts = Artifacts(get_client(sync_client=True), UUID(flow_run.id))
+    artifacts.show_table(*last, "stages", rows=list(rows.values()), description=f"Stages up to {last}")
+    for target, row in rows.items():
+        if row["result"] not in ("ran", "unchanged"):
+            continue
+        if target.stage in PAGES and (target.folder / "index.html").is_file():
+            artifacts.show_page(*target)
+        if target.stage == "segmentation_scores":
+            artifacts.show_label_scores(target.dataset)
 
 
 def _end_at_once(*_: object) -> None:
@@ -131,39 +117,43 @@ def _end_at_once(*_: object) -> None:
     os._exit(0)
 
 
-def _run_all(stages: dict[str, set[str]], targets: str) -> dict[str, State[Any]]:
-    """Runs each stage as a task, after the stages that it depends on: `stages` maps to these.
-
-    Returns the final state of each.
-    """
+def _run_all(prepared: driver.Run) -> dict[Target, Repro]:
+    """Runs each stage as a task, after the stages that it reads. Those that are up to date share the first task."""
     signal.signal(signal.SIGTERM, _end_at_once)
-    futures: dict[str, PrefectFuture[Any]] = {}
-    for stage in TopologicalSorter(stages).static_order():
-        upstream = [futures[name] for name in stages[stage]]
-        futures[stage] = repro.submit(stage=stage, targets=targets, wait_for=upstream, return_state=False)
+    futures: dict[Target, PrefectFuture[Any]] = {}
+    for stages in filter(None, [prepared.unaffected, *([stage] for stage in prepared.affected)]):
+        earlier = [futures[one] for one in stages[0].reads(prepared.all_params)]
+        name = str(stages[0]) if len(stages) == 1 else "check the stages that are up to date"
+        force = stages[0] in prepared.forced
+        future = repro.submit(name, stages, force, prepared.variables(), wait_for=earlier, return_state=False)
+        futures |= dict.fromkeys(stages, future)
     for future in futures.values():
         future.wait()
-    return {stage: future.state for stage, future in futures.items()}
+    return {stage: _ending(stage, future.state) for stage, future in futures.items()}
+
+
+def _ending(stage: Target, state: State[Any]) -> Repro:
+    ended = state.result(raise_on_failure=False) if state.is_final() else {stage: Repro("not run")}
+    return ended[stage] if isinstance(ended, dict) else Repro("failed", errors=state.message or "")
 
 
 @task(
-    task_run_name="{stage}",
+    task_run_name="{name}",
     retries=60,
     retry_delay_seconds=5,
     retry_condition_fn=lambda _task, _run, state: state.name == BUSY,
     cache_policy=NO_CACHE,
     persist_result=False,
 )
-def repro(stage: str, targets: str) -> State[Repro]:
-    """Runs `dvc repro` for one stage. `targets`: see `preflight.TARGETS`."""
-    name, dataset = stage.split("@")
-    options = dvc_commands.options_to_heal([dataset], [name])
-    variables = {environment.PARENT_FLOW_RUN: str(flow_run.id), preflight.TARGETS: targets}
-    with GPUS if _uses_gpus(name, dataset) else nullcontext():
-        done = dvc_commands.repro(stage, variables=variables, log=get_run_logger().info, options=options)
-    if done.result in ("ran", "unchanged"):
-        return Completed(message=done.result, data=done)
-    return Failed(name=BUSY if done.result == "busy" else "Failed", message=done.errors, data=done)
+def repro(name: str, stages: list[Target], force: bool, variables: dict[str, str]) -> State[dict[Target, Repro]]:
+    """Runs `dvc repro`. `variables` are added to its environment."""
+    variables = {**variables, environment.PARENT_FLOW_RUN: str(flow_run.id)}
+    with GPUS if force and _uses_gpus(*stages[0]) else nullcontext():
+        ended = dvc_commands.repro(stages, force=force, variables=variables, log=get_run_logger().info)
+    for one in ended.values():
+        if one.result in FAILED:
+            return Failed(name=BUSY if one.result == "busy" else "Failed", message=one.errors, data=ended)
+    return Completed(message="ran" if force else "checked", data=ended)
 
 
 def _uses_gpus(stage: str, dataset: str) -> bool:
@@ -174,17 +164,14 @@ def _uses_gpus(stage: str, dataset: str) -> bool:
     return False
 
 
-def _row(stage: str, state: State[Any]) -> dict[str, object]:
-    """A row of the table in the UI."""
-    done = state.result(raise_on_failure=False) if state.is_final() else None
-    result: str | None = "not run"  # because a stage before it failed
-    if state.is_completed():
-        result = state.message  # ran or unchanged
-    elif state.is_failed():
-        result = "failed"
-    return {
-        "stage": stage,
-        "result": result,
-        "clips": done.counts if isinstance(done, Repro) else "",
-        "why": state.message if state.is_failed() else "",
-    }
+def _rows(prepared: driver.Run, ended: dict[Target, Repro]) -> dict[Target, Row]:
+    """Returns the table in the UI, with a row for each stage that is used or has failed."""
+    causes = {step.target: table.why(step) for step in prepared.steps}
+    rows = {}
+    for stage in with_upstream(prepared.targets, prepared.all_params):
+        one = ended.get(stage, Repro("unchanged"))
+        if one.result in FAILED:
+            rows[stage] = {"stage": str(stage), "result": "failed", "clips": one.counts, "why": one.errors}
+        elif not is_unused(*stage, prepared.all_params):
+            rows[stage] = {"stage": str(stage), "result": one.result, "clips": one.counts, "why": causes.get(stage, "")}
+    return rows

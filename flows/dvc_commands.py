@@ -1,11 +1,10 @@
-"""Calls DVC: for the graph of stages, for their status, and to run one stage."""
+"""Calls DVC to run stages."""
 
 import fcntl
 import json
-import re
 import subprocess
 import sys
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from pathlib import Path
 from tempfile import NamedTemporaryFile
@@ -13,14 +12,11 @@ from typing import Literal
 
 from flows import environment
 from pipeline import paths
-from pipeline.engine import store_admin
-from pipeline.engine.stages import STAGES
-from pipeline.errors import InputError, one_line
-from pipeline.progress import notice
+from pipeline.engine.stages import STAGES, Target
 
-DVC = [sys.executable, "-m", "dvc"]
 QUIET_DVC = [sys.executable, "-m", "flows.quiet_dvc"]
-REPRO = ["--wait-for-lock", "repro"]
+REPRO = ["--wait-for-lock", "repro", "--single-item", "--no-run-cache"]
+"""The store has all that the run cache has, and also knows which code and weights have made it."""
 LOCKED = ("is busy, it is being blocked by", "Unable to acquire lock")
 """DVC's errors when another DVC command uses the same files."""
 MAX_ERROR_LINES = 20
@@ -31,8 +27,8 @@ MAX_ERROR_LINES = 20
 class Repro:
     """How `dvc repro` ended for one stage."""
 
-    result: Literal["ran", "unchanged", "busy", "failed"]
-    """`busy`: another DVC command uses the same files."""
+    result: Literal["ran", "unchanged", "busy", "failed", "not run"]
+    """`busy`: another DVC command uses the same files. `not run`: a stage before it has failed."""
     counts: str = ""
     """How many clips were computed, reused and failed."""
     errors: str = ""
@@ -62,51 +58,29 @@ def _has_locks(path: Path) -> bool:
     return True
 
 
-def options_to_heal(datasets: Collection[str], stages: Collection[str] = STAGES) -> list[str]:
-    """Returns `--force` if DVC may take a wrong output for finished: it is incomplete, or the user has edited its
-    back-end.
-
-    Valid results are then reused from the store.
-    DVC's run cache could bring back those of an older back-end, so it is not used for these.
-    """
-    are_edited = [
-        is_edited
-        for dataset in datasets
-        for stage, is_edited in store_admin.own_backends(dataset).items()
-        if stage in stages
-    ]
-    folders = [folder for dataset in datasets for folder in store_admin.incomplete(dataset, stages)]
-    for folder in folders:
-        notice(f"{folder} is incomplete, so its stage runs again")
-    if folders or any(are_edited):
-        return ["--force"]
-    return ["--no-run-cache"] if are_edited else []
+def name_of(target: Target) -> str:
+    """Returns what DVC calls the stage."""
+    file = STAGES[target.stage].dvc_file
+    return str(target) if file == paths.DVC_YAML else f"{file}:{target}"
 
 
-def upstream_stages(target: str) -> dict[str, set[str]]:
-    """The target (STAGE@DATASET) and all stages that it depends on. Each maps to the stages whose outputs it reads."""
-    done = subprocess.run([*DVC, "dag", "--dot", target], env=environment.variables(), capture_output=True, text=True)
-    if done.returncode:
-        raise InputError(f"dvc dag {target}: {one_line(done.stderr or 'no answer')}")
-    upstream: dict[str, set[str]] = {
-        name: set() for name in re.findall(r'"([^"]+)"', done.stdout) if not name.endswith(".dvc")
-    }
-    for name, follower in re.findall(r'"([^"]+)" -> "([^"]+)"', done.stdout):
-        if name in upstream:  # otherwise it is a file that is tracked with `dvc add`
-            upstream[follower].add(name)
-    return upstream
+def repro_command(targets: Iterable[Target], *, force: bool) -> list[str]:
+    """Returns the command that runs these stages in this order. Those that they depend on must be up to date."""
+    return [*QUIET_DVC, *REPRO, *["--force"] * force, *map(name_of, targets)]
 
 
-def repro(stage: str, *, variables: dict[str, str], log: Callable[[str], None], options: Sequence[str] = ()) -> Repro:
-    """Runs one stage if it is out of date. The stages that it depends on must be up to date.
+def repro(
+    targets: list[Target], *, force: bool, variables: dict[str, str], log: Callable[[str], None]
+) -> dict[Target, Repro]:
+    """Runs stages with one call of DVC, and tells how each has ended.
 
-    `variables` are added to the environment. `log` gets each line that DVC and the stage print.
+    `variables` are added to the environment. `log` gets each line that the stages print, and the errors of DVC.
     """
     lines: list[str] = []
-    with NamedTemporaryFile("r") as result:
+    with NamedTemporaryFile("r") as results:
         with subprocess.Popen(
-            [*DVC, *REPRO, *options, "--single-item", stage],
-            env=environment.variables(**variables, **{environment.RESULT_FILE: result.name}),
+            repro_command(targets, force=force),
+            env=environment.variables(**variables, **{environment.RESULT_FILE: results.name}),
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
@@ -117,11 +91,15 @@ def repro(stage: str, *, variables: dict[str, str], log: Callable[[str], None], 
             for line in filter(str.strip, process.stdout):
                 lines.append(line.rstrip())
                 log(lines[-1])
-        told = json.loads(result.read() or '{"counts": "", "errors": ""}')
-    if process.returncode:
-        locked = any(message in line for message in LOCKED for line in lines)
-        # the stage has crashed, or DVC has not started it
-        errors = told["errors"].splitlines()[-MAX_ERROR_LINES:] or lines[-2:]
-        return Repro("busy" if locked else "failed", told["counts"], "\n".join(errors))
-    has_run = any(line.startswith("Running stage") for line in lines)
-    return Repro("ran" if has_run else "unchanged", told["counts"])
+        told = {Target(*one["target"]): one for one in map(json.loads, results)}
+    ended = {one: Repro("ran", told[one]["counts"]) if one in told else Repro("unchanged") for one in targets}
+    if process.returncode == 0:
+        return ended
+    # If no stage has told of an error, one has crashed, or DVC has not started it.
+    silent = next((one for one in targets if one not in told), targets[-1])
+    failed = next((one for one in told if told[one]["errors"]), silent)
+    about = told.get(failed, {"counts": "", "errors": ""})
+    errors = about["errors"].splitlines()[-MAX_ERROR_LINES:] or lines[-2:]
+    is_busy = any(message in line for message in LOCKED for line in lines)
+    later = dict.fromkeys(targets[targets.index(failed) + 1 :], Repro("not run"))
+    return ended | later | {failed: Repro("busy" if is_busy else "failed", about["counts"], "\n".join(errors))}

@@ -25,7 +25,7 @@ PARENT_FLOW_RUN = "V2V_PARENT_FLOW_RUN"
 """Id of the flow run that started DVC, if one did."""
 
 RESULT_FILE = "V2V_RESULT_FILE"
-"""Where a stage writes its counts and errors as JSON, for that flow run."""
+"""Where each stage adds a line of JSON with its counts and errors, for that flow run."""
 
 TAG = "vid2vid"
 """All flow runs have it. A server may also have those of other programs."""

@@ -1,6 +1,6 @@
-"""Remembers the state of all files after a run, so that the same run need not ask DVC again while none has changed.
+"""Remembers the state of all files after a run, so that the same run does nothing while none has changed.
 
-With thousands of clips, DVC takes many seconds to find that there is nothing to do.
+With thousands of clips, DVC takes many seconds to find that there is nothing to do: see benchmarks/idle_run.py.
 """
 
 import json
@@ -9,21 +9,28 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from pathlib import Path
 
-from pipeline import fingerprint, paths
+from pipeline import fingerprint, params, paths, weights
+from pipeline.engine.preflight import weights_in
+from pipeline.extraction import backends
 from pipeline.io import outputs
 from pipeline.params import yaml_file
+from pipeline.params.file import load
 
 STAGE_FILES = [paths.DVC_YAML, paths.TABLES_DVC_YAML]
 LOCK_FILES = [file.with_suffix(".lock") for file in STAGE_FILES]
 
 
 class LastRun:
-    def __init__(self, target: str, datasets: set[str]) -> None:
-        """Looks at the settings now, because somebody may edit them during the run."""
-        self._file = paths.store() / "scans" / f"{target}.run"
+    def __init__(self, name: str, datasets: list[str]) -> None:
+        """Looks at settings, code and weights now, because somebody may edit them during the run."""
+        self._file = paths.store() / "scans" / f"{name}.run"
         self._datasets = datasets
-        files = [paths.PARAMS, *STAGE_FILES, *map(paths.files_table, sorted(datasets)), fingerprint.RELEASED]
-        self._settings = [fingerprint.file_sha256(file) for file in files if file.is_file()]
+        files = [paths.PARAMS, *STAGE_FILES, *map(paths.files_table, datasets), fingerprint.RELEASED]
+        self._settings = [
+            *(fingerprint.file_sha256(file) for file in files if file.is_file()),
+            fingerprint.edited(fingerprint.all_modules()),
+            _state(str(file) for dataset in datasets for file in _named_files(load(paths.PARAMS).entry(dataset))),
+        ]
 
     def is_current(self) -> bool:
         with suppress(OSError, ValueError):
@@ -41,6 +48,15 @@ class LastRun:
         watched -= {str(paths.files_table(name)) for name in self._datasets}  # each scan writes them again
         with suppress(OSError), outputs.replacing(self._file) as new:
             new.write_text(json.dumps([self._settings, sorted(watched), _state(sorted(watched))]))
+
+
+def _named_files(entry: params.Entry) -> Iterator[Path]:
+    """Yields the files that count in keys, but that DVC does not know: weights, own back-ends and a palette."""
+    for _, name in weights_in("", entry.model_dump()):
+        named = weights.table().get(name)
+        yield named.file if named else paths.here_or_included(name).expanduser()
+    yield from filter(None, (section.own_file for section in backends.chosen(entry)))
+    yield from filter(None, [params.palette_file(entry.source)])
 
 
 def _state(watched: Iterable[str]) -> str:

@@ -1,82 +1,86 @@
-"""The commands `vid2vid run`, `demo`, `demo-face` and `demo-person`: `dvc repro` up to a stage with a web page."""
+"""The command `vid2vid run`, and the demos: all stages up to a target, one after the other."""
 
 import subprocess
 import sys
+from itertools import groupby
 from pathlib import Path
 
-from flows import dvc_commands, environment
-from flows.last_run import LastRun
-from pipeline import fingerprint, paths, progress
-from pipeline.engine import preflight, store_admin
-from pipeline.engine.stages import STAGES, require_stage
+from flows import driver, dvc_commands, environment
+from pipeline import paths, progress
+from pipeline.engine import preflight
+from pipeline.engine.dry_run import table
+from pipeline.engine.stages import STAGES, Target, is_unused, require_stage
+from pipeline.errors import InputError
 from pipeline.io import outputs
 from pipeline.older_releases.projects import warn_of_older_blur
 from pipeline.params.file import load
-from pipeline.project import demos, new_dataset
-from pipeline.project.create import create_if_missing, write_stages
 
 
-def run(dataset: str, stage: str = "report", path: Path | None = None) -> int:
+def run(dataset: str, stage: str = "report", path: Path | None = None, dry: bool = False) -> int:
     """Runs a stage after all stages that it depends on, if they are out of date. Returns the exit status.
 
     A data set that is an example of the catalog is added to params.yaml first.
     """
     require_stage(stage)
-    examples = load(paths.release("params.yaml"))
-    if dataset in {*demos.DEMOS, *examples.datasets(), *examples.catalog()}:  # others exist only in a project
-        create_if_missing()
-    if dataset in demos.DEMOS:
-        demos.add_missing(dataset)
-    else:
-        new_dataset.add_missing(dataset, path)
-    labelled_by = load(paths.PARAMS).entry(dataset).segmentation.weights_from  # has the segmentation model
-    status = _repro(stage, dataset, {dataset, labelled_by})
-    page = paths.stage(dataset, stage) / "index.html"
-    if status == 0 and page.is_file():
-        if stage == "report" and load(paths.PARAMS).entry(dataset).segmentation.backend:
-            print(f"\nTo draw on the labels: vid2vid play {dataset}", end="")
-        if (warnings := paths.warnings(page.parent)).is_file():
-            print("\nPlease check:", *warnings.read_text(encoding="utf-8").splitlines(), sep="\n  ")
-        if stage == "report":
-            warn_of_older_blur(dataset, STAGES[stage].version)
-        if result := next(filter(Path.is_file, map(page.with_name, ("result.mov", "result.mp4"))), None):
-            print(f"\nThe result is {result}", end="")
-        print(f"\nOpen this page in a browser: {page.absolute().as_uri()}")
-    return status
-
-
-def _repro(stage: str, dataset: str, datasets: set[str]) -> int:
-    """`datasets`: all whose stages may run."""
-    target, file = f"{stage}@{dataset}", ""
-    # they compare methods, which a plain `dvc repro` should not do, so they have their own file
-    if stage in ("methods", "tables"):
-        file = f"{paths.TABLES_DVC_YAML}:"
-        if not paths.TABLES_DVC_YAML.exists():
-            write_stages(paths.TABLES_DVC_YAML)
-    for name in datasets:
-        store_admin.list_raw_files(name)
-    last_run = LastRun(target, datasets)
-    is_edited = bool(fingerprint.edited(fingerprint.all_modules()))
-    has_new_backend = any(any(store_admin.own_backends(name).values()) for name in datasets)
-    if not is_edited and not has_new_backend and last_run.is_current():
+    target = Target(stage, dataset)
+    if dry:
+        return _show_dry_run(target, path)
+    driver.add_missing(dataset, path)
+    prepared = driver.prepare([target])
+    status = _repro(prepared) if prepared.steps else 0
+    if status == 0 and not any(step.is_outdated for step in prepared.steps):
         print(f"{target} is up to date")
-        return 0
-
-    for name in datasets:
-        store_admin.adopt_outputs(name)
-    options = dvc_commands.options_to_heal(datasets)
-    if is_edited and Path.cwd() != paths.CHECKOUT:  # there, dvc.yaml lists the code
-        options.append("--force")  # each stage then computes only what its code has changed
-    command = [*dvc_commands.QUIET_DVC, *dvc_commands.REPRO, *options, f"{file}{target}"]  # the stages still print
-    sys.stdout.flush()  # before they do
-    dvc_commands.allow_drives_without_locks()
-    status = run_to_end(command, **{preflight.TARGETS: target}, **_without_unusable_server())
-    earlier = preflight.upstream(STAGES[stage]) - {"segmentation_model"}  # that may belong to another data set
-    has_outputs = all(paths.manifest(paths.stage(dataset, name)).is_file() for name in earlier)
-    # somebody may have deleted some meanwhile
-    if status == 0 and not is_edited and has_outputs and not store_admin.incomplete(dataset):
-        last_run.remember()
+    if status == 0 and (target.folder / "index.html").is_file():
+        _show_result(target)
     return status
+
+
+def _show_dry_run(target: Target, path: Path | None) -> int:
+    all_params = load(paths.PARAMS)
+    all_params.require(target.dataset)
+    if path:
+        raise InputError(f"--dry changes no setting: leave out --path, or set datasets.{target.dataset}.source.path")
+    steps = driver.dry_run([target], count_clips=True)
+    print(*table.lines(steps, all_params) or [f"{target} is not used"], sep="\n")
+    listed = {step.target.stage for step in steps}
+    others = [name for name, stage in STAGES.items() if name not in listed and stage.dvc_file == paths.DVC_YAML]
+    if used := [name for name in others if not is_unused(name, target.dataset, all_params)]:
+        print(f"Not part of this run: {', '.join(used)}; see --stage")
+    sys.stdout.flush()  # before an error
+    outdated = [step for step in steps if step.is_used and step.is_outdated]
+    if any(step.problem for step in outdated):
+        return 1
+    for dataset in {step.target.dataset for step in outdated}:
+        preflight.require(
+            [step.target.stage for step in outdated if step.target.dataset == dataset], dataset, all_params
+        )
+    return 0
+
+
+def _repro(prepared: driver.Run) -> int:
+    """Successive stages share a call of DVC if all or none of them are forced. Returns the exit status."""
+    for line in prepared.repetitions():
+        print(line)
+    sys.stdout.flush()  # before the stages print
+    variables = prepared.variables() | _without_unusable_server()
+    for force, stages in groupby([*prepared.unaffected, *prepared.affected], lambda stage: stage in prepared.forced):
+        if status := run_to_end(dvc_commands.repro_command(stages, force=force), **variables):
+            return status
+    prepared.succeeded()
+    return 0
+
+
+def _show_result(target: Target) -> None:
+    page = target.folder / "index.html"
+    if target.stage == "report" and load(paths.PARAMS).entry(target.dataset).segmentation.backend:
+        print(f"\nTo draw on the labels: vid2vid play {target.dataset}", end="")
+    if (warnings := paths.warnings(target.folder)).is_file():
+        print("\nPlease check:", *warnings.read_text(encoding="utf-8").splitlines(), sep="\n  ")
+    if target.stage == "report":
+        warn_of_older_blur(target.dataset, STAGES[target.stage].version)
+    if result := next(filter(Path.is_file, map(page.with_name, ("result.mov", "result.mp4"))), None):
+        print(f"\nThe result is {result}", end="")
+    print(f"\nOpen this page in a browser: {page.absolute().as_uri()}")
 
 
 def _without_unusable_server() -> dict[str, str]:

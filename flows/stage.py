@@ -59,7 +59,7 @@ def run_command(stage: str, dataset: str) -> int:
             summary = runner.run(stage, dataset)
     except InputError as error:
         print(error, file=sys.stderr)
-        _tell_flow(errors=str(error))
+        _tell_flow(stage, dataset, errors=str(error))
         return 1
     except KeyboardInterrupt:
         print(f"{stage}@{dataset}: interrupted; finished work is kept", file=sys.stderr)
@@ -72,7 +72,7 @@ def run_command(stage: str, dataset: str) -> int:
         print(f"left out: {outcome.problem}", file=sys.stderr)
     if summary.failed:
         print(summary.errors(), file=sys.stderr)
-    _tell_flow(summary.counts(), summary.errors())
+    _tell_flow(stage, dataset, summary.counts(), summary.errors())
     return 1 if summary.failed else 0
 
 
@@ -86,10 +86,10 @@ def watch_dvc() -> Callable[[], bool]:
     return lambda: any(child.ppid() != parent.pid for child, parent in pairwise(family))
 
 
-def _tell_flow(counts: str = "", errors: str = "") -> None:
+def _tell_flow(stage: str, dataset: str, counts: str = "", errors: str = "") -> None:
     if file := os.environ.get(environment.RESULT_FILE):
-        with suppress(OSError):  # the disk may be full
-            Path(file).write_text(json.dumps({"counts": counts, "errors": errors}))
+        with suppress(OSError), Path(file).open("a") as results:  # the disk may be full
+            print(json.dumps({"target": [stage, dataset], "counts": counts, "errors": errors}), file=results)
 
 
 def run_on_devices(devices: int, stage: str, dataset: str) -> int:

@@ -183,7 +183,7 @@ class Display(Observer):
             self._client.request("POST", "/events", json=[event.model_dump(mode="json")])
             self._next_heartbeat = time.monotonic() + HEARTBEAT_SECONDS
         if self._training:
-            self._artifacts.show_preview(self._name, self._training.store.root / "work" / self._training.key)
+            self._artifacts.show_preview(self._name, self._training.store.work_path(self._training.key))
 
     def _task_run(self, batch: Batch) -> UUID:
         """Creates the task run at the first call.

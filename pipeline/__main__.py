@@ -12,15 +12,21 @@ from typing import Any
 from pipeline import launch
 from pipeline.errors import InputError, storage_problem
 
+DESCRIPTION = """\
+From raw video to a trained, evaluated vid2vid model in one reproducible pipeline.
+
+  vid2vid run smoke          run a tiny example up to its report; an empty folder becomes a project
+  vid2vid run smoke --dry    tell what a run would compute, and why
+  vid2vid new --help         add your own footage"""
 TASKS = ("edit", "portrait", "face", "person", "street", "edges")
 GROUPS = {
-    "Edit a video": ("edit", "keys"),
-    "Train a model on your footage": ("new", "run", "label", "catalog", "check", "describe"),
+    "Run the pipeline": ("new", "run", "server", "check", "describe", "catalog", "label"),
     "Use a data set elsewhere": ("get-dataset", "export-dataset"),
     "Use a model": ("synthesize", "play", "predict", "export", "import"),
     "Compare videos": ("score", "grid", "study"),
+    "Edit a video": ("edit", "keys"),
     "Try an example": ("demo", "demo-street", "demo-remove", "demo-edit", "demo-portrait", "demo-face", "demo-person"),
-    "Manage a project": ("server", "update", "store", "weights", "scan", "stage"),
+    "Manage a project": ("update", "store", "weights", "scan", "stage"),
 }
 """How `--help` lists the commands."""
 
@@ -62,7 +68,7 @@ def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         prog="vid2vid",
         usage="%(prog)s COMMAND ...",
-        description="Edit a video from one frame, or train a model that makes video from labels, sketches or poses.",
+        description=DESCRIPTION,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
     parser.add_argument("--version", action="version", version=f"%(prog)s {version('vid2vid-pipeline')}")
@@ -89,19 +95,18 @@ def _add_pipeline(commands: Any) -> None:
         (
             "demo-street",
             "demo-street",
-            "make a highway from labels, as sharp as its real video, in a quarter of an hour",
+            "make a highway from labels, at the size of its real video, in a quarter of an hour",
         ),
         ("demo-edit", "demo-edit", "colour a grey video from three coloured frames, in minutes"),
         ("demo-remove", "demo-remove", "remove a walking woman from a video, with one mask"),
-        ("demo-portrait", "demo-portrait", "make a portrait, as sharp as its real video, in minutes"),
+        ("demo-portrait", "demo-portrait", "make a portrait, at the size of its real video, in minutes"),
         ("demo-face", "demo-face", "learn a face from a real video, in minutes"),
         ("demo-person", "demo-person", "learn a walking person from a real video, in minutes"),
     ):
         _add(commands, name, "flows.run:run", help).set_defaults(dataset=dataset)
-    run = _add(
-        commands, "run", "flows.run:run", "run all stages of a data set that are out of date, and build its report"
-    )
+    run = _add(commands, "run", "flows.run:run", "run the stages of a data set that are out of date, up to its report")
     run.add_argument("dataset")
+    run.add_argument("--dry", action="store_true", help="only tell what would be computed, and why; change nothing")
     run.add_argument(
         "--stage", default="report", help="the last stage to run, such as train or tables; default: report"
     )

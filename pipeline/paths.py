@@ -37,7 +37,7 @@ CHECKOUT = Path(__file__).parents[1]
 
 
 def release(name: str) -> Path:
-    """Returns a file that belongs to the release: params.yaml, dvc.yaml, tables/dvc.yaml or a model in `pretrained`."""
+    """Returns a file that belongs to the release: params.yaml, or a model in `pretrained`."""
     installed = Path(__file__).with_name("release")
     return (installed if installed.is_dir() else CHECKOUT) / name
 

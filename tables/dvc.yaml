@@ -1,8 +1,13 @@
-# The comparison with other methods. It has its own file, because a plain `dvc repro` should not run it. To run it:
-# dvc repro tables/dvc.yaml:tables@NAME
+# The stages of the pipeline, for every data set under `datasets` in params.yaml.
+# Do not edit: `make dvc-yaml` writes this file from pipeline/engine/stages.py.
+#
+# `deps` also lists the code that a stage runs. After an edit that changes no result, such as a comment, the stage runs
+# again but finds its results in the store.
+#
+# DVC deletes the outputs of a stage before it runs the stage. `persist: true` keeps trained networks if it then fails.
 
-vars: [../params.yaml]
-
+vars:
+- ../params.yaml
 stages:
   methods:
     foreach: ${datasets}
@@ -10,73 +15,92 @@ stages:
       wdir: ..
       cmd: python -m flows.stage methods --dataset ${key}
       deps:
-        - data/${key}/clips/manifest.csv
-        - data/${key}/dataset/manifest.csv
-        - data/${key}/edges/manifest.csv
-        - data/${key}/instances/manifest.csv
-        - data/${key}/optical_flow/manifest.csv
-        - data/${key}/pose/manifest.csv
-        - data/${key}/segmentation/manifest.csv
-        - models
-        - pipeline/apps
-        - pipeline/clips
-        - pipeline/conditions
-        - pipeline/extraction
-        - pipeline/io
-        - pipeline/params
-        - pipeline/synthesis
-        - pipeline/tables
-        - pipeline/trained
-        - pipeline/training
-        - pipeline/vision
-        - pipeline/weights
+      - data/${key}/clips/manifest.csv
+      - data/${key}/dataset/manifest.csv
+      - data/${key}/edges/manifest.csv
+      - data/${key}/instances/manifest.csv
+      - data/${key}/optical_flow/manifest.csv
+      - data/${key}/pose/manifest.csv
+      - data/${key}/segmentation/manifest.csv
+      - models
+      - pipeline/applications.py
+      - pipeline/apps
+      - pipeline/clips
+      - pipeline/conditions
+      - pipeline/errors.py
+      - pipeline/extraction
+      - pipeline/fingerprint.py
+      - pipeline/frame_lists.py
+      - pipeline/io
+      - pipeline/launch.py
+      - pipeline/params
+      - pipeline/paths.py
+      - pipeline/prefetch.py
+      - pipeline/progress.py
+      - pipeline/synthesis
+      - pipeline/tables
+      - pipeline/trained
+      - pipeline/training
+      - pipeline/vision
+      - pipeline/visualize.py
+      - pipeline/weights
       params:
-        - machine.device
-        - synthesize
-        - datasets.${key}.synthesize
-        - tables
-        - datasets.${key}.tables
-        - train
-        - datasets.${key}.train
+      - machine.device
+      - train
+      - synthesize
+      - tables
+      - datasets.${key}.train
+      - datasets.${key}.synthesize
+      - datasets.${key}.tables
       outs:
-        - data/${key}/methods: {persist: true}
-
+      - data/${key}/methods:
+          persist: true
   tables:
     foreach: ${datasets}
     do:
       wdir: ..
       cmd: python -m flows.stage tables --dataset ${key}
       deps:
-        - data/${key}/clips/manifest.csv
-        - data/${key}/dataset/manifest.csv
-        - data/${key}/edges/manifest.csv
-        - data/${key}/instances/manifest.csv
-        - data/${key}/methods/manifest.csv
-        - data/${key}/optical_flow/manifest.csv
-        - data/${key}/pose/manifest.csv
-        - data/${key}/segmentation/manifest.csv
-        - data/${item.segmentation.weights_from}/segmentation_model/manifest.csv
-        - models
-        - pipeline/clips
-        - pipeline/conditions
-        - pipeline/evaluation
-        - pipeline/extraction
-        - pipeline/io
-        - pipeline/params
-        - pipeline/report
-        - pipeline/synthesis
-        - pipeline/tables
-        - pipeline/trained
-        - pipeline/training
-        - pipeline/vision
-        - pipeline/weights
+      - data/${item.segmentation.weights_from}/segmentation_model/manifest.csv
+      - data/${key}/clips/manifest.csv
+      - data/${key}/dataset/manifest.csv
+      - data/${key}/edges/manifest.csv
+      - data/${key}/instances/manifest.csv
+      - data/${key}/methods/manifest.csv
+      - data/${key}/optical_flow/manifest.csv
+      - data/${key}/pose/manifest.csv
+      - data/${key}/segmentation/manifest.csv
+      - models
+      - pipeline/applications.py
+      - pipeline/clips
+      - pipeline/conditions
+      - pipeline/errors.py
+      - pipeline/evaluation
+      - pipeline/extraction
+      - pipeline/fingerprint.py
+      - pipeline/frame_lists.py
+      - pipeline/io
+      - pipeline/launch.py
+      - pipeline/params
+      - pipeline/paths.py
+      - pipeline/prefetch.py
+      - pipeline/progress.py
+      - pipeline/report
+      - pipeline/synthesis
+      - pipeline/tables
+      - pipeline/trained
+      - pipeline/training
+      - pipeline/vision
+      - pipeline/visualize.py
+      - pipeline/weights
       params:
-        - machine.device
-        - machine.threads
-        - evaluate
-        - datasets.${key}.evaluate
-        - report
-        - datasets.${key}.report
-        - tables
-        - datasets.${key}.tables
-      outs: ["reports/${key}.tables"]
+      - machine.device
+      - machine.threads
+      - evaluate
+      - tables
+      - report
+      - datasets.${key}.evaluate
+      - datasets.${key}.tables
+      - datasets.${key}.report
+      outs:
+      - reports/${key}.tables

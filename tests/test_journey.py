@@ -66,11 +66,6 @@ def test_a_second_run_does_nothing_and_files_are_stored_only_once(finished):
     assert {path.relative_to(finished.root).parts[0] for path in links} == {"data", ".store", ".dvc"}
 
 
-def test_the_same_run_again_does_not_ask_dvc(project):
-    first, second = (project.run("python", "-m", "pipeline", "run", "smoke") for _ in range(2))
-    assert "is up to date" not in first and "report@smoke is up to date" in second
-
-
 def test_a_new_test_clip_is_the_only_clip_that_is_computed(project):
     change_params(project.root / "params.yaml", {"datasets": {"smoke": {"source": {"test_clips": 2}}}})
     printed = project.run("dvc", "repro", "synthesize@smoke")

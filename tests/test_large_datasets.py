@@ -10,7 +10,7 @@ import zarr
 
 from flows import environment
 from pipeline import paths
-from pipeline.engine import disk_space, parts, runner, store_admin
+from pipeline.engine import disk_space, parts, runner, stage_outputs, store_admin
 from pipeline.errors import InputError
 from pipeline.io import arrays, stored_flow
 from pipeline.io.store import Store
@@ -84,7 +84,7 @@ def test_one_more_test_clip_scores_one_clip_and_workers_give_the_same_scores(mon
     scores, second = evaluated()
     assert scores["test"]["clips"] == 2 and len(second.items() - first.items()) == 1
 
-    for key in [*store_admin.keys_in(paths.stage("smoke", "evaluate")), *(file.parent.name for file in second)]:
+    for key in [*stage_outputs.keys_in(paths.stage("smoke", "evaluate")), *(file.parent.name for file in second)]:
         Store(paths.store()).remove(key)
     monkeypatch.setattr(parts, "FEW_PIXELS", 0)
     change_params(paths.PARAMS, {"machine": {"workers": 2}})

@@ -20,7 +20,7 @@ from safetensors.numpy import load_file
 
 import vid2vid
 from pipeline import paths
-from pipeline.engine import store_admin, worker
+from pipeline.engine import stage_outputs, store_admin, worker
 from pipeline.engine.plan import Job, plan
 from pipeline.engine.stages import STAGES
 from pipeline.io import arrays, manifest
@@ -62,7 +62,7 @@ class Stored:
         return [stage for stage in STAGES if paths.manifest(self.folder / paths.stage(self.name, stage)).is_file()]
 
     def version(self, stage: str) -> int:
-        return versions_in(self.folder).get(stage, 1)
+        return STAGES[stage].version_for(self.application, versions_in(self.folder).get(stage, 1))
 
     def unchanged_stages(self) -> list[str]:
         """Returns the stages that have results, and still have the version that made them."""
@@ -113,7 +113,7 @@ def open_copy(stored: Stored) -> Params:
 
 
 def jobs(stage: str, stored: Stored, all_params: Params) -> list[Job]:
-    return plan(STAGES[stage], stored.name, all_params, Store(paths.store()))
+    return plan(STAGES[stage], stored.name, all_params, Store(paths.store())).jobs
 
 
 @pytest.mark.parametrize("stored", STORED, ids=str)
@@ -126,7 +126,7 @@ def test_an_update_computes_nothing_again(project, stored):
     all_params = open_copy(stored)
     for stage in stored.unchanged_stages():
         keys = {job.key for job in jobs(stage, stored, all_params)}
-        assert keys == set(store_admin.keys_in(paths.stage(stored.name, stage))), stage
+        assert keys == set(stage_outputs.keys_in(paths.stage(stored.name, stage))), stage
 
 
 @pytest.mark.slow
@@ -175,7 +175,7 @@ def test_an_exported_edit_recognizes_its_keys():
 def test_only_the_film_of_a_place_is_made_again_and_only_after_an_update(project):
     all_params, folder = open_copy(PLACE), paths.stage(PLACE.name, "synthesize")
     assert {"clips", "train"} <= set(PLACE.unchanged_stages())
-    (stored,) = store_admin.keys_in(folder)
+    (stored,) = stage_outputs.keys_in(folder)
     assert [job.key for job in jobs("synthesize", PLACE, all_params)] != [stored]
     store_admin.scan(PLACE.name)
     assert [job.key for job in jobs("synthesize", PLACE, all_params)] == [stored]

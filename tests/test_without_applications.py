@@ -20,7 +20,7 @@ def test_each_row_of_the_table_names_a_function():
 @pytest.mark.slow
 def test_a_new_project_gets_its_report_and_notices_an_edit_of_its_back_end(project, tmp_path_factory):
     code = tmp_path_factory.mktemp("code")
-    for name in ("pipeline", "flows", "models", "params.yaml", "dvc.yaml"):
+    for name in ("pipeline", "flows", "models", "params.yaml"):
         (shutil.copy if "." in name else shutil.copytree)(REPOSITORY / name, code / name)
     for name in applications.TABLE:
         shutil.rmtree(code / "pipeline/apps" / name)

@@ -8,14 +8,15 @@ a file that they edit, but no program can set the time of the last change (ctime
 import csv
 import json
 import os
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
+from functools import cache
 from pathlib import Path
 from typing import Any
 
-from pipeline import paths
+from pipeline import fingerprint, paths
 from pipeline.errors import InputError, unreadable
-from pipeline.fingerprint import file_sha256
+from pipeline.fingerprint import file_sha256, key_of
 from pipeline.io import folders, manifest, outputs, tables
 from pipeline.progress import track
 
@@ -33,8 +34,10 @@ def run(
     path: Path | None,
     others: Mapping[str, Path] | None = None,
     unused: Callable[[list[str]], set[str]] | None = None,
+    *,
+    dry: bool = False,
 ) -> list[dict[str, Any]]:
-    """Writes the table and returns its rows. `path` is that of the source, or None if it has no files.
+    """Writes the table, unless `dry`, and returns its rows. `path` is that of the source, or None if it has no files.
 
     `others`: further files or folders by the name of their setting. The table lists them as /SETTING/FILE.
     `unused` takes the names of all files, and returns those that need no hash.
@@ -47,10 +50,10 @@ def run(
             * has_clips
         )
         raise InputError(f"datasets.{dataset}.source.path: {path} is not a folder or file with footage{advice}")
-    cache = paths.store() / "scans" / f"{dataset}.json"
+    last = paths.store() / "scans" / f"{dataset}.json"
     known: dict[str, list[Any]] = {}
     with suppress(FileNotFoundError, ValueError):  # if it is missing or damaged, all files are hashed again
-        known = json.loads(cache.read_text())
+        known = json.loads(last.read_text())
     files: dict[str, list[Any]] = {}  # path -> [bytes, [modification time, time of the last change], sha256]
     found = _paths(path) if path else {}
     for setting, other in (others or {}).items():
@@ -73,11 +76,39 @@ def run(
         else:
             files[name] = old if old[:2] == version and old[2] else [*version, file_sha256(Path(file))]
     rows = [{"path": name, "bytes": size, "sha256": sha256} for name, (size, _, sha256) in files.items()]
-    manifest.write_table(paths.files_table(dataset), [*rows, *_own_labels(dataset)], ["path", "bytes", "sha256"])
     if files != known:
-        with outputs.replacing(cache) as new:
+        with outputs.replacing(last) as new:
             new.write_text(json.dumps(files))
+    rows += _own_labels(dataset)
+    if not dry:
+        manifest.write_table(paths.files_table(dataset), rows, ["path", "bytes", "sha256"])
     return rows
+
+
+def remembered(read: Callable[[], dict[str, Any]], files: Sequence[Path], settings: object = None) -> dict[str, Any]:
+    """Returns what `read` finds in these files. It is kept until they, the settings or the readers change.
+
+    So a run can plan thousands of known sequences without opening them.
+    """
+    scans = paths.store() / "scans"
+    try:
+        states = [(state.st_ino, state.st_size, state.st_ctime_ns) for state in map(os.stat, files)]
+    except OSError:
+        return read()
+    kept = scans / "found" / key_of({"files": states, "settings": settings, "readers": _readers()})
+    with suppress(OSError, ValueError):  # missing, or half written
+        return json.loads(kept.read_bytes())
+    found = read()
+    with suppress(OSError):  # outside a project, there is no folder of scans
+        kept.parent.mkdir(exist_ok=True)
+        kept.write_text(json.dumps(found))
+    return found
+
+
+@cache
+def _readers() -> str:
+    modules = (module for module in fingerprint.all_modules() if module.startswith("pipeline.io."))
+    return key_of({module: fingerprint.module_hash(module) for module in modules})
 
 
 def _paths(path: Path) -> dict[str, str]:
@@ -114,22 +145,30 @@ def _own_labels(dataset: str) -> list[dict[str, Any]]:
 
 def read(path: Path) -> dict[str, str]:
     """Returns the sha256 of each raw file in the table."""
-    return {name: sha256 for name, sha256 in _read(path).items() if not name.startswith(OWN_LABELS)}
+    return divided(_read(path))[0]
 
 
 def read_own_labels(dataset: str) -> dict[str, str]:
     """Returns the sha256 of each file in data/NAME.labels, as the table has it."""
+    return divided(last_scan(dataset))[1]
+
+
+def last_scan(dataset: str) -> list[dict[str, Any]]:
+    """Returns the rows of the table, or none if it is missing."""
     table = paths.files_table(dataset)
-    return (
-        {name: sha256 for name, sha256 in _read(table).items() if name.startswith(OWN_LABELS)}
-        if table.is_file()
-        else {}
-    )
+    return _read(table) if table.is_file() else []
 
 
-def _read(path: Path) -> dict[str, str]:
+def divided(rows: list[dict[str, Any]]) -> tuple[dict[str, str], dict[str, str]]:
+    """Takes the rows of the table. Returns the hashes of the raw files, and those of the files in data/NAME.labels."""
+    hashes = {row["path"]: row["sha256"] for row in rows}
+    own_labels = {name: sha256 for name, sha256 in hashes.items() if name.startswith(OWN_LABELS)}
+    return {name: sha256 for name, sha256 in hashes.items() if name not in own_labels}, own_labels
+
+
+def _read(path: Path) -> list[dict[str, Any]]:
     command = f"run `vid2vid scan {path.name.removesuffix('.files.csv')}`"
     if not path.is_file():
         raise InputError(f"{path} is missing: {command}")
     with unreadable(f"{path}: is damaged, {command}"), path.open(newline="", encoding="utf-8") as file:
-        return {tables.plain(row["path"]): row["sha256"] for row in csv.DictReader(file)}
+        return [{"path": tables.plain(row["path"]), "sha256": row["sha256"]} for row in csv.DictReader(file)]

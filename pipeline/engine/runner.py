@@ -14,15 +14,15 @@ from typing import Any
 
 from pipeline import params, paths
 from pipeline.clips import clip_table
-from pipeline.engine import dispatch, preflight
+from pipeline.engine import dispatch, preflight, resuming
 from pipeline.engine.dispatch import Observer
 from pipeline.engine.parts import with_parts
 from pipeline.engine.plan import Job, plan
+from pipeline.engine.records import Record
+from pipeline.engine.stage_outputs import clips_of_item, require_complete
 from pipeline.engine.stages import STAGES, Stage, skip_if_unused
-from pipeline.engine.store_admin import require_complete
 from pipeline.engine.worker import Outcome, call
 from pipeline.errors import InputError, storage_problem
-from pipeline.fingerprint import key_of
 from pipeline.io import captions, manifest
 from pipeline.io.store import ALL_RESULTS, InUse, Store
 from pipeline.params.file import load
@@ -64,8 +64,8 @@ class Summary:
 
 def run(stage_name: str, dataset: str, observer: Observer | None = None) -> Summary:
     """Computes a stage and creates its output folder.
-    If a job fails, the folder is not made, but the other results stay in the store.
 
+    If a job fails, the folder is not made, but the other results stay in the store.
     Raises InputError before any work starts if the stage cannot run.
     """
     if skip_if_unused(stage_name, dataset):
@@ -73,13 +73,16 @@ def run(stage_name: str, dataset: str, observer: Observer | None = None) -> Summ
     stage, folder, store = STAGES[stage_name], paths.stage(dataset, stage_name), Store(paths.store())
     with _alone(f"{stage_name}@{dataset}", folder, store):
         start, all_params = time.monotonic(), load(paths.PARAMS)
-        jobs = plan(stage, dataset, all_params, store)
+        jobs, keys, inputs = plan(stage, dataset, all_params, store)
+        record = Record.of(keys, all_params.entry(dataset), inputs, [job.key for job in jobs])
         missing = [job for job in jobs if not job.is_stored()]
         planned = store.root / "planned" / f"{stage_name}@{dataset}"
         if missing:
             require_complete(stage.reads(), dataset)
             # If the stage fails, `store prune` must keep what is finished.
             manifest.write(planned, [{"clip": job.name, "key": job.key} for job in jobs])
+        for job in missing if stage.takes("work") else ():
+            resuming.take_over(keys, inputs[job.name], job.key)
         observer = observer or Observer()
         missing = [with_parts(job, dataset, all_params.machine, observer) if job.key_parts else job for job in missing]
         outcomes = dispatch.compute(
@@ -100,6 +103,7 @@ def run(stage_name: str, dataset: str, observer: Observer | None = None) -> Summ
         if stage.per == "item" and isinstance(all_params.entry(dataset).source, params.VideoFiles):
             captions.write(folder, {job.name: job.arguments["root"] / job.arguments["item"].files[0] for job in jobs})
         left_out = publish(stage, jobs, store, folder, bad)
+        record.save(stage, dataset, store)
         shutil.rmtree(planned, ignore_errors=True)
         if stage.per == "item":
             clip_table.write(dataset)
@@ -126,7 +130,7 @@ def take_part(stage_name: str, dataset: str) -> None:
     Trains together with the first, which calls `run` and saves the result.
     """
     store = Store(paths.store())
-    for job in plan(STAGES[stage_name], dataset, load(paths.PARAMS), store):
+    for job in plan(STAGES[stage_name], dataset, load(paths.PARAMS), store).jobs:
         if not job.is_stored():
             with TemporaryDirectory() as out:
                 call(job, Path(out))
@@ -147,7 +151,10 @@ def publish(stage: Stage, jobs: list[Job], store: Store, folder: Path, bad: Sequ
     left_out = [*sequences, *_left_out(stage, jobs, store)]
     if left_out:
         manifest.write_table(paths.left_out(folder), left_out, list(left_out[0]))
-    rows = _clip_rows(jobs, store) if stage.per == "item" else [{"clip": job.name, "key": job.key} for job in jobs]
+    if stage.per == "item":
+        rows = [row for job in jobs for row in clips_of_item(store, job.key)]
+    else:
+        rows = [{"clip": job.name, "key": job.key} for job in jobs]
     if left_out and not rows:
         # without `frames 0 to 29: `
         reasons = Counter(row["reason"].partition(": ")[2] or row["reason"] for row in left_out)
@@ -160,23 +167,6 @@ def publish(stage: Stage, jobs: list[Job], store: Store, folder: Path, bad: Sequ
             table.unlink(missing_ok=True)
     manifest.write(folder, rows)  # last, since a folder without it is incomplete
     return len(left_out) - len(sequences)
-
-
-def _clip_rows(jobs: list[Job], store: Store) -> list[dict[str, Any]]:
-    """Returns the clips of all source items.
-
-    The key of a clip is derived from that of its item, unless it has its own.
-    """
-    return [
-        {
-            "clip": row["clip"],
-            "key": row.pop("key", "") or key_of({"item": job.key, "clip": row["clip"]}),
-            "item_key": job.key,
-            **row,
-        }
-        for job in jobs
-        for row in manifest.table(paths.clips_table(store.path(job.key)))
-    ]
 
 
 def _left_out(stage: Stage, jobs: list[Job], store: Store) -> list[dict[str, Any]]:

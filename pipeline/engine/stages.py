@@ -1,41 +1,39 @@
-"""Lists the stages and their functions.
+"""Lists the stages and their functions. dvc.yaml is written from this table: see pipeline/project/stage_files.py.
 
 The parameters of a function say what the stage needs:
-    the name of a stage           the folder with its results, or None if the data set does not have them (backend:
-                                  null).
-                                  If both stages work clip by clip, it is the folder of the clip.
-    maps                          the folders of the stages in MAPS
-    any name, type params.X       the section X of params.yaml
-    item, clip or split           what this call works on
-    root                          the folder of the raw files
-    task                          the task of the data set: see pipeline/params/tasks.py
-    own_labels                    the folder data/NAME.labels, which `vid2vid label` writes, or None
-    method and seed               a method of pipeline/tables/methods.py and a random seed, if the stage trains each of
-                                  them
-    out                           the folder for the result
-    work                          a folder for checkpoints; it is kept if the run is interrupted
-    phases                        a folder for states that trainings with other settings of `train` share; it stays
-                                  afterwards
-    watch                         a folder for progress, such as the curves of a training
-    made_by                       everything that the result depends on, to be saved with it
-    for_clips                     computes a part of the result for each clip, on all workers, and stores it: see
-                                  parts.py
-    device                        cpu or cuda
-    stage, dataset_name           the names of the stage and the data set
-    bar                           the title of a progress bar; only commands pass it
+    the name of a stage      the folder with its results, or None if the data set has none (backend: null).
+                             If both stages work clip by clip, it is the folder of the clip.
+    maps                     the folders of the stages in MAPS
+    any name, type params.X  the section X of params.yaml
+    item, clip or split      what this call works on
+    root                     the folder of the raw files
+    task                     the task of the data set: see pipeline/params/tasks.py
+    own_labels               the folder data/NAME.labels, which `vid2vid label` writes, or None
+    method and seed          a method of pipeline/tables/methods.py and a random seed, if the stage trains each
+    out                      the folder for the result
+    work                     a folder for checkpoints; it is kept if the run is interrupted
+    phases                   a folder for states that trainings with other settings of `train` share; it stays
+    watch                    a folder for progress, such as the curves of a training
+    made_by                  everything that the result depends on, to be saved with it
+    for_clips                computes and stores a part of the result for each clip, on all workers: see parts.py
+    device                   cpu or cuda
+    stage, dataset_name      the names of the stage and the data set
+    bar                      the title of a progress bar; only commands pass it
 """
 
 import ast
 import importlib
 import shutil
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
-from typing import Literal
+from functools import cache
+from pathlib import Path
+from typing import Literal, NamedTuple
 
 from pipeline import applications, params, paths
 from pipeline.errors import InputError, did_you_mean
 from pipeline.extraction.backends import uses_segmentation_model
-from pipeline.fingerprint import syntax_tree
+from pipeline.fingerprint import reached, syntax_tree
 from pipeline.io import manifest
 from pipeline.params.file import Params, load
 from pipeline.params.tasks import Application
@@ -54,8 +52,7 @@ class Stage:
     function: str
     """The function that does the work, as `module:function`."""
     per: Literal["item", "clip", "split", "method", "dataset"]
-    """What one call works on: a source item (a video or a folder of images), a clip, a split, a method, or the whole
-    data set."""
+    """What one call works on. An item is a video or a folder of images."""
     version: int = 1
     """Raise it when a change of the code changes results, so that they are computed again. It is part of their keys."""
     only_for: tuple[tuple[int, Application], ...] = ()
@@ -69,6 +66,10 @@ class Stage:
     """Whether torchrun can compute one call in several processes, one per GPU."""
     files: tuple[str, ...] = ()
     """Files without which a result is incomplete, if it has several."""
+    has_metrics: bool = False
+    """Whether it writes metrics.json, which `dvc metrics` shows."""
+    dvc_file: Path = paths.DVC_YAML
+    """A plain `dvc repro` runs only the stages of dvc.yaml."""
 
     def version_for(self, application: Application | None, version: int | None = None) -> int:
         """Returns the version that counts in the keys of a data set.
@@ -101,16 +102,8 @@ class Stage:
         return function
 
     def parameters(self) -> dict[str, str]:
-        """Returns names and annotations of the function's parameters.
-
-        Parses the source, because importing torch takes seconds.
-        """
-        module, name = self.function.split(":")
-        function = next(
-            node for node in syntax_tree(module).body if isinstance(node, ast.FunctionDef) and node.name == name
-        )
-        arguments = [*function.args.args, *function.args.kwonlyargs, *filter(None, [function.args.kwarg])]
-        return {argument.arg: ast.unparse(argument.annotation) for argument in arguments if argument.annotation}
+        """Returns names and annotations of the function's parameters."""
+        return _parameters(self.function)
 
     def reads(self) -> list[str]:
         """Returns the stages whose results this one needs."""
@@ -124,17 +117,29 @@ class Stage:
         """
         found = {}
         for name, annotation in self.parameters().items():
-            match ast.parse(annotation, mode="eval").body:
-                case ast.Attribute(ast.Name("params"), cls) if getattr(params, cls) in params.SECTIONS.values():
-                    found[name] = getattr(params, cls)
-                case ast.BinOp(ast.Attribute(ast.Name("params"), cls)) if getattr(params, cls) is params.SECTIONS.get(
-                    self.name
-                ):
-                    found[name] = getattr(params, cls)
+            written = annotation.removesuffix(" | None")
+            cls = next((cls for cls in params.SECTIONS.values() if written == f"params.{cls.__name__}"), None)
+            if cls and (written == annotation or cls is params.SECTIONS.get(self.name)):
+                found[name] = cls
         return found
+
+    def settings(self) -> list[str]:
+        """Returns the names of the sections that decide which results the stage has."""
+        of_jobs = {"item": ["source"], "method": ["tables"]}.get(self.per, [])
+        return [*map(params.section_name, self.sections().values()), *of_jobs]
 
     def takes(self, name: str) -> bool:
         return name in self.parameters()
+
+
+@cache
+def _parameters(function: str) -> dict[str, str]:
+    """Parses the source, because importing torch takes seconds."""
+    module, name = function.split(":")
+    definitions = (node for node in syntax_tree(module).body if isinstance(node, ast.FunctionDef))
+    signature = next(node.args for node in definitions if node.name == name)
+    arguments = [*signature.args, *signature.kwonlyargs, *filter(None, [signature.kwarg])]
+    return {argument.arg: ast.unparse(argument.annotation) for argument in arguments if argument.annotation}
 
 
 STAGES = {
@@ -143,9 +148,9 @@ STAGES = {
         Stage("clips", "pipeline.clips.clips:run_item", per="item"),
         Stage("segmentation_model", "pipeline.extraction.segmentation_model:run", per="dataset", uses="labelled"),
         Stage("segmentation", "pipeline.extraction.segmentation:run_clip", per="clip"),
-        Stage("segmentation_scores", "pipeline.extraction.segmentation_scores:run", per="dataset"),
-        Stage("instances", "pipeline.extraction.instances:run_clip", per="clip"),
+        Stage("segmentation_scores", "pipeline.extraction.segmentation_scores:run", per="dataset", has_metrics=True),
         Stage("optical_flow", "pipeline.extraction.optical_flow:run_clip", per="clip"),
+        Stage("instances", "pipeline.extraction.instances:run_clip", per="clip"),
         Stage("pose", "pipeline.extraction.pose:run_clip", per="clip"),
         Stage("edges", "pipeline.extraction.edges:run_clip", per="clip"),
         Stage("quality", "pipeline.dataset.quality:run_clip", per="clip"),
@@ -169,12 +174,47 @@ STAGES = {
             only_test=True,
             files=("frames.zip",),
         ),
-        Stage("evaluate", "pipeline.evaluation.evaluate:run", per="dataset", version=3),
+        Stage("evaluate", "pipeline.evaluation.evaluate:run", per="dataset", version=3, has_metrics=True),
         Stage("report", "pipeline.report.report:run", per="dataset", version=3, only_for=((3, "edit"),), files=PAGE),
-        Stage("methods", "pipeline.tables.methods:run", per="method", distributed=True),
-        Stage("tables", "pipeline.tables.tables:run", per="dataset", version=3, files=PAGE),
+        Stage("methods", "pipeline.tables.methods:run", per="method", distributed=True, dvc_file=paths.TABLES_DVC_YAML),
+        Stage(
+            "tables", "pipeline.tables.tables:run", per="dataset", version=3, files=PAGE, dvc_file=paths.TABLES_DVC_YAML
+        ),
     )
 }
+"""Each stands after those that it reads."""
+
+
+class Target(NamedTuple):
+    """A stage of a data set."""
+
+    stage: str
+    dataset: str
+
+    @property
+    def folder(self) -> Path:
+        return paths.stage(self.dataset, self.stage)
+
+    def reads(self, all_params: Params) -> list["Target"]:
+        """A data set can use the segmentation model of another one."""
+        owners = {"segmentation_model": all_params.entry(self.dataset).segmentation.weights_from}
+        return [Target(name, owners.get(name, self.dataset)) for name in STAGES[self.stage].reads()]
+
+    def __str__(self) -> str:
+        return f"{self.stage}@{self.dataset}"
+
+
+def with_upstream(targets: Iterable[Target], all_params: Params) -> list[Target]:
+    """Returns the targets and all stages that they depend on, in an order in which they can run."""
+    found = reached(targets, lambda target: target.reads(all_params))
+    return sorted(found, key=lambda target: ([*STAGES].index(target.stage), target.dataset))
+
+
+def input_folders(stage: Stage, dataset: str, all_params: Params) -> dict[str, Path]:
+    """Returns the output folder of each stage that this one reads, except for maps that the data set lacks."""
+    sections = (one for _, one in all_params.entry(dataset) if isinstance(one, params.OptionalBackend))
+    lacking = {params.section_name(type(section)) for section in sections if section.backend is None}
+    return {one.stage: one.folder for one in Target(stage.name, dataset).reads(all_params) if one.stage not in lacking}
 
 
 def require_stage(name: str) -> None:
@@ -191,7 +231,7 @@ def skip_if_unused(stage: str, dataset: str) -> bool:
     folder = paths.stage(dataset, stage)
     shutil.rmtree(folder, ignore_errors=True)
     manifest.write(folder, [])
-    if stage == "segmentation_scores":
+    if STAGES[stage].has_metrics:
         (folder / "metrics.json").write_text("{}\n")  # DVC needs it
     return True
 

@@ -15,6 +15,8 @@ from pipeline.io import outputs, tables
 NUMBERS = frozenset({"first_frame", "num_frames", "labelled", "height", "width"})
 """Columns with whole numbers."""
 
+Row = dict[str, Any]
+
 WHOLE = "*"
 """The value of the column `clip` for a result of the whole data set.
 For a result of a split, it is the name of the split."""
@@ -31,7 +33,7 @@ def write_table(path: Path, rows: Sequence[Mapping[str, Any]], columns: Sequence
         writer.writerows({name: tables.safe(value) for name, value in row.items()} for row in rows)
 
 
-def read(folder: Path) -> list[dict[str, Any]]:
+def read(folder: Path) -> list[Row]:
     """Returns rows with the columns clip and key. The stage `clips` has more: see pipeline/clips/clips.py."""
     path = paths.manifest(folder)
     if not path.is_file():
@@ -39,7 +41,7 @@ def read(folder: Path) -> list[dict[str, Any]]:
     return table(path)
 
 
-def table(path: Path) -> list[dict[str, Any]]:
+def table(path: Path) -> list[Row]:
     """Reads a table with the column `clip`. The columns in NUMBERS are converted to int."""
     with unreadable(f"{path}: is damaged; run the stage again"), path.open(newline="", encoding="utf-8") as file:
         return [
@@ -51,7 +53,7 @@ def table(path: Path) -> list[dict[str, Any]]:
         ]
 
 
-def left_out(clips_folder: Path) -> list[dict[str, Any]]:
+def left_out(clips_folder: Path) -> list[Row]:
     """Returns the clips that could not be used: columns item_key (key of the source item), clip, split, num_frames,
     reason.
     """
@@ -64,6 +66,6 @@ def keys(folder: Path) -> dict[str, str]:
     return {row["clip"]: row["key"] for row in read(folder)}
 
 
-def clips(clips_folder: Path, split: str | None = None) -> list[dict[str, Any]]:
+def clips(clips_folder: Path, split: str | None = None) -> list[Row]:
     """Returns the clips of a data set, or of one split."""
     return [row for row in read(clips_folder) if split in (None, row["split"])]

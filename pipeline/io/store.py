@@ -5,13 +5,15 @@
 .store/work/<key>/      checkpoints of an unfinished result
 .store/phases/<key>/    the last state of each phase of a training (see training/phase_cache.py)
 .store/planned/<stage>@<dataset>/  manifest of a stage that has not finished
+.store/records/         what the output of each stage was made from (see engine/records.py)
 .store/tmp/             results that are being written
 .store/locks/           lock files, which keep runs from disturbing each other
-.store/scans/           hashes of raw files (see raw_files.py)
+.store/scans/           what is known of raw files, such as their hashes (see raw_files.py)
 """
 
 import fcntl
 import json
+import os
 import shutil
 import time
 import uuid
@@ -20,6 +22,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from pipeline import paths
 from pipeline.errors import InputError
 from pipeline.fingerprint import key_of
 from pipeline.io.outputs import link_or_copy, move_finished
@@ -46,6 +49,9 @@ class Store:
     def path(self, key: str) -> Path:
         return self.root / key[:2] / key
 
+    def record(self, stage: str, dataset: str) -> Path:
+        return self.root / "records" / f"{stage}@{dataset}.json"
+
     def has(self, key: str, needed: Sequence[str] = ()) -> bool:
         """Returns whether the result is there with all of its files.
 
@@ -54,23 +60,28 @@ class Store:
         """
         entry = self.path(key)
         try:
-            if not (entry / SIZES).exists():
-                return is_complete(entry, needed)
-            return all(
-                (entry / name).stat().st_size == size for name, size in json.loads((entry / SIZES).read_text()).items()
-            )
-        except (FileNotFoundError, ValueError):
+            sizes = json.loads((entry / SIZES).read_bytes())
+        except FileNotFoundError:
+            return is_complete(entry, needed)
+        except ValueError:
             return False
+        return all(size_of(f"{entry}/{name}") == size for name, size in sizes.items())
 
     def keys(self) -> Iterator[str]:
         """Yields the keys of all finished results."""
         return (entry.name for entry in self.root.glob("[0-9a-f][0-9a-f]/*") if entry.is_dir())
 
+    def unfinished(self) -> set[str]:
+        """Returns the keys of the trainings that have saved a state, but have not finished."""
+        return {work.name for work in self.root.glob("work/*") if paths.training_state(work).is_file()}
+
+    def work_path(self, key: str) -> Path:
+        return self.root / "work" / key
+
     def work(self, key: str) -> Path:
-        """Returns a folder for checkpoints. It is removed when the result is finished."""
-        folder = self.root / "work" / key
-        folder.mkdir(parents=True, exist_ok=True)
-        return folder
+        """Creates the folder for checkpoints. It is removed when the result is finished."""
+        self.work_path(key).mkdir(parents=True, exist_ok=True)
+        return self.work_path(key)
 
     @contextmanager
     def writing(self, key: str, needed: Sequence[str] = ()) -> Iterator[Path]:
@@ -98,7 +109,7 @@ class Store:
             except OSError:
                 if not entry.is_dir():  # otherwise another process has stored the same result
                     raise
-            shutil.rmtree(self.root / "work" / key, ignore_errors=True)
+            shutil.rmtree(self.work_path(key), ignore_errors=True)
         finally:
             shutil.rmtree(unfinished, ignore_errors=True)
 
@@ -153,7 +164,25 @@ def files_in(folder: Path) -> list[Path]:
     return sorted(file for file in folder.rglob("*") if file.is_file())
 
 
+def size_of(file: str) -> int | None:
+    """Returns None if the file is missing. With thousands of results, text is seconds faster than Path."""
+    try:
+        return os.stat(file).st_size  # noqa: PTH116
+    except (FileNotFoundError, NotADirectoryError):
+        return None
+
+
+def entries_in(folder: Path | os.DirEntry[str]) -> Iterator[os.DirEntry[str]]:
+    """Yields all files, links and folders at any depth. Nothing if the folder is missing."""
+    with suppress(FileNotFoundError, NotADirectoryError):
+        for entry in list(os.scandir(folder)):
+            yield entry
+            if entry.is_dir(follow_symlinks=False):
+                yield from entries_in(entry)
+
+
 def is_complete(folder: Path, needed: Sequence[str]) -> bool:
     """Returns whether a folder is not empty, and has the `needed` files and no broken link."""
-    found = list(folder.rglob("*"))
-    return bool(found) and all(path.exists() for path in found) and all((folder / name).is_file() for name in needed)
+    found = list(entries_in(folder))
+    has_broken_link = any(not (entry.is_file() or entry.is_dir()) for entry in found)
+    return bool(found) and not has_broken_link and all((folder / name).is_file() for name in needed)

@@ -31,10 +31,10 @@ def load_weights(network: nn.Module, path: Path, rename: Callable[[str], str] = 
         network.load_state_dict({rename(name.removeprefix("module.")): tensor for name, tensor in weights.items()})
 
 
-def read_state(path: Path) -> dict[str, Any]:
-    """Reads a file written by `save_state`."""
+def read_state(path: Path, *, lazily: bool = False) -> dict[str, Any]:
+    """Reads a file written by `save_state`. `lazily`: tensors are read only if they are used."""
     with unreadable(f"{path}: this checkpoint is damaged; remove it to start again"):
-        return torch.load(path, map_location="cpu", weights_only=True)
+        return torch.load(path, map_location="cpu", weights_only=True, mmap=lazily)
 
 
 def save_state(path: Path, state: dict[str, Any]) -> None:

@@ -124,7 +124,7 @@ class Params:
         if missing := [section for section in params.SECTIONS if section not in own]:
             raise InputError(f"{where}.{missing[0]} is missing: add `{missing[0]}: {{}}`")
         shared = {section: self._values.get(section) for section in params.SECTIONS}
-        entry = _checked(params.Entry, _merge(shared, own), where)
+        entry = _checked(params.Entry, merge(shared, own), where)
         known = self.datasets() if group == "datasets" else [*self.datasets(), *self.catalog()]
         if entry.segmentation.weights_from not in known:
             raise InputError(
@@ -171,7 +171,7 @@ def parse(text: str, path: Path) -> Params:
     return Params(yaml_file.values(text, path), path)
 
 
-def _merge(shared: Any, own: Any) -> Any:
+def merge(shared: Any, own: Any) -> Any:
     """Replaces defaults (`shared`) by a data set's own settings, at any depth.
 
     If it sets a back-end, the default options are dropped.
@@ -180,7 +180,7 @@ def _merge(shared: Any, own: Any) -> Any:
         return own
     if own.get("backend", shared.get("backend")) != shared.get("backend"):
         shared = {**shared, "options": {}}
-    return {**shared, **{key: _merge(shared.get(key), value) for key, value in own.items()}}
+    return {**shared, **{key: merge(shared.get(key), value) for key, value in own.items()}}
 
 
 def _checked(cls: type[T], values: Any, where: str) -> T:

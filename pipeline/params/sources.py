@@ -1,7 +1,7 @@
 """`datasets.NAME.source`: where the frames come from. docs/guide/own-data.md shows the folder layouts."""
 
 from pathlib import Path
-from typing import Annotated, Literal
+from typing import Annotated, Literal, get_args
 
 from pydantic import Field, PositiveFloat, model_validator
 
@@ -233,6 +233,7 @@ class Apolloscape(Section):
 
 
 Source = SampleStreet | Frames | Videos | FaceForensics | Paired | Cityscapes | Apolloscape | Edit
+SOURCE_KINDS = [get_args(source.model_fields["kind"].annotation)[0] for source in get_args(Source)]
 
 
 def raw_path(source: Source) -> Path | None:
@@ -255,6 +256,12 @@ def other_paths(source: Source) -> dict[str, Path]:
     if isinstance(source, Frames | VideoFiles):
         named["sequences"] = source.sequences
     return {setting: paths.raw(path) for setting, path in named.items() if path}
+
+
+def palette_file(source: Source) -> Path | None:
+    """Returns the file of the source's palette, unless that is built in."""
+    palette = source.palette if isinstance(source, Frames | Paired) else None
+    return paths.raw(palette) if palette and palette.lower().endswith((".yaml", ".yml")) else None
 
 
 def cuts_out(source: Source) -> bool:

@@ -1,26 +1,17 @@
-"""Creates a project in the current folder: params.yaml, and what DVC needs.
-
-This repository is a project, too.
-In other projects, the stages in dvc.yaml call the installed command `vid2vid` and do not depend on files of the code.
-Instead they depend on the versions of the stages, which `vid2vid update` raises in params.yaml.
-"""
+"""Creates a project in the current folder: params.yaml, and what DVC needs."""
 
 import os
 import re
 import shutil
 import subprocess
 import sys
-from io import StringIO
 from pathlib import Path
-from typing import Any
-
-from ruamel.yaml import YAML
 
 from pipeline import paths
 from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError
 from pipeline.extraction.backends import raised_versions
-from pipeline.project import machine
+from pipeline.project import machine, stage_files
 
 IGNORED_BY_GIT = ("/.prefect/", "/.store", "/dvc_plots/", "/reports/*.backends/", "/runs/")
 IGNORED_BY_DVC = ("/.prefect", "/.store", "/runs")
@@ -40,11 +31,6 @@ PARAMS_BEGINNING = """\
 datasets: {}
 
 """
-DVC_BEGINNING = """\
-# The stages of the pipeline, for every data set under `datasets` in params.yaml.
-# `vid2vid update` writes this file. Put stages of your own into another dvc.yaml, in a subfolder.
-
-"""
 
 
 def create_if_missing() -> None:
@@ -54,7 +40,7 @@ def create_if_missing() -> None:
     """
     if paths.PARAMS.exists():
         return
-    if paths.DVC_YAML.exists() and DVC_BEGINNING not in paths.DVC_YAML.read_text(encoding="utf-8"):
+    if paths.DVC_YAML.exists() and stage_files.IN_PROJECT not in paths.DVC_YAML.read_text(encoding="utf-8"):
         raise InputError(f"{paths.DVC_YAML} belongs to another project: run the command in a folder without this file")
     has_git = shutil.which("git") is not None
     problem = _git("rev-parse", "--git-dir") if has_git else ""
@@ -73,7 +59,7 @@ def create_if_missing() -> None:
         Path(name).write_text(files[name])
     _add_lines(Path(".gitignore"), IGNORED_BY_GIT)
     _add_lines(Path(".dvcignore"), IGNORED_BY_DVC)
-    write_stages()
+    stage_files.write()
     paths.PARAMS.write_text(new_params(), encoding="utf-8")
     if new_repository:
         problem = _commit([str(paths.PARAMS), str(paths.DVC_YAML), ".gitignore", ".dvcignore", *new])
@@ -117,29 +103,6 @@ def new_params() -> str:
 
 def installed_versions() -> dict[str, int]:
     return {name: stage.version for name, stage in STAGES.items()} | raised_versions()
-
-
-def write_stages(file: Path = paths.DVC_YAML) -> None:
-    """`file` is that of the release with the same name."""
-    content = YAML(typ="safe").load(paths.release(str(file)).read_text(encoding="utf-8"))
-    for name, stage in content["stages"].items():
-        stage["do"] = _without_code(name, stage["do"])
-    text, yaml = StringIO(), YAML()
-    yaml.width, yaml.representer.ignore_aliases = 140, lambda _: True
-    yaml.dump(content, text)
-    file.parent.mkdir(exist_ok=True)
-    file.write_text(DVC_BEGINNING + text.getvalue(), encoding="utf-8")
-
-
-def _without_code(name: str, stage: dict[str, Any]) -> dict[str, Any]:
-    outputs = (f"{paths.DATA}/", f"{paths.REPORTS}/")
-    versions = [name, *(backend for backend in raised_versions() if backend.startswith(f"{name}_"))]
-    return {
-        **stage,
-        "cmd": f"vid2vid stage {name} --dataset ${{key}}",
-        "deps": [dependency for dependency in stage["deps"] if dependency.startswith(outputs)],
-        "params": [*stage.get("params", []), *(f"versions.{one}" for one in versions)],
-    }
 
 
 def _add_lines(path: Path, lines: tuple[str, ...]) -> None:

@@ -7,6 +7,7 @@ FOLDER/<key>/<step>/          hard links to the training's work folder after thi
 import json
 import shutil
 from bisect import bisect_left
+from collections.abc import Iterator
 from itertools import accumulate
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -15,13 +16,17 @@ from typing import Any
 from pipeline import params, paths
 from pipeline.fingerprint import key_of
 from pipeline.io import outputs
-from pipeline.io.torch_files import read_state
 from pipeline.params.training import PhaseSettings
 from pipeline.progress import notice
 
 ONLY_SHOWN = {"log_every", "preview_every"}
 """They count in the key of the result, but change no weight."""
 SETTINGS = "settings.json"
+MACHINE = "machine."
+OTHER_MACHINE = (
+    "goes on with another device or number of threads, so its result is not equal, bit for bit, "
+    "to that of an uninterrupted training"
+)
 
 Settings = dict[str, Any]
 """By their whole name, such as train.generator.width."""
@@ -36,19 +41,23 @@ class PhaseCache:
         shared = {name: value for name, value in p.counted().items() if name not in ONLY_SHOWN | of_phases}
         if p.validation.every:  # it uses the window of the last phase in all phases
             shared["window_frames"] = p.window_frames
-        self._settings = [_flat({"train": shared, "machine": machine}), *(phase.counted() for phase in p.phases())]
+        self._machine = _flat(machine, MACHINE)
+        self._settings = json.loads(json.dumps([_flat({"train": shared}), *(phase.counted() for phase in p.phases())]))
         """First those that all phases share, then those of each phase."""
 
     def folder_of(self, phase: int) -> Path:
-        """Phases are counted from 1."""
-        return self._folder / key_of({"settings": self._settings[: phase + 1]})[:16]
+        """Returns where this machine keeps its state. Phases are counted from 1."""
+        return self._folder / key_of({"settings": self._up_to(phase)})[:16]
+
+    def _up_to(self, phase: int) -> list[Settings]:
+        return [self._settings[0] | self._machine, *self._settings[1 : phase + 1]]
 
     def keep(self, work: Path, step: int) -> None:
         """Replaces the state of the step's phase by the one that has just been saved."""
         phase = bisect_left(self._ends, step) + 1
         folder = self.folder_of(phase)
         with outputs.replacing(folder / SETTINGS) as new:
-            new.write_text(json.dumps(self._settings[: phase + 1]))
+            new.write_text(json.dumps(self._up_to(phase)))
         _link_folder(work, folder / f"{step:010d}")
         for older in _states(folder)[:-1]:
             shutil.rmtree(older, ignore_errors=True)
@@ -58,26 +67,40 @@ class PhaseCache:
 
         Says where the training goes on.
         """
-        own_step = read_state(paths.training_state(work))["step"] if paths.training_state(work).is_file() else 0
-        states = [state for phase in range(1, len(self._ends) + 1) for state in _states(self.folder_of(phase))]
-        step = int(states[-1].name) if states else 0
+        own_step, step = saved_step(work), self.latest_step()
         if step > own_step:
+            phase = bisect_left(self._ends, step) + 1
+            states = [state for state in self._usable() if int(state.name) == step]
+            state = max(states, key=lambda state: state.parent == self.folder_of(phase))
             shutil.rmtree(work, ignore_errors=True)
-            _link_folder(states[-1], work)
+            _link_folder(state, work)
             where = "after" if step in self._ends else "in"
-            notice(
-                f"{stage}: goes on from an earlier training, "
-                f"{where} phase {bisect_left(self._ends, step) + 1} of {len(self._ends)}"
-            )
+            notice(f"{stage}: goes on from an earlier training, {where} phase {phase} of {len(self._ends)}")
+            if state.parent != self.folder_of(phase):
+                notice(f"{stage}: {OTHER_MACHINE}")
         if not own_step and (reason := self._why_no_further(step)):
             notice(f"{stage}: {reason}")
+
+    def latest_step(self) -> int:
+        """Returns the step of the latest state that these settings lead to, on any machine. 0 if there is none."""
+        return max((int(state.name) for state in self._usable()), default=0)
+
+    def _usable(self) -> list[Path]:
+        same = (folder for folder, settings in self._kept() if settings == self._settings[: len(settings)])
+        return [state for folder in same for state in _states(folder)]
+
+    def _kept(self) -> Iterator[tuple[Path, list[Settings]]]:
+        """Yields the folder of each phase of all trainings, with its settings, except those of the machine."""
+        for file in self._folder.glob(f"*/{SETTINGS}"):
+            shared, *phases = json.loads(file.read_text())
+            yield file.parent, [{name: shared[name] for name in shared if not name.startswith(MACHINE)}, *phases]
 
     def _why_no_further(self, step: int) -> str:
         """Compares the settings with those of the most similar training that has got beyond this step."""
         found = []
-        for file in self._folder.glob(f"*/{SETTINGS}"):
-            if any(int(state.name) > step for state in _states(file.parent)):
-                pairs = enumerate(zip(self._settings, json.loads(file.read_text()), strict=False))
+        for folder, settings in self._kept():
+            if any(int(state.name) > step for state in _states(folder)):
+                pairs = enumerate(zip(self._settings, settings, strict=False))
                 found += [(phase, self._changes(phase, old)) for phase, (new, old) in pairs if new != old][:1]
         if not found:
             return ""
@@ -92,6 +115,15 @@ class PhaseCache:
             hint = " (a phase that does not list it has the value of the last phase)" * may_be_inherited
             changes.append(f"{'its ' * (phase > 0)}{name} is {now}, and was {before}{hint}")
         return changes
+
+
+def saved_step(work: Path) -> int:
+    """Returns the step of the state in a work folder, or 0 if it has none."""
+    if not paths.training_state(work).is_file():
+        return 0
+    from pipeline.io.torch_files import read_state  # torch takes seconds, which a dry run mostly saves
+
+    return read_state(paths.training_state(work), lazily=True)["step"]
 
 
 def _states(folder: Path) -> list[Path]:

@@ -5,6 +5,7 @@ import errno
 import pytest
 
 from flows import dvc_commands, environment
+from pipeline.engine.stages import Target
 from tests.flows.tiny_project import DATASET, REPOSITORY, Project
 
 pytestmark = pytest.mark.slow
@@ -26,15 +27,16 @@ def test_dvc_works_on_a_drive_without_locks(project: Project, monkeypatch: pytes
     assert project.run("flows.quiet_dvc", *dvc_commands.REPRO, f"clips@{DATASET}").returncode == 0
 
 
-def test_a_flow_learns_the_graph_and_how_each_stage_ended(project: Project, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_flow_learns_how_each_stage_ended(project: Project, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(project.root)
     monkeypatch.setenv("PYTHONPATH", str(REPOSITORY))
     monkeypatch.setenv(environment.API_URL, "")
     project.raw(one="1", two="bad")
-    clips, segmentation = f"clips@{DATASET}", f"segmentation@{DATASET}"
-    assert dvc_commands.upstream_stages(segmentation) == {clips: set(), segmentation: {clips}}
-
-    results = [dvc_commands.repro(stage, variables={}, log=lambda line: None) for stage in (clips, clips, segmentation)]
-    assert [done.result for done in results] == ["ran", "unchanged", "failed"]
-    assert results[0].counts.startswith("2 computed, 0 reused, 0 failed in ")
-    assert results[2].errors == "two: the labels are upside down"
+    stages = [Target(name, DATASET) for name in ("clips", "segmentation", "optical_flow")]
+    first, second = (
+        list(dvc_commands.repro(some, force=False, variables={}, log=lambda line: None).values())
+        for some in (stages[:1], stages)
+    )
+    assert [done.result for done in first + second] == ["ran", "unchanged", "failed", "not run"]
+    assert first[0].counts.startswith("2 computed, 0 reused, 0 failed in ")
+    assert second[1].errors == "two: the labels are upside down"

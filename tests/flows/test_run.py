@@ -53,7 +53,7 @@ def test_the_reason_of_dvc_is_printed_but_not_its_advice(project: Project) -> No
     done = project.run(*run)
     assert done.returncode == 0 and done.stdout.count("\n") == 1 and f"clips@{DATASET}: 1 computed" in done.stdout
     project.raw(one="bad")
-    failed = project.run("flows.quiet_dvc", *REPRO, f"segmentation@{DATASET}")
+    failed = project.run("flows.quiet_dvc", *REPRO, f"clips@{DATASET}", f"segmentation@{DATASET}")
     assert failed.returncode == 1 and "the labels are upside down" in failed.stderr and "ERROR" not in failed.stderr
     (project.root / "dvc.lock").write_text("<<<<<<< HEAD\nschema: 1\n=======\n")
     unreadable = project.run(*run)

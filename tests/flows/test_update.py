@@ -41,7 +41,7 @@ def test_an_update_keeps_results_and_says_what_would_run_again(project, monkeypa
     monkeypatch.setitem(STAGES, "synthesize", replace(STAGES["synthesize"], version=2, only_for=()))
     assert update.run() == 0
     printed = capsys.readouterr().out.splitlines()
-    assert printed[1] == "synthesize@small would run again: version 2 (was 1)"
+    assert printed[1] == "synthesize@small would run again: its version is 2 (was 1)"
     assert {line.split("@")[0] for line in printed[1:]} == {"synthesize", "evaluate", "report"}
     assert "versions.synthesize" in status()
     assert paths.manifest(project / "data/small/synthesize").exists()

@@ -18,7 +18,7 @@ from flows import stage
 from pipeline import fingerprint
 from pipeline.__main__ import main
 from pipeline.clips.sources import Item
-from pipeline.engine import plan, preflight, stages
+from pipeline.engine import dry_run, plan, preflight, stages
 from pipeline.engine.stages import Stage
 from pipeline.errors import InputError
 
@@ -107,7 +107,9 @@ for tiny_stage in (
     stages.STAGES[tiny_stage.name] = tiny_stage
 stage.MODULE = "tests.flows.tiny_pipeline"
 fingerprint.reached_modules = lambda *_: []
-plan.items_of = lambda source, files: [Item(Path(file).stem, source.kind, (file,), {}) for file in files]
+plan.items_of = dry_run.items_of = lambda source, files: [
+    Item(Path(file).stem, source.kind, (file,), {}) for file in files
+]
 preflight.check = lambda *_: None
 
 if __name__ == "__main__":

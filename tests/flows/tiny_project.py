@@ -14,6 +14,7 @@ from flows import environment
 from pipeline.clips import raw_files
 
 REPOSITORY = Path(__file__).parents[2]
+AT_START = Path(__file__).with_name("at_start")
 DATASET, IN_CATALOG = "tiny-street", "famous-street"
 
 STAGES = {
@@ -43,7 +44,8 @@ class Project:
 
     def start(self, *module: str, output: IO[str] | None = None) -> subprocess.Popen[str]:
         """Starts `python -m ...` in the project. All output goes to `output`, if given."""
-        variables = environment.variables(PYTHONPATH=str(REPOSITORY), **{environment.API_URL: ""}) | self.variables
+        variables = environment.variables(PYTHONPATH=f"{REPOSITORY}:{AT_START}", TINY_STAGES="1")
+        variables |= {environment.API_URL: "", **self.variables}
         to: Any = (
             {"stdout": output, "stderr": subprocess.STDOUT}
             if output

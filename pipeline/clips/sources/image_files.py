@@ -1,6 +1,7 @@
 """Reads sequences of images, and image files with their ground truth: labels, instances and others."""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -9,6 +10,7 @@ import numpy as np
 from jaxtyping import UInt8
 
 from pipeline import paths
+from pipeline.clips import raw_files
 from pipeline.clips.sources import Footage, Item, SourceFrame
 from pipeline.errors import BadFootage, InputError
 from pipeline.io import folders
@@ -37,7 +39,8 @@ def parameters(
     root = folders.root(paths.raw(folder))
     conversion = read_conversion(root / files[0]) if files else {}
     if palette and (labels := [root / file for file in truth.get("label", {}).values()]):
-        conversion |= label_files.read_conversion(labels, Palette(**palette))
+        read = partial(label_files.read_conversion, labels, Palette(**palette))
+        conversion |= raw_files.remembered(read, label_files.some(labels), palette)
     if files and "keypoints" in truth:
         conversion |= keypoint_files.read_conversion(
             [root / file for file in truth["keypoints"].values()], root / files[0]

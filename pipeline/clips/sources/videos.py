@@ -7,7 +7,7 @@ from math import ceil
 from pathlib import Path, PurePosixPath
 
 from pipeline import params, paths
-from pipeline.clips import scene_cuts, splits, trimming
+from pipeline.clips import raw_files, scene_cuts, splits, trimming
 from pipeline.clips.sources import Footage, Item, SourceFrame, item_name
 from pipeline.errors import BadFootage, InputError
 from pipeline.io import folders, video
@@ -98,7 +98,8 @@ def parameters(source: params.VideoFiles, file: str, test_frames: splits.TestFra
 
     Only the key of the results needs `conversion`, which says what the first release read wrongly.
     """
-    conversion = video.read_conversion(folders.root(paths.raw(source.path)) / file)
+    path = folders.root(paths.raw(source.path)) / file
+    conversion = raw_files.remembered(partial(video.read_conversion, path), [path])
     found = {
         "test_frames": test_frames,
         "frames_per_second": source.frames_per_second,

@@ -99,3 +99,16 @@ def test_broken_links_and_invalid_names_raise(project):
     link.rename(project / "raw" / os.fsdecode(b"caf\xe9.mp4"))
     with pytest.raises(InputError, match="the file name is not UTF-8 text: rename it"):
         raw_files.run("mine", project / "raw")
+
+
+def test_a_file_is_read_again_only_if_it_or_the_settings_change(project):
+    (paths.store() / "scans").mkdir(parents=True)
+    file, calls = project / "a.txt", []
+
+    def found(settings):
+        return raw_files.remembered(lambda: calls.append(1) or {"text": file.read_text()}, [file], settings)["text"]
+
+    file.write_text("1")
+    assert (found("a"), found("a"), len(calls)) == ("1", "1", 1)
+    file.write_text("22")
+    assert (found("a"), found("b"), len(calls)) == ("22", "22", 3)

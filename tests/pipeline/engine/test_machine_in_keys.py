@@ -15,7 +15,7 @@ from pipeline.extraction import backends
 from pipeline.io.store import Store
 from pipeline.params.file import load
 from tests.conftest import REPOSITORY
-from tests.pipeline.params.settings import SOURCE_KINDS, changed
+from tests.pipeline.params.settings import changed
 
 STORED = {"0.2.0": ("edit", "portrait", "person"), "0.3.0": ("layers",), "0.4.0": ("person", "street")}
 
@@ -30,7 +30,7 @@ def cases():
     }
     for name, entry in {"smoke": smoke, **entries}.items():
         yield from ((name, stage, entry) for stage in STAGES)
-    for kind in sorted(SOURCE_KINDS):
+    for kind in sorted(params.SOURCE_KINDS):
         yield kind, "clips", smoke.model_copy(update={"source": smoke.source.model_copy(update={"kind": kind})})
     for file in sorted(backends.FOLDER.glob("*/[!_]*.py")):
         stage = file.parent.name
@@ -50,7 +50,7 @@ def keys(stage: str, entry: params.Entry, all_params, store: Store) -> list[str]
 
 
 def test_device_and_threads_count_where_they_did(tmp_path, monkeypatch):
-    monkeypatch.setattr("pipeline.engine.plan.MOST_THREADS", 1)
+    monkeypatch.setattr("pipeline.engine.keys.MOST_THREADS", 1)
     with Path(__file__).with_name("machine_in_keys.csv").open() as file:
         recorded = {(row["case"], row["stage"]): row["counts"] for row in csv.DictReader(file)}
     found, all_params = {}, changed({})

@@ -122,7 +122,7 @@ def test_finished_results_keep_their_number_of_threads(project):
     finish(store, two)
     finish(store, four)
     manifest.write(paths.stage("smoke", "train"), [{"clip": "*", "key": four}])
-    assert (planned(2), planned(8)) == (two, four), "of several, the one in use stays"
+    assert (planned(2), planned(8)) == (four, four), "of several, the one in use stays"
 
 
 def test_a_later_setting_leaves_keys_as_they_were():

@@ -10,7 +10,7 @@ from pipeline.extraction import backends
 from pipeline.io.store import Store
 from pipeline.params import yaml_file
 from pipeline.params.file import load
-from pipeline.project import create
+from pipeline.project import create, stage_files
 from tests.pipeline.params.settings import changed
 from tests.test_releases import STORED
 
@@ -50,5 +50,5 @@ def test_a_project_keeps_the_results_of_a_back_end_until_its_update(project, mon
     with Store(project).writing(first := key(old)):
         raise_version(monkeypatch)
     assert key(old) == first != key(create.installed_versions()) == key(None)
-    create.write_stages()
+    stage_files.write()
     assert "versions.edges_hed" in yaml_file.read(paths.DVC_YAML)["stages"]["edges"]["do"]["params"]

@@ -2,16 +2,14 @@
 
 import json
 from functools import cache
-from typing import Any, get_args
+from typing import Any
 
-from pipeline import params
 from pipeline.params import yaml_file
 from pipeline.params.file import CATALOG, Params
 from tests.conftest import REPOSITORY
 
 PATH = REPOSITORY / "params.yaml"
 REMOVED = object()
-SOURCE_KINDS = {get_args(source.model_fields["kind"].annotation)[0] for source in get_args(params.Source)}
 
 
 def changed(changes: dict[str, Any]) -> Params:

@@ -127,7 +127,7 @@ def _trained_look(dataset: str, keyframes: Keyframes) -> Network | None:
         for t, keyframe in keyframes.items()
     ):
         return None
-    (job,) = plan(STAGES["train"], dataset, all_params, store)
+    (job,) = plan(STAGES["train"], dataset, all_params, store).jobs
     if manifest.keys(paths.stage(dataset, "train"))[manifest.WHOLE] != job.key:
         return None
     size = all_params.entry(dataset).clips

@@ -8,10 +8,10 @@ import pytest
 import torch
 
 import vid2vid
-from flows.dvc_commands import options_to_heal
+from flows.driver import dry_run
 from pipeline import params, paths
 from pipeline.engine import runner
-from pipeline.engine.stages import is_unused
+from pipeline.engine.stages import Target, is_unused
 from pipeline.errors import InputError
 from pipeline.extraction import backends
 from pipeline.io import arrays
@@ -70,6 +70,10 @@ def use(project):
     return write
 
 
+def outdated():
+    return {step.target.stage: step.causes for step in dry_run([Target("edges", "smoke")]) if step.is_outdated}
+
+
 def stored(kind):
     return np.unique(arrays.reading(next(paths.stage("smoke", kind).glob("*/*.zip")))[BUILT[kind][0]][1]).tolist()
 
@@ -96,9 +100,9 @@ def test_its_maps_are_stored_and_a_wrong_type_names_the_contract(use, kind):
 def test_an_edit_is_noticed_and_its_undoing_brings_the_results_back(use):
     use("edges", BUILT["edges"][1])
     run("smoke", "clips", "edges")
-    assert options_to_heal(["smoke"]) == ["--no-run-cache"]
+    assert outdated() == {}
     use("edges", BUILT["edges"][1].replace(" n,", " 7,"))
-    assert options_to_heal(["smoke"], ["edges"]) == ["--force"] and options_to_heal(["smoke"], ["clips"]) == []
+    assert outdated() == {"edges": ["edges.py has changed"]}
     assert runner.run("edges", "smoke").computed == 2 and stored("edges") == [7]
     use("edges", BUILT["edges"][1])
     assert runner.run("edges", "smoke").reused == 2 and stored("edges") == [3]
@@ -118,9 +122,9 @@ def test_options_get_their_types_and_new_weights_are_noticed(use):
         paths.PARAMS, {"datasets": {"smoke": {"edges": {"options": {"weights": "net.pt", "palette": [1, 2]}}}}}
     )
     run("smoke", "clips", "edges")
-    assert stored("edges") == [5] and options_to_heal(["smoke"]) == ["--no-run-cache"]
+    assert stored("edges") == [5] and outdated() == {}
     Path("net.pt").write_text("20")
-    assert options_to_heal(["smoke"]) == ["--force"]
+    assert outdated() == {"edges": ["net.pt has changed"]}
 
 
 def test_a_model_takes_video_in_its_project_until_its_back_end_changes(use):

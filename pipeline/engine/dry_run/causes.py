@@ -1,0 +1,131 @@
+"""Says why the output of a stage is out of date. Each cause is a clause that can follow "because"."""
+
+import json
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from typing import Any
+
+from pydantic import ValidationError
+
+from pipeline import fingerprint, params, paths
+from pipeline.engine.keys import Inputs, Keys, sections_of
+from pipeline.engine.records import Record
+from pipeline.engine.stages import STAGES, Stage
+from pipeline.errors import some_names
+from pipeline.io.manifest import Row
+
+
+def found(keys: Keys, entry: params.Entry, last: Record, now: Record, inputs_before: dict[str, Inputs]) -> list[str]:
+    """`inputs_before`: those of the jobs before the run."""
+    causes = [*_settings(keys.stage, entry, last), *_raised_version(keys, inputs_before)]
+    if last.inputs is None:
+        return causes
+    changed_files = [name for name in now.files if last.files.get(name, now.files[name]) != now.files[name]]
+    edited = [
+        module for module in sorted(last.edited | now.edited) if last.edited.get(module) != now.edited.get(module)
+    ]
+    causes += _clause([*changed_files, *map(_file_of, edited)], "has changed", "have changed")
+    causes += _inputs(keys, last.inputs, now.inputs or {})
+    return causes or ["its output is missing" if last.keys == now.keys else "its output is that of other settings"]
+
+
+def of_unrecorded(causes: list[str], now: Record, changing: list[str]) -> list[str]:
+    """Completes the causes if only the old settings are known. `changing`: earlier stages that get new results."""
+    return causes + _new_results(changing) or _suspects(now, "an earlier stage")
+
+
+def of_unrecorded_items(causes: list[str], now: Record, missing: list[str], clips: list[Row]) -> list[str]:
+    """The same for the stage `clips`. `missing`: the items to cut. `clips`: the manifest before the run."""
+    known = {row["sequence"] for row in clips}
+    added = _clause([name for name in missing if clips and name not in known], "is new", "are new")
+    removed = _clause(sorted(known - set(now.inputs or ())), "is gone", "are gone")
+    return causes + added + removed or _suspects(now, f"a raw file of {some_names(missing) or 'the footage'}")
+
+
+def _suspects(now: Record, inputs: str) -> list[str]:
+    return [f"{' or '.join([*now.files, *map(_file_of, now.edited), inputs])} has changed"]
+
+
+def kept_version(keys: Keys, inputs: dict[str, Inputs]) -> str:
+    """For an output that is up to date. Returns a remark if an older version has made it."""
+    return "; ".join(f"`vid2vid update` raises {what} from {old} to {new}" for what, old, new in _older(keys, inputs))
+
+
+def _raised_version(keys: Keys, inputs: dict[str, Inputs]) -> list[str]:
+    return [f"{what} is {new} (was {old})" for what, old, new in _older(keys, inputs)]
+
+
+def _older(keys: Keys, inputs: dict[str, Inputs]) -> list[tuple[str, int, int]]:
+    """Returns the versions in the output that are not the installed ones: their name, and the old and new number."""
+    old = keys.version_in_use(next(iter(inputs.values()))) if inputs and len(keys.versions) > 1 else None
+    names = ("its version", f"the version of {keys.backend}")
+    return [one for one in zip(names, old, keys.versions[-1], strict=True) if one[1] != one[2]] if old else []
+
+
+def _settings(stage: Stage, entry: params.Entry, last: Record) -> list[str]:
+    sections = {}
+    for name, values in last.settings.items():
+        with suppress(ValidationError, AttributeError):  # such as a source of another kind
+            sections[name] = type(getattr(entry, name)).model_validate(values)
+    before = entry.model_copy(update=sections)
+    changes = _differences(*({name: getattr(one, name) for name in sections} for one in (before, entry)))
+    if stage.name == "train_image_generator":  # it uses only a part of the section `train`
+        used = _differences(*({"train": sections_of(stage, one)["p"]} for one in (before, entry)))
+        changes = {name: cause for name, cause in changes.items() if name in used or not name.startswith("train.")}
+    return list(changes.values())
+
+
+def _differences(before: dict[str, Any], now: dict[str, Any]) -> dict[str, str]:
+    """Takes sections by their names. Returns a cause for each setting that differs."""
+    return {
+        name: f"{name} is {_shown(new)} (was {_shown(old)})"
+        for section in now
+        for name, old, new in _changed_values(section, before[section], now[section])
+    }
+
+
+def _changed_values(name: str, old: Any, new: Any) -> Iterator[tuple[str, Any, Any]]:
+    if isinstance(old, params.Section) and isinstance(new, params.Section):
+        old, new = ({field: value for field, value in one if field not in one.uncounted} for one in (old, new))
+    elif isinstance(old, list) and isinstance(new, list) and any(isinstance(one, params.Section) for one in old + new):
+        if len(old) != len(new):
+            yield f"the length of {name}", len(old), len(new)
+        old, new = (dict(enumerate(one[: min(len(old), len(new))])) for one in (old, new))
+    if isinstance(old, dict) and isinstance(new, dict):
+        for field in old | new:
+            yield from _changed_values(f"{name}.{field}", old.get(field), new.get(field))
+    elif old != new:
+        yield name, old, new
+
+
+def _shown(value: Any) -> str:
+    """As in params.yaml."""
+    if isinstance(value, str):
+        return value
+    return json.dumps(value, default=lambda section: section.counted(), ensure_ascii=False)
+
+
+def _inputs(keys: Keys, before: dict[str, str], now: dict[str, str]) -> list[str]:
+    changed = [name for name in now if before.get(name, now[name]) != now[name]]
+    added, removed = [name for name in now if name not in before], [name for name in before if name not in now]
+    if keys.stage.per == "item":
+        causes = _clause(added, "is new", "are new") + _clause(removed, "is gone", "are gone")
+        return causes + [f"raw files of {some_names(changed)} have changed"] * bool(changed)
+    names = [*changed, *added]
+    causes = _new_results(names)
+    causes += _clause([name for name in removed if name in STAGES], "is no longer used", "are no longer used")
+    return causes + [f"{paths.own_labels(keys.dataset)} has changed"] * ("own_labels" in names + removed)
+
+
+def _new_results(names: list[str]) -> list[str]:
+    return _clause([stage for stage in STAGES if stage in names], "has new results", "have new results")
+
+
+def _clause(names: Iterable[str], singular: str, plural: str) -> list[str]:
+    names = list(names)
+    return [f"{some_names(names)} {singular if len(names) == 1 else plural}"] if names else []
+
+
+def _file_of(module: str) -> str:
+    file = fingerprint.module_file(module)
+    return file.relative_to(fingerprint.ROOT).as_posix() if file else module

@@ -1,0 +1,89 @@
+"""Puts the steps of a dry run into words."""
+
+from pipeline import params
+from pipeline.engine import resuming
+from pipeline.engine.dry_run import PLACEHOLDER, Step
+from pipeline.engine.stages import STAGES
+from pipeline.errors import some_names
+from pipeline.params.file import Params
+
+MOST_CAUSES = 5
+UNITS = {"clip": "clip", "split": "split", "method": "training", "item": "sequence"}
+
+
+def lines(steps: list[Step], all_params: Params) -> list[str]:
+    """Returns a line for each stage that is used: its name, what it would do, and why."""
+    rows = [(str(step.target), _work(step, all_params), why(step)) for step in steps if step.is_used]
+    first, second = (max((len(row[column]) for row in rows), default=0) for column in (0, 1))
+    return [f"{name:{first}}  {work:{second}}  {cause}".rstrip() for name, work, cause in rows]
+
+
+def repetition(step: Step, all_params: Params) -> str:
+    """Returns a sentence if the stage has had results before and computes new ones, or else an empty string."""
+    if not (step.missing and step.record):
+        return ""
+    return f"{step.target} {'may run' if _is_doubtful(step, all_params) else 'runs'} again, because {why(step)}"
+
+
+def why(step: Step) -> str:
+    further = len(step.causes) - MOST_CAUSES
+    causes = [*step.causes[:MOST_CAUSES], *[f"and {further} more"] * (further > 0)]
+    return " ".join(step.problem.split()) if step.problem else "; ".join(causes) or step.remark
+
+
+def _work(step: Step, all_params: Params) -> str:
+    if step.problem:
+        return "cannot run" if step.is_outdated else "not checked"
+    if not step.is_outdated:
+        return "up to date"
+    if step.rows is None:
+        return "unknown"
+    if not step.missing:
+        return "taken from the store"
+    stage = STAGES[step.target.stage]
+    if _is_doubtful(step, all_params):
+        return "may be computed"
+    if stage.per == "dataset":
+        return _training(step) if stage.takes("work") else "computed"
+    if stage.per == "item":
+        return _cuts(step)
+    up_to = "up to " if step.is_guess and stage.per == "clip" else ""
+    count = f"{up_to}{len(step.missing)} of {_counted(len(step.rows), UNITS[stage.per])}"
+    return count + _begun_methods(step) if stage.per == "method" else count
+
+
+def _is_doubtful(step: Step, all_params: Params) -> bool:
+    """The clips of an edit follow from its keyframes, and keep their keys if these show the same."""
+    return step.is_guess and step.target.stage != "clips" and all_params.entry(step.target.dataset).task == "edit"
+
+
+def _cuts(step: Step) -> str:
+    assert step.keys and step.rows is not None
+    missing = {step.keys.choose(inputs) for inputs in step.missing.values()}
+    clips = [row for row in step.rows if row["item_key"] in missing]
+    sequences = _counted(len(step.missing), "sequence")
+    if step.keys.backend == "edit":
+        return f"the clips of {sequences}"
+    up_to = "up to " if any(row.get(PLACEHOLDER) for row in clips) else ""
+    return f"{up_to}{len(clips)} of {_counted(len(step.rows), 'clip')}, from {sequences}"
+
+
+def _training(step: Step) -> str:
+    assert step.keys
+    (inputs,) = step.missing.values()
+    done, p = resuming.steps_done(step.keys, inputs), step.keys.sections.get("p")
+    of_all = f" of {sum(phase.steps for phase in p.phases())}" if isinstance(p, params.Train) else ""
+    if done:
+        return f"goes on after step {done}{of_all}"
+    return f"trained from step 1{of_all}" if of_all else "computed"
+
+
+def _begun_methods(step: Step) -> str:
+    assert step.keys
+    done = {name: resuming.steps_done(step.keys, inputs) for name, inputs in step.missing.items()}
+    begun = [f"{name} goes on after step {number}" for name, number in done.items() if number]
+    return f"; {some_names(begun)}" if begun else ""
+
+
+def _counted(number: int, unit: str) -> str:
+    return f"{number} {unit}{'s' * (number != 1)}"

@@ -1,0 +1,231 @@
+"""The key of a result: a hash of all that it depends on.
+
+These are its inputs, settings and weights, and the version of the stage, which rises when a release changes results.
+A back-end adds its own version, or the content of its file if it is the user's. Edited code adds its hash.
+
+If a stage uses torch, the device and the number of threads count, too. But they are settings of the machine, not of a
+data set. So a result that was finished with others is kept, and an unfinished training goes on.
+"""
+
+from collections.abc import Collection, Iterator, Mapping
+from functools import cached_property
+from itertools import chain, product
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from pipeline import applications, fingerprint, params, paths, weights
+from pipeline.clips import sources
+from pipeline.clips.sources import Item
+from pipeline.engine import preflight, stage_outputs
+from pipeline.engine.stages import STAGES, Stage
+from pipeline.errors import InputError
+from pipeline.extraction import backends
+from pipeline.fingerprint import key_of, keys_with
+from pipeline.io import manifest
+from pipeline.io.manifest import Row
+from pipeline.io.store import Store
+from pipeline.older_releases.keys import version_in_key
+from pipeline.params.file import Params
+from pipeline.params.section import MOST_THREADS
+from pipeline.params.tasks import Application
+
+DEVICES = ("cpu", "cuda")
+
+Inputs = dict[str, Any]
+"""What a job reads, as keys of earlier results or hashes of raw files."""
+
+
+class Version(NamedTuple):
+    stage: int
+    backend: int
+
+
+class Keys:
+    """Makes the keys of a stage for a data set."""
+
+    def __init__(self, stage: Stage, dataset: str, all_params: Params, store: Store) -> None:
+        entry, machine = all_params.entry(dataset), all_params.machine
+        self.stage, self.dataset, self.store = stage, dataset, store
+        self.sections = sections_of(stage, entry)
+        chosen = _chosen_modules(stage, entry, self.sections)
+        self.backend = next(iter(chosen), "")
+        """The name of the back-end, or of the source."""
+        self.versions, self._kept_versions = _versions(stage, entry.application, chosen, all_params)
+        """All up to the installed one, and those whose results the project keeps until `vid2vid update`."""
+
+        network = applications.needs(entry.application, entry.source).networks.get(stage.name)
+        roots = [*code_of(stage, entry.application), *chosen.values(), *filter(None, [network])]
+        modules = fingerprint.reached_modules(*roots)
+        self.libraries = fingerprint.library_versions(modules)
+        sections = self.sections.values()
+        own_file = next((backends.own_hash(one) for one in sections if isinstance(one, params.Backend)), None)
+        if own_file:  # it may import anything
+            self.libraries |= fingerprint.versions_of(["cv2", "torch"])
+
+        self._uses_threads = stage.per == "dataset" or bool(network)
+        self.threads = machine.threads if self._uses_threads else 1
+        uses_torch = bool(network) or "torch" in self._of_version(self.versions[-1]).get("libraries", self.libraries)
+        edited = fingerprint.edited(modules)
+        self.shared: dict[str, Any] = {
+            "format": paths.VERSION,
+            "stage": stage.name,
+            "parameters": {name: section.counted() for name, section in self.sections.items()},
+            "weights": {setting: weights.sha256_of(value) for setting, value in self.weights().items()},
+            **({"dataset_name": dataset} if stage.takes("dataset_name") else {}),
+            **({"device": machine.device, "threads": self.threads} if uses_torch else {}),
+            **({"edited": edited} if edited else {}),
+            **({"own_file": own_file} if own_file else {}),
+        }
+        """The parts that all jobs have in common, except the version."""
+
+    def weights(self) -> dict[str, str]:
+        """Returns the settings that name weights, with their values."""
+        named = {params.section_name(type(section)): section.counted() for section in self.sections.values()}
+        return dict(found for name, values in named.items() for found in preflight.weights_in(name, values))
+
+    def parts(self, inputs: Inputs, version: Version | None = None) -> dict[str, Any]:
+        """Returns what a key on this machine is a hash of. By default, it has the installed version."""
+        return {**self.shared, **self._of_version(version or self.versions[-1]), "inputs": inputs}
+
+    def choose(self, inputs: Inputs) -> str:
+        """Returns the key of a stored result, or else that of a new one.
+
+        Of several stored results, the one in use stays: later stages have been computed from it.
+        """
+        candidates = [self.parts(inputs, version) for version in self._kept_versions]
+        of_others = (key for parts in candidates for key in self._on_other_machines(parts) if key in self._stored)
+        stored = []
+        for key in chain(map(key_of, candidates), of_others):
+            if self.store.has(key, self.stage.files):
+                if key in self._in_use:
+                    return key
+                stored.append(key)
+        return stored[0] if stored else key_of(candidates[-1])
+
+    def version_in_use(self, inputs: Inputs) -> Version | None:
+        """Returns the version that has made the output, if it was made from these inputs and the present settings."""
+        for version in reversed(self.versions):
+            parts = self.parts(inputs, version)
+            if not self._in_use.isdisjoint(chain([key_of(parts)], self._on_other_machines(parts))):
+                return version
+        return None
+
+    def unfinished(self, inputs: Inputs) -> str | None:
+        """Returns the key of a training that has saved its state, preferably on this machine."""
+        saved, parts = self.store.unfinished(), self.parts(inputs)
+        candidates = chain([key_of(parts)], self._on_other_machines(parts)) if saved else ()
+        return next((key for key in candidates if key in saved), None)
+
+    def phases(self, inputs: Inputs) -> Path:
+        """Returns the folder for the states of phases. Its name leaves out what the phase cache compares."""
+        parts = self.parts(inputs)
+        left_out = {"parameters": {**parts["parameters"], "p": None}, "device": None, "threads": None}
+        return self.store.phases / key_of(parts | left_out)
+
+    def _of_version(self, version: Version) -> dict[str, Any]:
+        of_backend = {"backend_version": version.backend} if version.backend > 1 else {}
+        return version_in_key(self.stage.name, self.backend, version.stage) | of_backend
+
+    def _on_other_machines(self, parts: dict[str, Any]) -> Iterator[str]:
+        """Tries all devices and numbers of threads: a result from `dvc pull` does not say which have made it."""
+        threads = range(1, MOST_THREADS + 1) if self._uses_threads else [1]
+        for device in DEVICES if "device" in parts else ():
+            yield from keys_with({**parts, "device": device}, "threads", threads)
+
+    @cached_property
+    def _stored(self) -> set[str]:
+        return set(self.store.keys())
+
+    @cached_property
+    def _in_use(self) -> set[str]:
+        return stage_outputs.keys_in_use(self.stage.name, self.dataset, self.store)
+
+
+def _versions(
+    stage: Stage, application: Application | None, chosen: dict[str, str], all_params: Params
+) -> tuple[list[Version], list[Version]]:
+    """Returns the versions from the first to the installed one, and those from the project's to the installed one."""
+    name = next(iter(chosen), "")
+    of_backend = fingerprint.constant(chosen[name], "VERSION", 1) if name else 1
+
+    def since(first: int, first_of_backend: int) -> list[Version]:
+        of_stage = {stage.version_for(application, number) for number in range(first, stage.version + 1)}
+        return [Version(*pair) for pair in product(sorted(of_stage), range(first_of_backend, of_backend + 1))]
+
+    in_project = all_params.version(stage.name, stage.version)
+    return since(1, 1), since(in_project, all_params.version(f"{stage.name}_{name}", of_backend, unlisted=1))
+
+
+def sections_of(stage: Stage, entry: params.Entry) -> dict[str, params.Section]:
+    """Returns the sections of params.yaml that the function of the stage takes, by the name of its parameter."""
+    sections = {name: getattr(entry, params.section_name(cls)) for name, cls in stage.sections().items()}
+    if stage.name == "train_image_generator":  # it uses only a part of the section `train`
+        sections["p"] = entry.train_image_generator.of(entry.train)
+    return sections
+
+
+def code_of(stage: Stage, application: str | None) -> list[str]:
+    """Returns the modules with which the code of a stage begins. One that takes the task opens the trained model."""
+    rows = [stage.name, "model"] if stage.takes("task") else [stage.name]
+    return [stage.module, *filter(None, (applications.module_of(application, row) for row in rows))]
+
+
+def _chosen_modules(stage: Stage, entry: params.Entry, sections: dict[str, params.Section]) -> dict[str, str]:
+    """Returns the name and the module of the source or back-end, which the stage imports by name."""
+    if stage.per == "item":
+        return {entry.source.kind: sources.module_name(entry.source.kind)}
+    chosen = (one for one in sections.values() if isinstance(one, params.Backend))
+    return {one.backend: backends.module_of(one) for one in chosen if one.backend}
+
+
+def inputs_of_item(item: Item, hashes: Mapping[str, str]) -> Inputs:
+    """`hashes`: the sha256 of each raw file."""
+    return {
+        "name": item.name,
+        "files": [hashes[file] for file in item.files],
+        "truth": {name: {t: hashes[file] for t, file in found.items()} for name, found in item.truth.items()},
+        "parameters": item.parameters,
+        "problem": item.problem,
+    }
+
+
+def inputs_of_jobs(
+    stage: Stage, entry: params.Entry, clips: list[Row], manifests: dict[str, list[Row]], own_labels: dict[str, str]
+) -> dict[str, Inputs]:
+    """Returns the inputs of each job by its name, for all stages after `clips`.
+
+    `manifests`: those of the stages that it reads. `own_labels`: the sha256 of each file in data/NAME.labels.
+    """
+    keys = {read: {row["clip"]: row["key"] for row in rows} for read, rows in manifests.items()}
+
+    def keys_of(names: Collection[str]) -> Inputs:
+        return {read: {name: key for name, key in results.items() if name in names} for read, results in keys.items()}
+
+    if stage.per == "clip":
+        if entry.segmentation.backend == "given":
+            keys.pop("segmentation_model", None)  # given labels do not depend on the model
+        chosen = [row["clip"] for row in clips if row["split"] == "test" or not stage.only_test]
+        return {clip: _inputs_of_clip(clip, keys) for clip in chosen}
+    if stage.per == "split":
+        clips_of = {split: {row["clip"] for row in clips if row["split"] == split} for split in ("train", "test")}
+        return {split: {**keys_of(names), "split": split} for split, names in clips_of.items()}
+    if stage.per == "method":
+        of_all = keys_of({row[column] for row in clips for column in ("clip", "split")})
+        trainings = product(entry.tables.methods, entry.tables.seeds)
+        return {f"{method}-{seed}": {**of_all, "method": method, "seed": seed} for method, seed in trainings}
+    train = [row for row in clips if row["split"] == "train"]
+    used = {"all": clips, "train": train, "labelled": [row for row in train if row["labelled"]] or train}[stage.uses]
+    # A result has the name of its clip, split or method, or WHOLE.
+    names = {manifest.WHOLE, *(row[column] for row in used for column in ("clip", "split")), *keys.get("methods", ())}
+    drawn = {"own_labels": own_labels} if own_labels and stage.takes("own_labels") else {}
+    return {manifest.WHOLE: {**keys_of(names), **drawn}}
+
+
+def _inputs_of_clip(clip: str, keys: dict[str, dict[str, str]]) -> Inputs:
+    inputs: Inputs = {}
+    for read, results in keys.items():
+        if STAGES[read].clip_by_clip and clip not in results:
+            advice = "run it again with `dvc repro --force --single-item`"
+            raise InputError(f"the stage {read} did not make the clip {clip}: {advice}")
+        inputs[read] = results[clip] if STAGES[read].clip_by_clip else results
+    return inputs

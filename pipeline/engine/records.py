@@ -1,0 +1,75 @@
+"""Records what the output of a stage was made from. A key only shows that something has changed; this shows what."""
+
+import json
+from contextlib import suppress
+from dataclasses import dataclass, field
+from typing import Any
+
+from pipeline import params, paths
+from pipeline.engine import stage_outputs
+from pipeline.engine.keys import Inputs, Keys
+from pipeline.engine.stages import STAGES, Stage
+from pipeline.fingerprint import file_sha256, key_of
+from pipeline.io import outputs
+from pipeline.io.store import Store
+from pipeline.params.file import merge
+
+
+@dataclass(frozen=True)
+class Record:
+    keys: list[str]
+    """Those of the results in the output."""
+    settings: dict[str, Any]
+    """The values of each section."""
+    inputs: dict[str, str] | None = None
+    """A hash for each source item, or for each stage that is read. None if only the fields above are known."""
+    files: dict[str, str] = field(default_factory=dict)
+    """The hashes of weights, a palette and a user's back-end."""
+    edited: dict[str, str] = field(default_factory=dict)
+    """The hashes of edited modules."""
+
+    @classmethod
+    def of(cls, keys: Keys, entry: params.Entry, inputs: dict[str, Inputs], results: list[str]) -> "Record":
+        """`inputs`: those of all jobs. `results`: their keys."""
+        settings = {name: getattr(entry, name).model_dump(mode="json") for name in keys.stage.settings()}
+        edited = keys.shared.get("edited", {})
+        return cls(sorted(results), settings, _hashes(keys.stage, inputs), _files(keys, entry), edited)
+
+    @classmethod
+    def last(cls, stage: Stage, dataset: str, store: Store) -> "Record | None":
+        """Returns the record of the output, or of the last one if it has been removed. None if the stage never ran.
+
+        Results from `dvc pull` or of release 0.5 and older have no record. dvc.lock has their settings.
+        """
+        in_use = sorted(stage_outputs.keys_in_use(stage.name, dataset, store))
+        with suppress(OSError, ValueError, TypeError):
+            record = cls(**json.loads(store.record(stage.name, dataset).read_text()))
+            if record.keys == in_use:
+                return record
+        locked = stage_outputs.in_lock(stage, dataset).get("params", {}).get(str(paths.PARAMS), {})
+        own = {name: locked.get(f"datasets.{dataset}.{name}") for name in stage.settings()}
+        settings = {name: merge(locked.get(name), values) for name, values in own.items() if values is not None}
+        return cls(in_use, settings) if in_use or settings else None
+
+    def save(self, stage: Stage, dataset: str, store: Store) -> None:
+        file, text = store.record(stage.name, dataset), json.dumps(vars(self))
+        with suppress(OSError):  # no result depends on it
+            if not file.is_file() or file.read_text() != text:
+                with outputs.replacing(file) as new:
+                    new.write_text(text)
+
+
+def _hashes(stage: Stage, inputs: dict[str, Inputs]) -> dict[str, str]:
+    if stage.per == "item":
+        return {name: key_of({"files": one["files"], "truth": one["truth"]})[:16] for name, one in inputs.items()}
+    read = {name for one in inputs.values() for name in one if name in STAGES or name == "own_labels"}
+    return {name: key_of({name: sorted({repr(one[name]) for one in inputs.values()})})[:16] for name in sorted(read)}
+
+
+def _files(keys: Keys, entry: params.Entry) -> dict[str, str]:
+    found = {keys.weights()[setting]: sha256 for setting, sha256 in keys.shared["weights"].items()}
+    if "own_file" in keys.shared:
+        found[keys.backend] = keys.shared["own_file"]
+    if keys.stage.per == "item" and (palette := params.palette_file(entry.source)):
+        found[str(palette)] = file_sha256(palette)
+    return found

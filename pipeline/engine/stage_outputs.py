@@ -1,0 +1,157 @@
+"""The output folders of stages: which results they have, whether these are whole, and whether they are stored."""
+
+import json
+from collections.abc import Iterable
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+from pipeline import paths
+from pipeline.engine.stages import STAGES, Stage
+from pipeline.errors import InputError
+from pipeline.fingerprint import key_of
+from pipeline.io import manifest
+from pipeline.io.folders import is_hidden
+from pipeline.io.manifest import Row
+from pipeline.io.outputs import link_or_copy
+from pipeline.io.store import ALL_RESULTS, Store, entries_in, files_in, is_complete, size_of
+from pipeline.older_releases.projects import replace_links
+from pipeline.params import yaml_file
+from pipeline.progress import track
+
+
+def rows_in(folder: Path) -> list[Row] | None:
+    """Returns the manifest of an output folder. None if it is missing or damaged."""
+    with suppress(InputError):
+        return manifest.read(folder)
+    return None
+
+
+def keys_in(folder: Path) -> list[str]:
+    """Returns the keys of the results in an output folder.
+
+    Clips are stored together, under the key of their source item. Some clips that were left out have no key.
+    """
+    keys = [row.get("item_key") or row.get("key") for row in [*manifest.read(folder), *manifest.left_out(folder)]]
+    return [key for key in keys if key]
+
+
+def keys_in_use(stage: str, dataset: str, store: Store) -> set[str]:
+    """Returns the keys in the output of a stage. DVC removes that before it starts the stage, but its record stays."""
+    with suppress(InputError):
+        return set(keys_in(paths.stage(dataset, stage)))
+    with suppress(OSError, ValueError, KeyError):
+        return set(json.loads(store.record(stage, dataset).read_bytes())["keys"])
+    return set()
+
+
+def unusable_items(folder: Path) -> set[str]:
+    """Returns the keys of the sequences that were left out as bad footage. They have no result in the store."""
+    return {row["item_key"] for row in manifest.left_out(folder) if "item_key" in row and not row["split"]}
+
+
+def clips_of_item(store: Store, item_key: str) -> list[Row]:
+    """Returns rows for the manifest. The key of a clip is derived from that of its item, unless it has its own."""
+    rows = []
+    for row in manifest.table(paths.clips_table(store.path(item_key))):
+        key = row.pop("key", "") or key_of({"item": item_key, "clip": row["clip"]})
+        rows.append({"clip": row["clip"], "key": key, "item_key": item_key, **row})
+    return rows
+
+
+def is_whole(stage: Stage, dataset: str) -> bool:
+    """Returns whether the output is there and has lost no file, as far as its manifest and dvc.lock tell."""
+    folder = paths.stage(dataset, stage.name)
+    rows = rows_in(folder)
+    return rows is not None and _has_files(stage, folder, rows) and _has_locked_sizes(stage, dataset)
+
+
+def require_complete(stages: Iterable[str], dataset: str) -> None:
+    """Raises InputError if a manifest lists a result that is not there, or not all of it."""
+    for name in stages:
+        folder = paths.stage(dataset, name)
+        if not _has_files(STAGES[name], folder, rows_in(folder) or []):
+            advice = f"get it with `dvc pull`, or compute it again with `vid2vid run {dataset}`"
+            raise InputError(f"{folder} is incomplete: {advice}")
+
+
+def _has_files(stage: Stage, folder: Path, rows: list[Row]) -> bool:
+    if stage.per == "split":  # these results have no folders
+        return True
+    return all(is_complete(_place(stage, folder, row), stage.files) for row in rows)
+
+
+def _place(stage: Stage, folder: Path, row: Row) -> Path:
+    return folder if stage.per == "dataset" else folder / row["clip"]
+
+
+def in_lock(stage: Stage, dataset: str) -> dict[str, Any]:
+    """Returns what dvc.lock says about the last run of the stage. Empty if it says nothing, or cannot be read."""
+    with suppress(InputError, KeyError, TypeError):  # DVC reports a damaged file
+        return yaml_file.read(stage.dvc_file.with_suffix(".lock"))["stages"][f"{stage.name}@{dataset}"]
+    return {}
+
+
+def _has_locked_sizes(stage: Stage, dataset: str) -> bool:
+    """A download may have ended early, for example."""
+    return all(
+        _size(Path(out["path"])) == out["size"] for out in in_lock(stage, dataset).get("outs", []) if "size" in out
+    )
+
+
+def _size(path: Path) -> int:
+    if path.is_file():
+        return path.stat().st_size
+    return sum(size_of(entry.path) or 0 for entry in entries_in(path) if entry.is_file() and not is_hidden(entry.name))
+
+
+def pulled_results(stage: Stage, dataset: str, store: Store) -> dict[str, list[Row]]:
+    """Returns the whole results that are in the output but not in the store, as after `dvc pull`, with their rows."""
+    folder = paths.stage(dataset, stage.name)
+    rows = rows_in(folder)
+    if stage.per == "split" or not rows:
+        return {}
+    rows_of: dict[str, list[Row]] = {key: [] for key in set(keys_in(folder)) - unusable_items(folder)}
+    for row in rows:
+        rows_of[row.get("item_key") or row["key"]].append(row)
+    new = {key: own for key, own in rows_of.items() if not store.has(key, stage.files)}
+    if not new or not _has_locked_sizes(stage, dataset):
+        return {}
+    if stage.per == "dataset" and all(file == paths.manifest(folder) for file in files_in(folder)):
+        return {}
+    return {key: own for key, own in new.items() if _has_files(stage, folder, own)}
+
+
+def adopt_outputs(dataset: str) -> None:
+    """Adds results from `dvc pull` to the store, so that they are not computed again."""
+    store = Store(paths.store())
+    with store.locked(ALL_RESULTS, shared=True):
+        replace_links(store)
+        for stage in STAGES.values():
+            folder, new = paths.stage(dataset, stage.name), pulled_results(stage, dataset, store)
+            left_out = manifest.left_out(folder) if new else []
+            title = f"storing {stage.name}@{dataset}" if stage.per != "dataset" else ""
+            for key, rows in track(new.items(), title, len(new)):
+                with store.writing(key, stage.files) as entry:
+                    _link_back(stage, folder, rows, entry)
+                    if stage.per == "item":
+                        _write_tables(entry, rows, [row for row in left_out if row["item_key"] == key])
+
+
+def _link_back(stage: Stage, folder: Path, rows: list[Row], entry: Path) -> None:
+    for row in rows:
+        place = _place(stage, folder, row)
+        root = folder if stage.per == "item" else place  # an item has a folder for each of its clips
+        for file in files_in(place):
+            if file != paths.manifest(folder):
+                link_or_copy(file, entry / file.relative_to(root))
+
+
+def _write_tables(entry: Path, clips: list[Row], left_out: list[Row]) -> None:
+    """Writes the tables of a source item, which its output has only as rows of larger ones."""
+    columns = [name for name in (clips[0] if clips else ["clip"]) if name != "item_key"]
+    manifest.write_table(paths.clips_table(entry), clips, columns)
+    if left_out:
+        manifest.write_table(
+            paths.clips_left_out(entry), left_out, [name for name in left_out[0] if name != "item_key"]
+        )

@@ -1,0 +1,127 @@
+"""Writes dvc.yaml and tables/dvc.yaml from the table of stages.
+
+In this repository, the stages depend on the files of their code. In other projects, they call the installed command
+`vid2vid`, and depend on their versions, which `vid2vid update` raises in params.yaml.
+"""
+
+from functools import cache
+from io import StringIO
+from pathlib import Path
+from typing import Any
+
+from ruamel.yaml import YAML
+
+from pipeline import applications, fingerprint, params, paths
+from pipeline.clips import sources
+from pipeline.engine.keys import code_of
+from pipeline.engine.stages import STAGES, Stage
+from pipeline.extraction import backends
+
+DATASET = "${key}"
+MODEL_OWNER = "${item.segmentation.weights_from}"
+
+BEGINNING = "# The stages of the pipeline, for every data set under `datasets` in params.yaml.\n"
+IN_PROJECT = "# `vid2vid update` writes this file. Put stages of your own into another dvc.yaml, in a subfolder.\n"
+IN_CLONE = """\
+# Do not edit: `make dvc-yaml` writes this file from pipeline/engine/stages.py.
+#
+# `deps` also lists the code that a stage runs. After an edit that changes no result, such as a comment, the stage runs
+# again but finds its results in the store.
+#
+# DVC deletes the outputs of a stage before it runs the stage. `persist: true` keeps trained networks if it then fails.
+"""
+
+
+def write(file: Path = paths.DVC_YAML, *, with_code: bool = False) -> None:
+    file.parent.mkdir(exist_ok=True)
+    file.write_text(text(file, with_code=with_code), encoding="utf-8")
+
+
+def text(file: Path, *, with_code: bool) -> str:
+    """`with_code`: for this repository."""
+    is_below = file != paths.DVC_YAML
+    stages = {
+        name: {"foreach": "${datasets}", "do": ({"wdir": ".."} if is_below else {}) | _stage(stage, with_code)}
+        for name, stage in STAGES.items()
+        if stage.dvc_file == file
+    }
+    yaml, written = YAML(typ="safe"), StringIO()
+    yaml.default_flow_style = False
+    yaml.sort_base_mapping_type_on_output = False  # type: ignore[assignment]  # ruamel's types are too narrow
+    yaml.dump(({"vars": [f"../{paths.PARAMS}"]} if is_below else {}) | {"stages": stages}, written)
+    return f"{BEGINNING}{IN_CLONE if with_code else IN_PROJECT}\n{written.getvalue()}"
+
+
+def _stage(stage: Stage, with_code: bool) -> dict[str, Any]:
+    program = "python -m flows.stage" if with_code else "vid2vid stage"
+    fields = {
+        "cmd": f"{program} {stage.name} --dataset {DATASET}",
+        "deps": [*_inputs(stage), *(_code(stage) if with_code else ())],
+        "params": [*_settings(stage), *(() if with_code else _versions(stage))],
+        **_outputs(stage),
+    }
+    return {name: value for name, value in fields.items() if value}
+
+
+def _inputs(stage: Stage) -> list[str]:
+    """A manifest has the keys of all results, which change with their content. DVC need not look at these."""
+    folders = [paths.stage(MODEL_OWNER if name == "segmentation_model" else DATASET, name) for name in stage.reads()]
+    raw = [paths.files_table(DATASET)] if stage.per == "item" or stage.takes("own_labels") else []
+    return [file.as_posix() for file in (*raw, *sorted(map(paths.manifest, folders)))]
+
+
+def _code(stage: Stage) -> list[str]:
+    """Returns `models`, and the folders and files at the top of `pipeline`, as far as the stage imports them."""
+    modules = _modules(stage)
+    found = (file for one in modules for file in (fingerprint.module_file(one), *fingerprint.data_files(one)) if file)
+    files = (file.relative_to(fingerprint.ROOT).parts for file in found)
+    return sorted({"/".join(parts[:2]) if parts[0] == "pipeline" else parts[0] for parts in files})
+
+
+@cache
+def _modules(stage: Stage) -> list[str]:
+    """Returns the modules that the stage imports, with all applications, sources and back-ends."""
+    roots = [module for application in applications.TABLE for module in code_of(stage, application)]
+    if stage.per == "item":
+        roots += map(sources.module_name, params.SOURCE_KINDS)
+    roots += [module for module in backends.built_in().values() if module.split(".")[-2] == stage.name]
+    return fingerprint.reached_modules(*roots)
+
+
+def _settings(stage: Stage) -> list[str]:
+    machine = []
+    if "torch" in fingerprint.library_versions(_modules(stage)):
+        machine = ["machine.device", "machine.threads"] if stage.per == "dataset" else ["machine.device"]
+    # `segmentation` says whether the model is needed.
+    sections = [*stage.settings(), *(["segmentation"] if stage.name == "segmentation_model" else [])]
+    defaults = [name for name in sections if name in params.SECTIONS]
+    return [*machine, *defaults, *(f"datasets.{DATASET}.{name}" for name in sections)]
+
+
+def _versions(stage: Stage) -> list[str]:
+    of_backends = [name for name in backends.raised_versions() if name.startswith(f"{stage.name}_")]
+    return [f"versions.{name}" for name in (stage.name, *of_backends)]
+
+
+def _outputs(stage: Stage) -> dict[str, list[Any]]:
+    """An output is a folder, unless DVC shows one of its files as metrics or as a plot."""
+    folder = paths.stage(DATASET, stage.name)
+
+    def output(path: Path, **options: Any) -> Any:
+        if stage.takes("work"):
+            options["persist"] = True
+        return {path.as_posix(): options} if options else path.as_posix()
+
+    if stage.name == "train":
+        curve = output(paths.losses(folder), x="step", y="generator_total", title="total loss of the generator")
+        parts = (paths.manifest, paths.networks, paths.previews)
+        return {"outs": [output(part(folder)) for part in parts], "plots": [curve]}
+    if stage.has_metrics:
+        return {"outs": [output(paths.manifest(folder))], "metrics": [output(folder / "metrics.json")]}
+    in_git = [output(paths.clip_list(DATASET), cache=False)] if stage.per == "item" else []
+    return {"outs": [output(folder), *in_git]}
+
+
+if __name__ == "__main__":
+    for dvc_file in (paths.DVC_YAML, paths.TABLES_DVC_YAML):
+        write(dvc_file, with_code=True)

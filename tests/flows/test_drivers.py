@@ -1,0 +1,165 @@
+"""`vid2vid run` and the deployments compute the same stages, and `--dry` names exactly these."""
+
+import re
+import shutil
+import subprocess
+import sys
+from dataclasses import dataclass, field
+from pathlib import Path
+
+import pytest
+
+from flows import environment
+from pipeline.io import arrays
+from tests.conftest import IN_PROCESS, REPOSITORY, change_params
+from tests.flows.tiny_project import AT_START
+
+pytestmark = pytest.mark.server
+
+CANNY = "pipeline/extraction/backends/edges/canny.py"
+BACKEND = "def build(weights: str):\n    return lambda rgb: rgb[..., :1] * 0 + int(open(weights).read())\n"
+ONLY_EDGES = {
+    "source": {"train_clips": 1},
+    **{stage: {"backend": None} for stage in ("segmentation", "instances", "optical_flow")},
+    "edges": {"backend": "canny"},
+}
+DEPLOYMENT = """
+import sys
+from flows.deployments import preprocess
+print(preprocess(sys.argv[1], return_state=True).message)
+"""
+"""As a deployment's run does it. test_deployments.py starts such runs through the server."""
+
+
+@dataclass
+class Folders:
+    code: Path
+    project: Path
+    variables: dict[str, str] = field(default_factory=dict)
+
+    def python(self, *arguments: str, **variables: str) -> str:
+        variables = {environment.API_URL: "", "PYTHONPATH": f"{self.code}:{AT_START}", **self.variables, **variables}
+        done = subprocess.run(
+            [sys.executable, *arguments],
+            cwd=self.project,
+            env=environment.variables(**variables),
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+            timeout=300,
+        )
+        assert done.returncode == 0, done.stdout
+        return done.stdout
+
+    def run(self, dataset: str, *options: str) -> str:
+        return self.python("-m", "pipeline", "run", dataset, "--stage", "dataset", *options)
+
+    def edges(self, dataset: str) -> set[int]:
+        (file,) = self.project.glob(f"data/{dataset}/edges/train*/edges.zip")
+        return set(arrays.reading(file)["edge"][0].flat)
+
+
+@pytest.fixture(scope="module")
+def finished(tmp_path_factory):
+    """A clone with the data set `smoke`, and a project beside it with `smoke` and `own`. All have run."""
+    root = tmp_path_factory.mktemp("drivers")
+    clone, outside = Folders(root / "clone", root / "clone"), Folders(root / "clone", root / "project")
+    for name in ("pipeline", "flows", "models"):
+        shutil.copytree(REPOSITORY / name, clone.code / name)
+    for name in ("params.yaml", "dvc.yaml", ".dvcignore"):
+        shutil.copy(REPOSITORY / name, clone.code)
+    (clone.code / ".dvc").mkdir()
+    (clone.code / ".dvc/config").write_text("[core]\n    no_scm = true\n    check_update = false\n")
+
+    outside.project.mkdir()
+    for name in ("smoke", "own"):
+        outside.python("-m", "pipeline", "new", "--like", "smoke", "--name", name)
+    (outside.project / "mine.py").write_text(BACKEND)
+    (outside.project / "level.txt").write_text("5")
+    change_params(clone.code / "params.yaml", {"machine": IN_PROCESS, "datasets": {"smoke": ONLY_EDGES}})
+    own = {**ONLY_EDGES, "edges": {"backend": "mine.py", "options": {"weights": "level.txt"}}}
+    change_params(
+        outside.project / "params.yaml", {"machine": IN_PROCESS, "datasets": {"smoke": ONLY_EDGES, "own": own}}
+    )
+    for folders, dataset in ((clone, "smoke"), (outside, "smoke"), (outside, "own")):
+        folders.run(dataset)
+    return root
+
+
+@pytest.fixture
+def folders(finished, tmp_path):
+    root = shutil.copytree(finished, tmp_path / "copy")
+    return Folders(root / "clone", root / "project")
+
+
+@pytest.fixture(params=["vid2vid run", "deployment"])
+def check(request, folders):
+    """Returns a function that compares a dry run and a real one with the expected stages and cause."""
+
+    def run_and_compare(dataset, stages, cause):
+        dry = re.findall(rf"^(\w+)@{dataset}  +(.*?)(?:  +(.*))?$", folders.run(dataset, "--dry"), re.MULTILINE)
+        assert [stage for stage, *_ in dry] == ["clips", "edges", "dataset"]
+        named = {stage: why for stage, work, why in dry if work not in ("up to date", "taken from the store")}
+        assert list(named) == stages and all(named[stage] == cause for stage in stages[:1])
+
+        if request.param == "deployment":
+            server = request.getfixturevalue("server")
+            printed = folders.python("-c", DEPLOYMENT, dataset, **server.project.variables)
+            ran, unchanged = re.search(r"^(\d+) stages? ran, (\d+) w\w+ up to date$", printed, re.MULTILINE).groups()
+            assert int(ran) >= len(stages) and int(ran) + int(unchanged) == 3, "unused stages do not count"
+        else:
+            printed = folders.run(dataset)
+        assert re.findall(rf"(\w+)@{dataset}: [1-9]\d* computed", printed) == stages
+        assert re.findall(rf"(\w+)@{dataset} runs again, because (.*)", printed) == list(named.items())
+        assert "To track the changes" not in printed and "Running stage" not in printed
+
+    return run_and_compare
+
+
+@pytest.mark.parametrize("where", ["in the clone", "outside"])
+def test_edited_code(folders, check, where):
+    if where == "in the clone":
+        folders.project = folders.code
+    with (folders.code / CANNY).open("a") as file:
+        file.write("\n\ndef build():\n    return lambda rgb: rgb[..., :1] * 0 + 7\n")
+    check("smoke", ["edges", "dataset"], f"{CANNY} has changed")
+    assert folders.edges("smoke") == {7}
+
+
+def test_an_edited_back_end(folders, check):
+    (folders.project / "mine.py").write_text(BACKEND.replace("* 0 +", "* 0 + 1 +"))
+    check("own", ["edges", "dataset"], "mine.py has changed")
+    assert folders.edges("own") == {6}
+
+
+def test_changed_weights(folders, check):
+    (folders.project / "level.txt").write_text("9")
+    check("own", ["edges", "dataset"], "level.txt has changed")
+    assert folders.edges("own") == {9}
+
+
+def test_a_lost_output_file(folders, check):
+    """The clip is lost in the output alone, and its edges also in the store."""
+    (frames,) = folders.project.glob("data/own/clips/train*/frames.zip")
+    for file in (frames, *folders.project.glob("**/edges.zip")):
+        file.unlink()
+    check("own", ["edges"], "a file of its output is lost or changed")
+    assert frames.is_file() and folders.edges("own") == {5}
+
+
+def test_a_drive_without_locks(folders, check, tmp_path):
+    store = (folders.project / ".store").rename(tmp_path / "store")  # it needs locks
+    folders.variables = {"NO_LOCKS_IN": str(folders.project), "V2V_STORE": str(store)}
+    change_params(folders.project / "params.yaml", {"datasets": {"own": {"dataset": {"min_frames": 7}}}})
+    check("own", ["dataset"], "dataset.min_frames is 7 (was 8)")
+    assert "hardlink_lock = true" in (folders.project / ".dvc/config.local").read_text()
+
+
+def test_dvc_is_skipped_until_something_changes_that_it_does_not_see(folders):
+    """The tests above begin with a copy, whose files are all new."""
+    folders.run("own")
+    (folders.code / "flows/quiet_dvc.py").write_text("print('DVC has started')")
+    assert folders.run("own") == "dataset@own is up to date\n"
+    with (folders.code / CANNY).open("a") as file:
+        file.write("EDITED = True\n")
+    assert "DVC has started" in folders.run("own")

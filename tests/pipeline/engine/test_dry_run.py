@@ -1,0 +1,191 @@
+"""`vid2vid run --dry` on projects that earlier releases made. test_drivers.py compares it with real runs."""
+
+import random
+import re
+import shutil
+import sys
+from pathlib import Path
+
+import pytest
+
+from flows import driver
+from flows.run import run
+from pipeline import paths
+from pipeline.engine import runner, store_admin
+from pipeline.engine.stages import Target
+from pipeline.errors import InputError
+from pipeline.io import video
+from pipeline.progress import notice
+from tests.conftest import change_params
+from tests.pipeline.training.test_train import call_in_step, files
+from tests.test_releases import DRIVE, STORED, as_released, open_copy  # noqa: F401
+
+STAGES = ["clips", "optical_flow", "edges", "dataset", "train", "synthesize", "evaluate", "report"]
+UP_TO_DATE = ("up to date", "")
+
+
+@pytest.fixture
+def dry(project, capsys):
+    """Returns a function that gives the two columns of each stage."""
+
+    def table(dataset="drive", stage="report", status=0):
+        capsys.readouterr()
+        assert run(dataset, stage, dry=True) == status
+        lines = re.findall(r"^(\w+)@\w+  +(.*?)(?:  +(.*))?$", capsys.readouterr().out, re.MULTILINE)
+        return {stage: (work, why) for stage, work, why in lines}
+
+    return table
+
+
+@pytest.fixture
+def drive(project):
+    open_copy(DRIVE)
+
+
+def change(**sections):
+    change_params(paths.PARAMS, {"datasets": {"drive": sections}})
+
+
+def outdated(table):
+    return {stage: columns for stage, columns in table.items() if columns != UP_TO_DATE}
+
+
+def compute(stage="report"):
+    """Runs the stages in this process. Returns how many results each has computed."""
+    store_admin.scan("drive")
+    summaries = [runner.run(*step.target) for step in driver.dry_run([Target(stage, "drive")])]
+    assert not any(summary.failed for summary in summaries)
+    return {summary.stage: summary.computed for summary in summaries if summary.computed}
+
+
+def write_video(name, reverse="first.mp4"):
+    video.write_mp4(Path("footage", name), list(video.frames(DRIVE.folder / "footage" / reverse))[::-1], "15/1", 18)
+
+
+def test_a_project_of_the_last_release_is_up_to_date_and_stays_as_it_is(drive, dry):
+    before = files(Path())
+    assert dry() == dict.fromkeys(STAGES, UP_TO_DATE)
+    assert dry("clips", "dataset") == dict.fromkeys(STAGES[:4], UP_TO_DATE)
+    write_video("third.mp4")
+    assert outdated(dry())
+    written = {name for name, content in files(Path()).items() if before.get(name) != content}
+    assert {name for name in written if not name.startswith(".store/scans/")} == {"footage/third.mp4"}
+
+
+@pytest.mark.parametrize("stored", STORED, ids=str)
+def test_older_projects_are_up_to_date_up_to_the_training_and_raised_versions_are_named(dry, stored):
+    open_copy(stored)
+    table = dry(stored.name)
+    assert set([*table.values()][: [*table].index("train") + 1]) == {UP_TO_DATE}
+    raised = {stage for stage in table if stage not in stored.unchanged_stages()}
+    assert {stage for stage, (_, why) in table.items() if "version" in why} == raised
+
+
+def test_a_version_is_kept_until_the_update(dry):
+    open_copy(next(stored for stored in STORED if stored.application == "place"))
+    assert dry("street")["synthesize"] == ("up to date", "`vid2vid update` raises its version from 1 to 3")
+    change_params(paths.PARAMS, {"versions": {"synthesize": 3}})
+    assert dry("street")["synthesize"] == ("1 of 1 clip", "its version is 3 (was 1)")
+
+
+def test_a_setting_is_named_with_both_values_and_later_stages_name_the_earlier_ones(drive, dry):
+    change(edges={"smooth": 2.0}, train={"save_every": 7})
+    assert outdated(dry(stage="synthesize")) == {
+        "edges": ("4 of 4 clips", "edges.smooth is 2.0 (was 1.0)"),
+        "dataset": ("2 of 2 splits", "edges has new results"),
+        "train": ("trained from step 1 of 5", "edges, dataset have new results"),
+        "synthesize": ("2 of 2 clips", "edges, train have new results"),
+    }
+
+
+def test_settings_of_the_machine_compute_nothing(drive, dry):
+    change_params(paths.PARAMS, {"machine": {"device": "cuda", "threads": 700, "workers": 3}})
+    assert not outdated(dry())
+
+
+def test_a_new_test_video_trains_nothing(drive, dry):
+    write_video("third.mp4")
+    change(source={"test_videos": ["third.mp4"]})
+    table = dry()
+    assert table["clips"][0] == "up to 2 of 6 clips, from 1 sequence" and table["clips"][1].endswith("third is new")
+    assert table["edges"][0] == "up to 2 of 6 clips"
+    assert table["train"] == UP_TO_DATE
+
+
+def test_raw_files_are_named_also_after_a_scan_and_an_earlier_stage_also_after_its_run(drive, dry):
+    compute("dataset")
+    write_video("second.mp4", "second.mp4")
+    Path("footage/first.mp4").rename("footage/third.mp4")
+    store_admin.scan("drive")
+    assert dry()["clips"][1] == "third is new; first is gone; raw files of second have changed"
+    compute("clips")
+    assert dry()["edges"] == ("4 of 4 clips", "clips has new results")
+
+
+def test_a_setting_that_is_changed_back_takes_its_results_from_the_store(drive, dry):
+    change(edges={"smooth": 2.0})
+    assert compute("edges") == {"edges": 4}
+    change(edges={"smooth": 1.0})
+    assert outdated(dry()) == {"edges": ("taken from the store", "edges.smooth is 1.0 (was 2.0)")}
+
+
+def test_pulled_clips_are_not_cut_again_and_bad_footage_is_no_work(drive, dry):
+    manifest = paths.manifest(paths.stage("drive", "clips")).read_text()
+    Path("footage/damaged.mp4").write_text("no video")
+    assert compute("clips") == {} and paths.manifest(paths.stage("drive", "clips")).read_text() == manifest
+    Path("dvc.lock").unlink()  # DVC would have written it again
+    assert not outdated(dry())
+
+
+def test_what_a_run_lacks_is_said(drive, dry):
+    assert dry("clips", status=1)["synthesize"][1].startswith("clips has no test clips")
+    change(train={"precision": "float16"})
+    with pytest.raises(InputError, match="float16 needs a GPU"):
+        dry()
+
+
+def test_results_stay_in_use_without_the_weights_that_made_them(drive, dry):
+    change(train={"vgg_weights": "gone.pth"})
+    table = outdated(dry(stage="synthesize"))
+    assert list(table) == ["train"] and table["train"][0] == "not checked" and "gone.pth" in table["train"][1]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kept", ["work", "phases"])
+def test_a_training_of_the_last_release_goes_on_with_other_threads(drive, dry, capsys, monkeypatch, kept):
+    shutil.copytree(f"unfinished/{kept}", paths.store() / kept)
+    change(train={"seed": 1})
+    change_params(paths.PARAMS, {"machine": {"threads": 2}})
+    assert dry()["train"] == ("goes on after step 3 of 5", "train.seed is 1 (was 0)")
+    notice.cache_clear()
+    call_in_step(3, sys.exit, monkeypatch)
+    assert compute("train")["train"] == 1
+    printed = capsys.readouterr().err
+    assert "continues after step 3 of 5" in printed and printed.count("not equal, bit for bit") == 1
+    assert not list(paths.store().glob("work/*"))
+
+
+CHANGES = [
+    lambda n: change(edges={"smooth": n / 2}),
+    lambda n: change(optical_flow={"scale": 1 / n}),
+    lambda n: change(dataset={"min_frames": n + 6}),
+    lambda n: change(clips={"stride": n + 9}, source={"test_frames": 10 * (n > 1)}),
+    lambda n: write_video(f"new{n}.mp4"),
+    lambda n: next(paths.stage("drive", "edges").glob("*/edges.zip")).unlink(),
+    lambda n: store_admin.prune(),
+]
+
+
+@pytest.mark.slow
+def test_after_any_changes_a_run_computes_what_the_dry_run_has_named(drive):
+    chance = random.Random(0)
+    Path("dvc.lock").unlink()  # DVC does not run here
+    for _ in range(12):
+        for one in chance.sample(CHANGES, 2):
+            one(chance.randint(1, 3))
+        steps = driver.dry_run([Target("dataset", "drive")], count_clips=True)
+        computed = compute("dataset")
+        assert set(computed) == {step.target.stage for step in steps if step.missing}
+        for step in (step for step in steps if step.missing):
+            count = computed[step.target.stage]
+            assert count <= len(step.missing) if step.is_guess else count == len(step.missing)
