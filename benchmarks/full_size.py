@@ -1,5 +1,4 @@
-"""What Cityscapes costs at 2048x1024: disk space and CPU time of a frame, and a run with nothing to do.
-Compares with another checkout.
+"""What Cityscapes costs at 2048x1024: disk space and CPU time of a frame. Compares with another checkout.
 
 The frames are those of CamVid, enlarged.
 Each checkout uses the flow settings of its own entry `cityscapes`, with DIS as the network.
@@ -7,30 +6,24 @@ Each checkout uses the flow settings of its own entry `cityscapes`, with DIS as 
 
 import argparse
 import json
-import os
 import shutil
 import subprocess
 import sys
-import time
-from contextlib import chdir
 from pathlib import Path
 from typing import Any
 
 import cv2
 import numpy as np
 from PIL import Image
-from ruamel.yaml import YAML
 
 from benchmarks.cityscapes_recipe import read_label
 from benchmarks.measure import print_table
 from flows import environment
 from pipeline import paths
-from pipeline.clips.sources.cityscapes import SNIPPET, TRAIN, VAL
+from pipeline.clips.sources.cityscapes import SNIPPET
 from pipeline.io import arrays
-from pipeline.progress import track
 
 SIZE = 2048, 1024
-SNIPPETS = {TRAIN: 2975, VAL: 500}
 STAGES = Path(__file__).with_name("full_size_stages.py")
 
 
@@ -41,17 +34,12 @@ def main() -> None:
         "--camvid", type=Path, required=True, help="folder with images/ and labels/: successive frames of CamVid"
     )
     parser.add_argument("--first", type=int, default=0, help="the first of the 30 frames")
-    parser.add_argument(
-        "--folder", type=Path, default=paths.RUNS / "full_size", help="keeps the snippets for the next time"
-    )
+    parser.add_argument("--folder", type=Path, default=paths.RUNS / "full_size", help="for the files that it writes")
     asked = parser.parse_args()
     folder = asked.folder.resolve()
     checkouts = {"other": asked.checkout.resolve(), "this": paths.CHECKOUT}
     write_clip(asked.camvid, asked.first, folder / "clip.zip")
     other, this = (measure_stages(checkout, folder / name, folder / "clip.zip") for name, checkout in checkouts.items())
-    snippets = tiny_snippets(folder / "snippets")
-    for found, checkout in zip((other, this), checkouts.values(), strict=True):
-        found["`vid2vid run --stage dataset` with nothing to do, 3,475 snippets (s)"] = idle_seconds(checkout, snippets)
     rows = ([name, f"{other[name]:.3g}", f"{this[name]:.3g}", f"{this[name] / other[name]:.2f}"] for name in this)
     print_table(["for a frame of 2048x1024", "the other checkout", "this one", "ratio"], rows)
     compare(folder / "other", folder / "this")
@@ -90,41 +78,6 @@ def compare(*folders: Path) -> None:
         f"Instances are {'equal' if np.array_equal(old, new) else 'NOT equal'}. "
         f"Scores differ by at most {difference:.1e} of their value."
     )
-
-
-def tiny_snippets(project: Path) -> Path:
-    """Makes a project with as many files as Cityscapes. Its maps are edges and flow, which need no training."""
-    if (project / paths.PARAMS).is_file():
-        return project
-    names = [(part, number) for part, count in SNIPPETS.items() for number in range(count)]
-    for part, number in track(names, "snippets", len(names)):
-        city = Path(part).name
-        files = [project / "raw" / part / city / f"{city}_{number:06d}_{t:06d}_leftImg8bit.png" for t in range(SNIPPET)]
-        files[0].parent.mkdir(parents=True, exist_ok=True)
-        Image.fromarray(np.random.default_rng(number).integers(0, 255, (16, 32, 3), np.uint8)).save(files[0])
-        for file in files[1:]:
-            os.link(files[0], file)
-    python(paths.CHECKOUT, project, "-m", "pipeline", "new", "raw", "--like", "edges", "--name", "tiny")
-    with chdir(project):
-        settings = YAML().load(paths.PARAMS)
-        # as all releases have
-        settings["machine"] = {"device": "cpu", "threads": 1, "devices": 1, "workers": 2, "task_runner": "local"}
-        settings["datasets"]["tiny"].update(
-            source={"kind": "cityscapes", "path": "raw"},
-            clips={"width": 32, "height": 16, "frames": 3, "stride": SNIPPET},
-            optical_flow={"strides": [1]},
-            train={"window_frames": 1, "sequence_frames": 1, "video_discriminator": {"strides": []}},
-        )
-        YAML().dump(settings, paths.PARAMS)
-    return project
-
-
-def idle_seconds(checkout: Path, project: Path) -> float:
-    """Times the second run. The first one computes what is missing."""
-    for _ in range(2):
-        start = time.monotonic()
-        python(checkout, project, "-m", "pipeline", "run", "tiny", "--stage", "dataset")
-    return time.monotonic() - start
 
 
 if __name__ == "__main__":
