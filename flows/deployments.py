@@ -7,7 +7,9 @@ import logging
 import os
 import signal
 from collections import Counter
+from collections.abc import Callable
 from contextlib import nullcontext, suppress
+from functools import partial
 from pathlib import Path
 from threading import Lock
 from typing import Any
@@ -124,8 +126,8 @@ def _run_all(prepared: driver.Run) -> dict[Target, Repro]:
     for stages in filter(None, [prepared.unaffected, *([stage] for stage in prepared.affected)]):
         earlier = [futures[one] for one in stages[0].reads(prepared.all_params)]
         name = str(stages[0]) if len(stages) == 1 else "check the stages that are up to date"
-        force = stages[0] in prepared.forced
-        future = repro.submit(name, stages, force, prepared.variables(), wait_for=earlier, return_state=False)
+        must_force = partial(prepared.must_force, stages[0])  # asked at each attempt
+        future = repro.submit(name, stages, must_force, prepared.variables(), wait_for=earlier, return_state=False)
         futures |= dict.fromkeys(stages, future)
     for future in futures.values():
         future.wait()
@@ -145,15 +147,17 @@ def _ending(stage: Target, state: State[Any]) -> Repro:
     cache_policy=NO_CACHE,
     persist_result=False,
 )
-def repro(name: str, stages: list[Target], force: bool, variables: dict[str, str]) -> State[dict[Target, Repro]]:
+def repro(
+    name: str, stages: list[Target], must_force: Callable[[], bool], variables: dict[str, str]
+) -> State[dict[Target, Repro]]:
     """Runs `dvc repro`. `variables` are added to its environment."""
     variables = {**variables, environment.PARENT_FLOW_RUN: str(flow_run.id)}
-    with GPUS if force and _uses_gpus(*stages[0]) else nullcontext():
-        ended = dvc_commands.repro(stages, force=force, variables=variables, log=get_run_logger().info)
+    with GPUS if len(stages) == 1 and _uses_gpus(*stages[0]) else nullcontext():
+        ended = dvc_commands.repro(stages, force=must_force(), variables=variables, log=get_run_logger().info)
     for one in ended.values():
         if one.result in FAILED:
             return Failed(name=BUSY if one.result == "busy" else "Failed", message=one.errors, data=ended)
-    return Completed(message="ran" if force else "checked", data=ended)
+    return Completed(message=", ".join(sorted({one.result for one in ended.values()})), data=ended)
 
 
 def _uses_gpus(stage: str, dataset: str) -> bool:

@@ -4,7 +4,8 @@ DVC sees settings, raw files and manifests. Only the keys of results also show e
 So a dry run comes first, and DVC is forced to start each stage that it finds out of date.
 """
 
-from dataclasses import dataclass
+from contextlib import suppress
+from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
 
@@ -14,6 +15,7 @@ from pipeline import paths
 from pipeline.engine import preflight, stage_outputs, store_admin
 from pipeline.engine.dry_run import DryRun, Step, table
 from pipeline.engine.stages import STAGES, Target, with_upstream
+from pipeline.errors import InputError
 from pipeline.io.store import Store
 from pipeline.params.file import Params, load
 from pipeline.project import demos, new_dataset, stage_files
@@ -37,8 +39,10 @@ class Run:
     targets: list[Target]
     all_params: Params
     last_run: LastRun
-    steps: list[Step]
+    steps: list[Step] = field(default_factory=list)
     """In an order in which they can run. Empty if nothing has changed since the same run."""
+    outdated: dict[Target, int | None] = field(default_factory=dict)
+    """The stages that are out of date, with the time at which their output was written."""
 
     def variables(self) -> dict[str, str]:
         """Returns environment variables for the stages."""
@@ -46,20 +50,27 @@ class Run:
 
     def repetitions(self) -> list[str]:
         """Returns a sentence with the cause for each stage that is computed again."""
-        return [line for step in self.steps if (line := table.repetition(step, self.all_params))]
+        return [line for step in self.steps if (line := table.repetition(step))]
+
+    def must_force(self, stage: Target) -> bool:
+        """Returns whether the stage still has the output that is out of date. Another run may have replaced it.
+
+        DVC notices by itself if an output is missing.
+        """
+        return stage in self.outdated and _written(stage) is not None and _written(stage) == self.outdated[stage]
 
     @cached_property
-    def forced(self) -> set[Target]:
-        """Also has the stages whose inputs change. DVC would start these anyway, and now can in the same call."""
+    def starting(self) -> set[Target]:
+        """The stages that will be started: those that are out of date, and those whose inputs change."""
         changing = {step.target for step in self.steps if step.changes}
         with_new_inputs = (step for step in self.steps if changing.intersection(step.target.reads(self.all_params)))
-        return {step.target for step in self.steps if step.is_outdated} | {step.target for step in with_new_inputs}
+        return {*self.outdated, *(step.target for step in with_new_inputs)}
 
     @cached_property
     def unaffected(self) -> list[Target]:
-        """The stages to which no forced one leads. One call of DVC checks them all, and updates dvc.lock."""
+        """The stages to which none of these leads. One call of DVC checks them all, and updates dvc.lock."""
         stages = (step.target for step in self.steps)
-        return [stage for stage in stages if self.forced.isdisjoint(with_upstream([stage], self.all_params))]
+        return [stage for stage in stages if self.starting.isdisjoint(with_upstream([stage], self.all_params))]
 
     @property
     def affected(self) -> list[Target]:
@@ -82,20 +93,39 @@ def prepare(targets: list[Target]) -> Run:
     files = {dataset: store_admin.list_raw_files(dataset) for dataset in datasets}
     last_run = LastRun("+".join(map(str, targets)), datasets)
     if last_run.is_current():
-        return Run(targets, all_params, last_run, [])
+        return Run(targets, all_params, last_run)
 
     for dataset in datasets:
         stage_outputs.adopt_outputs(dataset)
     dvc_commands.allow_drives_without_locks()
     steps = DryRun(all_params, files).steps(stages)
+    if any(step.problem for step in steps if step.is_outdated):  # before DVC removes an output
+        require_runnable(steps, all_params)
     for step in steps:
         if step.record:  # results from `dvc pull` have none yet
             step.record.save(STAGES[step.target.stage], step.target.dataset, Store(paths.store()))
-    return Run(targets, all_params, last_run, steps)
+    outdated = {step.target: _written(step.target) for step in steps if step.is_outdated}
+    return Run(targets, all_params, last_run, steps, outdated)
+
+
+def _written(stage: Target) -> int | None:
+    with suppress(FileNotFoundError):
+        return paths.manifest(stage.folder).stat().st_mtime_ns
+    return None
+
+
+def require_runnable(steps: list[Step], all_params: Params) -> None:
+    """Raises InputError if one of the stages that are out of date would stop. It imports their back-ends."""
+    outdated = [step for step in steps if step.is_used and step.is_outdated]
+    for dataset in sorted({step.target.dataset for step in outdated}):
+        stages = [step.target.stage for step in outdated if step.target.dataset == dataset]
+        preflight.require(stages, dataset, all_params)
+    if problem := next((step.problem for step in outdated if step.problem), None):
+        raise InputError(problem)
 
 
 def dry_run(targets: list[Target], *, count_clips: bool = False) -> list[Step]:
-    """Returns the steps that `prepare` would find. Changes no file of the project."""
+    """Returns the steps that `prepare` would find. Changes no result and no setting."""
     all_params = load(paths.PARAMS)
     stages = with_upstream(targets, all_params)
     datasets = {stage.dataset for stage in stages}

@@ -95,9 +95,10 @@ def repro(
     ended = {one: Repro("ran", told[one]["counts"]) if one in told else Repro("unchanged") for one in targets}
     if process.returncode == 0:
         return ended
-    # If no stage has told of an error, one has crashed, or DVC has not started it.
-    silent = next((one for one in targets if one not in told), targets[-1])
-    failed = next((one for one in told if told[one]["errors"]), silent)
+    # A stage tells of its own errors. DVC names one that has crashed, or that it could not start.
+    blamed = [one for one in told if told[one]["errors"]]
+    blamed += [one for one in targets if any(f"'{name_of(one)}'" in line for line in lines)]
+    failed = blamed[0] if blamed else targets[0]
     about = told.get(failed, {"counts": "", "errors": ""})
     errors = about["errors"].splitlines()[-MAX_ERROR_LINES:] or lines[-2:]
     is_busy = any(message in line for message in LOCKED for line in lines)

@@ -7,7 +7,6 @@ from pathlib import Path
 
 from flows import driver, dvc_commands, environment
 from pipeline import paths, progress
-from pipeline.engine import preflight
 from pipeline.engine.dry_run import table
 from pipeline.engine.stages import STAGES, Target, is_unused, require_stage
 from pipeline.errors import InputError
@@ -28,7 +27,9 @@ def run(dataset: str, stage: str = "report", path: Path | None = None, dry: bool
     driver.add_missing(dataset, path)
     prepared = driver.prepare([target])
     status = _repro(prepared) if prepared.steps else 0
-    if status == 0 and not any(step.is_outdated for step in prepared.steps):
+    if is_unused(*target, prepared.all_params):
+        print(f"{target} is not used: see {paths.PARAMS}")
+    elif status == 0 and not prepared.outdated:
         print(f"{target} is up to date")
     if status == 0 and (target.folder / "index.html").is_file():
         _show_result(target)
@@ -41,29 +42,25 @@ def _show_dry_run(target: Target, path: Path | None) -> int:
     if path:
         raise InputError(f"--dry changes no setting: leave out --path, or set datasets.{target.dataset}.source.path")
     steps = driver.dry_run([target], count_clips=True)
-    print(*table.lines(steps, all_params) or [f"{target} is not used"], sep="\n")
+    print(*table.lines(steps), sep="\n")
+    if not steps[-1].is_used:
+        print(f"{target} is not used: see {paths.PARAMS}")
     listed = {step.target.stage for step in steps}
     others = [name for name, stage in STAGES.items() if name not in listed and stage.dvc_file == paths.DVC_YAML]
     if used := [name for name in others if not is_unused(name, target.dataset, all_params)]:
         print(f"Not part of this run: {', '.join(used)}; see --stage")
     sys.stdout.flush()  # before an error
-    outdated = [step for step in steps if step.is_used and step.is_outdated]
-    if any(step.problem for step in outdated):
-        return 1
-    for dataset in {step.target.dataset for step in outdated}:
-        preflight.require(
-            [step.target.stage for step in outdated if step.target.dataset == dataset], dataset, all_params
-        )
+    driver.require_runnable(steps, all_params)
     return 0
 
 
 def _repro(prepared: driver.Run) -> int:
-    """Successive stages share a call of DVC if all or none of them are forced. Returns the exit status."""
+    """Returns the exit status. All stages that will be started are forced, so that they can share a call of DVC."""
     for line in prepared.repetitions():
         print(line)
     sys.stdout.flush()  # before the stages print
     variables = prepared.variables() | _without_unusable_server()
-    for force, stages in groupby([*prepared.unaffected, *prepared.affected], lambda stage: stage in prepared.forced):
+    for force, stages in groupby([*prepared.unaffected, *prepared.affected], lambda stage: stage in prepared.starting):
         if status := run_to_end(dvc_commands.repro_command(stages, force=force), **variables):
             return status
     prepared.succeeded()

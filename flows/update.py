@@ -25,17 +25,21 @@ def run() -> int:
         stage_files.write()
         if paths.TABLES_DVC_YAML.exists():
             stage_files.write(paths.TABLES_DVC_YAML)
-    steps = _finished_stages(load(paths.PARAMS))
-    kept = [dvc_commands.name_of(step.target) for step in steps if not (step.is_outdated or step.problem)]
+    all_params = load(paths.PARAMS)
+    steps = _finished_stages(all_params)
+    # DVC can only record a stage whose inputs are there.
+    current = {step.target for step in steps if not (step.is_outdated or step.problem)}
+    kept = [step.target for step in steps if current.issuperset(with_upstream([step.target], all_params))]
     print(f"{len(kept)} results are up to date")
     for step in steps:
-        if step.is_used and (step.is_outdated or step.problem):
-            print(f"{step.target} would run again: {table.why(step)}")
+        if step.is_used and step.target not in current:
+            state = "would run again" if step.is_outdated else "is not checked"
+            print(f"{step.target} {state}: {step.problem or table.why(step)}")
     if not kept:
         return 0
     dvc_commands.allow_drives_without_locks()
     # Otherwise, DVC would run these stages because their commands and dependencies have changed.
-    command = [*dvc_commands.QUIET_DVC, "commit", "--force", *kept]
+    command = [*dvc_commands.QUIET_DVC, "commit", "--force", *map(dvc_commands.name_of, kept)]
     return subprocess.run(command, env=environment.variables()).returncode
 
 

@@ -50,7 +50,7 @@ class Keys:
         chosen = _chosen_modules(stage, entry, self.sections)
         self.backend = next(iter(chosen), "")
         """The name of the back-end, or of the source."""
-        self.versions, self._kept_versions = _versions(stage, entry.application, chosen, all_params)
+        self.versions, self.kept_versions = _versions(stage, entry.application, chosen, all_params)
         """All up to the installed one, and those whose results the project keeps until `vid2vid update`."""
 
         network = applications.needs(entry.application, entry.source).networks.get(stage.name)
@@ -92,12 +92,12 @@ class Keys:
 
         Of several stored results, the one in use stays: later stages have been computed from it.
         """
-        candidates = [self.parts(inputs, version) for version in self._kept_versions]
+        candidates = [self.parts(inputs, version) for version in self.kept_versions]
         of_others = (key for parts in candidates for key in self._on_other_machines(parts) if key in self._stored)
         stored = []
         for key in chain(map(key_of, candidates), of_others):
             if self.store.has(key, self.stage.files):
-                if key in self._in_use:
+                if key in self.in_use:
                     return key
                 stored.append(key)
         return stored[0] if stored else key_of(candidates[-1])
@@ -106,7 +106,7 @@ class Keys:
         """Returns the version that has made the output, if it was made from these inputs and the present settings."""
         for version in reversed(self.versions):
             parts = self.parts(inputs, version)
-            if not self._in_use.isdisjoint(chain([key_of(parts)], self._on_other_machines(parts))):
+            if not self.in_use.isdisjoint(chain([key_of(parts)], self._on_other_machines(parts))):
                 return version
         return None
 
@@ -137,7 +137,7 @@ class Keys:
         return set(self.store.keys())
 
     @cached_property
-    def _in_use(self) -> set[str]:
+    def in_use(self) -> set[str]:
         return stage_outputs.keys_in_use(self.stage.name, self.dataset, self.store)
 
 

@@ -53,8 +53,6 @@ def check(stage: Stage, dataset: str, all_params: Params, targets: Collection[st
         require_ability(all_params.entry(dataset).task, "tables", dataset)
     # the others have run already
     ahead = reached([stage.name, *(targets or ())], lambda name: STAGES[name].reads()) - upstream(stage)
-    if ahead & {"segmentation_model", "segmentation"}:
-        _check_segmentation_model(dataset, all_params, f"{paths.PARAMS}: datasets.{dataset}")
     require(ahead, dataset, all_params)
     if not stage.reads() or stage.name in TRAININGS:  # so that a missing connection does not stop a run after hours
         for name in names_of_weights(dataset, all_params, ahead):
@@ -68,7 +66,9 @@ def check(stage: Stage, dataset: str, all_params: Params, targets: Collection[st
 
 
 def require(stages: Collection[str], dataset: str, all_params: Params) -> None:
-    """Raises InputError if these stages lack files, weights or libraries."""
+    """Raises InputError if these stages lack files, weights, libraries or a segmentation model."""
+    if {"segmentation_model", "segmentation"}.intersection(stages):
+        _check_segmentation_model(dataset, all_params, f"{paths.PARAMS}: datasets.{dataset}")
     if lines := _needs(set(stages), dataset, all_params):
         raise InputError("\n  ".join([f"{dataset} still needs:", *lines]))
 

@@ -21,8 +21,9 @@ from pipeline.progress import track
 
 
 def rows_in(folder: Path) -> list[Row] | None:
-    """Returns the manifest of an output folder. None if it is missing or damaged."""
+    """Returns the manifest of an output folder. None if it is missing, or if a table there is damaged."""
     with suppress(InputError):
+        manifest.left_out(folder)
         return manifest.read(folder)
     return None
 
@@ -47,7 +48,9 @@ def keys_in_use(stage: str, dataset: str, store: Store) -> set[str]:
 
 def unusable_items(folder: Path) -> set[str]:
     """Returns the keys of the sequences that were left out as bad footage. They have no result in the store."""
-    return {row["item_key"] for row in manifest.left_out(folder) if "item_key" in row and not row["split"]}
+    with suppress(InputError):
+        return {row["item_key"] for row in manifest.left_out(folder) if "item_key" in row and not row["split"]}
+    return set()
 
 
 def clips_of_item(store: Store, item_key: str) -> list[Row]:
@@ -86,9 +89,10 @@ def _place(stage: Stage, folder: Path, row: Row) -> Path:
 
 
 def in_lock(stage: Stage, dataset: str) -> dict[str, Any]:
-    """Returns what dvc.lock says about the last run of the stage. Empty if it says nothing, or cannot be read."""
-    with suppress(InputError, KeyError, TypeError):  # DVC reports a damaged file
-        return yaml_file.read(stage.dvc_file.with_suffix(".lock"))["stages"][f"{stage.name}@{dataset}"]
+    """Returns what dvc.lock says about the last run of the stage. Raises InputError if that is no YAML file."""
+    lock = stage.dvc_file.with_suffix(".lock")
+    with suppress(KeyError, TypeError):
+        return yaml_file.read(lock)["stages"][f"{stage.name}@{dataset}"] if lock.is_file() else {}
     return {}
 
 

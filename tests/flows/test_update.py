@@ -34,6 +34,8 @@ def test_an_update_keeps_results_and_says_what_would_run_again(project, monkeypa
         monkeypatch.setitem(STAGES, name, replace(STAGES[name], version=STREETS.version(name)))
     (project / "data/small/segmentation_model/network.safetensors").touch()
     (project / "data/small/train/previews").mkdir(exist_ok=True)  # git does not keep empty folders
+    for page in ("report", "quality_page"):  # only their manifests are stored
+        (paths.stage("small", page) / "index.html").touch()
     assert update.run() == 0
     assert capsys.readouterr().out == f"{len(STREETS.stages())} results are up to date\n"
     assert "up to date" in status()

@@ -1,11 +1,11 @@
-"""Finds out what a run would compute, and why. It writes nothing.
+"""Finds out what a run would compute, and why. It changes no result.
 
 The key of a result follows from the keys of its inputs. So all stages can be planned before the first one runs.
 Only the clips of footage that has not been cut are unknown. Placeholders stand for them.
 """
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from pipeline import params, paths
@@ -16,16 +16,17 @@ from pipeline.engine import preflight, stage_outputs
 from pipeline.engine.dry_run import causes
 from pipeline.engine.keys import Inputs, Keys, inputs_of_item, inputs_of_jobs
 from pipeline.engine.records import Record
-from pipeline.engine.stages import STAGES, Stage, Target, input_folders, is_unused
+from pipeline.engine.stages import STAGES, Target, input_folders, is_unused
 from pipeline.errors import InputError
 from pipeline.io import manifest
 from pipeline.io.manifest import Row
 from pipeline.io.store import Store
 from pipeline.params.file import Params
+from pipeline.params.tasks import require_ability
 from pipeline.progress import track
 
 PLACEHOLDER = "placeholder"
-"""A column of the manifest of `clips`. It is true for clips that may not come to be."""
+"""A column of the manifest of `clips`. It is true for the clips of footage that has not been cut."""
 MANY_ITEMS = 50
 """With more to count the clips of, a bar shows the progress."""
 
@@ -46,6 +47,8 @@ class Step:
     """The jobs to compute, by their names."""
     is_guess: bool = False
     """Whether these depend on placeholders."""
+    is_doubtful: bool = False
+    """Whether the real clips may turn out to have these results already."""
     causes: list[str] = field(default_factory=list)
     remark: str = ""
     problem: str = ""
@@ -53,6 +56,16 @@ class Step:
     keys: Keys | None = None
     record: Record | None = None
     """Of the present output. None if the stage has never finished."""
+
+
+@dataclass(frozen=True)
+class _Plan:
+    keys: Keys
+    inputs: dict[str, Inputs]
+    chosen: dict[str, str]
+    """The inputs and the key of each job."""
+    rows: list[Row]
+    """The manifest that these give."""
 
 
 @dataclass(frozen=True)
@@ -92,63 +105,100 @@ class DryRun:
 
     def _step(self, target: Target) -> Step:
         stage, before = STAGES[target.stage], stage_outputs.rows_in(target.folder)
-        if is_unused(target.stage, target.dataset, self._params):
-            return Step(target, [], is_outdated=before != [], changes=before != [], is_used=False)
-        earlier = {
-            name: self._steps[folder] for name, folder in input_folders(stage, target.dataset, self._params).items()
-        }
-        if unknown := [name for name, step in earlier.items() if step.rows is None]:
-            return Step(target, None, is_outdated=True, changes=True, causes=[f"it waits for {unknown[0]}"])
+        if is_unused(*target, self._params):
+            return Step(target, rows=[], is_outdated=before != [], changes=before != [], is_used=False)
+        unknown = Step(target, rows=None, is_outdated=True, changes=True)
+        earlier = self._earlier(target)
+        if awaited := [name for name, step in earlier.items() if step.rows is None]:
+            return replace(unknown, causes=[f"it waits for {awaited[0]}"])
+        pulled = stage_outputs.pulled_results(stage, target.dataset, self._store)
+        self._store.known.update(dict.fromkeys(pulled, True))
         try:
-            return self._planned(target, earlier, before)
+            keys = Keys(stage, target.dataset, self._params, self._store)
+        except InputError as error:  # results from `dvc pull` are of use without the weights that have made them
+            is_kept = not any(step.changes for step in earlier.values()) and self._has_same_settings(target)
+            return replace(Step(target, before) if is_kept else unknown, problem=str(error))
+        try:
+            plan = self._plan_items(target, keys, before or []) if stage.per == "item" else self._plan(target, keys)
+            return self._compared(target, plan, before)
         except InputError as error:
-            # Results from `dvc pull` are of use without the weights that have made them.
-            is_kept = before is not None and not any(step.changes for step in earlier.values())
-            return Step(target, before if is_kept else None, not is_kept, not is_kept, problem=str(error))
+            return replace(unknown, problem=str(error))
 
-    def _planned(self, target: Target, earlier: dict[str, Step], before: list[Row] | None) -> Step:
-        stage, dataset = STAGES[target.stage], target.dataset
-        entry, store = self._params.entry(dataset), self._store
-        store.known.update(dict.fromkeys(stage_outputs.pulled_results(stage, dataset, store), True))
-        keys = Keys(stage, dataset, self._params, store)
-        raw, own_labels = self._hashes[dataset]
-        if stage.per == "item":
-            items = {item.name: item for item in items_of(entry.source, sorted(raw))}
-            inputs = inputs_before = {name: inputs_of_item(item, raw) for name, item in items.items()}
-            chosen = {name: keys.choose(one) for name, one in inputs.items()}
-            clips = rows = self._clips(target, items, chosen, before or [])
-        else:
-            clips = self._steps[paths.stage(dataset, "clips")].rows or []
-            if stage.name in preflight.NEED_TESTS and not any(row["split"] == "test" for row in clips):
-                preflight.check_without_tests(stage, dataset)
-            manifests = {name: step.rows or [] for name, step in earlier.items()}
-            inputs = inputs_of_jobs(stage, entry, clips, manifests, own_labels)
-            chosen = {name: keys.choose(one) for name, one in inputs.items()}
-            rows = [{"clip": name, "key": key} for name, key in chosen.items()]
-            inputs_before = self._inputs_on_disk(stage, dataset) if len(keys.versions) > 1 else {}
+    def _earlier(self, target: Target) -> dict[str, Step]:
+        folders = input_folders(STAGES[target.stage], target.dataset, self._params)
+        return {name: self._steps[folder] for name, folder in folders.items()}
 
-        changes = before is None or _results(rows) != _results(before)
-        has_all_keys = not changes and set(chosen.values()) <= stage_outputs.keys_in_use(stage.name, dataset, store)
-        now = Record.of(keys, entry, inputs, list(chosen.values()))
-        if has_all_keys and stage_outputs.is_whole(stage, dataset):
-            return Step(target, rows, remark=causes.kept_version(keys, inputs_before), keys=keys, record=now)
+    def _cuts(self, dataset: str) -> Step:
+        return self._steps[paths.stage(dataset, "clips")]
+
+    def _has_same_settings(self, target: Target) -> bool:
+        """Returns whether the output is whole, and was made with the present settings."""
+        stage, entry = STAGES[target.stage], self._params.entry(target.dataset)
+        last = Record.last(stage, target.dataset, self._store)
+        is_whole = stage_outputs.is_whole(stage, target.dataset)
+        return is_whole and last is not None and not causes.changed_settings(stage, entry, last)
+
+    def _plan_items(self, target: Target, keys: Keys, before: list[Row]) -> _Plan:
+        entry, (raw, _) = self._params.entry(target.dataset), self._hashes[target.dataset]
+        items = items_of(entry.source, sorted(raw))
+        preflight.check_items(items, target.dataset, self._params)
+        inputs = {item.name: inputs_of_item(item, raw) for item in items}
+        chosen = {name: keys.choose(one) for name, one in inputs.items()}
+        num_bad = len(stage_outputs.unusable_items(target.folder).intersection(chosen.values()))
+        if advice := preflight.advice_to_leave_out(num_bad, len(items), target.dataset, self._params):
+            raise InputError(advice)
+        return _Plan(keys, inputs, chosen, self._clips(target, {item.name: item for item in items}, chosen, before))
+
+    def _plan(self, target: Target, keys: Keys) -> _Plan:
+        entry, (_, own_labels) = self._params.entry(target.dataset), self._hashes[target.dataset]
+        clips = self._cuts(target.dataset).rows or []
+        if keys.stage.dvc_file == paths.TABLES_DVC_YAML:
+            require_ability(entry.task, "tables", target.dataset)
+        if target.stage in preflight.NEED_TESTS and not any(row["split"] == "test" for row in clips):
+            preflight.check_without_tests(keys.stage, target.dataset)
+        manifests = {name: step.rows or [] for name, step in self._earlier(target).items()}
+        inputs = inputs_of_jobs(keys.stage, entry, clips, manifests, own_labels)
+        chosen = {name: keys.choose(one) for name, one in inputs.items()}
+        return _Plan(keys, inputs, chosen, [{"clip": name, "key": key} for name, key in chosen.items()])
+
+    def _compared(self, target: Target, plan: _Plan, before: list[Row] | None) -> Step:
+        """Compares the plan with the output, whose manifest is `before`."""
+        stage, entry = plan.keys.stage, self._params.entry(target.dataset)
+        changes = before is None or _results(plan.rows) != _results(before)
+        has_all_keys = not changes and plan.keys.in_use.issuperset(plan.chosen.values())
+        now = Record.of(plan.keys, entry, plan.inputs, list(plan.chosen.values()))
+        if has_all_keys and stage_outputs.is_whole(stage, target.dataset):
+            remark = causes.kept_version(plan.keys, self._inputs_before(target, plan))
+            return Step(target, plan.rows, remark=remark, keys=plan.keys, record=now)
 
         unusable = stage_outputs.unusable_items(target.folder)
-        missing = {name: inputs[name] for name, key in chosen.items() if not store.has(key, stage.files)}
-        missing = {name: one for name, one in missing.items() if chosen[name] not in unusable}
-        last = Record.last(stage, dataset, store)
-        if has_all_keys:
-            why = ["a file of its output is lost or changed"]
-        elif last is None:
-            why = ["it has not finished yet" if len(missing) < len(inputs) else "it has no results yet"]
-        else:
-            why = causes.found(keys, entry, last, now, inputs_before)
-            if last.inputs is None and stage.per == "item":
-                why = causes.of_unrecorded_items(why, now, list(missing), before or [])
-            elif last.inputs is None:
-                why = causes.of_unrecorded(why, now, [name for name, step in earlier.items() if step.changes])
-        is_guess = any(row.get(PLACEHOLDER) for row in clips)
-        return Step(target, rows, True, changes, missing=missing, is_guess=is_guess, causes=why, keys=keys, record=last)
+        not_stored = (name for name, key in plan.chosen.items() if not self._store.has(key, stage.files))
+        missing = {name: plan.inputs[name] for name in not_stored if plan.chosen[name] not in unusable}
+        last = Record.last(stage, target.dataset, self._store)
+        step = Step(target, plan.rows, is_outdated=True, changes=changes, missing=missing, keys=plan.keys, record=last)
+        why = ["a file of its output is lost or changed"] if has_all_keys else self._causes(step, plan, now, before)
+        if stage.per == "item":
+            return replace(step, causes=why)
+        is_guess = any(row.get(PLACEHOLDER) for row in self._cuts(target.dataset).rows or ())
+        # The clips of an edit keep their keys if its keyframes show the same. `dvc pull` may bring only a model.
+        lacks_only_clips = before is not None and not paths.manifest(self._cuts(target.dataset).target.folder).exists()
+        is_doubtful = is_guess and (entry.task == "edit" or lacks_only_clips)
+        return replace(step, causes=why, is_guess=is_guess, is_doubtful=is_doubtful)
+
+    def _causes(self, step: Step, plan: _Plan, now: Record, before: list[Row] | None) -> list[str]:
+        if step.record is None:
+            is_begun = len(step.missing) < len(plan.inputs)
+            return ["it has not finished yet" if is_begun else "it has no results yet"]
+        entry, inputs_before = self._params.entry(step.target.dataset), self._inputs_before(step.target, plan)
+        found = causes.found(plan.keys, entry, step.record, now, inputs_before)
+        if step.record.inputs is not None:
+            return found
+        if before is None:
+            return [*found, "its output is missing, but `dvc pull` may have it"]
+        if plan.keys.stage.per == "item":
+            return causes.of_unrecorded_items(found, now, list(step.missing), before)
+        changing = [name for name, earlier in self._earlier(step.target).items() if earlier.changes]
+        return causes.of_unrecorded(found, now, changing)
 
     def _clips(self, target: Target, items: dict[str, Item], chosen: dict[str, str], before: list[Row]) -> list[Row]:
         """Returns the manifest of the stage `clips`. `chosen`: the key of each item."""
@@ -180,13 +230,16 @@ class DryRun:
                     PLACEHOLDER: 1,
                 }
 
-    def _inputs_on_disk(self, stage: Stage, dataset: str) -> dict[str, Inputs]:
+    def _inputs_before(self, target: Target, plan: _Plan) -> dict[str, Inputs]:
         """Returns the inputs that the jobs have before the run. Empty if an earlier stage has no output for them."""
+        stage, dataset = plan.keys.stage, target.dataset
+        if not any(step.changes for step in self._earlier(target).values()):
+            return plan.inputs
         try:
             folders = input_folders(stage, dataset, self._params)
             manifests = {name: manifest.read(folder) for name, folder in folders.items()}
-            _, own_labels = self._hashes[dataset]
-            return inputs_of_jobs(stage, self._params.entry(dataset), manifests["clips"], manifests, own_labels)
+            clips, (_, own_labels) = manifest.read(paths.stage(dataset, "clips")), self._hashes[dataset]
+            return inputs_of_jobs(stage, self._params.entry(dataset), clips, manifests, own_labels)
         except InputError:
             return {}
 

@@ -17,7 +17,7 @@ from pipeline.io.manifest import Row
 
 def found(keys: Keys, entry: params.Entry, last: Record, now: Record, inputs_before: dict[str, Inputs]) -> list[str]:
     """`inputs_before`: those of the jobs before the run."""
-    causes = [*_settings(keys.stage, entry, last), *_raised_version(keys, inputs_before)]
+    causes = [*changed_settings(keys.stage, entry, last), *_raised_version(keys, inputs_before)]
     if last.inputs is None:
         return causes
     changed_files = [name for name in now.files if last.files.get(name, now.files[name]) != now.files[name]]
@@ -31,15 +31,17 @@ def found(keys: Keys, entry: params.Entry, last: Record, now: Record, inputs_bef
 
 def of_unrecorded(causes: list[str], now: Record, changing: list[str]) -> list[str]:
     """Completes the causes if only the old settings are known. `changing`: earlier stages that get new results."""
-    return causes + _new_results(changing) or _suspects(now, "an earlier stage")
+    known = [*causes, *_new_results(changing)]
+    return known or _suspects(now, "an earlier stage")
 
 
 def of_unrecorded_items(causes: list[str], now: Record, missing: list[str], clips: list[Row]) -> list[str]:
     """The same for the stage `clips`. `missing`: the items to cut. `clips`: the manifest before the run."""
-    known = {row["sequence"] for row in clips}
-    added = _clause([name for name in missing if clips and name not in known], "is new", "are new")
-    removed = _clause(sorted(known - set(now.inputs or ())), "is gone", "are gone")
-    return causes + added + removed or _suspects(now, f"a raw file of {some_names(missing) or 'the footage'}")
+    sequences = {row["sequence"] for row in clips}
+    added = _clause([name for name in missing if name not in sequences], "is new", "are new")
+    removed = _clause(sorted(sequences - set(now.inputs or ())), "is gone", "are gone")
+    known = [*causes, *added, *removed]
+    return known or _suspects(now, f"a raw file of {some_names(missing) or 'the footage'}")
 
 
 def _suspects(now: Record, inputs: str) -> list[str]:
@@ -48,21 +50,28 @@ def _suspects(now: Record, inputs: str) -> list[str]:
 
 def kept_version(keys: Keys, inputs: dict[str, Inputs]) -> str:
     """For an output that is up to date. Returns a remark if an older version has made it."""
-    return "; ".join(f"`vid2vid update` raises {what} from {old} to {new}" for what, old, new in _older(keys, inputs))
+    return "; ".join(
+        f"`vid2vid update` raises {what} from {old} to {new}" for what, old, new in _older(keys, inputs, kept=True)
+    )
 
 
 def _raised_version(keys: Keys, inputs: dict[str, Inputs]) -> list[str]:
-    return [f"{what} is {new} (was {old})" for what, old, new in _older(keys, inputs)]
+    return [f"{what} is {new} (was {old})" for what, old, new in _older(keys, inputs, kept=False)]
 
 
-def _older(keys: Keys, inputs: dict[str, Inputs]) -> list[tuple[str, int, int]]:
-    """Returns the versions in the output that are not the installed ones: their name, and the old and new number."""
+def _older(keys: Keys, inputs: dict[str, Inputs], *, kept: bool) -> list[tuple[str, int, int]]:
+    """Returns the versions in the output that are not the installed ones: their name, and the old and new number.
+
+    `kept` chooses between those that the project still accepts, and those that it does not.
+    """
     old = keys.version_in_use(next(iter(inputs.values()))) if inputs and len(keys.versions) > 1 else None
+    if old is None or (old in keys.kept_versions) != kept:
+        return []
     names = ("its version", f"the version of {keys.backend}")
-    return [one for one in zip(names, old, keys.versions[-1], strict=True) if one[1] != one[2]] if old else []
+    return [(name, was, now) for name, was, now in zip(names, old, keys.versions[-1], strict=True) if was != now]
 
 
-def _settings(stage: Stage, entry: params.Entry, last: Record) -> list[str]:
+def changed_settings(stage: Stage, entry: params.Entry, last: Record) -> list[str]:
     sections = {}
     for name, values in last.settings.items():
         with suppress(ValidationError, AttributeError):  # such as a source of another kind

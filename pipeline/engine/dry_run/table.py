@@ -4,34 +4,33 @@ from pipeline import params
 from pipeline.engine import resuming
 from pipeline.engine.dry_run import PLACEHOLDER, Step
 from pipeline.engine.stages import STAGES
-from pipeline.errors import some_names
-from pipeline.params.file import Params
+from pipeline.errors import one_line, some_names
 
 MOST_CAUSES = 5
 UNITS = {"clip": "clip", "split": "split", "method": "training", "item": "sequence"}
 
 
-def lines(steps: list[Step], all_params: Params) -> list[str]:
+def lines(steps: list[Step]) -> list[str]:
     """Returns a line for each stage that is used: its name, what it would do, and why."""
-    rows = [(str(step.target), _work(step, all_params), why(step)) for step in steps if step.is_used]
+    rows = [(str(step.target), _work(step), why(step)) for step in steps if step.is_used]
     first, second = (max((len(row[column]) for row in rows), default=0) for column in (0, 1))
     return [f"{name:{first}}  {work:{second}}  {cause}".rstrip() for name, work, cause in rows]
 
 
-def repetition(step: Step, all_params: Params) -> str:
+def repetition(step: Step) -> str:
     """Returns a sentence if the stage has had results before and computes new ones, or else an empty string."""
     if not (step.missing and step.record):
         return ""
-    return f"{step.target} {'may run' if _is_doubtful(step, all_params) else 'runs'} again, because {why(step)}"
+    return f"{step.target} {'may run' if step.is_doubtful else 'runs'} again, because {why(step)}"
 
 
 def why(step: Step) -> str:
     further = len(step.causes) - MOST_CAUSES
     causes = [*step.causes[:MOST_CAUSES], *[f"and {further} more"] * (further > 0)]
-    return " ".join(step.problem.split()) if step.problem else "; ".join(causes) or step.remark
+    return one_line(step.problem) if step.problem and not step.is_outdated else "; ".join(causes) or step.remark
 
 
-def _work(step: Step, all_params: Params) -> str:
+def _work(step: Step) -> str:
     if step.problem:
         return "cannot run" if step.is_outdated else "not checked"
     if not step.is_outdated:
@@ -41,7 +40,7 @@ def _work(step: Step, all_params: Params) -> str:
     if not step.missing:
         return "taken from the store"
     stage = STAGES[step.target.stage]
-    if _is_doubtful(step, all_params):
+    if step.is_doubtful:
         return "may be computed"
     if stage.per == "dataset":
         return _training(step) if stage.takes("work") else "computed"
@@ -50,11 +49,6 @@ def _work(step: Step, all_params: Params) -> str:
     up_to = "up to " if step.is_guess and stage.per == "clip" else ""
     count = f"{up_to}{len(step.missing)} of {_counted(len(step.rows), UNITS[stage.per])}"
     return count + _begun_methods(step) if stage.per == "method" else count
-
-
-def _is_doubtful(step: Step, all_params: Params) -> bool:
-    """The clips of an edit follow from its keyframes, and keep their keys if these show the same."""
-    return step.is_guess and step.target.stage != "clips" and all_params.entry(step.target.dataset).task == "edit"
 
 
 def _cuts(step: Step) -> str:

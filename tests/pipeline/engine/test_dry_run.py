@@ -28,9 +28,9 @@ UP_TO_DATE = ("up to date", "")
 def dry(project, capsys):
     """Returns a function that gives the two columns of each stage."""
 
-    def table(dataset="drive", stage="report", status=0):
+    def table(dataset="drive", stage="report"):
         capsys.readouterr()
-        assert run(dataset, stage, dry=True) == status
+        assert run(dataset, stage, dry=True) == 0
         lines = re.findall(r"^(\w+)@\w+  +(.*?)(?:  +(.*))?$", capsys.readouterr().out, re.MULTILINE)
         return {stage: (work, why) for stage, work, why in lines}
 
@@ -135,10 +135,14 @@ def test_pulled_clips_are_not_cut_again_and_bad_footage_is_no_work(drive, dry):
     assert compute("clips") == {} and paths.manifest(paths.stage("drive", "clips")).read_text() == manifest
     Path("dvc.lock").unlink()  # DVC would have written it again
     assert not outdated(dry())
+    change(clips={"max_left_out": 0.0})
+    with pytest.raises(InputError, match="1 of 3 sequences cannot be used"):
+        dry()
 
 
 def test_what_a_run_lacks_is_said(drive, dry):
-    assert dry("clips", status=1)["synthesize"][1].startswith("clips has no test clips")
+    with pytest.raises(InputError, match="clips has no test clips"):
+        dry("clips")
     change(train={"precision": "float16"})
     with pytest.raises(InputError, match="float16 needs a GPU"):
         dry()
@@ -146,8 +150,20 @@ def test_what_a_run_lacks_is_said(drive, dry):
 
 def test_results_stay_in_use_without_the_weights_that_made_them(drive, dry):
     change(train={"vgg_weights": "gone.pth"})
+    for is_dry in (True, False):  # it was made with other settings
+        with pytest.raises(InputError, match="train.vgg_weights: gone.pth does not exist"):
+            run("drive", dry=is_dry)
+    lock = Path("dvc.lock")
+    lock.write_text(lock.read_text().replace("vgg_weights:\n", "vgg_weights: gone.pth\n"))
     table = outdated(dry(stage="synthesize"))
     assert list(table) == ["train"] and table["train"][0] == "not checked" and "gone.pth" in table["train"][1]
+
+
+def test_a_model_that_was_pulled_without_its_clips_is_not_said_to_be_trained(drive, dry):
+    shutil.rmtree(paths.stage("drive", "clips"))
+    table = dry()
+    assert table["clips"][1] == "its output is missing, but `dvc pull` may have it"
+    assert table["train"][0] == "may be computed"
 
 
 @pytest.mark.slow
