@@ -10,6 +10,7 @@ Times are CPU seconds for each frame.
 import argparse
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from time import process_time
 
@@ -93,9 +94,7 @@ def cases(folder: Path) -> dict[str, Callable[[], Case]]:
         return pasted(filmed(folder / background), filmed(folder / thing), path, scale=scale, size=size)
 
     small, large = (854, 480), (1920, 1080)
-    shots: dict[str, Callable[[], Case]] = {
-        shot.name: lambda shot=shot: filmed(shot) for shot in sorted(folder.iterdir())
-    }  # type: ignore[misc]
+    shots: dict[str, Callable[[], Case]] = {shot.name: partial(filmed, shot) for shot in sorted(folder.iterdir())}
     return shots | {
         "middle": lambda: replace(filmed(folder / "car-shadow"), marked=20),
         "hidden": lambda: behind_a_wall(

@@ -1,5 +1,6 @@
-"""`dvc repro` on the data set `smoke`."""
+"""`dvc repro` and DVC's experiments on the data set `smoke`."""
 
+import csv
 import json
 import os
 import re
@@ -19,6 +20,8 @@ from tests.clone import Clone
 from tests.conftest import change_params
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
+
+STEPS, METRIC = "datasets.smoke.train.steps", "vid2vid.psnr"
 
 
 @pytest.fixture(scope="module")
@@ -75,7 +78,7 @@ def test_a_new_test_clip_is_the_only_clip_that_is_computed(project):
 
 
 def test_a_killed_training_continues(project):
-    change_params(project.root / "params.yaml", {"datasets": {"smoke": {"train": {"steps": 60}}}})
+    change_params(project.root / "params.yaml", {"datasets": {"smoke": {"train": {"steps": 20}}}})
     work = project.root / ".store" / "work"
     command = subprocess.Popen(
         ["dvc", "repro", "train@smoke"], cwd=project.root, env=project.variables, start_new_session=True
@@ -88,5 +91,49 @@ def test_a_killed_training_continues(project):
     command.wait()
     time.sleep(2)  # the stage notices that DVC is gone
     step = torch.load(states[0], weights_only=True)["step"]
-    assert 2 <= step < 62
-    assert f"train: continues after step {step} of 62" in project.run("dvc", "repro", "train@smoke")
+    assert 2 <= step < 22
+    assert f"train: continues after step {step} of 22" in project.run("dvc", "repro", "train@smoke")
+
+
+def experiments(clone: Clone) -> dict[str, dict[str, str]]:
+    """Returns the rows of `dvc exp show` by name."""
+    printed = clone.run("dvc", "exp", "show", "--csv")
+    return {
+        row["Experiment"] or row["rev"]: row
+        for row in csv.DictReader(printed[printed.index("Experiment,") :].splitlines())
+    }
+
+
+def check_typos(clone: Clone) -> None:
+    """DVC deletes the outputs of a stage before it runs the stage, except trained networks.
+
+    `dvc checkout` restores them.
+    """
+    params = clone.root / "params.yaml"
+    correct = params.read_text()
+    for section in ("train", "synthesize"):
+        params.write_text(correct.replace(f"\n{section}:\n", f"\n{section}:\n  stpes: 3\n"))
+        assert f"{section}.stpes" in clone.run("dvc", "repro", f"{section}@smoke", succeeds=False)
+    assert (clone.root / "data/smoke/train/networks").is_dir()
+    params.write_text(correct)
+    clone.run("dvc", "checkout", "synthesize@smoke")
+    assert "Data and pipelines are up to date" in clone.run("dvc", "repro", "report@smoke")
+
+
+def test_typos_in_settings_lose_no_results_and_experiments_can_be_compared(project):
+    for name, value in (("user.name", "Somebody"), ("user.email", "somebody@example.org")):
+        project.run("git", "config", name, value)
+    check_typos(project)
+    project.run("git", "add", "dvc.lock", "data")
+    project.run("git", "commit", "-q", "-m", "smoke")
+
+    printed = project.run("dvc", "exp", "run", "--name", "two", "-S", f"{STEPS}=2", "report@smoke")
+    assert "Running stage 'train@smoke'" in printed and "Stage 'dataset@smoke' didn't change, skipping" in printed
+    project.run("git", "checkout", "-q", ".")
+    project.run("dvc", "checkout", "--with-deps", "report@smoke")
+    printed = project.run("dvc", "exp", "run", "--temp", "--name", "three", "-S", f"{STEPS}=3", "train@smoke")
+    assert "train@smoke: 1 computed" in printed and project.run("git", "status", "--short", "-uno") == ""
+
+    rows = experiments(project)
+    assert [int(rows[name][STEPS]) for name in ("workspace", "two", "three")] == [4, 2, 3]
+    assert float(rows["two"][METRIC]) != float(rows["workspace"][METRIC]) > 0

@@ -1,7 +1,8 @@
 """Runs deployments on a real Prefect server, with real DVC."""
 
 from collections.abc import Iterator
-from typing import Any
+from subprocess import CompletedProcess
+from typing import Any, NamedTuple
 
 import pytest
 from prefect.client.orchestration import get_client
@@ -20,6 +21,58 @@ CLIPS, SEGMENTATION, OPTICAL_FLOW, TRAINING_DATA, PAGE = (f"{stage}@{DATASET}" f
 def served(server: Server) -> Iterator[Project]:
     yield server.project
     (server.project.root / "go").touch()  # ends a slow clip that a failed test has left
+
+
+def cancel(run: Any) -> None:
+    """Does the same as the button in the UI."""
+    with get_client(sync_client=True) as client:
+        client.set_flow_run_state(run.id, Cancelling())
+
+
+def kill_stage(run: Run) -> None:
+    next(process for process in run.processes() if process.cmdline()[1:3] == ["-m", "tests.flows.tiny_pipeline"]).kill()
+
+
+ENDINGS = {
+    "kill-flow": (lambda run: run.processes()[0].kill(), ("CRASHED", "CRASHED")),
+    "kill-stage": (kill_stage, ("FAILED", "CRASHED")),
+    "cancel-flow": (cancel, ("CANCELLED", "CANCELLED")),
+    "cancel-stage": (lambda run: cancel(run.stages()[CLIPS]), ("FAILED", "CANCELLED")),
+}
+"""How a run is ended, and the states that it and its stage then get."""
+
+
+class Ended(NamedTuple):
+    run: Run
+    again: CompletedProcess[str]
+    """The next `dvc repro`."""
+
+
+@pytest.fixture(scope="module")
+def ended(server: Server) -> dict[str, Ended]:
+    """The server needs 90 seconds to notice a kill. So these runs come first, and their states are looked at last."""
+    runs = {}
+    for name, (end, _) in ENDINGS.items():
+        write_slow_clip(server.project)
+        try:
+            run = start()
+            wait_for_slow_clip(server.project)
+            processes = run.processes()
+            end(run)
+            assert_ended(processes, 60)
+        finally:
+            (server.project.root / "go").touch()
+        runs[name] = Ended(run, server.project.run("dvc", "repro", CLIPS))
+    return runs
+
+
+@pytest.mark.server
+@pytest.mark.parametrize("name", ENDINGS)
+def test_a_cancelled_or_killed_run_ends_its_processes_and_keeps_finished_clips(
+    ended: dict[str, Ended], name: str
+) -> None:
+    again = ended[name].again
+    assert f"{CLIPS}: 1 computed, 1 reused, 0 failed" in again.stdout, again.stderr
 
 
 @pytest.mark.server
@@ -43,6 +96,7 @@ def test_a_bad_clip_fails_its_stage_and_prevents_those_that_depend_on_it(served:
     assert rows[SEGMENTATION] == ("failed", "2 computed, 0 reused, 1 failed")
     assert rows[TRAINING_DATA] == ("not run", "")
     assert {rows[stage][0] for stage in (CLIPS, OPTICAL_FLOW, PAGE)} == {"ran"}
+    assert {row["stage"]: row["why"] for row in run.table()}[OPTICAL_FLOW] == "clips has new results"
 
     stages = run.stages()
     completed = dict.fromkeys((CLIPS, OPTICAL_FLOW, PAGE), "COMPLETED")
@@ -71,40 +125,11 @@ def test_runs_for_the_same_data_set_wait_for_each_other(served: Project) -> None
     assert [run.final_state().type.value for run in runs] == ["COMPLETED", "COMPLETED"]
 
 
-def cancel(run: Any) -> None:
-    """Does the same as the button in the UI."""
-    with get_client(sync_client=True) as client:
-        client.set_flow_run_state(run.id, Cancelling())
-
-
-def kill_stage(run: Run) -> None:
-    next(process for process in run.processes() if process.cmdline()[1:3] == ["-m", "tests.flows.tiny_pipeline"]).kill()
-
-
 @pytest.mark.server
-@pytest.mark.parametrize(
-    ("end", "states"),
-    [
-        pytest.param(cancel, ("CANCELLED", "CANCELLED"), id="cancel-flow"),
-        pytest.param(lambda run: cancel(run.stages()[CLIPS]), ("FAILED", "CANCELLED"), id="cancel-stage"),
-        pytest.param(lambda run: run.processes()[0].kill(), ("CRASHED", "CRASHED"), id="kill-flow"),
-        pytest.param(kill_stage, ("FAILED", "CRASHED"), id="kill-stage"),
-    ],
-)
-def test_a_cancelled_or_killed_run_ends_all_its_processes_and_keeps_finished_clips(
-    served: Project, end: Any, states: Any
-) -> None:
-    write_slow_clip(served)
-    run = start()
-    wait_for_slow_clip(served)
-    processes = run.processes()
-    end(run)
-    assert_ended(processes, 60)
+@pytest.mark.parametrize("name", ENDINGS)
+def test_the_ui_shows_how_a_run_and_its_stage_have_ended(ended: dict[str, Ended], name: str) -> None:
+    run, states = ended[name].run, ENDINGS[name][1]
     wait_for(lambda: (state_of(run), state_of(run.stages()[CLIPS])) == states, MAX_SECONDS)
-
-    (served.root / "go").touch()
-    again = served.run("dvc", "repro", CLIPS)
-    assert f"{CLIPS}: 1 computed, 1 reused, 0 failed" in again.stdout, again.stderr
 
 
 @pytest.mark.parametrize(
