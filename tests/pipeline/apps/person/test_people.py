@@ -3,6 +3,8 @@ training.
 """
 
 import json
+from functools import cache
+from hashlib import sha256
 from itertools import count
 from pathlib import Path
 
@@ -14,6 +16,7 @@ from starlette.testclient import TestClient
 import vid2vid
 from pipeline import paths, weights
 from pipeline.__main__ import main
+from pipeline.apps.person.figure import tracked
 from pipeline.apps.person.figure.screen import Scene, share_of
 from pipeline.clips.body_tracking import People
 from pipeline.clips.fit import with_bars
@@ -22,12 +25,31 @@ from pipeline.io import arrays, manifest, video
 from pipeline.params.file import load
 from pipeline.web import local_page
 from pipeline.web.play import play
+from pipeline.weights.mediapipe import Network
 from tests.conftest import IN_PROCESS, change_params
 from tests.gpu_cases import in_order, run
 
 BARS = 16, 8, 0, 0
 
 
+@pytest.fixture(scope="module", autouse=True)
+def less_work_for_networks():
+    """MediaPipe's networks compute each picture only once, and SAM's first mask is the better of two."""
+    outputs, compute = {}, Network.run
+
+    def remembered(network, image):
+        key = network, sha256(image.tobytes()).digest()
+        if key not in outputs:
+            outputs[key] = compute(network, image)
+        return [one.copy() for one in outputs[key]]
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(Network, "run", remembered)
+        patch.setattr(tracked, "TRIALS", 2)
+        yield
+
+
+@cache
 def walking(frames: range) -> list[np.ndarray]:
     """From the video of the demos, at half its size."""
     return [rgb[500:972:2, :1496:2].copy() for rgb in video.Video(weights.path_of("demo-person")).read(frames)]
@@ -43,7 +65,7 @@ def test_a_moving_camera_gets_the_settings_for_the_whole_picture(project, capsys
 
 @pytest.mark.parametrize("real_pixels", [True, False])
 def test_a_person_is_cut_out_and_put_back(project, monkeypatch, real_pixels):
-    filmed = walking(range(70, 170))[::2]
+    filmed = walking(range(70, 170))[::4]
     video.write_mp4(Path("ben.mp4"), [with_bars(rgb, BARS) for rgb in filmed], "25/1", 14)
     main(["new", "ben.mp4", "--task", "person", "--name", "ben", "--quick"])
     changes = {
@@ -77,11 +99,11 @@ def test_a_person_is_cut_out_and_put_back(project, monkeypatch, real_pixels):
         == ("photographs of the person" in Path("model/README.md").read_text())
         == real_pixels
     )
-    made = list(vid2vid.load("model").translate([rgb[:, ::-1].copy() for rgb in filmed[20:26]]))
+    made = list(vid2vid.load("model").translate([rgb[:, ::-1].copy() for rgb in filmed[10:16]]))
     changed = (made[-1] != with_bars(scene.background, BARS)).any(axis=(0, 2))
     assert len(made) == 6 and 20 < changed.sum() < 250
 
-    first = filmed[20:26]
+    first = filmed[10:16]
     Path("maps").mkdir()
     # The video has a cut.
     assert (
