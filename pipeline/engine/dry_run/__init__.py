@@ -176,7 +176,7 @@ class DryRun:
         missing = {name: plan.inputs[name] for name in not_stored if plan.chosen[name] not in unusable}
         last = Record.last(stage, target.dataset, self._store)
         step = Step(target, plan.rows, is_outdated=True, changes=changes, missing=missing, keys=plan.keys, record=last)
-        why = ["a file of its output is lost or changed"] if has_all_keys else self._causes(step, plan, now, before)
+        why = [causes.LOST] if has_all_keys else self._causes(step, plan, now, before)
         if stage.per == "item":
             return replace(step, causes=why)
         is_guess = any(row.get(PLACEHOLDER) for row in self._cuts(target.dataset).rows or ())
@@ -191,14 +191,17 @@ class DryRun:
             return ["it has not finished yet" if is_begun else "it has no results yet"]
         entry, inputs_before = self._params.entry(step.target.dataset), self._inputs_before(step.target, plan)
         found = causes.found(plan.keys, entry, step.record, now, inputs_before)
-        if step.record.inputs is not None:
+        if step.record.inputs is None and before is not None:  # only the old settings are known
+            changing = [name for name, earlier in self._earlier(step.target).items() if earlier.changes]
+            found += causes.new_results(changing)
+            found += causes.other_items(now, list(step.missing), before) if plan.keys.stage.per == "item" else []
+        if found:
             return found
         if before is None:
-            return [*found, "its output is missing, but `dvc pull` may have it"]
-        if plan.keys.stage.per == "item":
-            return causes.of_unrecorded_items(found, now, list(step.missing), before)
-        changing = [name for name, earlier in self._earlier(step.target).items() if earlier.changes]
-        return causes.of_unrecorded(found, now, changing)
+            return ["its output is missing, but `dvc pull` may have it"]
+        if not stage_outputs.is_whole(plan.keys.stage, step.target.dataset):
+            return [causes.LOST, *causes.raised_version(plan.keys, inputs_before, kept=True)]
+        return [causes.candidates(plan.keys, now, list(step.missing))]
 
     def _clips(self, target: Target, items: dict[str, Item], chosen: dict[str, str], before: list[Row]) -> list[Row]:
         """Returns the manifest of the stage `clips`. `chosen`: the key of each item."""

@@ -14,10 +14,12 @@ from pipeline.engine.stages import STAGES, Stage
 from pipeline.errors import some_names
 from pipeline.io.manifest import Row
 
+LOST = "a file of its output is lost or changed"
+
 
 def found(keys: Keys, entry: params.Entry, last: Record, now: Record, inputs_before: dict[str, Inputs]) -> list[str]:
     """`inputs_before`: those of the jobs before the run."""
-    causes = [*changed_settings(keys.stage, entry, last), *_raised_version(keys, inputs_before)]
+    causes = [*changed_settings(keys.stage, entry, last), *raised_version(keys, inputs_before, kept=False)]
     if last.inputs is None:
         return causes
     changed_files = [name for name in now.files if last.files.get(name, now.files[name]) != now.files[name]]
@@ -26,26 +28,20 @@ def found(keys: Keys, entry: params.Entry, last: Record, now: Record, inputs_bef
     ]
     causes += _clause([*changed_files, *map(_file_of, edited)], "has changed", "have changed")
     causes += _inputs(keys, last.inputs, now.inputs or {})
-    return causes or ["its output is missing" if last.keys == now.keys else "its output is that of other settings"]
+    return causes
 
 
-def of_unrecorded(causes: list[str], now: Record, changing: list[str]) -> list[str]:
-    """Completes the causes if only the old settings are known. `changing`: earlier stages that get new results."""
-    known = [*causes, *_new_results(changing)]
-    return known or _suspects(now, "an earlier stage")
-
-
-def of_unrecorded_items(causes: list[str], now: Record, missing: list[str], clips: list[Row]) -> list[str]:
-    """The same for the stage `clips`. `missing`: the items to cut. `clips`: the manifest before the run."""
+def other_items(now: Record, missing: list[str], clips: list[Row]) -> list[str]:
+    """For clips without a record. `missing`: the items to cut. `clips`: the manifest before the run."""
     sequences = {row["sequence"] for row in clips}
     added = _clause([name for name in missing if name not in sequences], "is new", "are new")
-    removed = _clause(sorted(sequences - set(now.inputs or ())), "is gone", "are gone")
-    known = [*causes, *added, *removed]
-    return known or _suspects(now, f"a raw file of {some_names(missing) or 'the footage'}")
+    return added + _clause(sorted(sequences - set(now.inputs or ())), "is gone", "are gone")
 
 
-def _suspects(now: Record, inputs: str) -> list[str]:
-    return [f"{' or '.join([*now.files, *map(_file_of, now.edited), inputs])} has changed"]
+def candidates(keys: Keys, now: Record, missing: list[str]) -> str:
+    """Names all that may have changed, if the record does not tell."""
+    inputs = f"a raw file of {some_names(missing) or 'the footage'}" if keys.stage.per == "item" else "an earlier stage"
+    return f"{' or '.join([*now.files, *map(_file_of, now.edited), inputs])} has changed"
 
 
 def kept_version(keys: Keys, inputs: dict[str, Inputs]) -> str:
@@ -55,8 +51,8 @@ def kept_version(keys: Keys, inputs: dict[str, Inputs]) -> str:
     )
 
 
-def _raised_version(keys: Keys, inputs: dict[str, Inputs]) -> list[str]:
-    return [f"{what} is {new} (was {old})" for what, old, new in _older(keys, inputs, kept=False)]
+def raised_version(keys: Keys, inputs: dict[str, Inputs], *, kept: bool) -> list[str]:
+    return [f"{what} is {new} (was {old})" for what, old, new in _older(keys, inputs, kept=kept)]
 
 
 def _older(keys: Keys, inputs: dict[str, Inputs], *, kept: bool) -> list[tuple[str, int, int]]:
@@ -121,12 +117,12 @@ def _inputs(keys: Keys, before: dict[str, str], now: dict[str, str]) -> list[str
         causes = _clause(added, "is new", "are new") + _clause(removed, "is gone", "are gone")
         return causes + [f"raw files of {some_names(changed)} have changed"] * bool(changed)
     names = [*changed, *added]
-    causes = _new_results(names)
+    causes = new_results(names)
     causes += _clause([name for name in removed if name in STAGES], "is no longer used", "are no longer used")
     return causes + [f"{paths.own_labels(keys.dataset)} has changed"] * ("own_labels" in names + removed)
 
 
-def _new_results(names: list[str]) -> list[str]:
+def new_results(names: list[str]) -> list[str]:
     return _clause([stage for stage in STAGES if stage in names], "has new results", "have new results")
 
 
