@@ -1,7 +1,10 @@
 """Runs each benchmark at a tiny size."""
 
-import subprocess
+import runpy
 import sys
+from contextlib import chdir, redirect_stdout
+from io import StringIO
+from unittest import mock
 
 import pytest
 
@@ -11,16 +14,18 @@ pytestmark = pytest.mark.slow
 
 
 def printed_rows(*command: str) -> list[list[str]]:
-    done = subprocess.run([sys.executable, "-m", *command], cwd=REPOSITORY, text=True, capture_output=True)
-    assert done.returncode == 0, done.stderr
-    _header, _line, *rows = [line.strip("| ").split(" | ") for line in done.stdout.splitlines() if line.startswith("|")]
+    """Like `python -m`, but in this process, which has already imported PyTorch."""
+    with chdir(REPOSITORY), mock.patch.object(sys, "argv", list(command)), redirect_stdout(StringIO()) as printed:
+        runpy.run_module(command[0], run_name="__main__")
+    lines = printed.getvalue().splitlines()
+    _header, _line, *rows = [line.strip("| ").split(" | ") for line in lines if line.startswith("|")]
     return rows
 
 
 @pytest.mark.parametrize(
     ("command", "num_rows"),
     [
-        ("training_step --size 64x32 --rounds 1 --bfloat16", 6),
+        ("training_step --size 32x32 --rounds 1 --bfloat16", 6),
         ("windows --sizes 32x16 --windows 2 --rounds 1", 1),
         ("synthesis --frames 2 --rounds 1", 1),
         ("gpu_check --small", 2),
