@@ -27,7 +27,7 @@ from typing import Any, Self
 from unittest import mock
 
 import torch
-from torch._subclasses.fake_tensor import FakeTensorMode
+from torch._subclasses.fake_tensor import FakeTensor, FakeTensorMode
 from torch.overrides import TorchFunctionMode
 from torch.utils import backend_registration
 from torch.utils._python_dispatch import TorchDispatchMode
@@ -37,6 +37,8 @@ from torch.utils.checkpoint import _recomputation_hook
 REPOSITORY = str(Path(__file__).parents[1])
 READ_A_VALUE = torch.ops.aten._local_scalar_dense.default
 ASK_FOR_DEVICE = torch.ops.prim.device.default
+FILL_RANDOMLY = torch.ops.aten.uniform_.default, torch.ops.aten.normal_.default
+"""They have no effect on a tensor without values, but FakeTensorMode takes long for them."""
 BLOCK = 512
 """CUDA's allocator rounds sizes up to a multiple of this."""
 
@@ -116,6 +118,10 @@ class FakeGpu(TorchDispatchMode):
                 return torch.device("meta")
             if str(keywords.get("device")) == "meta":
                 keywords["device"] = torch.device("cuda:0")
+        if operation is ASK_FOR_DEVICE and isinstance(arguments[0], FakeTensor):  # most calls, so they skip the rest
+            return arguments[0].fake_device
+        if operation in FILL_RANDOMLY and keywords.get("generator") is None:
+            return arguments[0]
         result = operation(*arguments, **keywords)
         for tensor in tree_leaves(result):
             if isinstance(tensor, torch.Tensor) and tensor.device.type == "cuda":

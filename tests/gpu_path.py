@@ -2,7 +2,7 @@
 
 python -m tests.gpu_path stages [DATASET ...]   # the stages and commands of gpu_cases.py
 python -m tests.gpu_path mistakes # wrong code that the pretended GPU must refuse
-python -m tests.gpu_path small    # a training step of each entry of the catalog and each precision, with small frames
+python -m tests.gpu_path small    # a training step of each entry of the catalog, with small frames
 python -m tests.gpu_path others   # synthesis and segmentation
 python -m tests.gpu_path large    # the largest training, at its own size
 """
@@ -103,7 +103,10 @@ def step_of(train: params.Train, kind: MapKind, size: tuple[int, int]) -> dict[s
 
 
 def small() -> Iterator[dict[str, Any]]:
-    """One step of each kind of training. Three frames and two residual blocks use every operation."""
+    """One step of each kind of training. Three frames and two residual blocks use every operation.
+
+    float32 runs the same code as bfloat16, but without autocast. So it is tried only once for each architecture.
+    """
     all_params, seen = load(PARAMS), []
     short = {
         "window_frames": 3,
@@ -117,8 +120,9 @@ def small() -> Iterator[dict[str, Any]]:
         entry = all_params.example(name)
         kind = kind_of(entry)
         if (entry.train, kind) not in seen and not entry.train.appearance:  # that encoder needs the values of instances
+            is_new = all(train.generator.architecture != entry.train.generator.architecture for train, _ in seen)
             seen.append((entry.train, kind))
-            for precision in ("float32", "bfloat16"):
+            for precision in ("float32", "bfloat16") if is_new else ("bfloat16",):
                 generator = entry.train.generator.model_copy(update={"blocks": 2, "fine_blocks": 1})
                 p = entry.train.model_copy(update={**short, "precision": precision, "generator": generator})
                 yield {"what": f"{name}, {precision}", **step_of(p, kind, SMALL)}
