@@ -10,7 +10,7 @@ from pipeline.io.store import Store
 from pipeline.progress import notice
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
 from tests.gpu_cases import in_order, run
-from tests.pipeline.training.test_train import call_in_step, files
+from tests.pipeline.training.test_train import call_in_step, files, short_perceptual_network
 from tests.pipeline.training.tiny_trainings import PHASES, VALIDATION, Folder
 
 pytestmark = pytest.mark.slow
@@ -26,7 +26,8 @@ def train(tmp_path, capsys):
     def networks(name, cached=True, **changes):
         """Returns the files of the networks, and what the training has printed."""
         notice.cache_clear()
-        out = folder.train(name, phases=tmp_path / "phases" if cached else None, **{**FIRST, **changes})
+        with short_perceptual_network():
+            out = folder.train(name, phases=tmp_path / "phases" if cached else None, **{**FIRST, **changes})
         return files(paths.networks(out)), capsys.readouterr().err
 
     return networks

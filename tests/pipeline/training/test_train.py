@@ -7,12 +7,14 @@ import signal
 import sys
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import pandas as pd
 import pytest
 import torch
 from safetensors.torch import load_file
 
+from models import perceptual
 from pipeline import params, paths
 from pipeline.errors import InputError
 from pipeline.trained.generator import TrainedImageGenerator
@@ -27,6 +29,11 @@ def deterministic():
     torch.use_deterministic_algorithms(True)
     yield
     torch.use_deterministic_algorithms(False)
+
+
+def short_perceptual_network() -> Any:
+    """Uses only the first blocks of MobileNetV2. All of them take much longer than the tiny networks."""
+    return mock.patch.object(perceptual, "MOBILENET_V2_LAYERS", (1, 2))
 
 
 def files(folder: Path) -> dict[str, bytes]:
@@ -49,6 +56,7 @@ def call_in_step(number: int, call: Any, monkeypatch: pytest.MonkeyPatch) -> Non
 
 @pytest.mark.slow
 @pytest.mark.parametrize("optimizer", ["adam", "muon"])
+@short_perceptual_network()
 def test_an_interrupted_training_gives_exactly_the_same_result(folder, monkeypatch, optimizer):
     """It continues with step 7, in the middle of a sequence."""
     settings = {**PHASES, "batch_size": 2, "ema_decay": 0.5, "start_from_nothing": 0.5, "validation": VALIDATION}

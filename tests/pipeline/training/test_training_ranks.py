@@ -1,5 +1,6 @@
 """Two processes that train together give the same result as a single one."""
 
+import multiprocessing
 import os
 import shutil
 from collections.abc import Iterator
@@ -16,6 +17,7 @@ from torch.multiprocessing.spawn import ProcessContext, ProcessExitedException, 
 from pipeline import paths
 from tests.clone import free_port
 from tests.flows.processes import wait_for
+from tests.pipeline.training.test_train import short_perceptual_network
 from tests.pipeline.training.tiny_trainings import PHASES, TINY, Folder
 
 pytestmark = pytest.mark.slow
@@ -48,18 +50,23 @@ def double_precision() -> Iterator[None]:
 
 
 def train_alone(folder: Folder, name: str, **changes: Any) -> Path:
-    with double_precision():
+    with double_precision(), short_perceptual_network():
         return folder.train(name, **{**TWO, **changes})
 
 
 def start_two(folder: Folder, name: str, **changes: Any) -> ProcessContext:
-    started = start_processes(_train, (free_port(), folder, name, changes), nprocs=2, join=False, start_method="spawn")
+    """The processes are forked from one that has done the imports, which take longer than a training."""
+    multiprocessing.set_forkserver_preload([__name__, "accelerate", "torchvision"])
+    arguments = (free_port(), folder, name, changes)
+    started = start_processes(_train, arguments, nprocs=2, join=False, start_method="forkserver")
     assert started is not None
     return started
 
 
 def _train(rank: int, port: int, folder: Folder, name: str, changes: dict[str, Any]) -> None:
-    """Sets the variables that torchrun would set."""
+    """Sets the variables that torchrun would set. Standard error goes to NAME.log."""
+    with (folder.root / f"{name}.log").open("a") as log:
+        os.dup2(log.fileno(), 2)
     ranks = {"RANK": rank, "LOCAL_RANK": rank, "WORLD_SIZE": 2, "LOCAL_WORLD_SIZE": 2, "MASTER_PORT": port}
     os.environ.update({name: str(value) for name, value in ranks.items()}, MASTER_ADDR="127.0.0.1")
     torch.set_num_threads(1)
@@ -122,8 +129,8 @@ def test_the_face_discriminator_is_trained_if_only_one_process_sees_a_face(tmp_p
     pd.testing.assert_frame_equal(two[names], one[names], rtol=1e-4)
 
 
-def test_two_processes_go_on_from_the_last_unchanged_phase(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+def test_two_processes_go_on_from_the_last_unchanged_phase(tmp_path: Path) -> None:
     folder, phases = Folder(tmp_path), tmp_path / "phases"
     train_in_two(folder, "shorter", phases=phases, steps=2)
     assert_equal(train_in_two(folder, "longer", phases=phases), train_in_two(folder, "fresh"), 0)
-    assert "continues after step 5 of 9" in capfd.readouterr().err
+    assert "continues after step 5 of 9" in (tmp_path / "longer.log").read_text()
