@@ -47,8 +47,9 @@ CHANGED = "before => document.getElementById('film').toDataURL() !== before"
 FILM = "() => document.getElementById('film').toDataURL()"
 
 
-def exported(root: Path, has: set[str], **about: object) -> Path:
-    trained = Trained(root, has, foreground=False)
+def exported(root: Path, has: set[str], scales: int = 1, **about: object) -> Path:
+    """The page is the same for any number of scales, and a single one is exported faster."""
+    trained = Trained(root, has, foreground=False, scales=scales)
     example = Example(
         trained.maps, frames_per_second=15.0, objects=objects.choose([trained.maps] if "labels" in has else [], PALETTE)
     )
@@ -58,7 +59,7 @@ def exported(root: Path, has: set[str], **about: object) -> Path:
 
 @pytest.fixture(scope="module")
 def street(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return exported(tmp_path_factory.mktemp("street"), {"labels"}, people=False)
+    return exported(tmp_path_factory.mktemp("street"), {"labels"}, scales=2, people=False)
 
 
 def opened(chromium: "Browser", address: str) -> "Page":
