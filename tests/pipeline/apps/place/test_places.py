@@ -2,6 +2,7 @@
 
 import json
 import shutil
+from contextlib import chdir
 from pathlib import Path
 
 import numpy as np
@@ -29,7 +30,7 @@ SMALL = {"width": 64, "height": 32}
 
 
 @pytest.fixture(scope="module")
-def finished(tmp_path_factory):
+def trained(tmp_path_factory):
     with pytest.MonkeyPatch.context() as patch:
         patch.chdir(folder := tmp_path_factory.mktemp("place"))
         paths.PARAMS.write_text(PARAMS_TEXT)
@@ -45,8 +46,15 @@ def finished(tmp_path_factory):
             "segmentation_model": {"architecture": None},
         }
         change_params(paths.PARAMS, {"datasets": {"place": faster | {"tables": {"methods": ["vid2vid"]}}}})
-        run("place")
+        run("place", *gpu_cases.in_order(["train"]))
     return folder
+
+
+@pytest.fixture(scope="module")
+def finished(trained):
+    with chdir(trained):
+        run("place")
+    return trained
 
 
 @pytest.fixture
@@ -132,8 +140,8 @@ def test_other_models_say_that_they_have_no_full_size():
 
 
 def played(folder):
-    trained = TrainedModel("place", None)
-    return application(folder, None, Player(trained.start(folder)), trained.model)
+    place = TrainedModel("place", None)
+    return application(folder, None, Player(place.start(folder)), place.model)
 
 
 def test_play_refuses_a_film_of_broken_maps(clip, tmp_path):
@@ -142,7 +150,8 @@ def test_play_refuses_a_film_of_broken_maps(clip, tmp_path):
 
 
 @pytest.mark.browser
-def test_the_button_of_play_renders_what_was_drawn(clip, tmp_path, serve, chromium):
+def test_the_button_of_play_renders_what_was_drawn(trained, tmp_path, serve, chromium, monkeypatch):
+    monkeypatch.chdir(trained)
     page, names = opened(chromium, serve(played(tmp_path))), vid2vid.load("place").kind.palette.names()
     page.get_by_role("radio", name="vegetation").click()
     page.get_by_role("radio", name="Fill").click()
