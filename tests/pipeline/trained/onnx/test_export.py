@@ -67,9 +67,8 @@ SLOW = pytest.mark.slow  # an export takes half a minute
     params=[pytest.param(False, marks=SLOW, id="learned flow"), pytest.param(True, marks=SLOW, id="flow from maps")],
 )
 def exported(tmp_path_factory, request) -> tuple[Path, Trained]:
-    """The flow from maps is slow to export, and each scale computes it with the same code. So it gets only one."""
     root = tmp_path_factory.mktemp("exported")
-    trained = Trained(root, {"labels"}, flow_from_maps=request.param, scales=1 if request.param else 2)
+    trained = Trained(root, {"labels"}, flow_from_maps=request.param)
     export.write(trained.generator, Example(trained.maps), root / "onnx", {"name": "street"})
     return root / "onnx", trained
 
