@@ -1,10 +1,12 @@
 import numpy as np
 import pytest
+from beartype import beartype
 from beartype.roar import BeartypeCallHintViolation
 
 from pipeline import fingerprint
 from pipeline.apps.edit.grade import LUT
 from pipeline.evaluation.frame_metrics import squared_error
+from tests import type_checks
 
 
 def test_wrong_types_and_shapes_are_refused():
@@ -13,5 +15,22 @@ def test_wrong_types_and_shapes_are_refused():
         fingerprint.key_of([])
     with pytest.raises(BeartypeCallHintViolation):
         squared_error(frame, frame[:1])
-    with pytest.raises(TypeError, match="entries"):
+    with pytest.raises(BeartypeCallHintViolation, match="entries"):
         LUT(frame)
+
+
+def test_generators_are_checked_when_they_are_called():
+    with pytest.raises(BeartypeCallHintViolation):
+        fingerprint.keys_with([], "number", [1])
+
+
+def test_local_functions_share_a_check_but_not_their_variables():
+    def adding(amount):
+        def add(number: int) -> int:
+            return number + amount
+
+        return type_checks._checked(add, beartype)
+
+    assert [adding(amount)(1) for amount in (1, 2)] == [2, 3]
+    with pytest.raises(BeartypeCallHintViolation, match="return"):
+        adding(0.5)(1)
