@@ -1,10 +1,13 @@
 """Fixtures for all tests. Tests that need real clips are skipped if these are not there."""
 
+import atexit
+import fcntl
 import gc
 import os
 import shutil
 import socket
 from collections.abc import Iterator
+from functools import lru_cache
 from pathlib import Path
 from threading import Thread
 from typing import TYPE_CHECKING, Any
@@ -36,6 +39,11 @@ class WithoutAliases(SafeRepresenter):
         return True
 
 
+@lru_cache(maxsize=8)
+def _parsed(text: str) -> Any:
+    return YAML(typ="safe").load(text)
+
+
 def change_params(path: Path, changes: dict[str, Any]) -> None:
     """Merges these settings into a params.yaml. `options` replace the old ones."""
 
@@ -49,7 +57,7 @@ def change_params(path: Path, changes: dict[str, Any]) -> None:
 
     yaml = YAML(typ="safe")
     yaml.Representer = WithoutAliases
-    values = merged(yaml.load(path.read_text()), changes)
+    values = merged(_parsed(path.read_text()), changes)
     with path.open("w") as file:
         yaml.dump(values, file)
 
@@ -59,6 +67,15 @@ type_checks.install()
 
 def pytest_sessionstart() -> None:
     gc.disable()  # imports leave little garbage, but it would be searched for again and again
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection() -> Iterator[None]:
+    """In the first run, workers take turns: one compiles the imports, and the other reads its .pyc files."""
+    with Path(__file__).open() as lock:
+        if not (REPOSITORY / ".pytest_cache").exists():
+            fcntl.flock(lock, fcntl.LOCK_EX)
+        return (yield)
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:
@@ -74,7 +91,8 @@ def pytest_collection_finish() -> None:
 
 
 def pytest_sessionfinish() -> None:
-    gc.unfreeze()  # triton warns about objects that are left at the exit
+    # triton warns about objects that are left at the exit; pytest's search for garbage comes before
+    atexit.register(gc.unfreeze)
 
 
 @pytest.fixture(scope="session", autouse=True)

@@ -126,8 +126,9 @@ def test_poses(folder, people):
     np.testing.assert_array_equal(found, np.reshape(people, (-1, POINTS, 3)))
 
 
+UTF_8 = st.characters(exclude_categories=["Cs"])  # the default, which hypothesis takes seconds to find
 JSON = st.recursive(
-    st.none() | st.booleans() | st.integers() | st.floats() | st.text(max_size=3),
+    st.none() | st.booleans() | st.integers() | st.floats() | st.text(UTF_8, max_size=3),
     lambda values: (
         st.lists(values, max_size=5) | st.dictionaries(st.sampled_from(["people", *keypoint_files.OPENPOSE]), values)
     ),
