@@ -2,6 +2,7 @@
 
 import argparse
 import os
+from collections.abc import Callable
 from contextlib import chdir
 from functools import partial
 from pathlib import Path
@@ -38,7 +39,7 @@ def main() -> None:
 
     with chdir(project):
         # The sides cannot take turns, because each checkout finds the other's last run out of date.
-        sides = {
+        sides: dict[str, Callable[[], object]] = {
             "`vid2vid run`, the other checkout": partial(python, other, project, *RUN),
             "`vid2vid run`": partial(python, paths.CHECKOUT, project, *RUN),
             "the same if it asks DVC": without_shortcut,

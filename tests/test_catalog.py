@@ -10,7 +10,7 @@ CATALOG = changed({})
 
 def test_the_catalog_has_an_entry_for_every_kind_of_source():
     # only `new` can size an edit
-    assert {CATALOG.entry(name).source.kind for name in CATALOG.catalog()} == params.SOURCE_KINDS - {"edit"}
+    assert {CATALOG.entry(name).source.kind for name in CATALOG.catalog()} == set(params.SOURCE_KINDS) - {"edit"}
 
 
 @pytest.mark.parametrize(

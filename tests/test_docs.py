@@ -53,7 +53,7 @@ def test_commands_and_their_arguments_are_known(document):
 
 def test_the_help_lists_each_command_in_one_group():
     commands = next(action.choices for action in _parser()._actions if action.choices)
-    assert sorted(re.findall(r"^  (\w[\w-]*) ", _parser().format_help(), re.MULTILINE)) == sorted(commands)
+    assert sorted(re.findall(r"^  (\w[\w-]*) ", _parser().epilog, re.MULTILINE)) == sorted(commands)
 
 
 @pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: path.name)

@@ -7,13 +7,13 @@ from unittest.mock import Mock
 import av
 import pytest
 
-from flows import update
+from flows.driver import dry_run
 from pipeline import paths
 from pipeline.clips.sources import Footage
 from pipeline.engine import runner, store_admin
+from pipeline.engine.stages import Target
 from pipeline.errors import BadFootage, InputError
 from pipeline.io import images, manifest, video
-from pipeline.params.file import load
 from pipeline.project import new_from_footage
 from pipeline.project.clip_length import fitting_clips
 from pipeline.project.recipes import QUICK
@@ -48,7 +48,7 @@ def test_all_bad_videos_are_named_and_left_out_up_to_the_share(raw, capsys):
     assert "1 computed, 0 reused, 0 failed" in str(run_clips())
     reasons = {row["clip"]: row["reason"] for row in manifest.left_out(paths.stage("mine", "clips"))}
     assert set(reasons) == {"cut", "empty", "short"} and reasons["empty"] == "empty.mp4: is empty"
-    assert update._outdated("clips", "mine", load(paths.PARAMS), {}) == ""
+    assert [step.is_outdated for step in dry_run([Target("clips", "mine")])] == [False]
 
     for share in (0.0, 0.5):
         change_params(paths.PARAMS, {"datasets": {"mine": {"clips": {"max_left_out": share}}}})
