@@ -238,9 +238,12 @@ def test_formats_of_cameras_and_recorders(tmp_path, capsys, names, codec):
     ("name", "codec", "end"), [("a.ts", "libx264", 0.5), ("a.mpg", "mpeg1video", 0.8), ("a.h264", "libx264", 0.8)]
 )
 def test_recordings_may_begin_and_end_within_a_frame(tmp_path, capsys, name, codec, end):
-    whole = encode(
-        tmp_path / name, range(30), codec, lambda stream: setattr(stream.codec_context, "gop_size", 6)
-    ).read_bytes()
+    def prepare(stream):
+        stream.codec_context.gop_size = 6
+        if codec == "libx264":  # its look-ahead reads uninitialized memory, which would move the cuts
+            stream.options = {"x264-params": "mbtree=0"}
+
+    whole = encode(tmp_path / name, range(30), codec, prepare).read_bytes()
     path = tmp_path / f"part-{name}"
     path.write_bytes(whole[len(whole) // 4 : round(end * len(whole))])
     numbers = [number(rgb) for rgb in video.frames(path)]
