@@ -1,6 +1,7 @@
 """Runs the code for GPUs on a machine that has none: see fake_gpu.py. Prints a line of JSON for each result.
 
 python -m tests.gpu_path stages [DATASET ...]   # the stages and commands of gpu_cases.py
+python -m tests.gpu_path resumed  # a training that has begun on a CPU
 python -m tests.gpu_path mistakes # wrong code that the pretended GPU must refuse
 python -m tests.gpu_path small    # a training step of each entry of the catalog, with small frames
 python -m tests.gpu_path others   # synthesis and segmentation
@@ -9,10 +10,13 @@ python -m tests.gpu_path large    # the largest training, at its own size
 
 import json
 import os
+import shutil
 import sys
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import chdir, redirect_stdout
+from contextlib import chdir, redirect_stderr, redirect_stdout
+from io import StringIO
+from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 from unittest import mock
@@ -26,7 +30,7 @@ from tests.fake_gpu import CpuAsGpu, FakeGpu  # isort: skip  (it must be importe
 from benchmarks.measure import PARAMS
 from benchmarks.training_step import training_step
 from models.video_generator import State
-from pipeline import params
+from pipeline import params, paths
 from pipeline.__main__ import main
 from pipeline.conditions.edges import Edges
 from pipeline.conditions.face import Face
@@ -37,6 +41,7 @@ from pipeline.conditions.pose import Pose
 from pipeline.engine import check_backends
 from pipeline.extraction.segmenter.network import Segmenter
 from pipeline.io import palettes
+from pipeline.params import yaml_file
 from pipeline.params.file import load
 from pipeline.trained.step import next_window, step
 from pipeline.training import setup
@@ -61,6 +66,20 @@ def stages(*datasets: str) -> Iterator[dict[str, Any]]:
                     main(name.split()) if name in case.commands else gpu_cases.run(dataset, name)
                 if name in (*case.stages, *case.commands):
                     yield {"what": f"{dataset}: {name}", "operations": gpu.operations}
+
+
+def resumed() -> Iterator[dict[str, Any]]:
+    """Release 0.5.0 has trained three of five steps on a CPU."""
+    os.environ["V2V_STORE"] = "unfinished"
+    with TemporaryDirectory() as project, chdir(project), CpuAsGpu().installed() as gpu:
+        shutil.copytree(Path(__file__).parent / "releases/0.5.0", project, dirs_exist_ok=True)
+        settings = yaml_file.read(paths.PARAMS)
+        settings["machine"]["device"] = "cuda"
+        settings["datasets"]["drive"]["train"]["seed"] = 1
+        paths.PARAMS.write_text(json.dumps(settings))
+        with redirect_stdout(sys.stderr), redirect_stderr(StringIO()) as printed:
+            gpu_cases.run("drive", "train")
+        yield {"operations": gpu.operations, "printed": printed.getvalue()}
 
 
 def mistakes() -> Iterator[dict[str, Any]]:
@@ -158,7 +177,6 @@ def large() -> Iterator[dict[str, Any]]:
 
 
 if __name__ == "__main__":
-    for line in {"stages": stages, "mistakes": mistakes, "small": small, "others": others, "large": large}[sys.argv[1]](
-        *sys.argv[2:]
-    ):
+    checks = {check.__name__: check for check in (stages, resumed, mistakes, small, others, large)}
+    for line in checks[sys.argv[1]](*sys.argv[2:]):
         print(json.dumps(line), flush=True)

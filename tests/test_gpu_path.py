@@ -62,6 +62,13 @@ def test_stages_and_commands_compute_on_the_gpu():
 
 
 @pytest.mark.slow
+def test_a_training_that_has_begun_on_a_cpu_goes_on():
+    (found,) = results("resumed")
+    assert found["operations"] and "continues after step 3 of 5" in found["printed"]
+    assert "not equal, bit for bit" in found["printed"]
+
+
+@pytest.mark.slow
 def test_the_gpu_with_values_refuses_what_cuda_refuses():
     (found,) = results("mistakes")
     assert found["accepted"] == []
