@@ -98,7 +98,7 @@ def _changed_values(name: str, old: Any, new: Any) -> Iterator[tuple[str, Any, A
         old, new = (dict(enumerate(one[: min(len(old), len(new))])) for one in (old, new))
     if isinstance(old, dict) and isinstance(new, dict):
         for field in old | new:
-            yield from _changed_values(f"{name}.{field}", old.get(field), new.get(field))
+            yield from _changed_values(f"{name}.{field}", old.get(field, "not set"), new.get(field, "not set"))
     elif old != new:
         yield name, old, new
 

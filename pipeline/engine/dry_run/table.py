@@ -18,10 +18,13 @@ def lines(steps: list[Step]) -> list[str]:
 
 
 def repetition(step: Step) -> str:
-    """Returns a sentence if the stage has had results before and computes new ones, or else an empty string."""
+    """Returns a sentence if the stage has had results before and computes new ones, or else an empty string.
+
+    New footage may turn out to have no clips, so the stages after `clips` only "may" run again.
+    """
     if not (step.missing and step.record):
         return ""
-    return f"{step.target} {'may run' if step.is_doubtful else 'runs'} again, because {why(step)}"
+    return f"{step.target} {'may run' if step.is_guess else 'runs'} again, because {why(step)}"
 
 
 def why(step: Step) -> str:
@@ -46,7 +49,7 @@ def _work(step: Step) -> str:
         return _training(step) if stage.takes("work") else "computed"
     if stage.per == "item":
         return _cuts(step)
-    up_to = "up to " if step.is_guess and stage.per == "clip" else ""
+    up_to = "up to " if step.is_guess and stage.per != "method" else ""
     count = f"{up_to}{len(step.missing)} of {_counted(len(step.rows), UNITS[stage.per])}"
     return count + _begun_methods(step) if stage.per == "method" else count
 

@@ -110,6 +110,10 @@ def test_a_new_test_video_trains_nothing(drive, dry):
     assert table["clips"][0] == "up to 2 of 6 clips, from 1 sequence" and table["clips"][1].endswith("third is new")
     assert table["edges"][0] == "up to 2 of 6 clips"
     assert table["train"] == UP_TO_DATE
+    assert (
+        "edges@drive may run again, because clips has new results"
+        in driver.prepare([Target("edges", "drive")]).repetitions()
+    )
 
 
 def test_raw_files_are_named_also_after_a_scan_and_an_earlier_stage_also_after_its_run(drive, dry):
