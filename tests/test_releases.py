@@ -23,7 +23,7 @@ from pipeline import paths
 from pipeline.engine import stage_outputs, store_admin, worker
 from pipeline.engine.plan import Job, plan
 from pipeline.engine.stages import STAGES
-from pipeline.io import arrays, manifest
+from pipeline.io import arrays, captions, manifest
 from pipeline.io.images.pixels import decoded
 from pipeline.io.store import Store
 from pipeline.params.file import Params, load
@@ -154,7 +154,8 @@ def test_results_are_those_of_the_same_version(project, stored, stage):
     if (str(stored), stage) == ("0.4.0-person", "clips"):
         slack = FOLLOWED_OUTLINE
     for file in sorted(folder.rglob("*")):
-        if file.suffix in READERS and file != paths.manifest(folder):
+        # The runner writes the manifest and the captions, not the jobs.
+        if file.suffix in READERS and file not in (paths.manifest(folder), folder / captions.FILE):
             assert file in computed, f"{file} is no longer written"
             assert_close(READERS[file.suffix](computed[file]), READERS[file.suffix](file), file.as_posix(), slack=slack)
 

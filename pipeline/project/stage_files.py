@@ -85,7 +85,7 @@ def _modules(stage: Stage) -> list[str]:
     if stage.per == "item":
         roots += map(sources.module_name, params.SOURCE_KINDS)
     roots += [module for module in backends.built_in().values() if module.split(".")[-2] == stage.name]
-    return fingerprint.reached_modules(*roots)
+    return fingerprint.reached_modules(*filter(fingerprint.module_file, roots))  # applications may have been removed
 
 
 def _settings(stage: Stage) -> list[str]:
