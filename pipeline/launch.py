@@ -112,6 +112,16 @@ def require_gpus_for_others(number: int) -> None:
         process.submit(require_gpus, number).result()
 
 
+def half_precision() -> str:
+    """Returns the `train.precision` of 16 bits that suits the GPU.
+
+    GPUs before Ampere only emulate bfloat16. Their convolutions then do without cuDNN, and need far more memory.
+    """
+    import torch
+
+    return "bfloat16" if torch.cuda.is_bf16_supported(including_emulation=False) else "float16"
+
+
 def _why_unusable(gpu: int, error: str) -> str:
     import torch
 

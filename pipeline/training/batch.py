@@ -170,6 +170,8 @@ def _resized(window: Window, kind: MapKind, factor: int) -> Window:
     size = [ceil(side / factor) for side in window["real"].shape[2:4]]
 
     def scaled(x: Shaped[Tensor, "*b h w c"], mode: str) -> Float[Tensor, "*b _ _ c"]:
+        if not x.numel():  # CUDA cannot scale an empty batch, such as `before` in a sequence that starts from nothing
+            return x.new_empty((*x.shape[:-3], *size, x.shape[-1]), dtype=torch.float32)
         images = x.flatten(0, -4).movedim(-1, 1).float()
         smaller = F.interpolate(images, size, mode=mode, antialias=mode == "bicubic")
         return smaller.movedim(1, -1).reshape(*x.shape[:-3], *size, x.shape[-1])
