@@ -92,12 +92,15 @@ class CountOperations(TorchDispatchMode):  # type: ignore[no-untyped-call]
 
 
 def training_step(
-    p: params.Train, maps: MapKind, size: tuple[int, int], device: str, phase: int = -1
+    p: params.Train, maps: MapKind, size: tuple[int, int], device: str, phase: int = -1, **options: Any
 ) -> Callable[[], None]:
-    """A function that takes a late step of the phase with this number. All networks have random weights."""
+    """A function that takes a late step of the phase with this number. All networks have random weights.
+
+    `options`: those of `memory_probe.repeated_step`.
+    """
     with mock.patch.multiple(setup, path_of=mock.DEFAULT, load_weights=mock.DEFAULT):
         return memory_probe.repeated_step(
-            p.model_copy(update={"initial_weights": None}), maps, size, device, phase=phase
+            p.model_copy(update={"initial_weights": None}), maps, size, device, phase=phase, **options
         )
 
 

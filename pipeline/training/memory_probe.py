@@ -8,10 +8,10 @@ import pandas as pd
 import torch
 
 from models.video_generator import VideoGenerator
-from pipeline import params
+from pipeline import launch, params
 from pipeline.conditions.maps import MapKind
 from pipeline.conditions.tensors import maps_as_tensors
-from pipeline.errors import InputError, is_out_of_memory
+from pipeline.errors import InputError, exceeds_cuda_index, is_out_of_memory
 from pipeline.trained.generator import Network
 from pipeline.training import setup
 from pipeline.training.batch import Batch, Carried, StepInput, carry
@@ -35,11 +35,13 @@ def blank_window(
 ) -> Window:
     """A window like those of `Windows`, in which all is 0.
 
-    `size`: width and height. `past`: number of real frames before the sequences.
+    `size`: width and height. `past`: number of past frames that the generator sees.
+    If only some sequences start from nothing, this is one of the others, which need more memory.
     """
     frames, (width, height) = step.phase.window_frames, size
     strides = p.group_strides if step.phase.discriminators else []
-    before = max(past, min(step.first_frame, 2 * max(strides, default=0)))
+    needed = max(past, min(step.first_frame, 2 * max(strides, default=0)))
+    before = min(needed, step.first_frame) if p.start_from_nothing == 1 else needed
 
     def blank(*shape: int, dtype: torch.dtype = torch.uint8) -> torch.Tensor:
         return torch.zeros(sequences, *shape, dtype=dtype)
@@ -74,15 +76,18 @@ def repeated_step(
     max_frames: int = 1000,
     processes: int = 1,
     network: type[Network] = VideoGenerator,
+    image: params.ImageGenerator | None = None,
 ) -> Callable[[], None]:
     """Returns a function that takes a late step of this phase with new networks, and waits for it.
 
     `size`: width and height of the clips. `max_frames` limits the length of sequences. `processes` share a batch.
+    `image`: train pix2pixHD with this generator, in place of `network`.
     The first call also takes the first step of the sequence, for the frames before and the state of the optimizers.
     """
     devices, schedule = Devices(device, alone=True), Schedule(p.phases(), max_frames)
     late = late_step(schedule, phase % len(p.phases()))
-    trainer, carried = setup.vid2vid(p, kind, devices, network), list[Carried]()
+    trainer = setup.pix2pix_hd(p, image, kind, devices) if image else setup.vid2vid(p, kind, devices, network)
+    carried = list[Carried]()
 
     def take(step: Step, earlier: Carried | None) -> Carried:
         sequences = -(-step.phase.batch_size // processes)
@@ -128,9 +133,10 @@ def refuse_too_large(p: params.Train, take_steps: Callable[[params.Train, int], 
         return
     changes: dict[str, Any] = {}
     can_checkpoint = p.generator.norm != "batch"
+    precision = launch.half_precision() if devices.device.type == "cuda" else "bfloat16"
     for name, value in (
         ("checkpointing", can_checkpoint),
-        ("precision", "bfloat16"),
+        ("precision", precision),
         ("batch_size", devices.world_size),
     ):
         if _with(p, {name: value}) == p:
@@ -156,7 +162,7 @@ def _fits(p: params.Train, take_steps: Callable[[params.Train, int], object]) ->
         for phase in range(len(p.phases())):
             take_steps(p, phase)
     except Exception as error:
-        if not is_out_of_memory(error):
+        if not (is_out_of_memory(error) or exceeds_cuda_index(error)):
             raise
         return False
     finally:

@@ -11,8 +11,9 @@ from pipeline.training.trainer import Trainer
 from tests.pipeline.training.tiny_trainings import PHASES, section
 
 
-def test_blank_windows_have_the_form_of_real_ones(folder):
-    p = section(**PHASES, start_from_nothing=0.0, batch_size=2)
+@pytest.mark.parametrize("from_nothing", [0.0, 1.0])
+def test_blank_windows_have_the_form_of_real_ones(folder, from_nothing):
+    p = section(**PHASES, start_from_nothing=from_nothing, batch_size=2)
     windows = folder.windows(p)
     for number in range(1, windows.schedule.steps + 1):
         real = windows[number]
@@ -71,3 +72,28 @@ def test_settings_that_do_not_fit_are_refused_with_those_that_do(needed, message
     memory_probe.refuse_too_large(
         section(**PHASES, **{"batch_size": 1, "window_frames": 1, "checkpointing": True}), take_step, devices
     )
+
+
+@pytest.mark.parametrize(
+    ("device", "has_bfloat16", "precision"),
+    [("cuda", True, "bfloat16"), ("cuda", False, "float16"), ("cpu", False, "bfloat16")],
+)
+def test_the_recommended_precision_suits_the_device(device, has_bfloat16, precision, monkeypatch):
+    def take_step(p, phase):
+        if p.precision == "float32":
+            raise torch.OutOfMemoryError
+
+    monkeypatch.setattr(torch.cuda, "is_bf16_supported", lambda including_emulation: has_bfloat16)
+    devices = Devices("cpu")
+    monkeypatch.setattr(devices, "device", torch.device(device))
+    with pytest.raises(InputError, match=f"train.precision {precision}$"):
+        memory_probe.refuse_too_large(section(), take_step, devices)
+
+
+def test_a_batch_that_cuda_cannot_index_does_not_fit():
+    def take_step(p, phase):
+        if p.batch_size > 1:
+            raise RuntimeError("input tensor must fit into 32-bit index math")
+
+    with pytest.raises(InputError, match=r"it fits with .*train.batch_size 1"):
+        memory_probe.refuse_too_large(section(batch_size=5), take_step, Devices("cpu"))
