@@ -43,6 +43,7 @@ stages:
       - data/${key}.files.csv
       - data/${key}/clips/manifest.csv
       - models
+      - pipeline/costs.py
       - pipeline/errors.py
       - pipeline/extraction
       - pipeline/fingerprint.py
@@ -329,6 +330,7 @@ stages:
       - pipeline/apps
       - pipeline/clips
       - pipeline/conditions
+      - pipeline/costs.py
       - pipeline/errors.py
       - pipeline/extraction
       - pipeline/fingerprint.py
@@ -379,6 +381,7 @@ stages:
       - pipeline/applications.py
       - pipeline/clips
       - pipeline/conditions
+      - pipeline/costs.py
       - pipeline/errors.py
       - pipeline/extraction
       - pipeline/fingerprint.py

@@ -46,13 +46,16 @@ class Artifacts:
             )
 
     def show_page(self, stage: str, dataset: str) -> None:
-        """Links to the page on the reports server, or to the file if there is no such server."""
-        page = paths.stage(dataset, stage) / "index.html"
+        self.show_link((stage, dataset), f"{PAGES[stage]}: {dataset}", paths.stage(dataset, stage))
+
+    def show_link(self, name: tuple[str, ...], text: str, folder: Path) -> None:
+        """Links to the page in this folder on the reports server, or to the file if there is no such server."""
+        page = folder / "index.html"
         server = os.environ.get(environment.REPORTS_URL)
         link = (
             f"{server.rstrip('/')}/{page.relative_to(paths.REPORTS).as_posix()}" if server else page.absolute().as_uri()
         )
-        self._create("markdown", (stage, dataset), f"[{PAGES[stage]}: {dataset}]({link})")
+        self._create("markdown", name, f"[{text}]({link})")
 
     def show_preview(self, name: str, training: Path) -> None:
         """Shows the newest preview in the folder of a training, in place of the one before."""

@@ -10,6 +10,7 @@ from collections import Counter
 from collections.abc import Callable
 from contextlib import nullcontext, suppress
 from functools import partial
+from itertools import zip_longest
 from pathlib import Path
 from threading import Lock
 from typing import Any
@@ -51,34 +52,39 @@ logging.getLogger("prefect.flow_runs").addFilter(  # Prefect logs a failed state
 
 
 @flow(flow_run_name="preprocess {dataset}", task_runner=IN_PARALLEL)
-def preprocess(dataset: str, path: str | None = None) -> State[Any]:
+def preprocess(dataset: str, path: str | None = None, trial: bool = False) -> State[Any]:
     """Turns raw video into the data set that a model is trained on.
 
     Args:
         dataset: One of `datasets` in params.yaml. Each deployment is for one.
         path: Folder of the raw files. Needed once, to add a data set of the catalog to params.yaml.
+        trial: Only rehearse the run on a few clips, to find faults, and its time, memory and disk space.
     """
-    return run_up_to(["dataset", "quality_page", "segmentation_scores"], dataset, path)
+    return run_up_to(["dataset", "quality_page", "segmentation_scores"], dataset, path, trial)
 
 
 @flow(flow_run_name="train {dataset}", task_runner=IN_PARALLEL)
-def train(dataset: str, path: str | None = None) -> State[Any]:
+def train(dataset: str, path: str | None = None, trial: bool = False) -> State[Any]:
     """Runs all stages up to the trained networks. The parameters are those of `preprocess`."""
-    return run_up_to(["train", "train_image_generator"], dataset, path)
+    return run_up_to(["train", "train_image_generator"], dataset, path, trial)
 
 
 @flow(flow_run_name="evaluate {dataset}", task_runner=IN_PARALLEL)
-def evaluate(dataset: str, path: str | None = None) -> State[Any]:
+def evaluate(dataset: str, path: str | None = None, trial: bool = False) -> State[Any]:
     """Runs all stages up to the scores and the report. The parameters are those of `preprocess`."""
-    return run_up_to(["report"], dataset, path)
+    return run_up_to(["report"], dataset, path, trial)
 
 
-def run_up_to(stages: list[str], dataset: str, path: str | None = None) -> State[Any]:
+def run_up_to(stages: list[str], dataset: str, path: str | None = None, trial: bool = False) -> State[Any]:
     """Runs these stages and all that they depend on. Returns a failed state if any stage fails."""
     try:
+        if trial:
+            driver.require_added(dataset, Path(path) if path else None, "a trial")
         driver.add_missing(dataset, Path(path) if path else None)
         if not has_own_model(dataset, load(paths.PARAMS)):
             stages = [stage for stage in stages if stage != "segmentation_scores"]
+        if trial:
+            return _rehearse(stages, dataset)
         prepared = driver.prepare([Target(stage, dataset) for stage in stages])
     except InputError as error:
         return Failed(message=str(error))
@@ -94,6 +100,19 @@ def run_up_to(stages: list[str], dataset: str, path: str | None = None) -> State
     ran = f"{results['ran']} stage{'s' * (results['ran'] != 1)} ran"
     unchanged = f"{results['unchanged']} {'was' if results['unchanged'] == 1 else 'were'} up to date"
     return Completed(message=f"{ran}, {unchanged}")
+
+
+def _rehearse(stages: list[str], dataset: str) -> State[Any]:
+    """Runs a trial, and shows its table and its page."""
+    from pipeline.engine.trial import command
+
+    findings = command.run(dataset, stages, get_run_logger().info)
+    get_run_logger().info("%s", "\n".join(findings.lines()))
+    artifacts, columns = Artifacts(get_client(sync_client=True), UUID(flow_run.id)), findings.columns()
+    rows: list[Row] = [dict(zip_longest(columns, row[: len(columns)], fillvalue="")) for row in findings.rows()]
+    artifacts.show_table("trial", dataset, rows=rows, description=findings.summary())
+    artifacts.show_link(("trial-page", dataset), f"Trial: {dataset}", paths.trial_page(dataset))
+    return Failed(message="\n".join(findings.failures)) if findings.failures else Completed(message=findings.summary())
 
 
 def _show(rows: dict[Target, Row], last: Target) -> None:

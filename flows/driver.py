@@ -34,6 +34,13 @@ def add_missing(dataset: str, path: Path | None) -> None:
         new_dataset.add_missing(dataset, path)
 
 
+def require_added(dataset: str, path: Path | None, option: str) -> None:
+    """Raises InputError if the data set or its path would have to be added, which this option does not do."""
+    load(paths.PARAMS).require(dataset)
+    if path:
+        raise InputError(f"{option} changes no setting: leave out --path, or set datasets.{dataset}.source.path")
+
+
 @dataclass(frozen=True)
 class Run:
     targets: list[Target]

@@ -9,21 +9,26 @@ from flows import driver, dvc_commands, environment
 from pipeline import paths, progress
 from pipeline.engine.dry_run import table
 from pipeline.engine.stages import STAGES, Target, is_unused, require_stage
-from pipeline.errors import InputError
 from pipeline.io import outputs
 from pipeline.older_releases.projects import warn_of_older_blur
 from pipeline.params.file import load
 
 
-def run(dataset: str, stage: str = "report", path: Path | None = None, dry: bool = False) -> int:
+def run(dataset: str, stage: str = "report", path: Path | None = None, dry: bool = False, trial: bool = False) -> int:
     """Runs a stage after all stages that it depends on, if they are out of date. Returns the exit status.
 
     A data set that is an example of the catalog is added to params.yaml first.
     """
     require_stage(stage)
     target = Target(stage, dataset)
+    if dry or trial:
+        driver.require_added(dataset, path, "--dry" if dry else "--trial")
     if dry:
-        return _show_dry_run(target, path)
+        return _show_dry_run(target)
+    if trial:
+        from pipeline.engine.trial import command  # a run with nothing to do must not wait for its imports
+
+        return command.run(dataset, [stage]).show()
     driver.add_missing(dataset, path)
     prepared = driver.prepare([target])
     status = _repro(prepared) if prepared.steps else 0
@@ -36,11 +41,8 @@ def run(dataset: str, stage: str = "report", path: Path | None = None, dry: bool
     return status
 
 
-def _show_dry_run(target: Target, path: Path | None) -> int:
+def _show_dry_run(target: Target) -> int:
     all_params = load(paths.PARAMS)
-    all_params.require(target.dataset)
-    if path:
-        raise InputError(f"--dry changes no setting: leave out --path, or set datasets.{target.dataset}.source.path")
     steps = driver.dry_run([target], count_clips=True)
     print(*table.lines(steps), sep="\n")
     if not steps[-1].is_used:

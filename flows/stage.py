@@ -43,7 +43,8 @@ def run_command(stage: str, dataset: str) -> int:
 
             if (processes := preflight.training_processes(stage, dataset, load(paths.PARAMS))) > 1:
                 launch.terminate_when(abandoned)
-                return run_on_devices(processes, stage, dataset)
+                threads = load(paths.PARAMS).machine.threads
+                return 0 if launch.torchrun(processes, threads, ["-m", MODULE, stage, "--dataset", dataset]) else 1
         # Prefect and the runner are imported only when they are needed, because that takes seconds.
         if url := environment.url_for_display():
             environment.keep_quiet()
@@ -90,21 +91,6 @@ def _tell_flow(stage: str, dataset: str, counts: str = "", errors: str = "") -> 
     if file := os.environ.get(environment.RESULT_FILE):
         with suppress(OSError), Path(file).open("a") as results:  # the disk may be full
             print(json.dumps({"target": [stage, dataset], "counts": counts, "errors": errors}), file=results)
-
-
-def run_on_devices(devices: int, stage: str, dataset: str) -> int:
-    """Runs this command again with torchrun, in one process per device. Returns the exit status."""
-    from torch.distributed.elastic.multiprocessing.api import SignalException
-    from torch.distributed.elastic.multiprocessing.errors import ChildFailedError
-    from torch.distributed.run import main as torchrun
-
-    os.environ.setdefault("OMP_NUM_THREADS", str(load(paths.PARAMS).machine.threads))
-    options = ["--standalone", f"--nproc-per-node={devices}", f"--shutdown-timeout={launch.SAVE_SECONDS}"]
-    try:
-        torchrun([*options, "-m", MODULE, stage, "--dataset", dataset])
-    except (ChildFailedError, SignalException):  # the processes have printed the reason
-        return 1
-    return 0
 
 
 if __name__ == "__main__":

@@ -106,7 +106,11 @@ def _add_pipeline(commands: Any) -> None:
         _add(commands, name, "flows.run:run", help).set_defaults(dataset=dataset)
     run = _add(commands, "run", "flows.run:run", "run the stages of a data set that are out of date, up to its report")
     run.add_argument("dataset")
-    run.add_argument("--dry", action="store_true", help="only tell what would be computed, and why")
+    instead = run.add_mutually_exclusive_group()
+    instead.add_argument("--dry", action="store_true", help="only tell what would be computed, and why")
+    instead.add_argument(
+        "--trial", action="store_true", help="only rehearse the run on a few clips: find faults, time, memory and disk"
+    )
     run.add_argument(
         "--stage", default="report", help="the last stage to run, such as train or tables; default: report"
     )

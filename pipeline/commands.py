@@ -13,7 +13,7 @@ from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError
 from pipeline.params.file import load, load_or_released
 from pipeline.progress import notice_all
-from pipeline.project import for_diffusion, frame_bytes, machine, new_dataset, new_from_footage
+from pipeline.project import for_diffusion, frame_bytes, machine, new_dataset, new_from_footage, recipes
 from pipeline.project.choices import Choices, parse_packing, parse_size
 from pipeline.project.create import create_if_missing
 from pipeline.project.raw_data import unused_tables
@@ -115,6 +115,9 @@ def new(
         print(f"{paths.PARAMS} has {name} now.")
         if like in OF_THE_PAPER:
             _say_how_long(name)
+        all_params = load(paths.PARAMS)
+        if recipes.is_worth_a_trial(all_params.entry(name), 0, all_params.machine):
+            print(f"First rehearse the run in minutes, to find faults, time and memory: vid2vid run {name} --trial")
     elif path and task:
         given: dict[str, Any] = {"edited": edited, "weights_from": weights_from, "mask": next(iter(person_masks), None)}
         given |= {"choices": choices} if choices != Choices() else {}
@@ -136,7 +139,7 @@ def _say_how_long(name: str) -> None:
     train, image = entry.train, entry.train_image_generator
     of_image = f", and its model for the first frames {image.of(train).total_steps:,}" if image.enabled else ""
     print(f"vid2vid takes {train.total_steps:,} steps{of_image}.")
-    print(f"For a trial with a hundredth of them, set datasets.{name}.train.step_share to {train.step_share / 100:g}.")
+    print(f"For a hundredth of them, set datasets.{name}.train.step_share to {train.step_share / 100:g}.")
     labeller = entry.segmentation_model
     if entry.segmentation.backend == "trained" and entry.segmentation.weights_from == name and labeller.needs_labels:
         print(

@@ -96,12 +96,17 @@ def is_machine_fault(error: BaseException) -> bool:
 
 def is_out_of_memory(error: BaseException) -> bool:
     """Covers Python and torch. On a CPU, and in some libraries of CUDA, torch raises RuntimeError."""
-    named = ("allocate memory", "out of memory", "ALLOC_FAILED")
-    return (
-        isinstance(error, MemoryError)
-        or type(error).__name__ == "OutOfMemoryError"
-        or any(words in str(error) for words in named)
-    )
+    return isinstance(error, MemoryError) or type(error).__name__ == "OutOfMemoryError" or mentions_memory(str(error))
+
+
+def mentions_memory(message: str) -> bool:
+    """Returns whether the message of an error says that there is too little memory."""
+    return any(words in message for words in ("allocate memory", "out of memory", "ALLOC_FAILED", "MemoryError"))
+
+
+def exceeds_cuda_index(error: BaseException) -> bool:
+    """Returns whether a tensor has too many values for a kernel of CUDA, such as that of reflection padding."""
+    return "32-bit index math" in str(error)
 
 
 def some_names(names: Sequence[str], most: int = 5) -> str:

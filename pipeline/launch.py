@@ -49,6 +49,23 @@ def this_process() -> Process:
     )
 
 
+def torchrun(processes: int, threads: int, arguments: list[str]) -> bool:
+    """Runs a program in several processes on this machine. Returns whether all have succeeded.
+
+    `arguments`: further options of torchrun, and the program.
+    """
+    from torch.distributed.elastic.multiprocessing.api import SignalException
+    from torch.distributed.elastic.multiprocessing.errors import ChildFailedError
+    from torch.distributed.run import main
+
+    os.environ.setdefault("OMP_NUM_THREADS", str(threads))
+    try:
+        main(["--standalone", f"--nproc-per-node={processes}", f"--shutdown-timeout={SAVE_SECONDS}", *arguments])
+    except (ChildFailedError, SignalException):  # the processes have told the reason
+        return False
+    return True
+
+
 def terminate_when(ended: Callable[[], bool]) -> None:
     """Sends SIGTERM to this process when nobody waits for it any longer. Otherwise it would go on in the background."""
 

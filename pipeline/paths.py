@@ -132,8 +132,8 @@ def stage(dataset: str, name: str) -> Path:
     return REPORTS / pages[name] if name in pages else DATA / dataset / name
 
 
-def backends_page(dataset: str) -> Path:
-    """The folder that `vid2vid check --backends` writes."""
+def trial_page(dataset: str) -> Path:
+    """The folder that `vid2vid run --trial` and `check --backends` write."""
     return REPORTS / f"{dataset}.backends"
 
 

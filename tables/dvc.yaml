@@ -28,6 +28,7 @@ stages:
       - pipeline/apps
       - pipeline/clips
       - pipeline/conditions
+      - pipeline/costs.py
       - pipeline/errors.py
       - pipeline/extraction
       - pipeline/fingerprint.py
@@ -78,6 +79,7 @@ stages:
       - pipeline/applications.py
       - pipeline/clips
       - pipeline/conditions
+      - pipeline/costs.py
       - pipeline/errors.py
       - pipeline/evaluation
       - pipeline/extraction

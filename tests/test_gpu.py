@@ -13,9 +13,9 @@ import pytest
 import torch
 
 from pipeline import paths, sample_world
-from pipeline.engine.stages import STAGES
+from pipeline.engine.trial import command as trial
 from pipeline.synthesis.pretrained import synthesize
-from tests.gpu_cases import Case, in_order, run, write_params
+from tests.gpu_cases import in_order, run
 
 pytestmark = [pytest.mark.gpu, pytest.mark.skipif(not torch.cuda.is_available(), reason="PyTorch finds no GPU")]
 REPOSITORY = Path(__file__).parents[1]
@@ -55,9 +55,10 @@ def test_synthesis_gives_the_same_frames(monkeypatch: pytest.MonkeyPatch) -> Non
     np.testing.assert_allclose(gpu.astype(int), cpu.astype(int), atol=1)
 
 
-def test_smoke_runs_through_all_stages(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_trial_of_smoke_passes_all_stages(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("V2V_STORE", "store")
     monkeypatch.chdir(tmp_path)
-    write_params({"smoke": Case(list(STAGES))})
-    run("smoke", *in_order(STAGES))
-    assert (paths.stage("smoke", "report") / "index.html").is_file()
+    paths.PARAMS.write_text((REPOSITORY / "params.yaml").read_text().replace("  device: cpu ", f"  device: {DEVICE} "))
+    findings = trial.run("smoke", ["segmentation_scores", "quality_page", "report", "tables"])
+    print(*findings.lines(), sep="\n")
+    assert findings.failures == []

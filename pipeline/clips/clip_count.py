@@ -1,12 +1,67 @@
 """How many clips a sequence can have, before its cuts are known."""
 
 from contextlib import suppress
+from dataclasses import dataclass
 from pathlib import Path
 
 from pipeline import params
-from pipeline.clips.sources import VIDEOS, Item, open_item
+from pipeline.clips import trimming
+from pipeline.clips.clips import plan_cuts
+from pipeline.clips.fit import centre_crop
+from pipeline.clips.sources import VIDEOS, Footage, Item, open_item
 from pipeline.errors import InputError
 from pipeline.io import video
+from pipeline.io.images import read_size
+from pipeline.progress import track
+
+MANY_ITEMS = 50
+"""With more to open, a bar shows the progress."""
+
+
+@dataclass(frozen=True)
+class PlannedSequence:
+    """A sequence with the clips that it has if it has no cuts."""
+
+    item: Item
+    num_frames: int
+    clips: list[tuple[str, range]]
+    """The split and the frames of each."""
+
+    def clips_of(self, split: str | None) -> list[range]:
+        """None = both splits."""
+        return [frames for own, frames in self.clips if split in (None, own)]
+
+
+def plan_sequences(
+    items: list[Item], root: Path, entry: params.Entry
+) -> tuple[list[PlannedSequence], dict[str, InputError]]:
+    """Returns the usable sequences, and why `clips` would refuse the others, by name. Opens one file of each."""
+    usable, errors = [], {}
+    for item in track(items, "counting frames" if len(items) > MANY_ITEMS else "", len(items)):
+        try:
+            usable.append(_plan_sequence(item, root, entry))
+        except InputError as error:
+            errors[item.name] = error
+    return usable, errors
+
+
+def _plan_sequence(item: Item, root: Path, entry: params.Entry) -> PlannedSequence:
+    if item.problem:
+        raise InputError(item.problem)
+    if not entry.has_maps:  # its clips have no fixed length
+        return PlannedSequence(item, 0, [])
+    if not item.files:  # it is rendered
+        num_frames, width, height = open_item(item, root).num_frames, 0, 0
+    elif item.files[0].lower().endswith(VIDEOS):
+        properties = video.properties(root / item.files[0], item.parameters["frames_per_second"])
+        num_frames, width, height = properties.num_frames, properties.width, properties.height
+    else:
+        num_frames, (width, height) = len(item.files), read_size(root / item.files[0])
+    if item.files:
+        centre_crop(width, height, entry.clips.crop, item.name)
+    footage = Footage(iter(()), num_frames, "", shots=tuple(item.parameters.get("shots", ())))
+    footage = trimming.within(footage, item.parameters.get("frame_range"))
+    return PlannedSequence(item, num_frames, plan_cuts(footage, item.parameters["test_frames"], entry.clips, item.name))
 
 
 def most_clips(item: Item, root: Path, p: params.Clips, *, look: bool = True) -> dict[str, int]:

@@ -1,20 +1,17 @@
 """The command `vid2vid check DATASET`: looks for files and settings that the first stages would refuse."""
 
-from collections import Counter
 from collections.abc import Iterator
 from itertools import product
 from pathlib import Path
 
 from pipeline import params, paths
-from pipeline.clips import given_maps, raw_files, trimming
-from pipeline.clips.clips import plan_cuts
-from pipeline.clips.fit import centre_crop
-from pipeline.clips.sources import VIDEOS, Footage, Item, items_of, open_item
-from pipeline.engine import check_backends, extra_maps, preflight, split_leaks, store_admin
+from pipeline.clips import given_maps, raw_files
+from pipeline.clips.clip_count import plan_sequences
+from pipeline.clips.sources import Item, items_of
+from pipeline.engine import extra_maps, preflight, split_leaks, store_admin
 from pipeline.engine.stages import STAGES
+from pipeline.engine.trial import check_backends
 from pipeline.errors import BadFootage, InputError, named
-from pipeline.io import video
-from pipeline.io.images import read_size
 from pipeline.params.file import load
 
 SHOWN = 10
@@ -37,16 +34,10 @@ def run(dataset: str, backends: bool = False) -> int:
     used |= {file for one in given.values() for file in one.files}
     empty = {file for file in used if sizes[file] == 0}
     problems = [f"{file}: is empty" for file in sorted(empty)]
-    usable, num_frames = list[Item](), Counter[str]()
-    only_bad_footage = True
-    for item in (item for item in items if empty.isdisjoint(item.files)):
-        try:
-            num_frames += _frames_in_clips(item, root, entry)
-            usable.append(item)
-        except InputError as error:
-            problems.append(named(item.name, str(error)))
-            only_bad_footage &= isinstance(error, BadFootage)
-    if of_maps := list(_problems_of_maps(usable, entry, given)):
+    usable, errors = plan_sequences([item for item in items if empty.isdisjoint(item.files)], root, entry)
+    problems += [named(name, str(error)) for name, error in errors.items()]
+    only_bad_footage = all(isinstance(error, BadFootage) for error in errors.values())
+    if of_maps := list(_problems_of_maps([sequence.item for sequence in usable], entry, given)):
         problems += of_maps
         only_bad_footage = False
     for problem in problems[:SHOWN]:
@@ -64,7 +55,7 @@ def run(dataset: str, backends: bool = False) -> int:
         print(warning)
     for warning in split_leaks.warnings(dataset, entry.source, items, {row["path"]: row["sha256"] for row in scanned}):
         print(warning)
-    if backends and usable and check_backends.run(dataset, all_params, usable, num_frames):
+    if backends and usable and check_backends.run(dataset, all_params, list(sizes), usable).show():
         return 1
     is_only_data = entry.task == "maps" and not entry.optical_flow.backend
     preflight.check(STAGES["clips"], dataset, all_params, ["dataset"] if is_only_data else STAGES)
@@ -80,27 +71,3 @@ def _problems_of_maps(items: list[Item], entry: params.Entry, given: extra_maps.
                 given_maps.paired(item, one.root, one.files)
         except InputError as error:
             yield named(item.name, str(error))
-
-
-def _frames_in_clips(item: Item, root: Path, entry: params.Entry) -> Counter[str]:
-    """Returns how many frames of a sequence are in each split.
-
-    Raises InputError if `clips` would refuse it. Opens only one file.
-    """
-    if item.problem:
-        raise InputError(item.problem)
-    if not entry.has_maps:  # its clips have no fixed length
-        return Counter()
-    if not item.files:  # it is rendered
-        return Counter({"test" if item.parameters["test_frames"] else "train": open_item(item, root).num_frames})
-    first, num_frames = root / item.files[0], len(item.files)
-    if first.suffix.lower() in VIDEOS:
-        properties = video.properties(first, item.parameters["frames_per_second"])
-        num_frames, width, height = properties.num_frames, properties.width, properties.height
-    else:
-        width, height = read_size(first)
-    centre_crop(width, height, entry.clips.crop, item.name)
-    footage = Footage(iter(()), num_frames, "", shots=tuple(item.parameters.get("shots", ())))
-    footage = trimming.within(footage, item.parameters.get("frame_range"))
-    planned = plan_cuts(footage, item.parameters["test_frames"], entry.clips, item.name)
-    return Counter(split for split, frames in planned for _ in frames)

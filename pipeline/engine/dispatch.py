@@ -41,7 +41,7 @@ def compute(
     tracebacks = paths.RUNS / f"{time.strftime('%Y%m%d-%H%M%S')}-{re.sub('[@ ]', '-', title)}-{os.getpid()}"
     outcomes = []
     num_failed = num_bad = 0
-    with closing(_start(jobs, machine, observer)) as running, progress.Bar(title, len(jobs)) as bar:
+    with closing(start(jobs, machine, observer)) as running, progress.Bar(title, len(jobs)) as bar:
         for outcome in running:
             observer.ended(outcome)
             outcomes.append(outcome)
@@ -55,7 +55,8 @@ def compute(
     return sorted(outcomes, key=lambda outcome: outcome.name)
 
 
-def _start(jobs: list[Job], machine: params.Machine, observer: Observer) -> Generator[Outcome, None, None]:
+def start(jobs: list[Job], machine: params.Machine, observer: Observer) -> Generator[Outcome, None, None]:
+    """Yields the outcomes in the order in which the jobs end."""
     if jobs[0].key_parts:  # it stays here, and sends its parts to the workers
         return pool.compute_all(jobs, machine, observer.started)
     process = launch.this_process()

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 from pipeline import params, paths
 from pipeline.clips import raw_files
-from pipeline.clips.sources import items_of
+from pipeline.clips.sources import Item, items_of
 from pipeline.conditions.maps import Maps
 from pipeline.engine import extra_maps, preflight, split_leaks, store_admin
 from pipeline.engine.keys import Inputs, Keys, inputs_of_item, inputs_of_jobs
@@ -42,6 +42,8 @@ class Job:
     threads: int
     key_parts: dict[str, Any] | None = None
     """What the key is a hash of. Only a job that takes `for_clips` has it."""
+    is_trial: bool = False
+    """Such a job gets a worker, so that its memory is its own and a crash ends nothing else. It has one attempt."""
 
     def is_stored(self) -> bool:
         return self.store.has(self.key, self.stage.files)
@@ -75,7 +77,7 @@ def plan(stage: Stage, dataset: str, all_params: Params, store: Store) -> Plan:
         files = raw_files.read(paths.files_table(dataset)) if params.raw_path(entry.source) else {}
         inputs, arguments = extra_maps.jobs(entry, manifest.clips(clips), clips.resolve(), files)
     else:
-        inputs, arguments = _from_results(stage, dataset, all_params)
+        inputs, arguments = jobs_on_results(stage, dataset, all_params, input_folders(stage, dataset, all_params))
     keys = Keys(stage, dataset, all_params, store)
     make_job = _job_maker(keys, all_params)
     return Plan([make_job(name, inputs[name], arguments[name]) for name in inputs], keys, inputs)
@@ -83,7 +85,7 @@ def plan(stage: Stage, dataset: str, all_params: Params, store: Store) -> Plan:
 
 def _require_current(training: Stage, dataset: str, all_params: Params, store: Store) -> None:
     """Plain `dvc repro` does not know that the tables need this training."""
-    inputs, _ = _from_results(training, dataset, all_params)
+    inputs, _ = jobs_on_results(training, dataset, all_params, input_folders(training, dataset, all_params))
     if Keys(training, dataset, all_params, store).version_in_use(inputs[manifest.WHOLE]) is None:
         raise InputError(
             f"the tables take the model of {training.name}@{dataset}, which is not up to date: "
@@ -104,22 +106,27 @@ def _from_raw_files(dataset: str, all_params: Params) -> tuple[dict[str, Inputs]
     if unhashed := [file for item in items for file in item.all_files if not files[file]]:
         raise InputError(f"{unhashed[0]} was left out at the last scan: run `vid2vid scan {dataset}`")
     notice_all(split_leaks.copies(items, files) if entry.has_maps else ())
-    return {item.name: inputs_of_item(item, files) for item in items}, {item.name: {"item": item} for item in items}
+    return jobs_on_items(items, files)
 
 
-def _from_results(
-    stage: Stage, dataset: str, all_params: Params
+def jobs_on_items(items: list[Item], hashes: dict[str, str]) -> tuple[dict[str, Inputs], dict[str, dict[str, Any]]]:
+    """Returns the inputs and the arguments of each job. `hashes`: those of the raw files."""
+    return {item.name: inputs_of_item(item, hashes) for item in items}, {item.name: {"item": item} for item in items}
+
+
+def jobs_on_results(
+    stage: Stage, dataset: str, all_params: Params, folders: dict[str, Path]
 ) -> tuple[dict[str, Inputs], dict[str, dict[str, Any]]]:
-    """Returns the inputs and the arguments of each job."""
+    """Returns the inputs and the arguments of each job. `folders`: the outputs of the stages that it reads."""
     entry = all_params.entry(dataset)
-    clips = manifest.clips(paths.stage(dataset, "clips"))
+    clips = manifest.clips(folders["clips"])
     if not any(row["split"] == "test" for row in clips):
         preflight.check_without_tests(stage, dataset)
-    folders = {name: folder.resolve() for name, folder in input_folders(stage, dataset, all_params).items()}
+    folders = {name: folder.resolve() for name, folder in folders.items()}
     manifests = {name: manifest.read(folder) for name, folder in folders.items()}
     drawn = raw_files.read_own_labels(dataset) if stage.takes("own_labels") else {}
     inputs = inputs_of_jobs(stage, entry, clips, manifests, drawn)
-    extra = {name: paths.stage(dataset, "extra_maps").resolve() / name for name in entry.extra_inputs}
+    extra = {name: folders["extra_maps"] / name for name in entry.extra_inputs if "extra_maps" in folders}
     picture = None if entry.has_maps else folders.get("clips")
     maps = Maps(**{name: folders.get(name) for name in params.MAPS}, **extra, picture=picture)
     common = {**dict.fromkeys(stage.reads()), **folders, "maps": maps}

@@ -60,7 +60,7 @@ def compute_all(jobs: list[Job], machine: params.Machine, on_start: OnStart) -> 
 
 def computes_here(jobs: list[Job], machine: params.Machine) -> bool:
     """Returns whether this process computes the jobs itself, without workers."""
-    is_watched = jobs[0].stage.clip_by_clip and machine.stall_seconds
+    is_watched = (jobs[0].stage.clip_by_clip or jobs[0].is_trial) and machine.stall_seconds
     return num_workers(jobs, machine) == 1 and not is_watched
 
 
@@ -82,7 +82,7 @@ def with_retry(attempt: Callable[[Job], Outcome], job: Job, on_start: OnStart) -
     """Tries an item or a clip once more, unless the error is in the input. A training resumes in the next run."""
     on_start(job.name)
     outcome = attempt(job)
-    if outcome.trace and job.stage.clip_by_clip:
+    if outcome.trace and job.stage.clip_by_clip and not job.is_trial:
         print(f"trying again after this error: {named(job.name, outcome.problem)}", file=progress.STDERR, flush=True)
         on_start(job.name)
         outcome = attempt(job)

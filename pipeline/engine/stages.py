@@ -21,6 +21,7 @@ The parameters of a function say what the stage needs:
     for_clips                computes and stores a part of the result for each clip, on all workers: see parts.py
     device                   cpu or cuda
     stage, dataset_name      the names of the stage and the data set
+    trial                    the log of a trial, in which a training takes only a few steps; only a trial passes it
     bar                      the title of a progress bar; only commands pass it
 """
 

@@ -1,14 +1,17 @@
 """Computes a job in this process."""
 
+import time
 import traceback
 from contextlib import nullcontext
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from pipeline import launch, paths
+from pipeline.costs import Cost, cost_since
 from pipeline.engine.plan import Job
 from pipeline.errors import BadFootage, InputError, named, storage_problem
 from pipeline.extraction.backends import own_hash
+from pipeline.extraction.backends._own_files import located
 from pipeline.io.manifest import WHOLE
 from pipeline.io.store import InUse
 
@@ -24,6 +27,7 @@ class Outcome:
     trace: str = ""
     """The traceback. Empty for errors in the input."""
     is_bad_footage: bool = False
+    cost: Cost = field(default=Cost(), compare=False)
 
     def __str__(self) -> str:
         """The problem, after the name of the clip. There is no such name if the stage works on the whole data set."""
@@ -35,23 +39,31 @@ class Outcome:
 def compute(job: Job) -> Outcome:
     """Computes a job and saves the result in the store. Errors are returned, not raised."""
     has_checkpoints = job.stage.takes("work")  # two processes must not write the same ones
+    start = time.perf_counter()
     try:
         with job.store.locked(job.key) if has_checkpoints else nullcontext():
             if job.is_stored():
                 return Outcome(job.name, "reused")
             with job.store.writing(job.key, job.stage.files) as out:
                 call(job, out)
-    except BadFootage as error:
+    except Exception as error:
+        return failure(job, error)
+    return Outcome(job.name, "computed", cost=cost_since(start))
+
+
+def failure(job: Job, error: Exception) -> Outcome:
+    """Returns the outcome of a job that has raised this error."""
+    if isinstance(error, BadFootage):
         # left_out.csv must be the same in every copy of the project
         reason = str(error).replace(f"{job.arguments.get('root')}/", "")
         return Outcome(job.name, "failed", reason, is_bad_footage=job.stage.per == "item")
-    except InUse:
+    if isinstance(error, InUse):
         return Outcome(job.name, "failed", f"{job.stage.name} is being computed by another run: wait for it to end")
-    except Exception as error:
-        if problem := str(error) if isinstance(error, InputError) else storage_problem(error, job.store.root):
-            return Outcome(job.name, "failed", problem)
-        return Outcome(job.name, "failed", f"{type(error).__name__}: {error}", traceback.format_exc())
-    return Outcome(job.name, "computed")
+    if problem := str(error) if isinstance(error, InputError) else storage_problem(error, job.store.root):
+        return Outcome(job.name, "failed", problem)
+    own_file = getattr(job.arguments.get("p"), "own_file", None)
+    problem = located(error, own_file) if own_file else f"{type(error).__name__}: {error}"
+    return Outcome(job.name, "failed", problem, "".join(traceback.format_exception(error)))
 
 
 def call(job: Job, out: Path) -> None:

@@ -7,6 +7,7 @@ If the training is stopped, it resumes from the last saved state and gives the s
 """
 
 import time
+from dataclasses import replace
 from pathlib import Path
 
 import torch
@@ -16,6 +17,7 @@ from torch.nn import functional as F
 from torch.optim.swa_utils import update_bn
 
 from pipeline import params, paths, progress
+from pipeline.costs import cost_since, logging_part
 from pipeline.errors import InputError
 from pipeline.extraction.segmenter import patch_model, pretrained_model
 from pipeline.extraction.segmenter.examples import batch
@@ -29,6 +31,9 @@ from pipeline.weights import path_of
 POWER = 0.9
 """The learning rate is multiplied by (1 - step / steps) ** POWER, as in DeepLabV3."""
 
+TIMED_STEPS = 3
+"""In a trial. The first step waits for its batch, and later ones do not."""
+
 STATISTICS_BATCHES = 40
 """Number of batches from which `update_norms` computes the statistics of batch norms."""
 
@@ -41,8 +46,12 @@ def run(
     p: params.SegmentationModel,
     dataset_name: str,
     device: str,
+    trial: Path | None = None,
 ) -> None:
-    """Writes network.safetensors. `own_labels`: what somebody has saved with `vid2vid label`."""
+    """Writes network.safetensors. `own_labels`: what somebody has saved with `vid2vid label`.
+
+    `trial`: the log of a trial, which takes only a few steps.
+    """
     labelled = labelled_frames(clips, "train")
     if own_labels and (p.architecture == "dinov2" or p.pretrained_weights):
         segmenter = patch_model.from_labels(*labelled_pictures(own_labels), p.balance, device)
@@ -54,6 +63,8 @@ def run(
         seen = _chosen(labelled, p, dataset_name)
         if p.architecture == "dinov2":
             segmenter = patch_model.from_labels(seen, seen[0].palette(), p.balance, device)
+        elif trial:
+            segmenter = _rehearsed(seen, p, work, device, trial)
         else:
             segmenter = _trained(seen, p, work, device)
     segmenter.save(out / "network.safetensors")
@@ -83,18 +94,18 @@ def _trained(seen: list[LabelledFrame], p: params.SegmentationModel, work: Path,
     return segmenter
 
 
-def time_of_step(clips: Path, out: Path, p: params.SegmentationModel, device: str) -> float:
-    """Trains for two steps, and writes network.safetensors. Returns the seconds of the second step."""
-    seen, one_step = labelled_frames(clips, "train"), p.model_copy(update={"steps": 1})
-    if not seen:
-        raise InputError("no frame has a label to learn from")
-    segmenter = _untrained(seen, p, device)
-    train(segmenter, seen, one_step, None)
-    start = time.perf_counter()
-    train(segmenter, seen, one_step, None)
-    seconds = time.perf_counter() - start
-    segmenter.save(out / "network.safetensors")
-    return seconds
+def _rehearsed(seen: list[LabelledFrame], p: params.SegmentationModel, work: Path, device: str, log: Path) -> Segmenter:
+    """Takes a step, and one more from the saved state. Then times a few."""
+    with logging_part(log, "training", "segmentation_model") as part:
+        segmenter = _untrained(seen, p, device)
+        for steps in (1, 2):
+            train(segmenter, seen, p.model_copy(update={"steps": steps}), paths.training_state(work))
+        start = time.perf_counter()
+        train(segmenter, seen, p.model_copy(update={"steps": TIMED_STEPS}), None)
+        cost = cost_since(start)
+        part.cost, part.unit = replace(cost, seconds=cost.seconds / TIMED_STEPS), "step"
+        part.total_seconds = p.steps * part.cost.seconds
+    return segmenter
 
 
 def _untrained(seen: list[LabelledFrame], p: params.SegmentationModel, device: str) -> Segmenter:

@@ -131,12 +131,12 @@ def reading(path: Path) -> "Clip":
 
 
 @contextmanager
-def temporary_folder() -> Iterator[Path]:
+def temporary_folder(parent: Path | None = None) -> Iterator[Path]:
     """For files that are opened with `reading`.
 
     They are closed at the end, or they would keep their space on the disk.
     """
-    with TemporaryDirectory(prefix="vid2vid-") as folder:
+    with TemporaryDirectory(prefix="vid2vid-", dir=parent) as folder:
         try:
             yield Path(folder)
         finally:

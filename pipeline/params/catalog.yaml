@@ -293,7 +293,7 @@ catalog:
       reset_optimizers: new_scale
       start_from_nothing: 0.0
       augmentation: {flip: 0.5}
-      step_share: 1.0      # for a trial, divide it by 100
+      step_share: 1.0      # for a short run, divide it by 100
       earlier_phases:      # with the epochs of the script; an epoch has 720 sequences
         - {steps: 7200, sequence_frames: 12, decay_from: 1.0}   # 1-5
         - {steps: 14400, sequence_frames: 24, decay_from: 1.0}   # 6-10
@@ -307,7 +307,7 @@ catalog:
       decay_from: 0.0
       decay_stairs: 20
       checkpointing: true
-      precision: bfloat16   # use float32 on GPUs older than Ampere
+      precision: bfloat16   # float16 on GPUs older than Ampere
       save_every: 500
       log_every: 100
       preview_every: 1000
@@ -370,7 +370,7 @@ catalog:
       downscaling: paper
       start_from_nothing: 1.0
       augmentation: {scale_range: [1.0, 1.5], spacing: [1, 2, 3, 4], drop_parts: 0.05}
-      step_share: 1.0      # for a trial, divide it by 100
+      step_share: 1.0      # for a short run, divide it by 100
       earlier_phases:      # with the epochs of each script; an epoch has 787 batches of sequences
         - {scales: 1, steps: 15740, sequence_frames: 12, window_frames: 3, learning_rate: 0.0002, decay_from: 1.0}   # 1-5
         - {scales: 1, steps: 31480, sequence_frames: 24, window_frames: 3, learning_rate: 0.0002}   # 6-10
@@ -384,7 +384,7 @@ catalog:
       decay_from: 0.0
       decay_stairs: 5
       checkpointing: true
-      precision: bfloat16   # use float32 on GPUs older than Ampere
+      precision: bfloat16   # float16 on GPUs older than Ampere
       save_every: 500
       log_every: 100
       preview_every: 1000
@@ -484,7 +484,7 @@ catalog:
       downscaling: paper
       start_from_nothing: 0.0
       augmentation: {flip: 0.5}
-      step_share: 1.0      # for a trial, divide it by 100
+      step_share: 1.0      # for a short run, divide it by 100
       earlier_phases:      # with the epochs of each script; an epoch has 2,975 sequences
         - {scales: 1, steps: 14875, sequence_frames: 6, window_frames: 6, norm_groups: 2, learning_rate: 0.0002, decay_from: 1.0}   # 1-5
         - {scales: 1, steps: 14875, sequence_frames: 12, window_frames: 12, norm_groups: 2, learning_rate: 0.0002, decay_from: 1.0}   # 6-10
@@ -506,7 +506,7 @@ catalog:
       decay_from: 0.0
       decay_stairs: 5
       checkpointing: true
-      precision: bfloat16   # use float32 on GPUs older than Ampere
+      precision: bfloat16   # float16 on GPUs older than Ampere
       save_every: 500
       log_every: 100
       preview_every: 5000
@@ -577,7 +577,7 @@ catalog:
       downscaling: paper
       start_from_nothing: 0.0
       augmentation: {flip: 0.5}
-      step_share: 1.0      # for a trial, divide it by 100
+      step_share: 1.0      # for a short run, divide it by 100
       earlier_phases:      # with the epochs of each script; an epoch has 2,975 sequences
         - {scales: 1, steps: 14875, sequence_frames: 6, window_frames: 6, norm_groups: 2, learning_rate: 0.0002, decay_from: 1.0}   # 1-5
         - {scales: 1, steps: 14875, sequence_frames: 12, window_frames: 12, norm_groups: 2, learning_rate: 0.0002, decay_from: 1.0}   # 6-10
@@ -594,7 +594,7 @@ catalog:
       decay_from: 0.0
       decay_stairs: 10
       checkpointing: true
-      precision: bfloat16   # use float32 on GPUs older than Ampere
+      precision: bfloat16   # float16 on GPUs older than Ampere
       save_every: 500
       log_every: 100
       preview_every: 5000

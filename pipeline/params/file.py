@@ -1,6 +1,7 @@
 """Reads and checks params.yaml."""
 
 import re
+from copy import copy
 from functools import lru_cache
 from pathlib import Path
 from typing import Any, TypeVar
@@ -85,6 +86,12 @@ class Params:
         if name not in self._entries:
             self._entries[name] = self._checked_entry("datasets" if name in self.datasets() else "catalog", name)
         return self._entries[name]
+
+    def with_entry(self, name: str, entry: params.Entry) -> "Params":
+        """Returns a copy in which this data set has other settings."""
+        changed = copy(self)
+        changed._entries = {**self._entries, name: entry}
+        return changed
 
     def example(self, name: str) -> params.Entry:
         """Returns an entry of the catalog, even if a data set has the same name."""

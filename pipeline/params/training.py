@@ -210,7 +210,7 @@ class Train(PhaseSettings):
     by this section and trains all scales."""
     step_share: Annotated[float, Field(gt=0, le=1)] = 1.0
     """Every phase takes only this share of its steps, also in `train_image_generator` and the tables.
-    It is for trials, and for larger batches."""
+    It is for short runs, and for larger batches."""
     gradient_frames: Count
     """Backpropagate through this many successive generated frames."""
     start_from_nothing: Fraction
@@ -229,7 +229,7 @@ class Train(PhaseSettings):
     """Steps between two preview images."""
     precision: Literal["float32", "bfloat16", "float16"]
     """Precision of convolutions (autocast). float16 needs a GPU. bfloat16 is very slow on processors without
-    instructions for it."""
+    instructions for it, and needs far more memory on GPUs before Ampere."""
     compile: bool
     """Use torch.compile, for long trainings on a GPU. The first steps take minutes.
     On a CPU, later ones are no faster."""

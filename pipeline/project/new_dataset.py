@@ -7,7 +7,7 @@ from typing import Any
 from ruamel.yaml import YAML
 from ruamel.yaml.comments import CommentedMap
 
-from pipeline import params, paths
+from pipeline import launch, params, paths
 from pipeline.clips import raw_files, repeats
 from pipeline.clips.sources import items_of
 from pipeline.errors import InputError, shown
@@ -81,6 +81,8 @@ def run(
         entry["segmentation"]["weights_from"] = weights_from or name
     if gpus > 1 and in_catalog:
         machine.fit_training(entry, all_params.example(like), gpus)
+    if gpus and in_catalog and all_params.example(like).train.precision == "bfloat16":
+        entry["train"]["precision"] = launch.half_precision()
     _insert(name, entry)
 
 

@@ -103,6 +103,11 @@ def on_two_cores(seconds: float) -> str:
     return f"about {max(2, round(seconds / 60 * CORE_SPEED / core_speed()))} minutes on 2 CPU cores"
 
 
+def is_worth_a_trial(entry: params.Entry, num_frames: int, machine: params.Machine) -> bool:
+    """Returns whether a run may take more than an hour. No GPU has been measured, so the time on a CPU decides."""
+    return not entry.application and expected_minutes(entry, num_frames, machine.threads, core_speed()) > 60
+
+
 def expected_time(entry: params.Entry, num_frames: int, machine: params.Machine) -> str:
     if machine.device == "cuda":
         return "not measured on GPUs yet"

@@ -11,7 +11,7 @@ from pipeline.io import palettes
 from pipeline.params.file import load
 from pipeline.params.preprocessing import has_similar_shape
 from pipeline.project.raw_data import sequence_table
-from pipeline.project.recipes import expected_time
+from pipeline.project.recipes import expected_time, is_worth_a_trial
 
 MUCH_LOST = 1 / 3
 """A crop that loses more than this share of the picture gets a warning."""
@@ -47,7 +47,10 @@ def show(
     if entry.clips.keep_rest:
         lines += _coverage(footage, planned)
     else:
-        lines.append(("time", expected_time(entry, sum(len(frames) for _, frames in clips), all_params.machine)))
+        num_frames = sum(len(frames) for _, frames in clips)
+        lines.append(("time", expected_time(entry, num_frames, all_params.machine)))
+        if is_worth_a_trial(entry, num_frames, all_params.machine):
+            lines.append(("", f"`vid2vid run {name} --trial` rehearses the run in minutes, and measures it"))
     if left_out:
         lines.append(
             ("left out", f"{len(left_out)} of {len(left_out) + len(footage)} sequences, as clips.max_left_out allows:")

@@ -12,6 +12,7 @@ from models.baselines.prednet import PredNet
 from models.video_generator import VideoGenerator
 from pipeline import launch, params, paths
 from pipeline.conditions.maps import Maps
+from pipeline.costs import logging_part
 from pipeline.errors import InputError
 from pipeline.io import outputs
 from pipeline.io.split_table import read_index
@@ -122,6 +123,7 @@ def run(
     device: str,
     task: Task = "maps",
     models: dict[str, Path] | None = None,
+    trial: Path | None = None,
 ) -> None:
     """Writes the trained networks and, unless the method predicts the next frames, a folder with the video of each test
     clip.
@@ -152,6 +154,7 @@ def run(
             device=device,
             stage=method,
             network=chosen.network,
+            trial=trial,
         )
     elif is_main:
         _link_generator(taken["train"], out)
@@ -160,20 +163,21 @@ def run(
     if models is None or not params.continues_frames(method):
         # Only a model that did not learn to begin a video gets real frames. COVST takes no past frames at all.
         videos = videos.model_copy(update={"first_frame": "itself" if p.start_from_nothing else "given"})
-    for clip in read_index(dataset, "test")["clip"]:
-        (out / clip).mkdir()
-        synthesize.run_clip(
-            clips / clip,
-            maps.of(clip),
-            train=out,
-            train_image_generator=taken.get("train_image_generator", out),
-            out=out / clip,
-            p=videos,
-            made_by=made_by,
-            device=device,
-            real_flow=optical_flow / clip if chosen.network.sees_real_flow else None,
-            task=task,
-        )
+    with logging_part(trial, "videos", "synthesize"):
+        for clip in read_index(dataset, "test")["clip"]:
+            (out / clip).mkdir()
+            synthesize.run_clip(
+                clips / clip,
+                maps.of(clip),
+                train=out,
+                train_image_generator=taken.get("train_image_generator", out),
+                out=out / clip,
+                p=videos,
+                made_by=made_by,
+                device=device,
+                real_flow=optical_flow / clip if chosen.network.sees_real_flow else None,
+                task=task,
+            )
 
 
 def _link_generator(trained: Path, out: Path) -> None:

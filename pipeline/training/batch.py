@@ -209,9 +209,8 @@ def _halved_flow(stored: Tensor, times: int) -> Float[Tensor, "*b 2 _ _"]:
     return _halved(stored.movedim(-1, -3).float(), times) / 2**times
 
 
-def batches(windows: Windows, first: int, devices: Devices) -> Iterator[tuple[Step, Batch]]:
-    """Yields each step from number `first` to the last, with its batch."""
-    numbers = range(first, windows.schedule.steps + 1)
+def batches(windows: Windows, numbers: Sequence[int], devices: Devices) -> Iterator[tuple[Step, Batch]]:
+    """Yields the steps with these numbers, each with its batch."""
 
     def read(number: int) -> Window:
         with torch.cuda.device(devices.device):  # a new thread would use the first GPU

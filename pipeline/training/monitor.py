@@ -95,13 +95,15 @@ class Monitor:
 
 
 @contextmanager
-def monitoring(folder: Path, name: str, schedule: Schedule, p: params.Train, done: int) -> Iterator[Monitor]:
+def monitoring(
+    folder: Path, name: str, schedule: Schedule, p: params.Train, done: int, *, with_bar: bool = True
+) -> Iterator[Monitor]:
     """Monitors a training, of which an earlier run finished `done` steps. Writes curves to `folder`."""
     from torch.utils.tensorboard import SummaryWriter  # slow to import
 
     # An interrupted run may have written curves of steps that it did not save. `purge_step` hides them.
     with (
-        progress.Bar(name, schedule.steps, done) as bar,
+        progress.Bar(name, schedule.steps if with_bar else 0, done) as bar,
         SummaryWriter(str(paths.curves(folder)), purge_step=done + 1) as writer,
     ):
         if done:

@@ -9,8 +9,8 @@ import shutil
 import signal
 import threading
 from collections import deque
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager, nullcontext
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -19,16 +19,18 @@ from types import FrameType
 import torch
 
 from models.video_generator import VideoGenerator
-from pipeline import params, paths
+from pipeline import launch, params, paths
 from pipeline.conditions.maps import Maps
-from pipeline.errors import InputError, is_out_of_memory
+from pipeline.errors import InputError, exceeds_cuda_index, is_out_of_memory
 from pipeline.io.split_table import read_index
+from pipeline.progress import notice
 from pipeline.trained.generator import Network
 from pipeline.training import appearance, diagnostics, memory_probe, setup
-from pipeline.training.batch import StepInput, batches, carry, start_of_sequence
+from pipeline.training.batch import Batch, StepInput, batches, carry, start_of_sequence
 from pipeline.training.devices import Devices
 from pipeline.training.monitor import Monitor, monitoring, preview
 from pipeline.training.phase_cache import PhaseCache
+from pipeline.training.rehearsal import Rehearsal, trial_settings
 from pipeline.training.schedule import Step
 from pipeline.training.trainer import Trainer
 from pipeline.training.training_state import Row, TrainingState
@@ -63,23 +65,28 @@ def run(
     phases: Path | None = None,
     network: type[Network] = VideoGenerator,
     reader: type[Windows] = Windows,
+    trial: Path | None = None,
 ) -> Windows:
     """Writes `networks/` (the trained generator), `losses.csv`, `remarks.txt` and `previews/`.
     Returns the training data.
 
     `image` is given only for the stage train_image_generator.
     Another `network`, such as a baseline, may need another `reader`.
+    `trial`: the log of a trial, which takes only a few steps: see rehearsal.py.
     """
     # Build the networks, and find the clips.
     devices = Devices(device)
     training_clips, validation_clips = hold_out(read_index(dataset, "train"), p.validation)
     kind = maps.of(training_clips["clip"].iloc[0]).kind
-    may_need_much_memory = devices.device.type == "cuda" and reader is Windows and not image
+    if device == "cuda" and p.precision == "bfloat16" and launch.half_precision() != "bfloat16":
+        notice("warning: this GPU only emulates bfloat16, which needs far more memory: set train.precision to float16")
+    may_need_much_memory = device == "cuda" and reader is Windows and not image and not trial
     if may_need_much_memory and not devices.any(paths.training_state(work).is_file()):
         memory_probe.require_memory(p, training_clips, kind, devices, network)
     trainer = setup.pix2pix_hd(p, image.generator, kind, devices) if image else setup.vid2vid(p, kind, devices, network)
-    process = {"rank": devices.rank, "world_size": devices.world_size}
-    windows = reader(clips, optical_flow, maps, training_clips, p, past_frames=trainer.generator.past_frames, **process)
+    of_steps = trial_settings(p, int(training_clips["num_frames"].max())) if trial else p
+    options = {"past_frames": trainer.generator.past_frames, "rank": devices.rank, "world_size": devices.world_size}
+    windows = reader(clips, optical_flow, maps, training_clips, of_steps, **options)
     validation = Validation(windows, validation_clips, trainer)
     test_windows = diagnostics.test_windows(windows, read_index(dataset, "test")) if reader is Windows else None
     same_windows = test_windows and diagnostics.same_windows(test_windows)
@@ -96,14 +103,26 @@ def run(
     devices.wait()
     state = TrainingState(work, trainer.stateful(), devices, cache)
     state.resume()
-    main_monitor = monitoring(watch, stage, windows.schedule, p, state.step) if devices.is_main else nullcontext()
-    with _explain_out_of_memory(device), delayed_signals() as signals, main_monitor as monitor:
+    main_monitor = monitoring(watch, stage, windows.schedule, p, state.step, with_bar=not trial)
+    # a trial has nothing to save
+    saving_first: AbstractContextManager[list[int]] = nullcontext([]) if trial else delayed_signals()
+    with (
+        _explain_too_large(p, device),
+        saving_first as signals,
+        main_monitor if devices.is_main else nullcontext() as monitor,
+    ):
         held_out = HeldOut(validation, test_windows, same_windows)
-        _train(trainer, windows, held_out=held_out, state=state, monitor=monitor, signals=signals, devices=devices, p=p)
+        take_steps = partial(_train, trainer, windows, held_out=held_out, state=state, monitor=monitor, signals=signals)
+        if trial:
+            Rehearsal(take_steps, windows, state, p, stage).run(trial)
+        else:
+            take_steps(batches(windows, range(state.step + 1, windows.schedule.steps + 1), devices))
 
     # Write the trained generator.
     if devices.is_main:
-        _write_result(out, trainer, state, p, stage)
+        _write_result(out, trainer, state, p)
+        if not trial:
+            _write_remarks(out, state, p, stage)
         for networks in (paths.networks(out), *paths.checkpoints(out).glob("*")):
             if p.appearance:
                 appearance.fit(networks, clips, maps, training_clips, device)
@@ -114,20 +133,20 @@ def run(
 def _train(
     trainer: Trainer,
     windows: Windows,
+    steps: Iterable[tuple[Step, Batch]],
     *,
     held_out: HeldOut,
     state: TrainingState,
     monitor: Monitor | None,
     signals: list[int],
-    devices: Devices,
-    p: params.Train,
 ) -> None:
-    """The training loop. It ends after the last step, or when `signals` gets one.
+    """The training loop. It ends after the last of `steps`, or when `signals` gets one.
 
     Only the main process has a `monitor`.
     """
+    p, devices = windows.p, state.devices
     unlogged = deque[Callable[[], None]]()
-    for step, batch in batches(windows, state.step + 1, devices):
+    for step, batch in steps:
         # Generate frames, and update all networks.
         step_input = StepInput(step, batch, None if step.starts_sequence else state.carried)
         fake, read_terms = trainer.step(step_input, p, devices)
@@ -215,8 +234,7 @@ def _keep_checkpoint(trainer: Trainer, state: TrainingState, count: int) -> None
         shutil.rmtree(old)
 
 
-def _write_result(out: Path, trainer: Trainer, state: TrainingState, p: params.Train, stage: str) -> None:
-    """Also prints the remarks: see diagnostics.py."""
+def _write_result(out: Path, trainer: Trainer, state: TrainingState, p: params.Train) -> None:
     trainer.save(paths.networks(out))
     if p.validation.take == "best":
         shutil.copytree(paths.best(state.work), paths.networks(out), dirs_exist_ok=True)  # replaces the last generator
@@ -224,6 +242,10 @@ def _write_result(out: Path, trainer: Trainer, state: TrainingState, p: params.T
         if folder(state.work).is_dir():
             shutil.copytree(folder(state.work), folder(out))
     state.write_tables(out)
+
+
+def _write_remarks(out: Path, state: TrainingState, p: params.Train, stage: str) -> None:
+    """Writes and prints what the training's diagnostics have found."""
     remarks = diagnostics.remarks(state.loss_table(), p)
     (out / "remarks.txt").write_text("".join(f"{remark}\n" for remark in remarks))
     for remark in remarks:
@@ -231,16 +253,22 @@ def _write_result(out: Path, trainer: Trainer, state: TrainingState, p: params.T
 
 
 @contextmanager
-def _explain_out_of_memory(device: str) -> Iterator[None]:
+def _explain_too_large(p: params.Train, device: str) -> Iterator[None]:
+    """Turns the errors of a step that is too large into messages that name settings."""
     try:
         yield
     except Exception as error:
+        smaller = "a smaller batch_size or window_frames, smaller clips"
+        if exceeds_cuda_index(error):
+            raise InputError(f"a batch has more values than CUDA can index: use more GPUs, {smaller}") from None
         if not is_out_of_memory(error):
             raise
-        raise InputError(
-            f"out of memory on {device}; these settings need less: train.checkpointing true, train.precision bfloat16, "
-            "a smaller train.window_frames or train.batch_size, smaller clips"
-        ) from None
+        remedies = [smaller]
+        if device == "cuda" and p.precision != launch.half_precision():
+            remedies.insert(0, f"train.precision {launch.half_precision()}")
+        if not p.checkpointing and p.generator.norm != "batch":
+            remedies.insert(0, "train.checkpointing true")
+        raise InputError(f"out of memory on {device}; these settings need less: {', '.join(remedies)}") from None
 
 
 @contextmanager

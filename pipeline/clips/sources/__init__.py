@@ -14,6 +14,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from fractions import Fraction
+from itertools import islice
 from pathlib import Path
 from types import ModuleType
 from typing import Any
@@ -58,6 +59,8 @@ class Item:
     """An error found in the file names. Only this sequence fails."""
     folders: dict[str, Path] = field(default_factory=dict)
     """Where the files of `truth` are, if they are not in the source's path."""
+    max_frames: int | None = None
+    """In a trial, the sequence ends after this many frames."""
 
     @property
     def all_files(self) -> list[str]:
@@ -118,6 +121,19 @@ class Footage:
     """The part of the raw frames between their bars, if bars were looked for."""
     bars: Bars = ()
     """The bars that were cut off, if results are to get them back."""
+
+
+def first_frames(footage: Footage, count: int | None) -> Footage:
+    """Returns footage that ends after `count` frames, so that no later ones are decoded. None = all."""
+    if count is None or count >= footage.num_frames:
+        return footage
+    return replace(
+        footage,
+        frames=islice(footage.frames, count),
+        num_frames=count,
+        shots=tuple(t for t in footage.shots if t < count),
+        pictures=lambda: islice(footage.pictures(), count),
+    )
 
 
 def items_of(source: params.Source, files: list[str]) -> list[Item]:

@@ -11,7 +11,7 @@ from jaxtyping import UInt8
 
 from pipeline import paths
 from pipeline.clips import raw_files
-from pipeline.clips.sources import Footage, Item, SourceFrame
+from pipeline.clips.sources import Footage, Item, SourceFrame, first_frames
 from pipeline.errors import BadFootage, InputError
 from pipeline.io import folders
 from pipeline.io.annotations import keypoint_files, label_files
@@ -74,7 +74,7 @@ def footage(item: Item, root: Path, readers: Readers | None = None) -> Footage:
         "iuv": keypoint_files.DensePoseImages(truth_files(item, root, "iuv")).read,
         **({"label": label_files.LabelImages(truth_files(item, root, "label"), palette).read} if palette else {}),
     }
-    return Footage(
+    whole = Footage(
         frames=_frames(item, root, {**default, **(readers or {})}),
         num_frames=len(item.files),
         frames_per_second=item.parameters["frames_per_second"],
@@ -83,6 +83,7 @@ def footage(item: Item, root: Path, readers: Readers | None = None) -> Footage:
         shots=tuple(item.parameters.get("shots", ())),
         pictures=lambda: sequence(root, item.files, item.parameters.get("pages", ())),
     )
+    return first_frames(whole, item.max_frames)
 
 
 def truth_files(item: Item, root: Path, name: str) -> list[Path]:

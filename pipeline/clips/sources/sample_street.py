@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from pipeline import params, sample_world
-from pipeline.clips.sources import Footage, Item, SourceFrame
+from pipeline.clips.sources import Footage, Item, SourceFrame, first_frames
 from pipeline.io import palettes
 
 KINDS = ("train", "test", "long")
@@ -21,7 +21,7 @@ def items(source: params.SampleStreet, files: list[str]) -> list[Item]:
 
 def open_item(item: Item, root: Path) -> Footage:
     rendered = sample_world.render(**item.parameters["render"])
-    return Footage(
+    whole = Footage(
         frames=(
             SourceFrame(frame.rgb, frame.label, frame.instance, frame.optical_flow, frame.visible) for frame in rendered
         ),
@@ -31,6 +31,7 @@ def open_item(item: Item, root: Path) -> Footage:
         palette=palettes.Palette(**item.parameters["palette"]),
         instances_linked=True,
     )
+    return first_frames(whole, item.max_frames)
 
 
 def _item(source: params.SampleStreet, kind: str, number: int, num_frames: int) -> Item:

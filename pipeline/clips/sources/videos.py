@@ -5,7 +5,7 @@ from contextlib import suppress
 from dataclasses import replace
 from fractions import Fraction
 from functools import partial
-from itertools import compress
+from itertools import compress, islice
 from math import ceil
 from pathlib import Path, PurePosixPath
 from tempfile import TemporaryFile
@@ -16,7 +16,7 @@ from pipeline import params, paths
 from pipeline.clips import control_videos, raw_files, scene_cuts, splits, trimming
 from pipeline.clips.fit import covering_size
 from pipeline.clips.previews import Previews
-from pipeline.clips.sources import Footage, Item, SourceFrame, item_name
+from pipeline.clips.sources import Footage, Item, SourceFrame, first_frames, item_name
 from pipeline.clips.trimming import Trim
 from pipeline.errors import BadFootage, InputError, some_names
 from pipeline.io import folders, video, video_tables
@@ -72,6 +72,7 @@ def open_item(item: Item, root: Path) -> Footage:
         pictures=pictures,
         pictures_at=partial(video.frames_at, path, frames_per_second, accurate=accurate),
     )
+    whole = first_frames(whole, item.max_frames)
     if "single_pass" in item.parameters:
         return _in_single_pass(whole, item, properties, pictures)
     return scene_cuts.with_cuts(_usable(whole, item, properties), item)
@@ -89,7 +90,9 @@ def _in_single_pass(
     title = "finding bars and fades" if whole.num_frames > scene_cuts.LONG else ""
     with TemporaryFile() as file:
         previews = Previews(file, properties.width, properties.height)
-        trim = trimming.find(track(decode(accurate=False), title, whole.num_frames), previews.add)
+        trim = trimming.find(
+            track(islice(decode(accurate=False), item.max_frames), title, whole.num_frames), previews.add
+        )
         trim.say_which_bars_stay(item.name)
         footage = _usable(whole, item, properties, trim)
         numbers = footage.numbers or range(footage.num_frames)

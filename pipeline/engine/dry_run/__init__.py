@@ -10,7 +10,7 @@ from pathlib import Path
 
 from pipeline import params, paths
 from pipeline.clips import raw_files
-from pipeline.clips.clip_count import most_clips
+from pipeline.clips.clip_count import MANY_ITEMS, most_clips
 from pipeline.clips.sources import Item, items_of
 from pipeline.engine import extra_maps, preflight, stage_outputs
 from pipeline.engine.dry_run import causes
@@ -27,8 +27,6 @@ from pipeline.progress import track
 
 PLACEHOLDER = "placeholder"
 """A column of the manifest of `clips`. It is true for the clips of footage that has not been cut."""
-MANY_ITEMS = 50
-"""With more to count the clips of, a bar shows the progress."""
 
 
 @dataclass(frozen=True)

@@ -67,3 +67,20 @@ def test_new_tells_the_steps_and_how_to_take_fewer(project, monkeypatch, capsys,
     assert f"takes {steps} steps" in printed and f"datasets.mine.train.step_share to {share}." in printed
     assert ("not NVIDIA's recipe" in printed) == bool(gpus)
     assert "the segmentation model takes 90,000 steps" in printed
+    assert "vid2vid run mine --trial" in printed
+
+
+@pytest.mark.parametrize(("is_ampere", "precision"), [(True, "bfloat16"), (False, "float16")])
+def test_new_chooses_the_precision_that_the_gpu_has(project, monkeypatch, is_ampere, precision):
+    monkeypatch.setattr(machine, "count_gpus", lambda: 1)
+    monkeypatch.setattr("torch.cuda.is_bf16_supported", lambda including_emulation: is_ampere or including_emulation)
+    paths.PARAMS.write_text(create.new_params())
+    (project / "raw").mkdir()
+    commands.new("mine", project / "raw", None, "dance", False, None)
+    assert load(paths.PARAMS).entry("mine").train.precision == precision
+
+
+def test_new_suggests_no_trial_before_a_short_run(project, capsys):
+    paths.PARAMS.write_text(create.new_params())
+    commands.new("mine", None, None, "smoke", False, None)
+    assert "--trial" not in capsys.readouterr().out

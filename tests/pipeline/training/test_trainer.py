@@ -34,7 +34,7 @@ def test_one_discriminator_pass_gives_the_gradients_of_two(folder, see, monkeypa
     devices = Devices("cpu")
     trainer = setup.vid2vid(p, folder.kind, devices)
     trainer.discriminators.eval()  # in training, spectral norm changes a little with each pass
-    step, batch = next(batches(folder.windows(p), 1, devices))
+    step, batch = next(batches(folder.windows(p), [1], devices))
     step_input, weights = StepInput(step, batch, None), p.weights.model_dump()
 
     generator, discriminators = copy.deepcopy(trainer.generator), copy.deepcopy(trainer.discriminators)
@@ -62,7 +62,7 @@ def test_one_discriminator_pass_gives_the_gradients_of_two(folder, see, monkeypa
 
 def test_a_first_frame_has_the_same_terms_without_computing_those_of_motion(folder, monkeypatch):
     p, devices = section(window_frames=1, sequence_frames=1, start_from_nothing=1.0), Devices("cpu")
-    step_input = StepInput(*next(batches(folder.windows(p), 1, devices)), None)
+    step_input = StepInput(*next(batches(folder.windows(p), [1], devices)), None)
     assert step_input.is_only_first_frame(p.generator.past_frames)
     fake = generate(setup.vid2vid(p, folder.kind, devices).generator, step_input, p)
     short = colours_and_motion(step_input, fake, p).generator

@@ -120,7 +120,7 @@ def steps(windows: Windows) -> Iterator[tuple[dict[str, float], dict[str, torch.
     weights = trainer.generator.state_dict() | trainer.discriminators.state_dict()
     for name, weight in weights.items():
         weight.copy_(first_weight(name, weight))
-    for step, batch in batches(windows, 1, devices):
+    for step, batch in batches(windows, range(1, windows.schedule.steps + 1), devices):
         step_input = StepInput(step, batch, None if step.starts_sequence else carried)
         fake, read_terms = trainer.step(step_input, p, devices)
         carried = carry(fake, step_input.carried, p.group_strides)

@@ -93,7 +93,7 @@ def test_when_the_scales_are_joined_only_the_optimizer_of_the_generator_is_new(f
     p = section(generator=PHASES["generator"], steps=1, earlier_phases=phases, reset_optimizers="new_scale")
     devices, ages = Devices("cpu"), []
     trainer = setup.vid2vid(p, folder.kind, devices)
-    for step, batch in batches(folder.windows(p), 1, devices):
+    for step, batch in batches(folder.windows(p), range(1, 5), devices):
         trainer.step(StepInput(step, batch, None), p, devices)
         ages.append([max(int(state["step"]) for state in one.state.values()) for one in trainer.optimizers.values()])
     assert ages == [[1, 1], [2, 2], [1, 1], [1, 2]]

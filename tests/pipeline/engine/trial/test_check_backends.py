@@ -7,17 +7,15 @@ import pytest
 from PIL import Image
 
 from pipeline import paths
-from pipeline.engine import check_backends, check_data
-from pipeline.errors import InputError
+from pipeline.engine import check_data
 from pipeline.io import palettes
 from pipeline.project import new_dataset
-from tests.conftest import PARAMS_TEXT, change_params
+from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
 from tests.pipeline.project.streets import frame, label, write
 
 
-def test_a_missing_back_end_does_not_stop_the_others(project, monkeypatch, capsys):
+def test_a_missing_back_end_does_not_stop_the_others(project, capsys):
     paths.PARAMS.write_text(PARAMS_TEXT)
-    monkeypatch.setattr(check_backends, "_in_own_process", lambda work: work())
     write("raw/train_B/a/{}.png", frame, range(25))
     write("raw/train_A/a/{}.png", label, range(25))
     new_dataset.run("x", project / "raw", "paired")
@@ -27,32 +25,20 @@ def test_a_missing_back_end_does_not_stop_the_others(project, monkeypatch, capsy
         "segmentation_model": {"architecture": None},
         "optical_flow": flownet2,
     }
-    change_params(paths.PARAMS, {"datasets": {"x": settings}})
+    change_params(paths.PARAMS, {"machine": IN_PROCESS, "datasets": {"x": settings}})
     assert check_data.run("x", backends=True) == 1
 
-    printed, page = capsys.readouterr().out, paths.backends_page("x")
+    printed, page = capsys.readouterr().out, paths.trial_page("x")
     assert (
         "optical_flow (ptlflow flownet2) failed: it still needs optical_flow.options.weights: <b>.ckpt does not exist"
         in printed
     )
-    assert re.search(
-        r"instances \(components\): [\d.]+ s a frame, \d+ s in all, [\d.]+ kB on disk, [\d.]+ GB of memory", printed
-    )
-    assert re.search(
-        r"Disk space without networks: about .* \(clips .*, maps .*, synthesize .*\)\. .* has .*B free", printed
-    )
-    assert "The data set has 24 frames" in (html := (page / "index.html").read_text()) and "&lt;b&gt;.ckpt" in html
+    assert re.search(r"instances \(components\) +[\d.]+ s a frame +\d+ s +[\d.]+ kB +1 +[\d.]+ GB", printed)
+    assert re.search(r"\nclips +[\d.]+ kB\n.*\nsynthesize", printed, re.DOTALL) and "B free" in printed
+    assert "on 4 frames of" in (html := (page / "index.html").read_text()) and "&lt;b&gt;.ckpt" in html
     shown = np.asarray(Image.open(page / "media/segmentation.png"))[:, :96, :3]
     np.testing.assert_array_equal(shown, palettes.load("cityscapes").paint(label(1)))
     assert not paths.stage("x", "clips").exists()
-
-
-@pytest.mark.slow
-def test_a_crash_becomes_a_message():
-    import os
-
-    with pytest.raises(InputError, match="its process was killed"):
-        check_backends._in_own_process(os.abort)
 
 
 @pytest.mark.slow
@@ -60,10 +46,8 @@ def test_a_training_is_timed_by_its_steps(project, capsys):
     paths.PARAMS.write_text(PARAMS_TEXT)
     change_params(paths.PARAMS, {"datasets": {"smoke": {"segmentation_model": {"steps": 1_000_000_000}}}})
     assert check_data.run("smoke", backends=True) == 0
-    assert re.search(
-        r"segmentation_model \(efficientnet_lite0\): [\d.]+ s a step, \d+ days in all", capsys.readouterr().out
-    )
-    assert {file.stem for file in paths.backends_page("smoke").glob("media/*")} == {
+    assert re.search(r"\(efficientnet_lite0\) +\d+ days .*\n  training +[\d.]+ s a step", capsys.readouterr().out)
+    assert {file.stem for file in paths.trial_page("smoke").glob("media/*")} == {
         "frames",
         "segmentation",
         "optical_flow",

@@ -1,0 +1,33 @@
+"""Adds the setting to change to the error of a job."""
+
+from pipeline import params
+from pipeline.costs import Estimate
+from pipeline.engine.stages import STAGES
+from pipeline.engine.worker import Outcome
+from pipeline.errors import mentions_memory, one_line
+
+
+def explained(
+    failed: Outcome, stage: str, name: str, *, part: Estimate | None, dataset: str, machine: params.Machine
+) -> str:
+    """Returns the message for a trial.
+
+    `name`: that of the stage, or of its map or method. `part`: the part of a training that has not ended.
+    """
+    problem = one_line(failed.problem) if failed.trace else failed.problem
+    is_too_large = mentions_memory(problem)
+    if part and is_too_large and part.name.startswith("phase"):
+        sizes = "batch_size" if stage == "train_image_generator" else "batch_size or window_frames"
+        return f"{part.name}: {problem}; lower {sizes} in datasets.{dataset}.{part.settings}"
+    if part:
+        return f"{part.name}: {problem}; see datasets.{dataset}.{part.settings}"
+    if not failed.trace:  # an error in the input names its setting
+        return problem
+    sections = [f"extra_maps.{name}"] if stage == "extra_maps" else STAGES[stage].settings()
+    where = ".".join(["datasets", dataset, *sections[:1]])
+    has_backend = stage in (*params.MAPS, "optical_flow", "extra_maps")
+    if is_too_large:
+        workers = "machine.workers_per_gpu" if machine.device == "cuda" else "machine.workers"
+        size = f"{where}.{'scale' if stage == 'optical_flow' else 'batch_size'}"
+        return f"{problem}; lower {workers}, or {size if has_backend and stage != 'edges' else 'the size of the clips'}"
+    return f"{problem}; mend the back-end, or change {where}.backend" if has_backend else f"{problem}; see {where}"

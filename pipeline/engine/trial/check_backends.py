@@ -1,0 +1,98 @@
+"""`vid2vid check NAME --backends`: a trial of only the back-ends, on four frames."""
+
+from collections.abc import Iterator
+from dataclasses import replace
+from itertools import islice
+from pathlib import Path
+
+from pipeline import applications, params, paths
+from pipeline.clips import clip_files, raw_files
+from pipeline.clips.clip_count import PlannedSequence
+from pipeline.clips.clips import fit_to_clip
+from pipeline.clips.sources import Footage, Item, open_item
+from pipeline.costs import Estimate
+from pipeline.engine import disk_space
+from pipeline.engine.stages import STAGES
+from pipeline.engine.trial.trial import Trial, temporary_folder
+from pipeline.io import manifest
+from pipeline.params.file import Params
+from pipeline.params.tasks import require_ability
+from pipeline.progress import notice
+from pipeline.report.trial_page import Findings, StageResult
+
+FRAMES = 4
+"""One batch of the default size."""
+
+COARSE_BYTES = 0.13
+"""The size of a coarse stride, relative to a whole one. It has a 16th of the pixels, but they compress less."""
+
+CLIP = "clip"
+IN_ORDER = [name for name in STAGES if name in ("segmentation_model", "optical_flow", *params.MAPS, "extra_maps")]
+
+
+def run(dataset: str, all_params: Params, files: list[str], sequences: list[PlannedSequence]) -> Findings:
+    """Tries each back-end, and writes the page."""
+    require_ability(all_params.entry(dataset).task, "backends", dataset)
+    item = max((sequence.item for sequence in sequences), key=lambda item: bool(item.truth.get("label")))
+    notice(f"trying the back-ends on {FRAMES} frames of {item.name}")
+    with temporary_folder() as folder:
+        trial = Trial(dataset, all_params, files=files, sequences=sequences, items=[item], folder=folder)
+        _write_clip(trial, item)
+        return trial.write_page([*_results(trial)], "the clips, their maps and the generated videos")
+
+
+def _results(trial: Trial) -> Iterator[StageResult]:
+    """Generated frames are taken to be as large as real ones."""
+    bytes_of_sample = disk_space.size_of(trial.outputs["clips"] / CLIP)
+    yield StageResult(Estimate("clips", disk=bytes_of_sample * trial.frames.in_clips().growth))
+    flow = trial.entry.optical_flow
+    trial.change("optical_flow", strides=[1], coarse_strides=[])  # others need more frames, and take as long
+    trial.change("segmentation_model", label_every=1)
+    for stage in IN_ORDER:
+        for result in trial.run(stage):
+            yield _for_all_strides(result, flow) if stage == "optical_flow" else result
+        trained = paths.stage(trial.dataset, "segmentation_model").absolute()
+        if stage == "segmentation_model" and (trained / "network.safetensors").is_file():
+            trial.outputs[stage] = trained
+    test_frames = sum(trial.frames.in_clips("test").whole_run)
+    yield StageResult(Estimate("synthesize", disk=bytes_of_sample * test_frames / FRAMES))
+
+
+def _for_all_strides(result: StageResult, p: params.OpticalFlow) -> StageResult:
+    """Takes the result for stride 1, in which the first frame has no flow."""
+    of_one = result.estimate
+    if of_one.cost is None:
+        return result
+    coarse = len({*p.strides} & {*p.coarse_strides})
+    whole = len({*p.strides}) - coarse
+    time = (whole + coarse * (0.5 if p.round_trip else 1)) * FRAMES / (FRAMES - 1)
+    disk = (whole + coarse * COARSE_BYTES) * FRAMES / (FRAMES - 1)
+    cost = replace(of_one.cost, seconds=of_one.cost.seconds * time)
+    of_all = replace(of_one, cost=cost, total_seconds=of_one.total_seconds * time, disk=of_one.disk * disk)
+    return replace(result, estimate=of_all)
+
+
+def _write_clip(trial: Trial, item: Item) -> None:
+    """Writes the output of the stage `clips`, with one short clip."""
+    entry, folder = trial.entry, trial.folder / "clips"
+    choose = applications.function(entry.application, "trial") or _trial_frames
+    root = raw_files.root(params.raw_path(entry.source) or Path())
+    frames, footage = choose(item, root, FRAMES, trial.all_params.machine.device)
+    boxes = footage.crop(frames) if footage.crop else [None] * len(frames)
+    read = islice(footage.frames, frames.start, frames.stop)
+    fitted = (fit_to_clip(frame, entry.clips, item.name, box) for frame, box in zip(read, boxes, strict=True))
+    about = {"sequence": item.name, "first_frame": footage.numbers[frames.start] if footage.numbers else frames.start}
+    folder.mkdir()
+    labelled = clip_files.write(fitted, folder / CLIP, footage, about, as_video=entry.clips.storage == "video")
+    if footage.write_more:
+        footage.write_more(folder / CLIP, frames, False)
+    size = {"num_frames": len(frames), "height": entry.clips.height, "width": entry.clips.width}
+    manifest.write(folder, [{"clip": CLIP, "key": "", "split": "train", "labelled": labelled, **about, **size}])
+    trial.outputs["clips"] = folder
+
+
+def _trial_frames(item: Item, root: Path, length: int, device: str) -> tuple[range, Footage]:
+    """Takes the frames from the first one that has labels."""
+    footage = open_item(item, root)
+    start = max(0, min(min(item.truth.get("label") or [0]), footage.num_frames - length))
+    return range(start, min(start + length, footage.num_frames)), footage

@@ -1,0 +1,97 @@
+"""`vid2vid run NAME --trial`: rehearses all stages up to a target, at their true sizes, on a few clips."""
+
+from collections.abc import Callable
+from pathlib import Path
+
+from pipeline import params, paths
+from pipeline.clips import raw_files
+from pipeline.clips.clip_count import PlannedSequence, plan_sequences
+from pipeline.clips.sources import items_of
+from pipeline.costs import Estimate
+from pipeline.engine import preflight
+from pipeline.engine.stages import Target, is_unused, with_upstream
+from pipeline.engine.trial.sample import GROWTH, samples
+from pipeline.engine.trial.trial import Trial, temporary_folder
+from pipeline.errors import InputError, named
+from pipeline.io import manifest
+from pipeline.params.file import Params, load
+from pipeline.progress import notice
+from pipeline.report.trial_page import Findings, StageResult
+
+
+def run(dataset: str, stages: list[str], say: Callable[[str], None] = lambda line: None) -> Findings:
+    """Tries these stages and all that they need, and writes the page. `say` gets a line as each begins, for a log."""
+    all_params = load(paths.PARAMS)
+    all_params.require(dataset)
+    entry = all_params.entry(dataset)
+    if entry.application:
+        has_backends = "" if entry.task == "edit" else f": `vid2vid check {dataset} --backends` tries its back-ends"
+        raise InputError(f"--trial is not for the application {entry.application}, which {dataset} uses{has_backends}")
+    path = params.raw_path(entry.source)
+    files = raw_files.names(path) if path else []
+    sequences, bad_footage = _sequences(dataset, all_params, files)
+    targets = with_upstream([Target(stage, dataset) for stage in stages], all_params)
+    in_order = [target.stage for target in targets if target.dataset == dataset]
+
+    for attempt, items in enumerate(samples(sequences, entry), start=1):
+        with temporary_folder() as folder:
+            trial = Trial(dataset, all_params, files=files, sequences=sequences, items=items, folder=folder)
+            _fit_settings_to_sample(trial, sequences)
+            results = list(bad_footage)
+            for stage in in_order:
+                if not is_unused(stage, dataset, trial.all_params):
+                    say(f"trying {stage}")
+                results += trial.run(stage)
+                if attempt < len(GROWTH) and _lacks_clips(trial, stage, results[-1], sequences):
+                    notice("the sample has too few usable clips: trying a larger one")
+                    break
+            else:
+                return trial.write_page(results, f"a run up to {', '.join(stages)}")
+    raise AssertionError("the last attempt does not end early")
+
+
+def _sequences(dataset: str, all_params: Params, files: list[str]) -> tuple[list[PlannedSequence], list[StageResult]]:
+    """Returns the usable sequences, and a failure if the others would stop the run."""
+    entry = all_params.entry(dataset)
+    path = params.raw_path(entry.source)
+    if path and not files:
+        raise InputError(f"datasets.{dataset}.source.path: {path} is not a folder or file with footage")
+    preflight.require(["clips"], dataset, all_params)
+    items = items_of(entry.source, files)
+    preflight.check_items(items, dataset, all_params)
+    sequences, errors = plan_sequences(items, raw_files.root(path or Path()), entry)
+    first_problem = next((named(name, str(error)) for name, error in errors.items()), "")
+    if not any(sequence.clips for sequence in sequences):
+        raise InputError(
+            first_problem or f"no sequence of {dataset} fills a clip: lower datasets.{dataset}.clips.frames"
+        )
+    if advice := preflight.advice_to_leave_out(len(errors), len(items), dataset, all_params):
+        problem = f"{first_problem}; {advice}; `vid2vid check {dataset}` lists them"
+        return sequences, [StageResult(Estimate("footage"), problem=problem)]
+    return sequences, []
+
+
+def _fit_settings_to_sample(trial: Trial, sequences: list[PlannedSequence]) -> None:
+    """Changes the settings that suit the whole data set, but would refuse a part of it."""
+    entry = trial.entry
+    trial.change("clips", stride=None)
+    trial.change("dataset", exclude=[])
+    labelled = [t for one in sequences if one.clips_of("train") for t in one.item.truth.get("label", ())]
+    if any(t % entry.segmentation_model.label_every == 0 for t in labelled):
+        trial.change("segmentation_model", label_every=1)
+    if entry.train.validation.clips < sum(len(one.clips_of("train")) for one in sequences):
+        trial.change("train", validation=entry.train.validation.model_copy(update={"clips": 1}))
+
+
+def _lacks_clips(trial: Trial, stage: str, last: StageResult, sequences: list[PlannedSequence]) -> bool:
+    """Returns whether this stage has shown that the sample is too small, and not the data set."""
+    if stage == "dataset":
+        return "clips are left out" in last.problem
+    if stage != "clips":
+        return False
+    if last.problem and "clips" not in trial.outputs:
+        return True
+    found = {split: len(manifest.clips(trial.outputs["clips"], split)) for split in ("train", "test")}
+    needed = {"train": 2 if trial.entry.train.validation.every else 1, "test": 1}
+    in_data_set = {split: sum(len(one.clips_of(split)) for one in sequences) for split in found}
+    return any(found[split] < min(needed[split], in_data_set[split]) for split in found)

@@ -1,0 +1,106 @@
+"""Computes the jobs of a sample with the workers of the whole run, and scales their costs up to that run."""
+
+import time
+from collections.abc import Iterator
+from contextlib import closing
+from dataclasses import replace
+from itertools import cycle, islice
+from pathlib import Path
+from statistics import mean
+
+from pipeline import params, progress
+from pipeline.costs import Cost, Estimate, read_parts
+from pipeline.engine import dispatch, pool
+from pipeline.engine.disk_space import size_of
+from pipeline.engine.plan import Job
+from pipeline.engine.trial import ranks
+from pipeline.engine.trial.workload import FrameCounts, Workload
+from pipeline.engine.worker import Outcome
+from pipeline.fingerprint import key_of
+
+
+class JobFailed(Exception):
+    def __init__(self, outcome: Outcome) -> None:
+        super().__init__(outcome.problem)
+        self.outcome = outcome
+
+
+def of_frames(name: str, jobs: list[Job], counts: FrameCounts, machine: params.Machine) -> Estimate:
+    """Computes the jobs, and returns the costs of the whole run. Raises JobFailed.
+
+    If that run is larger, the jobs are repeated until all of its workers have loaded their networks, and have run
+    again without loading them. So a GPU is as full as in the run, and the time to start is not multiplied.
+    """
+    frames = counts.for_time(jobs)
+    workers = pool.num_workers(jobs[:1] * len(frames.whole_run), machine)
+    num_copies = max(0, 2 * workers - len(jobs)) if frames.growth > 1 else 0
+    frames_of = {job.name: count for job, count in zip(jobs, frames.sample, strict=True)}
+    copies = []
+    for number, job in enumerate(islice(cycle(jobs), num_copies)):
+        copies.append(replace(job, name=f"{job.name} {number}", key=key_of({job.key: number})))
+        frames_of[copies[-1].name] = frames_of[job.name]
+    if workers < machine.workers and len(frames.whole_run) < len(frames_of):  # the copies must not get further ones
+        machine = machine.model_copy(update={"workers": workers, "devices": min(workers, machine.devices)})
+
+    start = time.perf_counter()
+    outcomes = list(_compute(name, [*jobs, *copies], machine))
+    elapsed = time.perf_counter() - start
+    for copy in copies:
+        copy.store.remove(copy.key)
+
+    rates = sorted(outcome.cost.seconds / max(1, frames_of[outcome.name]) for outcome in outcomes)
+    seconds = mean(rates[: max(1, len(rates) - workers)])  # without the first job of each worker
+    to_start = max(0.0, elapsed - seconds * _frames_of_slowest_worker(list(frames_of.values()), workers))
+    total = to_start + seconds * _frames_of_slowest_worker(frames.whole_run, workers)
+    disk = sum(size_of(job.store.path(job.key)) for job in jobs) * counts.growth_on_disk(jobs)
+    return Estimate(name, _with_peaks(seconds, [one.cost for one in outcomes]), "frame", total, disk, workers)
+
+
+def of_training(
+    name: str, job: Job, frames: FrameCounts, machine: params.Machine, processes: int
+) -> tuple[Estimate, list[Estimate]]:
+    """Computes a training, which logs its own parts. Returns their sum, and the parts. Raises JobFailed."""
+    start = time.perf_counter()
+    if processes > 1:
+        without_gpu = machine.model_copy(update={"device": "cpu", "task_runner": "local"})
+        (outcome,) = _compute("", [ranks.on_devices(job, processes)], without_gpu)
+    else:
+        (outcome,) = _compute("", [job], machine)
+    elapsed, parts = time.perf_counter() - start, read_parts(job.arguments["trial"])
+    result = job.store.path(job.key)
+    for part in parts:
+        if part.name == "videos":
+            _scale_videos(part, result, frames.in_clips("test"))
+        else:
+            part.processes = processes
+    to_start = max(0.0, elapsed - sum(part.seconds_in_trial for part in parts))
+    total = to_start + sum(part.total_seconds for part in parts)
+    disk = sum(file.stat().st_size for file in result.rglob("*.safetensors")) + sum(part.disk for part in parts)
+    cost = _with_peaks(elapsed, [outcome.cost, *(part.cost for part in parts if part.cost)])
+    return Estimate(name, cost, "", total, disk, processes), parts
+
+
+def _scale_videos(part: Estimate, result: Path, test: Workload) -> None:
+    """Fills in the estimate for the test clips that a method generates after its training."""
+    assert part.cost
+    part.total_seconds = part.cost.seconds * test.growth
+    part.cost, part.unit = replace(part.cost, seconds=part.cost.seconds / sum(test.sample)), "frame"
+    part.disk = sum(size_of(file.parent) for file in result.glob("*/frames.zip")) * test.growth
+
+
+def _compute(title: str, jobs: list[Job], machine: params.Machine) -> Iterator[Outcome]:
+    """Yields the outcome of each job. Raises JobFailed at the first that fails, and ends the others."""
+    with closing(dispatch.start(jobs, machine, dispatch.Observer())) as outcomes:
+        for outcome in progress.track(outcomes, title, len(jobs)):
+            if outcome.state == "failed":
+                raise JobFailed(outcome)
+            yield outcome
+
+
+def _with_peaks(seconds: float, costs: list[Cost]) -> Cost:
+    """Returns a cost with the most memory that any of these has needed."""
+    return Cost(seconds, max(cost.memory for cost in costs), max(cost.gpu_memory for cost in costs))
+
+
+def _frames_of_slowest_worker(frames_of_jobs: list[int], workers: int) -> float:
+    return max(sum(frames_of_jobs) / workers, *frames_of_jobs)

@@ -1,0 +1,76 @@
+"""Chooses the footage of a trial: the first frames of a few sequences. Only headers of the others are read."""
+
+from collections import Counter
+from collections.abc import Iterator
+from dataclasses import replace
+
+from pipeline import params
+from pipeline.clips.clip_count import PlannedSequence
+from pipeline.clips.sources import Item
+
+GROWTH = (1, 4, 16)
+"""A sample may have no usable clip, because of cuts, titles or frames without a person. Each attempt has this many
+times the frames of the first."""
+
+
+def samples(sequences: list[PlannedSequence], entry: params.Entry) -> Iterator[list[Item]]:
+    """Yields the items of each attempt. Later ones are longer, and take other sequences if there are any."""
+    for_training = sorted((one for one in sequences if one.clips_of("train")), key=_end_of_first_clip)
+    window, test_frames = _test_lengths(entry)
+    for_testing = sorted(
+        (one for one in sequences if one.clips_of("test")),
+        key=lambda one: (_longest_test_clip(one) < window, not _labelled_frames(one)),
+    )
+    # a validation holds one clip out
+    num_training_clips = 2 if entry.train.validation.every else 1
+    for attempt, growth in enumerate(GROWTH):
+        train, test = Counter[str](), Counter[str]()
+        missing_clips = num_training_clips * growth
+        for sequence in _rotated(for_training, attempt)[:num_training_clips]:
+            if missing_clips > 0:
+                num_clips = min(missing_clips, len(sequence.clips_of("train")))
+                train[sequence.item.name] = _end_of_first_clip(sequence)[1] + (num_clips - 1) * entry.clips.frames
+                missing_clips -= num_clips
+        for sequence in _rotated(for_testing, attempt)[:2]:
+            if test.total() < test_frames:
+                test[sequence.item.name] = min(test_frames * growth, _longest_test_clip(sequence))
+        chosen = (one.item for one in sequences if one.item.name in train or one.item.name in test)
+        yield [_first_frames(item, train[item.name], test[item.name]) for item in chosen]
+
+
+def _test_lengths(entry: params.Entry) -> tuple[int, int]:
+    """Returns the frames that a test clip needs for one window of each score, and those that a sample should have."""
+    windows = [(metric.recorded.get("window", 1),) * 2 for metric in entry.evaluate.asked()]
+    if network := entry.evaluate.video_network:
+        windows.append((network.window_frames, network.window_stride))
+    given = entry.train.generator.past_frames  # they may be real ones, which are not scored
+    one_window = given + max((length for length, _ in windows), default=1)
+    two_windows = given + max((length + stride for length, stride in windows), default=1)
+    return one_window, max(two_windows, entry.clips.frames)
+
+
+def _labelled_frames(sequence: PlannedSequence) -> list[int]:
+    return list(sequence.item.truth.get("label", ()))
+
+
+def _end_of_first_clip(sequence: PlannedSequence) -> tuple[bool, int]:
+    """Returns whether no training clip has labels, and the end of the first one that has, or else of the first."""
+    clips, labelled = sequence.clips_of("train"), _labelled_frames(sequence)
+    with_labels = next((clip for clip in clips if any(t in clip for t in labelled)), None)
+    return with_labels is None, (with_labels or clips[0]).stop
+
+
+def _longest_test_clip(sequence: PlannedSequence) -> int:
+    return max(map(len, sequence.clips_of("test")))
+
+
+def _rotated(sequences: list[PlannedSequence], steps: int) -> list[PlannedSequence]:
+    first = steps % max(1, len(sequences))
+    return sequences[first:] + sequences[:first]
+
+
+def _first_frames(item: Item, train: int, test: int) -> Item:
+    """Returns an item that ends after this many frames for training, and then for testing."""
+    skipped = item.parameters.get("frame_range", [0])[0]
+    parameters = item.parameters | {"test_frames": test if train else "all"}
+    return replace(item, parameters=parameters, max_frames=skipped + train + test)

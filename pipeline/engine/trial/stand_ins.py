@@ -1,0 +1,37 @@
+"""Maps that take the place of those of a failed stage, so that a trial can go on to the training."""
+
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+
+from pipeline.io import arrays, manifest
+
+BACKENDS: dict[str, dict[str, Any]] = {
+    "optical_flow": {"backend": "opencv_dis", "options": {"preset": "fast"}},
+    "instances": {"backend": "components", "options": {}},
+    "pose": {"backend": "mediapipe", "options": {}, "missing": "keep"},
+    "edges": {"backend": "canny", "options": {}},
+}
+"""Settings for each stage that need nothing to be installed."""
+
+LABELS = "segmentation.zip"
+
+
+def true_labels(clips: Path) -> Path | None:
+    """Returns a folder like that of the stage `segmentation`, or None if the sample has no true labels.
+
+    Each frame gets the nearest true label of its clip. A clip without any gets those of another.
+    """
+    rows, folder = manifest.clips(clips), clips.with_name("true_labels")
+    labelled = [row["clip"] for row in rows if row["labelled"]]
+    if not labelled:
+        return None
+    for row in [] if folder.exists() else rows:
+        true = arrays.reading(clips / (row["clip"] if row["labelled"] else labelled[0]) / LABELS)
+        known = np.array(true.attributes["labelled_frames"])
+        nearest = [int(known[np.abs(known - t).argmin()]) for t in range(row["num_frames"])]
+        (folder / row["clip"]).mkdir(parents=True)
+        arrays.write(folder / row["clip"] / LABELS, true.attributes, label=(true["label"][t] for t in nearest))
+    manifest.write(folder, rows)
+    return folder

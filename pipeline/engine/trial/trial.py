@@ -1,0 +1,256 @@
+"""Runs stages on a sample, with the jobs of a real run, in a temporary folder."""
+
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from pipeline import params, paths
+from pipeline.clips.clip_count import PlannedSequence
+from pipeline.clips.sources import Item
+from pipeline.costs import Estimate, read_parts
+from pipeline.engine import disk_space, extra_maps, plan, pool, preflight, runner
+from pipeline.engine.parts import FEW_PIXELS
+from pipeline.engine.plan import Job
+from pipeline.engine.stages import STAGES, Target, input_folders, is_unused
+from pipeline.engine.trial import advice, extrapolation, stand_ins
+from pipeline.engine.trial.extrapolation import JobFailed
+from pipeline.engine.trial.workload import FrameCounts
+from pipeline.errors import InputError
+from pipeline.extraction.backends import uses_segmentation_model
+from pipeline.io import arrays, manifest, outputs
+from pipeline.io.store import Store
+from pipeline.params.file import Params
+from pipeline.report import trial_page
+from pipeline.report.trial_page import Findings, StageResult
+
+
+@contextmanager
+def temporary_folder() -> Iterator[Path]:
+    """Yields a folder on the drive of the store, which Dask's workers see, and which `store prune` cleans."""
+    parent = paths.store() / "tmp"
+    new_folders = [folder for folder in (parent, paths.store()) if not folder.exists()]
+    parent.mkdir(parents=True, exist_ok=True)
+    try:
+        with outputs.cleaning_up(), arrays.temporary_folder(parent) as folder:
+            yield folder
+    finally:
+        for new in new_folders:
+            with suppress(OSError):  # another run uses it now
+                new.rmdir()
+
+
+class Trial:
+    def __init__(
+        self,
+        dataset: str,
+        all_params: Params,
+        *,
+        files: list[str],
+        sequences: list[PlannedSequence],
+        items: list[Item],
+        folder: Path,
+    ) -> None:
+        """`files` and `sequences`: all that the data set has. `items`: the sample. All results go to `folder`."""
+        self.dataset, self.all_params, self.folder = dataset, all_params, folder
+        self.frames = FrameCounts(sequences, folder / "clips", self.entry.report.clips)
+        self.outputs: dict[str, Path] = {}
+        """The folder of each stage that has succeeded, or that has a stand-in."""
+        self._files, self._items, self._store = files, items, Store(folder / "store")
+
+    @property
+    def entry(self) -> params.Entry:
+        return self.all_params.entry(self.dataset)
+
+    def change(self, section: str, **settings: Any) -> None:
+        """Changes settings for the rest of the trial."""
+        changed = self.entry.model_copy(update={section: getattr(self.entry, section).model_copy(update=settings)})
+        self.all_params = self.all_params.with_entry(self.dataset, changed)
+
+    def run(self, stage: str) -> list[StageResult]:
+        """Tries a stage. Returns a result for it, or for each of its maps or methods; none if it is not used."""
+        if is_unused(stage, self.dataset, self.all_params):
+            self.outputs[stage] = self.folder / stage
+            manifest.write(self.outputs[stage], [])
+            return []
+        if stage == "extra_maps":
+            return self._run_extra_maps()
+        if failed := [name for name in self._stages_read_by(stage) if name not in self._inputs_of(stage)]:
+            return [StageResult(Estimate(stage), note=f"not tried, because it needs {failed[0]}")]
+        if stage == "methods":
+            return self._run_methods()
+        result, jobs = self._try(stage, stage)
+        if not result.problem:
+            return [self._published(result, stage, jobs)]
+        return [replace(result, note=self._use_stand_in(stage))]
+
+    def _run_extra_maps(self) -> list[StageResult]:
+        """Goes on without the maps that fail."""
+        if "clips" not in self.outputs:
+            return [StageResult(Estimate("extra_maps"), note="not tried, because it needs clips")]
+        tried = {name: self._try("extra_maps", name) for name in self.entry.extra_maps}
+        working = {name: p for name, p in self.entry.extra_maps.items() if not tried[name][0].problem}
+        self.all_params = self.all_params.with_entry(
+            self.dataset, self.entry.model_copy(update={"extra_maps": working})
+        )
+        folder = self._publish("extra_maps", [job for name in working for job in tried[name][1]])
+        note = "later stages go on without it" if self.entry.has_maps else self._use_stand_in("edges")
+        return [
+            replace(result, maps=folder / name) if name in working else replace(result, note=note)
+            for name, (result, _) in tried.items()
+        ]
+
+    def _run_methods(self) -> list[StageResult]:
+        tried = [self._try("methods", name) for name in self._names_of_methods()]
+        if not any(result.problem for result, _ in tried):
+            self._publish("methods", [job for _, jobs in tried for job in jobs])
+        return [result for result, _ in tried]
+
+    def _names_of_methods(self) -> list[str]:
+        return [f"{method}-{seed}" for method in self.entry.tables.methods for seed in self.entry.tables.seeds]
+
+    def _try(self, stage: str, name: str) -> tuple[StageResult, list[Job]]:
+        """Computes the jobs of the stage, or of its map or method with this name."""
+        result = StageResult(Estimate(name), backend=_backend_of(self.entry, name))
+        try:
+            self._require_runnable(stage, name)
+            jobs = [job for job in self._jobs(stage) if name in (stage, job.name.partition("/")[0])]
+            estimate, parts = self._measure(name, jobs)
+            return replace(result, estimate=estimate, parts=parts), jobs
+        except InputError as error:
+            return replace(result, problem=str(error)), []
+        except JobFailed as failed:
+            parts = read_parts(self._log_of(name))
+            unfinished = next((part for part in parts if part.cost is None), None)
+            machine = self.all_params.machine
+            problem = advice.explained(
+                failed.outcome, stage, name, part=unfinished, dataset=self.dataset, machine=machine
+            )
+            finished = [part for part in parts if part.cost]
+            return replace(result, parts=finished, problem=problem, trace=failed.outcome.trace), []
+
+    # Planning
+
+    def _stages_read_by(self, stage: str) -> list[str]:
+        return list(input_folders(STAGES[stage], self.dataset, self.all_params))
+
+    def _inputs_of(self, stage: str) -> dict[str, Path]:
+        """Returns the folders of the stages that it reads, as far as they are there."""
+        folders = dict(self.outputs)
+        if self.entry.segmentation.weights_from != self.dataset and "segmentation_model" not in folders:
+            folders["segmentation_model"] = self._model_of_other_data_set()
+        # The segmentation model has learned nothing yet, and would give the instances nothing to find.
+        if stage == "instances" and "clips" in folders and (true := stand_ins.true_labels(folders["clips"])):
+            folders["segmentation"] = true
+        return {name: folders[name] for name in self._stages_read_by(stage) if name in folders}
+
+    def _model_of_other_data_set(self) -> Path:
+        """Returns its folder, or an empty one if it is not trained yet."""
+        trained = Target("segmentation_model", self.entry.segmentation.weights_from).folder
+        if paths.manifest(trained).is_file():
+            return trained.absolute()
+        manifest.write(self.folder / "segmentation_model", [])
+        return self.folder / "segmentation_model"
+
+    def _jobs(self, name: str) -> list[Job]:
+        stage, folders = STAGES[name], self._inputs_of(name)
+        unhashed = dict.fromkeys(self._files, "")  # no other run looks for these results
+        if name == "segmentation":
+            self._require_segmentation_model(folders["segmentation_model"])
+        if stage.per == "item":
+            inputs, arguments = plan.jobs_on_items(self._items, unhashed)
+        elif stage.per == "map":
+            inputs, arguments = extra_maps.jobs(
+                self.entry, manifest.clips(folders["clips"]), folders["clips"], unhashed
+            )
+        else:
+            inputs, arguments = plan.jobs_on_results(stage, self.dataset, self.all_params, folders)
+        make_job = plan.job_maker(stage, self.dataset, self.all_params, self._store)
+        return [self._for_trial(make_job(job, inputs[job], arguments[job])) for job in inputs]
+
+    def _require_runnable(self, stage: str, name: str) -> None:
+        if stage == "extra_maps":
+            lacking = list(preflight.missing(self.dataset, self.entry, name))
+        else:
+            lacking = preflight.needs({stage}, self.dataset, self.all_params)
+        if lacking:
+            raise InputError(f"it still needs {'; '.join(lacking)}")
+
+    def _require_segmentation_model(self, folder: Path) -> None:
+        p = self.entry.segmentation
+        if p.backend != "given" and uses_segmentation_model(p) and not manifest.read(folder):
+            raise InputError(
+                f"it needs the model that `vid2vid run {p.weights_from} --stage segmentation_model` trains"
+            )
+
+    def _for_trial(self, job: Job) -> Job:
+        arguments = dict(job.arguments)
+        if "watch" in arguments:
+            arguments["watch"] = self.folder / "curves" / job.key
+        if job.stage.takes("trial"):
+            arguments["trial"] = self._log_of(job.name if job.stage.per == "method" else job.stage.name)
+        return replace(job, arguments=arguments, key_parts=None, is_trial=True)
+
+    def _log_of(self, name: str) -> Path:
+        return self.folder / f"{name}.jsonl"
+
+    def _measure(self, name: str, jobs: list[Job]) -> tuple[Estimate, list[Estimate]]:
+        """Computes the jobs. Returns the estimate for the whole run, and those of its parts."""
+        stage, machine = jobs[0].stage, self.all_params.machine
+        if stage.takes("trial"):
+            processes = 1
+            if stage.distributed:
+                processes = preflight.training_processes(stage.name, self.dataset, self.all_params)
+            estimate, parts = extrapolation.of_training(name, jobs[0], self.frames, machine, processes)
+            if stage.per == "method" and processes == 1:  # several train side by side
+                estimate.total_seconds /= pool.num_workers(jobs * len(self._names_of_methods()), machine)
+            return estimate, parts
+        if stage.takes("for_clips"):  # the workers share the clips, unless there are few
+            pixels = sum(self.frames.in_clips("test").whole_run) * self.entry.clips.width * self.entry.clips.height
+            jobs = [replace(job, stage=replace(stage, per="clip"), threads=1) for job in jobs]
+            machine = machine if pixels >= FEW_PIXELS else machine.model_copy(update={"workers": 1, "devices": 1})
+        return extrapolation.of_frames(name, jobs, self.frames, machine), []
+
+    # Results
+
+    def _publish(self, stage: str, jobs: list[Job]) -> Path:
+        folder = self.folder / stage
+        runner.publish(STAGES[stage], jobs, self._store, folder, (), self.entry)
+        self.outputs[stage] = folder
+        return folder
+
+    def _published(self, result: StageResult, stage: str, jobs: list[Job]) -> StageResult:
+        try:
+            folder = self._publish(stage, jobs)
+        except InputError as error:  # all clips are left out
+            return replace(result, problem=str(error).partition(f"; {self.folder}")[0])
+        return replace(result, maps=folder) if stage in (*params.MAPS, "optical_flow") else result
+
+    def _use_stand_in(self, stage: str) -> str:
+        """Lets later stages run although this one has failed. Returns a note on how, or an empty one."""
+        if stage == "segmentation" and (true := stand_ins.true_labels(self.outputs["clips"])):
+            self.outputs[stage] = true
+            return "later stages take the true labels"
+        if settings := stand_ins.BACKENDS.get(stage):
+            self.change(stage, **settings)
+            result, jobs = self._try(stage, stage)
+            if not result.problem:
+                self._publish(stage, jobs)
+                return f"later stages take the maps of {settings['backend']}"
+        return ""
+
+    def write_page(self, results: list[StageResult], subject: str) -> Findings:
+        findings = Findings(self.dataset, results, subject, disk_space.free_bytes(self.folder))
+        trial_page.write(findings, self.outputs.get("clips"), self.all_params.machine.device)
+        return findings
+
+
+def _backend_of(entry: params.Entry, name: str) -> str:
+    """Returns what computes a stage or an extra map, such as `ptlflow flownet2`. Empty if there is no choice."""
+    section = entry.extra_maps.get(name) or getattr(entry, name, None)
+    if isinstance(section, params.SegmentationModel):
+        return str(section.pretrained_weights or section.architecture)
+    if isinstance(section, params.Backend):
+        return f"{section.backend} {section.options.get('model', '')}".strip()
+    return ""

@@ -1,0 +1,69 @@
+"""Counts the frames that a stage works on, in the sample of a trial and in the whole run."""
+
+from dataclasses import dataclass
+from pathlib import Path
+
+from pipeline import paths
+from pipeline.clips.clip_count import PlannedSequence
+from pipeline.engine.plan import Job
+from pipeline.engine.preflight import NEED_TESTS
+from pipeline.io import manifest
+
+
+@dataclass(frozen=True)
+class Workload:
+    sample: list[int]
+    """The frames of each job."""
+    whole_run: list[int]
+    """The same for the jobs of the whole run."""
+
+    @property
+    def growth(self) -> float:
+        return sum(self.whole_run) / max(1, sum(self.sample))
+
+
+@dataclass(frozen=True)
+class FrameCounts:
+    sequences: list[PlannedSequence]
+    """All of the data set."""
+    clips: Path
+    """The output of the stage `clips` for the sample."""
+    clips_on_page: int
+    """The number of test clips that the report and the tables show."""
+
+    def in_clips(self, split: str | None = None) -> Workload:
+        sample = [row["num_frames"] for row in manifest.clips(self.clips, split)]
+        return Workload(sample, self._lengths(split))
+
+    def for_time(self, jobs: list[Job]) -> Workload:
+        """Returns the frames with which the time of these jobs grows."""
+        stage = jobs[0].stage
+        if stage.per == "item":  # all frames are decoded, also those between the clips
+            lengths = {sequence.item.name: sequence.num_frames for sequence in self.sequences}
+            sample = [min(job.arguments["item"].max_frames, lengths[job.name]) for job in jobs]
+            return Workload(sample, list(lengths.values()))
+        if stage.per == "split":
+            return Workload([sum(self.in_clips(job.name).sample) for job in jobs], [sum(self._lengths())])
+        clips = self.in_clips("test" if stage.name in (*NEED_TESTS, "segmentation_scores") else None)
+        if stage.clip_by_clip or stage.takes("for_clips"):
+            return Workload(clips.sample if stage.clip_by_clip else [sum(clips.sample)], clips.whole_run)
+        if stage.name == "segmentation_scores":
+            return Workload([sum(clips.sample)], [sum(clips.whole_run)])
+        return self._on_page() if stage.name == "report" else Workload([sum(clips.sample)], [sum(clips.sample)])
+
+    def growth_on_disk(self, jobs: list[Job]) -> float:
+        """Returns how many times as large as the results of these jobs those of the whole run are."""
+        stage = jobs[0].stage
+        if stage.per == "item":
+            rows = [row for job in jobs for row in manifest.table(paths.clips_table(job.store.path(job.key)))]
+            return Workload([row["num_frames"] for row in rows], self._lengths()).growth
+        if stage.name in ("report", "tables"):
+            return self._on_page().growth
+        return self.for_time(jobs).growth if stage.clip_by_clip else 1.0
+
+    def _on_page(self) -> Workload:
+        test = self.in_clips("test")
+        return Workload([sum(test.sample)], [sum(sorted(test.whole_run)[-self.clips_on_page :])])
+
+    def _lengths(self, split: str | None = None) -> list[int]:
+        return [len(clip) for sequence in self.sequences for clip in sequence.clips_of(split)]

@@ -1,0 +1,181 @@
+"""What a trial has found, as a table for the terminal and as a page with the maps of its sample."""
+
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+import cv2
+import numpy as np
+
+from pipeline import paths, visualize
+from pipeline.conditions.maps import Maps
+from pipeline.costs import Estimate
+from pipeline.extraction import face_sketch
+from pipeline.io import arrays, manifest, outputs
+from pipeline.io.images.pixels import Picture
+from pipeline.progress import as_bytes
+from pipeline.report import page
+
+PICTURE_WIDTH = 640
+"""Wider frames are scaled down to this many pixels."""
+SHOWN_FRAMES = 3
+COLUMNS = ("stage", "time", "whole run", "disk", "processes", "memory of each", "on the GPU")
+
+
+@dataclass(frozen=True)
+class StageResult:
+    """What has become of a stage, or of one of its extra maps or methods."""
+
+    estimate: Estimate
+    backend: str = ""
+    parts: list[Estimate] = field(default_factory=list)
+    """Such as the phases of a training."""
+    problem: str = ""
+    trace: str = ""
+    note: str = ""
+    maps: Path | None = None
+    """The folder with its maps of each clip."""
+
+    @property
+    def name(self) -> str:
+        return self.estimate.name
+
+    @property
+    def title(self) -> str:
+        return f"{self.name} ({self.backend})" if self.backend else self.name
+
+
+@dataclass(frozen=True)
+class Findings:
+    dataset: str
+    results: list[StageResult]
+    subject: str
+    """What the sums are for, such as `a run up to report`."""
+    free_bytes: int
+
+    @property
+    def failures(self) -> list[str]:
+        return [f"{result.title} failed: {result.problem}" for result in self.results if result.problem]
+
+    def rows(self) -> Iterator[list[str]]:
+        """Yields the cells of each stage and part, as in COLUMNS. A remark takes the place of missing figures."""
+        for result in self.results:
+            if remark := "; ".join(filter(None, [result.problem and "failed", result.note])):
+                yield [result.title, remark]
+            else:
+                yield [result.title, *_cells(result.estimate)]
+            for part in result.parts:
+                yield [f"  {part.name}", *_cells(part)]
+
+    def columns(self) -> tuple[str, ...]:
+        uses_gpu = any(result.estimate.cost and result.estimate.cost.gpu_memory for result in self.results)
+        return COLUMNS if uses_gpu else COLUMNS[:-1]
+
+    def summary(self) -> str:
+        seconds = sum(result.estimate.total_seconds for result in self.results)
+        disk = sum(result.estimate.disk for result in self.results)
+        about = "more than" if self.failures else "about"
+        verdict = ", which is too little" if disk > self.free_bytes else ""
+        return (
+            f"For {self.subject}, plan {about} {duration(seconds)} and {as_bytes(disk)}. "
+            f"The drive of the store has {as_bytes(self.free_bytes)} free{verdict}."
+        )
+
+    def lines(self) -> list[str]:
+        """Returns the table, the sums and the failures, for a terminal."""
+        columns = self.columns()
+        rows = [list(columns), *(row[: len(columns)] for row in self.rows())]
+        with_figures = [row for row in rows if len(row) == len(columns)]
+        widths = [max(len(row[n]) for row in (with_figures if n else rows)) for n in range(len(columns))]
+        table = ["  ".join(map(str.ljust, row, widths)).rstrip() for row in rows]
+        return [*table, "", self.summary(), *self.failures]
+
+    def show(self) -> int:
+        """Prints the lines and the address of the page. Returns the exit status: 1 if a stage has failed."""
+        address = (paths.trial_page(self.dataset) / "index.html").absolute().as_uri()
+        print("", *self.lines(), f"Open this page in a browser: {address}", sep="\n")
+        return 1 if self.failures else 0
+
+
+def _cells(estimate: Estimate) -> list[str]:
+    cost, disk = estimate.cost, as_bytes(estimate.disk) if estimate.disk else ""
+    if cost is None:
+        return ["", "", disk, "", "", ""]
+    return [
+        f"{cost.seconds:.{2 if cost.seconds >= 0.1 else 4}f} s a {estimate.unit}" if estimate.unit else "",
+        duration(estimate.total_seconds),
+        disk,
+        str(estimate.processes),
+        f"{cost.memory / 1e9:.1f} GB",
+        f"{cost.gpu_memory / 1e9:.1f} GB" if cost.gpu_memory else "",
+    ]
+
+
+def duration(seconds: float) -> str:
+    for unit, length in (("days", 86400), ("hours", 3600), ("minutes", 60)):
+        if seconds >= 2 * length:
+            return f"{seconds / length:.{0 if seconds >= 10 * length else 1}f} {unit}"
+    return f"{seconds:.0f} s"
+
+
+def write(findings: Findings, clips: Path | None, device: str) -> None:
+    """Writes the page. `clips`: the output of that stage, if it has succeeded."""
+    rows = manifest.clips(clips) if clips else []
+    shown = [result for result in findings.results if result.maps]
+    pictures = _pictures(clips / rows[0]["clip"], shown) if clips else {}
+    labels = next((result.maps for result in shown if result.name == "segmentation"), None)
+    values = {
+        "name": findings.dataset,
+        "findings": findings,
+        "clips": rows,
+        "device": device,
+        "shown": shown,
+        "classes": _classes(labels / rows[0]["clip"]) if labels else [],
+    }
+    with outputs.replacing(paths.trial_page(findings.dataset)) as folder:
+        folder.mkdir()
+        for name, picture in pictures.items():
+            visualize.save(folder / "media" / f"{name}.png", picture)
+        page.write(folder, "trial_page.html.j2", values)
+
+
+def _pictures(clip: Path, results: list[StageResult]) -> dict[str, np.ndarray]:
+    """Returns some frames of the clip side by side, and the same for the maps of each result."""
+    frames = arrays.reading(clip / "frames.zip")["rgb"]
+    times = np.linspace(min(1, len(frames) - 1), len(frames) - 1, SHOWN_FRAMES)  # the first frame has no optical flow
+    shown = sorted(set(times.round().astype(int).tolist()))
+    rows = {"frames": [frames[t] for t in shown]}
+    for result in results:
+        assert result.maps
+        rows[result.name] = [_picture(result.name, result.maps / clip.name, t, frames[t]) for t in shown]
+    height, width = frames.shape[1:3]
+    size = (min(width, PICTURE_WIDTH), max(1, round(height * min(1, PICTURE_WIDTH / width))))
+    return {
+        name: visualize.side_by_side([cv2.resize(picture, size, interpolation=cv2.INTER_AREA) for picture in row])
+        for name, row in rows.items()
+    }
+
+
+def _classes(folder: Path) -> list[dict[str, Any]]:
+    """Returns the name and the colour of each class that occurs in the labels."""
+    file = arrays.reading(folder / "segmentation.zip")
+    found = np.unique(file["label"][:])
+    return [
+        {"name": one["name"], "colour": tuple(one["colour"])}
+        for one in file.attributes["palette"]["classes"]
+        if one["id"] in found
+    ]
+
+
+def _picture(stage: str, folder: Path, t: int, rgb: Picture) -> Picture:
+    file = arrays.reading(folder / f"{stage}.zip")
+    if stage == "optical_flow":
+        flow = file["optical_flow_1"][t]
+        return visualize.optical_flow_colours(flow, visualize.full_length(flow, file["confidence_1"][t]))
+    if stage == "instances":
+        return visualize.objects_over(rgb, file["instance"][t])
+    if stage == "edges" and "edge" not in file:  # a portrait has only landmarks
+        return face_sketch.draw(rgb, file["landmarks"][t]).repeat(3, axis=-1)
+    drawn = Maps(**{stage: folder}).picture(t)
+    return np.where(drawn.any(axis=-1, keepdims=True), drawn, rgb // 3) if stage == "pose" else drawn

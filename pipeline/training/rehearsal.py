@@ -1,0 +1,127 @@
+"""A training in a trial: a few steps of each phase through the real loop, and a checkpoint that is saved and loaded."""
+
+import time
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, replace
+from math import ceil
+from pathlib import Path
+
+import torch
+
+from pipeline import params, paths
+from pipeline.costs import Cost, cost_since, logging_part
+from pipeline.progress import track
+from pipeline.training.batch import Batch, batches
+from pipeline.training.diagnostics import EVERY
+from pipeline.training.schedule import Schedule, Step
+from pipeline.training.training_state import TrainingState
+from pipeline.training.windows import Windows
+
+SHORTEST_TIMING = 1.5
+"""In seconds. Steps that take less together are timed again, with more of them."""
+NEVER = 1_000_000_000
+
+
+def trial_settings(p: params.Train, clip_frames: int) -> params.Train:
+    """Returns settings with which a few chosen steps stand for each phase.
+
+    A phase has its longest sequences from the start. It is long enough for one of them to end at a multiple of EVERY.
+    At such a step, all is due that a training does only now and then.
+    """
+    schedule = Schedule(p.phases(), clip_frames)
+    longest = [schedule[end].sequence_frames for end in schedule.ends]
+    for_all = {"steps": EVERY * (clip_frames + 1), "double_every": None}
+    earlier = [
+        phase.model_copy(update={**for_all, "sequence_frames": frames})
+        for phase, frames in zip(p.earlier_phases, longest, strict=False)
+    ]
+    changes = {
+        **for_all,
+        "sequence_frames": longest[-1],
+        "earlier_phases": earlier,
+        "step_share": 1.0,
+        "discriminators_ahead": 0 if p.discriminators_ahead == 0 else 1,
+        "save_every": NEVER,
+        "preview_every": EVERY,
+        "validation": p.validation.model_copy(update={"every": p.validation.every and EVERY}),
+        "checkpoints": p.checkpoints.model_copy(update={"every": EVERY}),
+    }
+    return p.model_copy(update=changes)
+
+
+def chosen_steps(schedule: Schedule, first: int, strides: list[int]) -> list[int]:
+    """Returns the number of a phase's first step, those that lead to its most demanding one, and that one.
+
+    It ends a sequence, so the video discriminators of these `strides` also get frames of earlier steps.
+    """
+    step = schedule[first]
+    windows = step.sequence_frames // step.phase.window_frames
+    carried_frames = 2 * max(strides, default=0)
+    leading = max(1, min(windows - 1, ceil(carried_frames / step.phase.window_frames)))
+    return [*range(first, first + leading), first - 1 + EVERY * windows]
+
+
+@dataclass(frozen=True)
+class Rehearsal:
+    take_steps: Callable[[Iterable[tuple[Step, Batch]]], None]
+    """The loop of the training."""
+    windows: Windows
+    """With the `trial_settings`."""
+    state: TrainingState
+    p: params.Train
+    """The settings of the real training."""
+    stage: str
+
+    def run(self, log: Path) -> None:
+        """Adds each phase and the checkpoint to the log. All processes of a training must call this."""
+        is_main, phases = self.state.devices.is_main, self.p.phases()
+        own_log = log if is_main else None
+        section = "train_image_generator" if self.stage == "train_image_generator" else "train"
+        for number, phase in enumerate(track(phases, f"{self.stage}, phases" if is_main else "", len(phases))):
+            settings = f"{section}.earlier_phases[{number}]" if number < len(phases) - 1 else section
+            with logging_part(own_log, f"phase {number + 1}", settings) as part:
+                part.cost, part.unit = self._cost_of_step(number), "step"
+                part.total_seconds = phase.steps * part.cost.seconds
+                part.disk = self._bytes_of_previews(phase.steps) if is_main else 0
+        with logging_part(own_log, "checkpoints", section) as part:
+            start = time.perf_counter()
+            self.state.save()
+            part.cost, part.unit = cost_since(start), "save"
+            self.state.devices.wait()
+            self.state.resume()
+            self._take([self.state.step + 1])
+            part.total_seconds = (self.p.total_steps // self.p.save_every + len(phases)) * part.cost.seconds
+            states = len(phases) if self.state.cache else 1
+            part.disk = states * paths.training_state(self.state.work).stat().st_size
+
+    def _cost_of_step(self, phase: int) -> Cost:
+        """Takes the chosen steps of the phase. Then times others, because the first of each shape are slower."""
+        devices, schedule = self.state.devices, self.windows.schedule
+        first = [0, *schedule.ends][phase] + 1
+        if torch.cuda.is_initialized():  # type: ignore[no-untyped-call]
+            torch.cuda.reset_peak_memory_stats()
+        chosen = chosen_steps(schedule, first, self.p.group_strides)
+        self._take(chosen)
+        for count in (min(len(chosen), EVERY - 1), EVERY - 1):
+            cost = self._take(range(first, first + count))
+            if devices.any(cost.seconds > SHORTEST_TIMING):
+                break
+        return replace(cost, seconds=cost.seconds / count)
+
+    def _take(self, numbers: Iterable[int]) -> Cost:
+        """Takes these steps. The time counts from the first batch, because a GPU does not wait for later ones."""
+        arrivals = []
+
+        def noted(batch: tuple[Step, Batch]) -> tuple[Step, Batch]:
+            arrivals.append(time.perf_counter())
+            return batch
+
+        self.take_steps(map(noted, batches(self.windows, list(numbers), self.state.devices)))
+        if self.state.devices.device.type == "cuda":
+            torch.cuda.synchronize()
+        return cost_since(arrivals[0])
+
+    def _bytes_of_previews(self, steps: int) -> float:
+        """Each preview is in the result, and beside the curves for TensorBoard."""
+        newest = max(paths.previews(self.state.work).glob("*.png"))
+        return 2 * newest.stat().st_size * steps / self.p.preview_every
