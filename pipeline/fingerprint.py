@@ -11,6 +11,7 @@ import csv
 import hashlib
 import json
 import runpy
+import sys
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import asdict, dataclass
@@ -182,6 +183,22 @@ def _source(module: str) -> str:
     path = module_file(module)
     assert path is not None, module
     return path.read_text()
+
+
+def remember_imported_code() -> None:
+    """From now on, `module_hash` is that of the code which this process has imported, also after an edit of its file."""
+    for module in list(sys.modules):
+        _ImportWatcher.find_spec(module)
+    sys.meta_path.insert(0, _ImportWatcher)
+
+
+class _ImportWatcher:
+    """An entry of `sys.meta_path`. It reads a module just before Python does, and finds none itself."""
+
+    @staticmethod
+    def find_spec(module: str, *_: object) -> None:
+        if module.partition(".")[0] in OWN_PACKAGES and module_file(module):
+            _source(module)
 
 
 @cache

@@ -87,6 +87,13 @@ def keep_memory() -> None:
             ctypes.CDLL(None).mallopt(option, 2**30)
 
 
+def release_memory() -> None:
+    """Gives the memory that `keep_memory` has kept back to the system."""
+    gc.collect()
+    with suppress(AttributeError):
+        ctypes.CDLL(None).malloc_trim(0)
+
+
 @contextmanager
 def fast_imports() -> Iterator[None]:
     """Keeps the garbage collector away from the objects of imported modules.

@@ -8,11 +8,13 @@ import logging
 import multiprocessing
 import os
 import socket
-from collections.abc import Generator, Iterator
+import time
+from collections.abc import Callable, Generator, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
+from queue import SimpleQueue
 from tempfile import NamedTemporaryFile
 from threading import Timer, local
 from typing import Any
@@ -24,6 +26,7 @@ from pipeline import fingerprint, params, paths
 from pipeline.engine import pool
 from pipeline.engine.plan import Job
 from pipeline.engine.worker import Outcome
+from pipeline.engine.worker_process import Worker
 from pipeline.errors import InputError, one_line
 from pipeline.io.store import InUse
 from pipeline.progress import notice
@@ -51,7 +54,9 @@ class Run:
         return f"{self.marker.name}-notices"
 
 
-def compute_all(jobs: list[Job], machine: params.Machine, on_start: pool.OnStart) -> Generator[Outcome, None, None]:
+def compute_all(
+    jobs: list[Job], machine: params.Machine, on_start: pool.OnStart, is_cancelled: Callable[[], bool] = lambda: False
+) -> Generator[Outcome, None, None]:
     """Yields the outcomes in the order in which the jobs end. If a worker is killed, Dask gives its jobs to others."""
     folder = jobs[0].store.root / "tmp"
     folder.mkdir(exist_ok=True)
@@ -64,7 +69,7 @@ def compute_all(jobs: list[Job], machine: params.Machine, on_start: pool.OnStart
             client.submit(partial(_compute, job, run), key=f"{job.stage.name}-{job.key}-{run.marker.name}"): job
             for job in jobs
         }
-        for future in distributed.as_completed(job_of):
+        for future in _as_completed(list(job_of), is_cancelled):
             try:
                 outcome = future.result()
                 if outcome.state != "failed":
@@ -80,6 +85,19 @@ def compute_all(jobs: list[Job], machine: params.Machine, on_start: pool.OnStart
                 raise InputError(
                     f"the Dask cluster has failed ({one_line(error)}): finished work is kept, so run again"
                 ) from None
+
+
+def _as_completed(futures: list[Any], is_cancelled: Callable[[], bool]) -> Iterator[Any]:
+    """Raises InputError if the stage is cancelled. Dask then cancels its tasks, because their client ends."""
+    ended: SimpleQueue[Any] = SimpleQueue()
+    for future in futures:
+        future.add_done_callback(ended.put)
+    for _ in futures:
+        while ended.empty():
+            if is_cancelled():
+                raise InputError("interrupted; finished work is kept")
+            time.sleep(0.05)
+        yield ended.get()
 
 
 @contextmanager
@@ -108,7 +126,7 @@ class _Slot(local):
         self.run: Run | None = None
         self.key = ""
         self.closing: Timer | None = None
-        self.worker: pool.Worker
+        self.worker: Worker
 
     def compute(self, job: Job, run: Run) -> Outcome:
         dask_worker = distributed.get_worker()
@@ -123,10 +141,11 @@ class _Slot(local):
             index = self._claim_index(job) if job.uses_gpu else 0
             if problem := _crowded(index, run.machine.devices):
                 dask_worker.log_event(run.notices, problem)
-            self.worker = pool.Worker(index, run.machine, run.project, self._is_cancelled, run.variables)
+            self.worker = Worker(pool.gpu_of(index, run.machine), run.project, run.variables)
             self.run = run
         try:
-            return pool.with_retry(self.worker.compute, job, partial(dask_worker.log_event, run.marker.name))
+            attempt = partial(self.worker.compute, run.machine.stall_seconds, self._is_cancelled)
+            return pool.with_retry(attempt, job, partial(dask_worker.log_event, run.marker.name))
         finally:
             self.closing = Timer(IDLE_SECONDS, self.worker.close)
             self.closing.start()

@@ -8,10 +8,10 @@ from contextlib import closing
 from pathlib import Path
 
 from pipeline import launch, params, paths, progress
-from pipeline.engine import pool
+from pipeline.engine import pool, ranks
 from pipeline.engine.disk_space import Forecast
 from pipeline.engine.plan import Job
-from pipeline.engine.worker import Outcome
+from pipeline.engine.worker import Outcome, PartsMissing
 
 
 class Observer:
@@ -26,6 +26,10 @@ class Observer:
     def ended(self, outcome: Outcome) -> None:
         """The last attempt at a job has ended."""
 
+    def is_cancelled(self) -> bool:
+        """Returns whether the stage is to end without its remaining jobs."""
+        return False
+
 
 def compute(
     title: str, jobs: list[Job], machine: params.Machine, observer: Observer, reused: int, out: Path | None = None
@@ -34,6 +38,18 @@ def compute(
 
     `out`: where the results will be linked to.
     """
+    while True:
+        try:
+            return _compute(title, jobs, machine, observer, reused, out)
+        except PartsMissing as missing:
+            outcomes = _compute(missing.title, missing.parts, machine, observer, 0, None)
+            if failed := [outcome for outcome in outcomes if outcome.state == "failed"]:
+                return [Outcome(jobs[0].name, "failed", "\n".join(map(str, failed)))]
+
+
+def _compute(
+    title: str, jobs: list[Job], machine: params.Machine, observer: Observer, reused: int, out: Path | None
+) -> list[Outcome]:
     if not jobs:
         return []
     observer.planned(jobs)
@@ -57,19 +73,20 @@ def compute(
 
 def start(jobs: list[Job], machine: params.Machine, observer: Observer) -> Generator[Outcome, None, None]:
     """Yields the outcomes in the order in which the jobs end."""
-    if jobs[0].key_parts:  # it stays here, and sends its parts to the workers
-        return pool.compute_all(jobs, machine, observer.started)
+    if jobs[0].processes > 1:
+        jobs = [ranks.on_devices(job) for job in jobs]
     process = launch.this_process()
-    if machine.task_runner == "dask" and process.world_size == 1:
+    stays_here = jobs[0].key_parts or jobs[0].processes > 1 or process.world_size > 1
+    if machine.task_runner == "dask" and not stays_here:
         from pipeline.engine import cluster  # Dask is optional
 
-        return cluster.compute_all(jobs, machine, observer.started)
-    if jobs[0].uses_gpu and "torch" in jobs[0].libraries:
+        return cluster.compute_all(jobs, machine, observer.started, observer.is_cancelled)
+    if jobs[0].uses_gpu and "torch" in jobs[0].libraries and not jobs[0].key_parts:
         require = launch.require_gpus if pool.computes_here(jobs, machine) else launch.require_gpus_for_others
         require(max(process.local_world_size, min(machine.devices, pool.num_workers(jobs, machine))))
     if jobs[0].uses_gpu and machine.workers < min(machine.devices, len(jobs)):
         progress.notice(f"only {machine.workers} of {machine.devices} GPUs have a worker: raise machine.workers")
-    return pool.compute_all(jobs, machine, observer.started)
+    return pool.compute_all(jobs, machine, observer.started, observer.is_cancelled)
 
 
 def _write_traceback(folder: Path, outcome: Outcome) -> None:

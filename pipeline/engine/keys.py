@@ -60,6 +60,7 @@ class Keys:
         network = applications.needs(entry.application, entry.source).networks.get(stage.name)
         roots = [*code_of(stage, entry.application), *chosen.values(), *filter(None, [network])]
         modules = fingerprint.reached_modules(*roots)
+        self.code = {module: fingerprint.module_hash(module) for module in modules}
         self.libraries = fingerprint.library_versions(modules)
         sections = self.sections.values()
         own_file = next((backends.own_hash(one) for one in sections if isinstance(one, params.Backend)), None)

@@ -2,11 +2,11 @@
 
 import sys
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from pipeline import params, paths
+from pipeline import launch, params, paths
 from pipeline.clips import raw_files
 from pipeline.clips.sources import Item, items_of
 from pipeline.conditions.maps import Maps
@@ -42,6 +42,10 @@ class Job:
     threads: int
     key_parts: dict[str, Any] | None = None
     """What the key is a hash of. Only a job that takes `for_clips` has it."""
+    code: dict[str, str] = field(default_factory=dict)
+    """The hash of each module, as it was when the key was made."""
+    processes: int = 1
+    """With more, torchrun computes it in one process for each device."""
     is_trial: bool = False
     """Such a job gets a worker, so that its memory is its own and a crash ends nothing else. It has one attempt."""
 
@@ -65,9 +69,8 @@ MakeJob = Callable[[str, Inputs, dict[str, Any]], Job]
 
 
 def plan(stage: Stage, dataset: str, all_params: Params, store: Store) -> Plan:
-    """Raises InputError if this stage, or a later one of this run, cannot run."""
+    """Raises InputError if the stage cannot run."""
     all_params.require(dataset)
-    preflight.check(stage, dataset, all_params, preflight.targets_of_run(dataset))
     for name in stage.models(all_params.entry(dataset)):
         _require_current(STAGES[name], dataset, all_params, store)
     if stage.per == "item":
@@ -161,6 +164,9 @@ def _job_maker(keys: Keys, all_params: Params) -> MakeJob:
     root = raw_files.root(params.raw_path(entry.source) or Path()).resolve()
     made_by = {**keys.shared, "version": stage.version_for(entry.application), "libraries": keys.libraries}
 
+    is_alone = launch.this_process().world_size == 1
+    processes = preflight.training_processes(stage.name, dataset, all_params) if stage.distributed and is_alone else 1
+
     def make_job(name: str, inputs: Inputs, arguments: dict[str, Any]) -> Job:
         key = keys.choose(inputs)
         offered = {
@@ -179,6 +185,7 @@ def _job_maker(keys: Keys, all_params: Params) -> MakeJob:
             offered["phases"] = keys.phases(inputs)
         arguments = {name: value for name, value in offered.items() if name in passed}
         key_parts = keys.parts(inputs) if "for_clips" in passed else None
-        return Job(stage, name, key, store, called, arguments, keys.libraries, device, keys.threads, key_parts)
+        job = Job(stage, name, key, store, called, arguments, keys.libraries, device, keys.threads, key_parts)
+        return replace(job, code=keys.code, processes=processes)
 
     return make_job

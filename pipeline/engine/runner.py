@@ -63,17 +63,20 @@ class Summary:
         return f"{self.stage}@{self.dataset}: {self.counts()}"
 
 
-def run(stage_name: str, dataset: str, observer: Observer | None = None) -> Summary:
+def run(stage_name: str, dataset: str, observer: Observer | None = None, *, is_checked: bool = False) -> Summary:
     """Computes a stage and creates its output folder.
 
     If a job fails, the folder is not made, but the other results stay in the store.
-    Raises InputError before any work starts if the stage cannot run.
+    Raises InputError before any work starts if the stage cannot run. `is_checked`: the driver has looked for
+    missing weights and libraries already.
     """
     if skip_if_unused(stage_name, dataset):
         return Summary(stage_name, dataset, 0, 0, [], 0.0)
     stage, folder, store = STAGES[stage_name], paths.stage(dataset, stage_name), Store(paths.store())
     with _alone(f"{stage_name}@{dataset}", folder, store):
         start, all_params = time.monotonic(), load(paths.PARAMS)
+        if not is_checked:
+            preflight.check(stage, dataset, all_params, targets=None)
         jobs, keys, inputs = plan(stage, dataset, all_params, store)
         record = Record.of(keys, all_params.entry(dataset), inputs, [job.key for job in jobs])
         missing = [job for job in jobs if not job.is_stored()]
@@ -85,7 +88,7 @@ def run(stage_name: str, dataset: str, observer: Observer | None = None) -> Summ
         for job in missing if stage.takes("work") else ():
             resuming.take_over(keys, inputs[job.name], job.key)
         observer = observer or Observer()
-        missing = [with_parts(job, dataset, all_params.machine, observer) if job.key_parts else job for job in missing]
+        missing = [with_parts(job, dataset) if job.key_parts else job for job in missing]
         outcomes = []
         # extra maps take turns, because their back-ends may need other devices
         for extra_map, own in groupby(missing, lambda job: job.arguments.get("name", "")):

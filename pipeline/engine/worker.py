@@ -1,12 +1,13 @@
 """Computes a job in this process."""
 
+import sys
 import time
 import traceback
 from contextlib import nullcontext
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from pipeline import launch, paths
+from pipeline import fingerprint, launch, paths
 from pipeline.costs import Cost, cost_since
 from pipeline.engine.plan import Job
 from pipeline.errors import BadFootage, InputError, named, storage_problem
@@ -14,6 +15,14 @@ from pipeline.extraction.backends import own_hash
 from pipeline.extraction.backends._own_files import located
 from pipeline.io.manifest import WHOLE
 from pipeline.io.store import InUse
+
+
+class PartsMissing(Exception):
+    """A job needs the results of these jobs, and is started again when they are stored: see parts.py."""
+
+    def __init__(self, title: str, parts: list[Job]) -> None:
+        super().__init__(title, parts)
+        self.title, self.parts = title, parts
 
 
 @dataclass(frozen=True)
@@ -37,7 +46,7 @@ class Outcome:
 
 
 def compute(job: Job) -> Outcome:
-    """Computes a job and saves the result in the store. Errors are returned, not raised."""
+    """Computes a job and saves the result in the store. Errors are returned, and only PartsMissing is raised."""
     has_checkpoints = job.stage.takes("work")  # two processes must not write the same ones
     start = time.perf_counter()
     try:
@@ -46,6 +55,8 @@ def compute(job: Job) -> Outcome:
                 return Outcome(job.name, "reused")
             with job.store.writing(job.key, job.stage.files) as out:
                 call(job, out)
+    except PartsMissing:
+        raise
     except Exception as error:
         return failure(job, error)
     return Outcome(job.name, "computed", cost=cost_since(start))
@@ -77,7 +88,16 @@ def call(job: Job, out: Path) -> None:
     with launch.reproducible_torch(job.device, job.threads) if "torch" in job.libraries else nullcontext():
         with launch.fast_imports():
             function = job.called.load()
+        _require_code_of_key(job)  # before a long training
         function(**job.arguments, **work, out=out)
+    _require_code_of_key(job)  # with the modules that it has imported meanwhile
+
+
+def _require_code_of_key(job: Job) -> None:
+    """Raises InputError if this process has imported other code than the key was made from."""
+    imported = (module for module in job.code if module in sys.modules)
+    if edited := next((module for module in imported if fingerprint.module_hash(module) != job.code[module]), None):
+        raise InputError(f"{fingerprint.module_file(edited)} was edited during the run: run again")
     planned = job.arguments.get("made_by", {}).get("own_file")
-    if planned and planned != own_hash(job.arguments["p"]):  # the result would get the key of the older code
+    if planned and planned != own_hash(job.arguments["p"]):
         raise InputError(f"{job.arguments['p'].backend} was edited during the run: run again")

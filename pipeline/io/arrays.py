@@ -140,7 +140,12 @@ def temporary_folder(parent: Path | None = None) -> Iterator[Path]:
         try:
             yield Path(folder)
         finally:
-            _opened.cache_clear()
+            close_files()
+
+
+def close_files() -> None:
+    """Closes the files that `reading` has opened, unless they are still in use."""
+    _opened.cache_clear()
 
 
 @lru_cache(maxsize=128)  # macOS allows a process 256 open files

@@ -128,6 +128,11 @@ def load_once(load: Callable[..., T], path: Path, *arguments: Any) -> T:
     return _load_version(load, (state.st_ino, state.st_mtime_ns), path, *arguments)
 
 
+def drop_networks() -> None:
+    """Forgets what `load_once` has loaded."""
+    _load_version.cache_clear()
+
+
 @lru_cache(maxsize=3)
 def _load_version(load: Callable[..., T], version: object, path: Path, *arguments: Any) -> T:
     """`version` is only part of the cache's key."""

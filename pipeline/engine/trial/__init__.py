@@ -6,7 +6,6 @@ trial.py           runs one stage after the other, for both
 sample.py          chooses the footage
 workload.py        counts the frames of the sample and of the whole run
 extrapolation.py   lets workers compute a stage, and scales its costs up
-ranks.py           starts a training on several devices
 stand_ins.py       replaces the maps of a stage that has failed
 advice.py          names the setting to change
 """

@@ -13,7 +13,6 @@ from pipeline.costs import Cost, Estimate, read_parts
 from pipeline.engine import dispatch, pool
 from pipeline.engine.disk_space import size_of
 from pipeline.engine.plan import Job
-from pipeline.engine.trial import ranks
 from pipeline.engine.trial.workload import FrameCounts, Workload
 from pipeline.engine.worker import Outcome
 from pipeline.fingerprint import key_of
@@ -56,28 +55,22 @@ def of_frames(name: str, jobs: list[Job], counts: FrameCounts, machine: params.M
     return Estimate(name, _with_peaks(seconds, [one.cost for one in outcomes]), "frame", total, disk, workers)
 
 
-def of_training(
-    name: str, job: Job, frames: FrameCounts, machine: params.Machine, processes: int
-) -> tuple[Estimate, list[Estimate]]:
+def of_training(name: str, job: Job, frames: FrameCounts, machine: params.Machine) -> tuple[Estimate, list[Estimate]]:
     """Computes a training, which logs its own parts. Returns their sum, and the parts. Raises JobFailed."""
     start = time.perf_counter()
-    if processes > 1:
-        without_gpu = machine.model_copy(update={"device": "cpu", "task_runner": "local"})
-        (outcome,) = _compute("", [ranks.on_devices(job, processes)], without_gpu)
-    else:
-        (outcome,) = _compute("", [job], machine)
+    (outcome,) = _compute("", [job], machine)
     elapsed, parts = time.perf_counter() - start, read_parts(job.arguments["trial"])
     result = job.store.path(job.key)
     for part in parts:
         if part.name == "videos":
             _scale_videos(part, result, frames.in_clips("test"))
         else:
-            part.processes = processes
+            part.processes = job.processes
     to_start = max(0.0, elapsed - sum(part.seconds_in_trial for part in parts))
     total = to_start + sum(part.total_seconds for part in parts)
     disk = sum(file.stat().st_size for file in result.rglob("*.safetensors")) + sum(part.disk for part in parts)
     cost = _with_peaks(elapsed, [outcome.cost, *(part.cost for part in parts if part.cost)])
-    return Estimate(name, cost, "", total, disk, processes), parts
+    return Estimate(name, cost, "", total, disk, job.processes), parts
 
 
 def _scale_videos(part: Estimate, result: Path, test: Workload) -> None:

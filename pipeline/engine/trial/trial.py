@@ -199,11 +199,8 @@ class Trial:
         """Computes the jobs. Returns the estimate for the whole run, and those of its parts."""
         stage, machine = jobs[0].stage, self.all_params.machine
         if stage.takes("trial"):
-            processes = 1
-            if stage.distributed:
-                processes = preflight.training_processes(stage.name, self.dataset, self.all_params)
-            estimate, parts = extrapolation.of_training(name, jobs[0], self.frames, machine, processes)
-            if stage.per == "method" and processes == 1:  # several train side by side
+            estimate, parts = extrapolation.of_training(name, jobs[0], self.frames, machine)
+            if stage.per == "method":  # several may train side by side
                 estimate.total_seconds /= pool.num_workers(jobs * len(self._names_of_methods()), machine)
             return estimate, parts
         if stage.takes("for_clips"):  # the workers share the clips, unless there are few

@@ -1,4 +1,4 @@
-"""Lets torchrun compute a job of a trial, in one process for each device."""
+"""Lets torchrun compute a training, in one process for each device."""
 
 import os
 import pickle
@@ -7,7 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from pipeline import launch, paths
+from pipeline import fingerprint, launch, paths
 from pipeline.engine import worker
 from pipeline.engine.plan import Job
 from pipeline.errors import InputError
@@ -15,20 +15,20 @@ from pipeline.errors import InputError
 JOB_FILE = "job.pickle"
 
 
-def on_devices(job: Job, processes: int) -> Job:
+def on_devices(job: Job) -> Job:
     """Returns a job that has the same result, and starts the processes from a worker without a GPU."""
     called = replace(job.stage, function=f"{__name__}:start_processes")
-    return replace(job, called=called, arguments={"job": job, "processes": processes}, libraries={})
+    return replace(job, called=called, arguments={"job": job}, libraries={}, device="cpu")
 
 
-def start_processes(job: Job, processes: int, work: Path, out: Path) -> None:
+def start_processes(job: Job, out: Path, work: Path | None = None) -> None:
     """Raises InputError with the first error of any process."""
-    with TemporaryDirectory(dir=work.parent) as folder:
+    with TemporaryDirectory(dir=out.parent) as folder:
         (Path(folder) / JOB_FILE).write_bytes(pickle.dumps((job, out)))
         # The project may have folders with the names of our packages.
         os.environ["PYTHONSAFEPATH"] = "1"
         os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [str(paths.CHECKOUT), os.environ.get("PYTHONPATH")]))
-        if not launch.torchrun(processes, job.threads, ["--log-dir", folder, "-m", __name__, folder]):
+        if not launch.torchrun(job.processes, job.threads, ["--log-dir", folder, "-m", __name__, folder]):
             errors = sorted(Path(folder).glob("*.error"), key=lambda file: file.stat().st_mtime_ns)
             raise InputError(errors[0].read_text() if errors else "one of its processes was killed (out of memory?)")
 
@@ -37,13 +37,16 @@ def take_part(folder: Path) -> None:
     """Runs in each process of torchrun. Only the first one writes the result."""
     job, out = pickle.loads((folder / JOB_FILE).read_bytes())
     process = launch.this_process()
+    fingerprint.remember_imported_code()
     try:
         if job.uses_gpu:
             launch.require_gpus(process.local_world_size)
         with TemporaryDirectory(dir=folder) as unused:
             worker.call(job, out if process.rank == 0 else Path(unused))
     except Exception as error:
-        (folder / f"{process.rank}.error").write_text(worker.failure(job, error).problem)
+        outcome = worker.failure(job, error)
+        print(outcome.trace, end="", file=sys.stderr)
+        (folder / f"{process.rank}.error").write_text(outcome.problem)
         sys.exit(1)
 
 
