@@ -12,9 +12,10 @@ import pandas as pd
 from pipeline import params, paths
 from pipeline.errors import InputError
 from pipeline.fingerprint import file_sha256
-from pipeline.io import arrays, captions, folders, manifest
+from pipeline.io import arrays, captions, dvc_lock, folders, manifest
 from pipeline.io.palettes import Palette
 from pipeline.io.split_table import read_index
+from pipeline.progress import notice
 
 SPLITS = ("train", "test")
 REQUIRED = ("clips", *params.MAPS, "optical_flow", "dataset")
@@ -33,11 +34,29 @@ class Finished:
         places = [paths.DATA / name, Path(name).expanduser()]
         for folder in places if isinstance(name, str) else places[::-1]:
             if (folder / "clips").is_dir() or (folder / "dataset").is_dir():
-                return cls(folder.absolute())
+                finished = cls(folder.absolute())
+                finished.warn_if_other_version()
+                return finished
         advice = (
             "make it with `vid2vid run NAME --stage dataset`, fetch it with `vid2vid get-dataset`, or give its folder"
         )
         raise InputError(f"there is no data set {name} in {Path.cwd()}: {advice}")
+
+    def warn_if_other_version(self) -> None:
+        """`git checkout` changes dvc.lock, but leaves the data as it is. A fetched data set is in no dvc.lock."""
+        project, name = self.folder.parent.parent, self.folder.name
+        if self.folder != project / paths.DATA / name or (self.folder / paths.ORIGIN).is_file():
+            return
+        try:
+            locked = dvc_lock.entry(project / "dvc.lock", "dataset", name)
+        except InputError as error:
+            notice(f"warning: {error}")
+            return
+        if dvc_lock.has_other_inputs(locked, project):
+            notice(
+                f"warning: {paths.DATA / name} is not the version in dvc.lock: "
+                f"`dvc checkout --with-deps dataset@{name}` brings that one back"
+            )
 
     @cached_property
     def stored_clips(self) -> dict[str, dict[str, Any]]:

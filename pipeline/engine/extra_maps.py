@@ -15,7 +15,6 @@ from pipeline.clips.sources import items_of
 from pipeline.conditions.extra import Extra
 from pipeline.errors import InputError
 from pipeline.fingerprint import key_of
-from pipeline.io import manifest
 from pipeline.io.manifest import Row
 
 Given = dict[tuple[str, str], GivenMap]
@@ -76,9 +75,8 @@ def keys_of_clips(rows: list[Row]) -> dict[str, str]:
     return {clip: key_of(maps) for clip, maps in seen.items()}
 
 
-def describe(folder: Path, entry: params.Entry) -> None:
+def describe(folder: Path, clips: list[Row], entry: params.Entry) -> None:
     """Adds the form and the range of each map to the output of the stage."""
-    clips = manifest.clips(folder.with_name("clips"))
     for name, p in entry.extra_maps.items():
         splits = {folder / name / row["clip"] / f"{name}.zip": row["split"] for row in clips}
         training = [file for file, split in splits.items() if split == "train"]

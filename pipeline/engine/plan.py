@@ -1,6 +1,5 @@
 """Plans the jobs of a stage: one for each source item, clip, split or method, or one for the whole data set."""
 
-import sys
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -17,7 +16,7 @@ from pipeline.errors import InputError
 from pipeline.io import manifest
 from pipeline.io.store import Store
 from pipeline.params.file import Params
-from pipeline.progress import notice_all
+from pipeline.progress import notice, notice_all
 
 GPU_LIBRARIES = {"torch", "pyopenpose"}
 
@@ -105,7 +104,7 @@ def _from_raw_files(dataset: str, all_params: Params) -> tuple[dict[str, Inputs]
     items = items_of(entry.source, sorted(files))
     preflight.check_items(items, dataset, all_params)
     if warning := preflight.missing_split(items, dataset, ["training"]):
-        print(warning, file=sys.stderr, flush=True)
+        notice(warning)
     if unhashed := [file for item in items for file in item.all_files if not files[file]]:
         raise InputError(f"{unhashed[0]} was left out at the last scan: run `vid2vid scan {dataset}`")
     notice_all(split_leaks.copies(items, files) if entry.has_maps else ())

@@ -52,6 +52,8 @@ class Record:
                 return record
         locked = stage_outputs.in_lock(stage, dataset).get("params", {}).get(str(paths.PARAMS), {})
         own = {name: locked.get(f"datasets.{dataset}.{name}") for name in stage.settings()}
+        if whole_entry := locked.get(f"datasets.{dataset}"):  # DVC watches it in place of an optional section
+            own = {name: whole_entry.get(name) or {} for name in own}
         settings = {name: merge(locked.get(name), values) for name, values in own.items() if values is not None}
         return cls(in_use, settings) if in_use or settings else None
 

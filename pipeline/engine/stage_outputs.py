@@ -10,13 +10,12 @@ from pipeline import paths
 from pipeline.engine.stages import STAGES, Stage
 from pipeline.errors import InputError
 from pipeline.fingerprint import key_of
-from pipeline.io import manifest
+from pipeline.io import dvc_lock, manifest
 from pipeline.io.folders import is_hidden
 from pipeline.io.manifest import Row
 from pipeline.io.outputs import link_or_copy
 from pipeline.io.store import ALL_RESULTS, Store, entries_in, files_in, is_complete, size_of
 from pipeline.older_releases.projects import replace_links
-from pipeline.params import yaml_file
 from pipeline.progress import track
 
 
@@ -90,10 +89,7 @@ def _place(stage: Stage, folder: Path, row: Row) -> Path:
 
 def in_lock(stage: Stage, dataset: str) -> dict[str, Any]:
     """Returns what dvc.lock says about the last run of the stage. Raises InputError if that is no YAML file."""
-    lock = stage.dvc_file.with_suffix(".lock")
-    with suppress(KeyError, TypeError):
-        return yaml_file.read(lock)["stages"][f"{stage.name}@{dataset}"] if lock.is_file() else {}
-    return {}
+    return dvc_lock.entry(stage.dvc_file.with_suffix(".lock"), stage.name, dataset)
 
 
 def _has_locked_sizes(stage: Stage, dataset: str) -> bool:

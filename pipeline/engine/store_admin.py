@@ -1,13 +1,16 @@
 """The commands `vid2vid store` and `scan`."""
 
+import shlex
 import shutil
 from functools import partial
+from pathlib import Path
 
 from pipeline import params, paths
 from pipeline.clips import raw_files, splits
 from pipeline.clips.sources import VIDEOS, items_of
 from pipeline.engine import extra_maps
 from pipeline.engine.stage_outputs import adopt_outputs, keys_in
+from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError
 from pipeline.io.images.files import IMAGES
 from pipeline.io.manifest import Row
@@ -94,3 +97,20 @@ def prune(unfinished: bool = False) -> None:
             f"{len(interrupted)} unfinished trainings or videos "
             f"{'removed' if unfinished else 'kept: --unfinished removes them, too'}"
         )
+    if abandoned := _folders_of_removed_datasets():
+        print(
+            f"{paths.PARAMS} no longer has the data sets of these folders, whose results are kept. To free them:\n"
+            f"  rm -r {shlex.join(map(str, abandoned))} && vid2vid store prune"
+        )
+
+
+def _folders_of_removed_datasets() -> list[Path]:
+    """Returns only folders that stages have written: not footage, labels or what `get-dataset` has fetched."""
+    try:
+        datasets = load(paths.PARAMS).datasets()
+    except InputError:
+        return []
+    data = {file.parents[1] for file in paths.DATA.glob("*/*/manifest.csv") if file.parent.name in STAGES}
+    pages = {file.parent for file in paths.REPORTS.glob("*/manifest.csv")}
+    made_here = (folder for folder in data | pages if not (folder / paths.ORIGIN).is_file())
+    return sorted(folder for folder in made_here if folder.name.partition(".")[0] not in datasets)

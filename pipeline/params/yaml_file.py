@@ -35,6 +35,7 @@ def values(text: str, path: Path) -> Any:
 
 @lru_cache(maxsize=32)
 def _parsed(text: str, path: Path) -> Any:
+    _refuse_merge_conflict(text, path)
     try:
         _check_limits(text, path)
         return YAML(typ="safe").load(text)
@@ -42,6 +43,15 @@ def _parsed(text: str, path: Path) -> Any:
         raise
     except (ValueError, YAMLError) as error:
         raise InputError(f"{path} is not valid YAML: {_problem(error, text)}") from None
+
+
+def _refuse_merge_conflict(text: str, path: Path) -> None:
+    if marker := re.search(r"^<{7} ", text, re.MULTILINE):
+        line = text.count("\n", 0, marker.start()) + 1
+        remedy = "keep one version of the lines that git has marked"
+        if path.suffix == ".lock":
+            remedy = "delete the file and run again; results that are in the store are not computed again"
+        raise InputError(f"{path} has a merge conflict in line {line}: {remedy}")
 
 
 def _problem(error: Exception, text: str) -> str:

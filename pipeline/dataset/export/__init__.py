@@ -38,6 +38,7 @@ def run(
         all_params.require(dataset)
         require_ability(all_params.entry(dataset).task, "export_maps", dataset)
         finished, workers = Finished(paths.DATA / dataset), all_params.machine.workers
+        finished.warn_if_other_version()
     outputs.require_new_folder("FOLDER", folder)
     version = Version(finished.folder)
     clips = [replace(clip, skeleton=skeleton or clip.usual_skeleton) for clip in clips_of(finished, whole=not trainer)]

@@ -18,7 +18,7 @@ from pipeline.engine.keys import Inputs, Keys, inputs_of_item, inputs_of_jobs
 from pipeline.engine.records import Record
 from pipeline.engine.stages import STAGES, Target, input_folders, is_unused
 from pipeline.errors import InputError
-from pipeline.io import manifest
+from pipeline.io import dvc_lock, manifest
 from pipeline.io.manifest import Row
 from pipeline.io.store import Store
 from pipeline.params.file import Params
@@ -114,7 +114,7 @@ class DryRun:
         try:
             keys = Keys(stage, target.dataset, self._params, self._store)
         except InputError as error:  # results from `dvc pull` are of use without the weights that have made them
-            is_kept = not any(step.changes for step in earlier.values()) and self._has_same_settings(target)
+            is_kept = not any(step.changes for step in earlier.values()) and self._is_as_recorded(target)
             return replace(Step(target, before) if is_kept else unknown, problem=str(error))
         try:
             plan = self._plan_items(target, keys, before or []) if stage.per == "item" else self._plan(target, keys)
@@ -129,12 +129,16 @@ class DryRun:
     def _cuts(self, dataset: str) -> Step:
         return self._steps[paths.stage(dataset, "clips")]
 
-    def _has_same_settings(self, target: Target) -> bool:
-        """Returns whether the output is whole, and was made with the present settings."""
-        stage, entry = STAGES[target.stage], self._params.entry(target.dataset)
-        last = Record.last(stage, target.dataset, self._store)
-        is_whole = stage_outputs.is_whole(stage, target.dataset)
-        return is_whole and last is not None and not causes.changed_settings(stage, entry, last)
+    def _is_as_recorded(self, target: Target) -> bool:
+        """Returns whether the output is whole, and dvc.lock shows that it has the present settings and inputs."""
+        stage, dataset = STAGES[target.stage], target.dataset
+        locked, last = stage_outputs.in_lock(stage, dataset), Record.last(stage, dataset, self._store)
+        if not (locked and last and stage_outputs.is_whole(stage, dataset)) or dvc_lock.has_other_inputs(locked):
+            return False
+        reads_table = paths.files_table(dataset) in dvc_lock.inputs(locked)  # a dry run does not write it
+        if reads_table and raw_files.divided(raw_files.last_scan(dataset)) != self._hashes[dataset]:
+            return False
+        return not causes.changed_settings(stage, self._params.entry(dataset), last)
 
     def _plan_items(self, target: Target, keys: Keys, before: list[Row]) -> _Plan:
         entry, (raw, _) = self._params.entry(target.dataset), self._hashes[target.dataset]

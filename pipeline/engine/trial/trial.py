@@ -221,7 +221,7 @@ class Trial:
         try:
             folder = self._publish(stage, jobs)
         except InputError as error:  # all clips are left out
-            return replace(result, problem=str(error).partition(f"; {self.folder}")[0])
+            return replace(result, problem=str(error))
         return replace(result, maps=folder) if stage in (*params.MAPS, "optical_flow") else result
 
     def _use_stand_in(self, stage: str) -> str:

@@ -63,7 +63,7 @@ def test_a_fault_of_the_machine_leaves_nothing_out(raw, monkeypatch, error):
     write_video(raw / "later.mp4", 31)
     monkeypatch.setattr("pipeline.io.arrays.Writer.append", Mock(side_effect=error))
     assert [outcome.name for outcome in run_clips().failed] == ["later"]
-    assert not paths.stage("mine", "clips").exists()
+    assert {row["sequence"] for row in manifest.read(paths.stage("mine", "clips"))} == {"good"}
 
 
 @pytest.mark.parametrize(

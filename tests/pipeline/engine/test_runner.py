@@ -1,39 +1,134 @@
+"""What a stage publishes if something fails, or changes while it runs."""
+
+import shutil
+from pathlib import Path
+from unittest.mock import Mock
+
 import pytest
 
 from pipeline import paths
-from pipeline.clips import clips
-from pipeline.engine import runner
-from pipeline.engine.plan import Job
-from pipeline.engine.stages import STAGES
+from pipeline.engine import runner, stage_outputs, store_admin
+from pipeline.engine.dispatch import Observer
 from pipeline.errors import InputError
-from pipeline.io import manifest
+from pipeline.io import manifest, video
 from pipeline.io.store import Store
-from tests.pipeline.params.settings import changed
+from tests.conftest import IN_PROCESS, change_params
+from tests.pipeline.training.test_train import files
+from tests.test_releases import DRIVE, as_released, open_copy  # noqa: F401
+
+CLIPS, EDGES = paths.stage("drive", "clips"), paths.stage("drive", "edges")
 
 
-def finished(store: Store, item: str, reasons: list[str], made: int = 0) -> Job:
-    """Stores the result of a video with `made` clips. Other clips are left out for `reasons`."""
-    with store.writing(item) as out:
-        rows = [{**dict.fromkeys(clips.COLUMNS, 0), "clip": f"{item}_{n}", "split": "train"} for n in range(made)]
-        manifest.write_table(paths.clips_table(out), rows, clips.COLUMNS)
-        left_out = [
-            {"clip": f"{item}_{made + n}", "reason": f"frames 0 to 9: {reason}"} for n, reason in enumerate(reasons)
-        ]
-        manifest.write_table(paths.clips_left_out(out), left_out, ["clip", "reason"])
-    return Job(STAGES["clips"], item, item, store, STAGES["clips"], {}, {}, "cpu", 1)
+@pytest.fixture(autouse=True)
+def drive(project):
+    open_copy(DRIVE)
+    change_params(paths.PARAMS, {"machine": IN_PROCESS})
+    store_admin.scan("drive")
 
 
-def test_error_counts_the_reasons_if_no_clip_can_be_used(project):
-    store, folder = Store(project / ".store"), paths.stage("people", "clips")
-    jobs = [finished(store, "a", ["dark", "dark"]), finished(store, "b", ["no face"])]
-    with pytest.raises(InputError, match=r"every clip is left out \(2: dark; 1: no face\)"):
-        runner.publish(STAGES["clips"], jobs, store, folder, (), changed({}).entry("smoke"))
-    assert [row["clip"] for row in manifest.left_out(folder)] == ["a_0", "a_1", "b_0"]
-    assert not paths.manifest(folder).exists()
+def change(**sections):
+    change_params(paths.PARAMS, {"datasets": {"drive": sections}})
 
 
-def test_publish_counts_clips_that_are_left_out(project):
-    store, folder = Store(project / ".store"), paths.stage("people", "clips")
-    jobs = [finished(store, "a", ["dark", "dark"]), finished(store, "b", [], made=1)]
-    assert runner.publish(STAGES["clips"], jobs, store, folder, (), changed({}).entry("smoke")) == 2
-    assert list(manifest.keys(folder)) == ["b_0"]
+def run_while(stage, action):
+    """Runs a stage, and calls `action` when it has been planned."""
+    observer = Observer()
+    observer.planned = lambda jobs: action()
+    return runner.run(stage, "drive", observer)
+
+
+def add_video(name, frames=None):
+    first = list(video.frames(DRIVE.folder / "footage/first.mp4"))
+    video.write_mp4(Path("footage", name), frames or first[::-1], "15/1", 18)
+    return first
+
+
+def drop_a_clip():
+    manifest.write(CLIPS, manifest.read(CLIPS)[1:])
+
+
+@pytest.mark.parametrize(
+    ("action", "cause"),
+    [
+        (lambda: change(edges={"smooth": 3.0}), r"edges.smooth is 3.0 \(was 2.0\)"),
+        (lambda: change(edges={"smoth": 3.0}), "params.yaml: .*smoth"),
+        (drop_a_clip, "clips has new results"),
+    ],
+    ids=["setting", "mistake", "input"],
+)
+def test_after_a_change_during_the_run_the_old_output_and_the_new_result_stay(action, cause):
+    change(edges={"smooth": 2.0})
+    before, read = files(EDGES), {file: file.read_bytes() for file in (paths.PARAMS, paths.manifest(CLIPS))}
+    with pytest.raises(InputError, match=f"edges@drive is not recorded, .*: {cause}.*; its result is kept"):
+        run_while("edges", action)
+    assert files(EDGES) == before
+    store_admin.prune()
+    for file, content in read.items():
+        file.unlink()
+        file.write_bytes(content)
+    summary = runner.run("edges", "drive")
+    assert (summary.computed, summary.reused) == (0, 4) and files(EDGES) != before
+
+
+def test_other_settings_may_change_during_the_run():
+    change(edges={"smooth": 2.0})
+    others = {"machine": {"threads": 3, "device": "cuda"}, "datasets": {"drive": {"train": {"steps": 400}}}}
+    assert run_while("edges", lambda: change_params(paths.PARAMS, others)).computed == 4
+
+
+def test_a_video_that_changes_during_the_run_leaves_no_result():
+    add_video("third.mp4")
+    frames = add_video("fourth.mp4")
+    store_admin.scan("drive")
+    stored, before = set(Store(paths.store()).keys()), files(CLIPS)
+    with pytest.raises(InputError, match="clips@drive is not recorded, because third.mp4 changed while it ran"):
+        run_while("clips", lambda: add_video("third.mp4", frames))
+    assert len(set(Store(paths.store()).keys()) - stored) == 1 and files(CLIPS) == before
+
+    store_admin.list_raw_files("drive", dry=True)
+    with pytest.raises(InputError, match="third.mp4 changed after the last scan: run `vid2vid scan drive`"):
+        runner.run("clips", "drive")
+    store_admin.scan("drive")
+    assert run_while("clips", lambda: add_video("fifth.mp4")).computed == 1
+
+
+def test_the_old_output_stays_if_jobs_fail_or_the_new_one_cannot_be_built(monkeypatch):
+    change(edges={"smooth": 2.0})
+    before = files(EDGES.parent)
+    with monkeypatch.context() as patch:
+        patch.setattr("pipeline.io.arrays.Writer.append", Mock(side_effect=InputError("no")))
+        assert len(runner.run("edges", "drive").failed) == 4
+    monkeypatch.setattr(Store, "link", Mock(side_effect=KeyboardInterrupt))
+    with pytest.raises(KeyboardInterrupt):
+        runner.run("edges", "drive")
+    assert files(EDGES.parent) == before
+
+
+def test_clips_that_are_left_out_are_counted_and_listed_also_if_none_remains():
+    still = add_video("still.mp4")[:1] * 20
+    add_video("still.mp4", still)
+    change(clips={"max_repeated": 0.5})
+    store_admin.scan("drive")
+    summary = runner.run("clips", "drive")
+    left_out = [row["clip"] for row in manifest.left_out(CLIPS)]
+    assert summary.left_out == len(left_out) > 0 and all(clip.startswith("still") for clip in left_out)
+
+    before = files(CLIPS)
+    for name in ("first.mp4", "second.mp4"):
+        add_video(name, still)
+    store_admin.scan("drive")
+    table = Path("runs/clips-drive.left_out.csv")
+    with pytest.raises(InputError, match=rf"every clip is left out \(\d+: .*\); {table} lists them"):
+        runner.run("clips", "drive")
+    assert {row["clip"].partition("_")[0] for row in manifest.table(table)} == {"first", "second", "still"}
+    assert files(CLIPS) == before
+
+
+def test_a_stage_that_only_links_needs_no_footage():
+    keys = stage_outputs.keys_in(CLIPS)
+    shutil.rmtree("footage")
+    shutil.rmtree(CLIPS)
+    assert runner.run("clips", "drive").reused == 2 and stage_outputs.keys_in(CLIPS) == keys
+    change(clips={"stride": 50})
+    with pytest.raises(InputError, match="drive still needs:\n  videos footage in footage"):
+        runner.run("clips", "drive")

@@ -1,0 +1,31 @@
+"""Reads what dvc.lock says about a stage. DVC itself is slow to import, and a trainer may not have it."""
+
+import hashlib
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+from pipeline import paths
+from pipeline.params import yaml_file
+
+
+def entry(lock: Path, stage: str, dataset: str) -> dict[str, Any]:
+    """Returns the `deps`, `params` and `outs` of the last run, or nothing. Raises InputError if the file is no YAML."""
+    with suppress(KeyError, TypeError):
+        return yaml_file.read(lock)["stages"][f"{stage}@{dataset}"] if lock.is_file() else {}
+    return {}
+
+
+def inputs(locked: dict[str, Any]) -> dict[Path, str]:
+    """Takes an entry. Returns the md5 of each manifest and table of raw files that the stage has read."""
+    hashes = {Path(dependency["path"]): dependency.get("md5", "") for dependency in locked.get("deps", [])}
+    return {path: md5 for path, md5 in hashes.items() if path.is_relative_to(paths.DATA)}
+
+
+def has_other_inputs(locked: dict[str, Any], project: Path = Path()) -> bool:
+    """Takes an entry. Returns whether one of its inputs is there with another content."""
+    return any((project / path).is_file() and _md5(project / path) != md5 for path, md5 in inputs(locked).items())
+
+
+def _md5(file: Path) -> str:
+    return hashlib.md5(file.read_bytes(), usedforsecurity=False).hexdigest()

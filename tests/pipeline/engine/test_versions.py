@@ -1,0 +1,125 @@
+"""Projects whose data is not what dvc.lock or params.yaml says."""
+
+import hashlib
+import shutil
+from pathlib import Path
+
+import pytest
+from ruamel.yaml import YAML
+
+from pipeline import paths
+from pipeline.dataset import export
+from pipeline.dataset.finished import Finished
+from pipeline.engine import runner, stage_outputs, store_admin
+from pipeline.engine.dry_run import DryRun
+from pipeline.engine.stages import STAGES, Target, with_upstream
+from pipeline.errors import InputError
+from pipeline.params import yaml_file
+from pipeline.params.file import load
+from pipeline.progress import notice
+from tests.conftest import IN_PROCESS, change_params
+from tests.pipeline.engine.test_runner import change
+from tests.test_releases import DRIVE, as_released, open_copy  # noqa: F401
+
+LOCK = Path("dvc.lock")
+WARNING = "warning: data/drive is not the version in dvc.lock: `dvc checkout --with-deps dataset@drive`"
+
+
+@pytest.fixture(autouse=True)
+def drive(project):
+    open_copy(DRIVE)
+    change_params(paths.PARAMS, {"machine": IN_PROCESS})
+    notice.cache_clear()
+
+
+def step_of(stage):
+    all_params, files = load(paths.PARAMS), {"drive": store_admin.list_raw_files("drive", dry=True)}
+    return DryRun(all_params, files).steps(with_upstream([Target(stage, "drive")], all_params))[-1]
+
+
+def other_edges():
+    """Runs stages without DVC, so dvc.lock stays as it is."""
+    change(edges={"smooth": 2.0})
+    for stage in ("edges", "dataset"):
+        runner.run(stage, "drive")
+
+
+@pytest.fixture
+def pulled_map():
+    """A map that is in dvc.lock, but whose back-end and store are not here."""
+    Path("heat.py").write_text("def build(gain=1):\n    return lambda rgb: rgb[..., :1] * gain\n")
+    paths.DVC_YAML.unlink()  # it is older than the stage
+    change(extra_maps={"heat": {"backend": "heat.py"}})
+    store_admin.scan("drive")
+    runner.run("extra_maps", "drive")
+    read = (paths.files_table("drive"), paths.manifest(paths.stage("drive", "clips")))
+    lock = yaml_file.read(LOCK)
+    lock["stages"]["extra_maps@drive"] = {
+        "deps": [{"path": str(file), "md5": hashlib.md5(file.read_bytes()).hexdigest()} for file in read],
+        "params": {
+            "params.yaml": {
+                "machine.device": "cuda",
+                "datasets.drive": yaml_file.read(paths.PARAMS)["datasets"]["drive"],
+            }
+        },
+    }
+    YAML(typ="safe").dump(lock, LOCK)
+    Path("heat.py").unlink()
+    shutil.rmtree(paths.store())
+
+
+def test_a_map_that_cannot_be_checked_stays_until_its_own_settings_change(pulled_map):
+    change(train={"steps": 400})
+    step = step_of("extra_maps")
+    assert "heat.py" in step.problem and not step.is_outdated
+    change(extra_maps={"heat": {"options": {"gain": 2}}})
+    assert step_of("extra_maps").is_outdated
+
+
+def test_a_map_that_cannot_be_checked_is_outdated_after_other_raw_files(pulled_map):
+    Path("footage/first_heat.txt").write_text("new")
+    assert step_of("extra_maps").is_outdated
+    store_admin.scan("drive")
+    assert step_of("extra_maps").is_outdated
+
+
+def test_a_model_that_cannot_be_checked_is_outdated_if_an_earlier_run_has_changed_its_inputs():
+    change(train={"vgg_weights": "gone.pth"})
+    LOCK.write_text(LOCK.read_text().replace("vgg_weights:\n", "vgg_weights: gone.pth\n"))
+    assert not step_of("train").is_outdated
+    other_edges()
+    lock = yaml_file.read(LOCK)
+    for stage in ("edges", "dataset"):  # DVC would have their new sizes
+        del lock["stages"][f"{stage}@drive"]
+    YAML(typ="safe").dump(lock, LOCK)
+    assert not step_of("dataset").is_outdated and step_of("train").is_outdated
+
+
+def test_opening_or_exporting_another_version_than_that_of_the_lock_warns(capsys):
+    Finished.open("drive")
+    other_edges()
+    assert "dvc.lock" not in capsys.readouterr().err
+    for use in (lambda: Finished.open(Path("data/drive").absolute()), lambda: export.run("drive", Path("out"))):
+        use()
+        assert WARNING in capsys.readouterr().err
+        notice.cache_clear()
+    LOCK.unlink()
+    Finished.open("drive")
+    assert not capsys.readouterr().err
+
+
+def test_prune_names_the_folders_of_removed_data_sets(capsys):
+    for name in ("big", "fetched"):
+        shutil.copytree("data/drive", f"data/{name}")
+    Path("data/fetched", paths.ORIGIN).write_text("{}")
+    shutil.copytree("reports/drive", "reports/big.quality")
+    shutil.copytree("footage", "data/footage")
+    store_admin.prune()
+    assert capsys.readouterr().out.endswith("\n  rm -r data/big reports/big.quality && vid2vid store prune\n")
+    assert Path("data/big/clips/manifest.csv").is_file()
+
+
+def test_a_merge_conflict_in_the_lock_is_named():
+    LOCK.write_text("schema: '2.0'\nstages:\n<<<<<<< HEAD\n  a: 1\n=======\n  a: 2\n>>>>>>> other\n")
+    with pytest.raises(InputError, match="dvc.lock has a merge conflict in line 3: delete the file and run again"):
+        stage_outputs.in_lock(STAGES["clips"], "drive")
