@@ -7,6 +7,18 @@
 # DVC deletes the outputs of a stage before it runs the stage. `persist: true` keeps trained networks if it then fails.
 
 stages:
+  scan:
+    foreach: ${datasets}
+    do:
+      cmd: python -m flows.stage scan --dataset ${key}
+      always_changed: true
+      outs:
+      - data/${key}.files.csv:
+          cache: false
+          persist: true
+      - data/${key}.hashes.yaml:
+          cache: false
+          persist: true
   clips:
     foreach: ${datasets}
     do:
@@ -31,6 +43,8 @@ stages:
       - clips
       - datasets.${key}.clips
       - datasets.${key}.source
+      - data/${key}.hashes.yaml:
+        - clips
       outs:
       - data/${key}/clips
       - data/${key}.clips.csv:
@@ -60,6 +74,8 @@ stages:
       - segmentation
       - datasets.${key}.segmentation_model
       - datasets.${key}.segmentation
+      - data/${key}.hashes.yaml:
+        - segmentation_model
       outs:
       - data/${key}/segmentation_model:
           persist: true
@@ -84,6 +100,8 @@ stages:
       - machine.device
       - segmentation
       - datasets.${key}.segmentation
+      - data/${key}.hashes.yaml:
+        - segmentation
       outs:
       - data/${key}/segmentation
   segmentation_scores:
@@ -99,6 +117,9 @@ stages:
       - pipeline/io
       - pipeline/paths.py
       - pipeline/progress.py
+      params:
+      - data/${key}.hashes.yaml:
+        - segmentation_scores
       outs:
       - data/${key}/segmentation_scores/manifest.csv
       metrics:
@@ -123,6 +144,8 @@ stages:
       - machine.device
       - optical_flow
       - datasets.${key}.optical_flow
+      - data/${key}.hashes.yaml:
+        - optical_flow
       outs:
       - data/${key}/optical_flow
   instances:
@@ -147,6 +170,8 @@ stages:
       - machine.device
       - instances
       - datasets.${key}.instances
+      - data/${key}.hashes.yaml:
+        - instances
       outs:
       - data/${key}/instances
   pose:
@@ -172,6 +197,8 @@ stages:
       - machine.device
       - pose
       - datasets.${key}.pose
+      - data/${key}.hashes.yaml:
+        - pose
       outs:
       - data/${key}/pose
   edges:
@@ -197,6 +224,8 @@ stages:
       - machine.device
       - edges
       - datasets.${key}.edges
+      - data/${key}.hashes.yaml:
+        - edges
       outs:
       - data/${key}/edges
   extra_maps:
@@ -222,6 +251,8 @@ stages:
       params:
       - machine.device
       - datasets.${key}
+      - data/${key}.hashes.yaml:
+        - extra_maps
       outs:
       - data/${key}/extra_maps
   quality:
@@ -243,6 +274,9 @@ stages:
       - pipeline/paths.py
       - pipeline/progress.py
       - pipeline/vision
+      params:
+      - data/${key}.hashes.yaml:
+        - quality
       outs:
       - data/${key}/quality
   quality_page:
@@ -277,6 +311,8 @@ stages:
       params:
       - quality_page
       - datasets.${key}.quality_page
+      - data/${key}.hashes.yaml:
+        - quality_page
       outs:
       - reports/${key}.quality
   dataset:
@@ -310,6 +346,8 @@ stages:
       params:
       - dataset
       - datasets.${key}.dataset
+      - data/${key}.hashes.yaml:
+        - dataset
       outs:
       - data/${key}/dataset
   train:
@@ -351,6 +389,8 @@ stages:
       - machine.threads
       - train
       - datasets.${key}.train
+      - data/${key}.hashes.yaml:
+        - train
       outs:
       - data/${key}/train/manifest.csv:
           persist: true
@@ -404,6 +444,8 @@ stages:
       - train_image_generator
       - datasets.${key}.train
       - datasets.${key}.train_image_generator
+      - data/${key}.hashes.yaml:
+        - train_image_generator
       outs:
       - data/${key}/train_image_generator:
           persist: true
@@ -444,6 +486,8 @@ stages:
       - machine.device
       - synthesize
       - datasets.${key}.synthesize
+      - data/${key}.hashes.yaml:
+        - synthesize
       outs:
       - data/${key}/synthesize
   evaluate:
@@ -480,6 +524,8 @@ stages:
       - machine.threads
       - evaluate
       - datasets.${key}.evaluate
+      - data/${key}.hashes.yaml:
+        - evaluate
       outs:
       - data/${key}/evaluate/manifest.csv
       metrics:
@@ -521,5 +567,7 @@ stages:
       - train
       - datasets.${key}.report
       - datasets.${key}.train
+      - data/${key}.hashes.yaml:
+        - report
       outs:
       - reports/${key}

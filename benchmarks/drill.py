@@ -79,14 +79,12 @@ def new_project(raw: Path, name: str) -> Path:
 
 def hit_a_worker(stage: str, number: signal.Signals) -> None:
     """Sends the signal to the first worker of this drill that it finds writing a result of the stage."""
+    result = "frames.zip" if stage == "clips" else f"{stage}.zip"
     while True:
         for process in psutil.Process().children(recursive=True):
             with suppress(psutil.Error):
-                is_worker = (
-                    "--multiprocessing-fork" in process.cmdline()
-                    and process.environ().get("DVC_STAGE") == f"{stage}@{NAME}"
-                )
-                if is_worker and any(file.mode != "r" and file.path.endswith(".zip") for file in process.open_files()):
+                written = (Path(file.path).name for file in process.open_files() if file.mode != "r")
+                if "--multiprocessing-fork" in process.cmdline() and result in written:
                     process.send_signal(number)
                     return
         time.sleep(0.2)

@@ -1,44 +1,52 @@
 """The Prefect flows preprocess, train and evaluate. Each runs all stages up to a target, independent ones in parallel.
 
-driver.py prepares the run, as for `vid2vid run`. DVC runs each stage, so the results are those of `dvc repro`.
+driver.py prepares the run, as for `vid2vid run`. It also runs the stages, each in a task.
 """
 
 import logging
 import os
 import signal
 from collections import Counter
-from collections.abc import Callable
-from contextlib import nullcontext, suppress
-from functools import partial
+from collections.abc import Iterator
+from contextlib import contextmanager, nullcontext, redirect_stderr, redirect_stdout, suppress
+from dataclasses import dataclass
 from itertools import zip_longest
+from multiprocessing import Pipe
+from multiprocessing.connection import Connection
 from pathlib import Path
-from threading import Lock
-from typing import Any
+from threading import Lock, Thread
+from typing import Any, Literal
 from uuid import UUID
 
-import psutil  # type: ignore[import-untyped]
 from prefect import State, flow, get_run_logger, task
 from prefect.cache_policies import NO_CACHE
 from prefect.client.orchestration import get_client
 from prefect.exceptions import FailedRun
 from prefect.futures import PrefectFuture
 from prefect.runtime import flow_run
-from prefect.states import Completed, Failed
+from prefect.states import Cancelled, Completed, Failed
 from prefect.task_runners import TaskRunner, ThreadPoolTaskRunner
+from prefect.utilities.annotations import quote
 
-from flows import driver, dvc_commands, environment
+from flows import driver, environment
 from flows.artifacts import PAGES, Artifacts
-from flows.dvc_commands import Repro
+from flows.dvc_records import FilesInUse
+from flows.stage_flow import OPEN_DISPLAYS
 from pipeline import paths
-from pipeline.engine.dry_run import table
+from pipeline.engine.dry_run import Step, table
 from pipeline.engine.plan import job_maker
+from pipeline.engine.runner import Summary
 from pipeline.engine.stages import STAGES, Target, has_own_model, is_unused, with_upstream
 from pipeline.errors import InputError
+from pipeline.fingerprint import reached
 from pipeline.io.manifest import WHOLE, Row
 from pipeline.io.store import Store
 from pipeline.params.file import load
 
-FAILED = ("failed", "busy")
+MAX_ERROR_LINES = 20
+"""Only the last lines of a longer error message are shown."""
+LAST_LINES_SECONDS = 5.0
+"""How long the log waits for its last lines. A program that a back-end has started may keep the pipe open."""
 BUSY = "Busy"
 """State of a stage whose files are in use by another DVC command. It is tried again."""
 
@@ -49,6 +57,24 @@ GPUS = Lock()
 logging.getLogger("prefect.flow_runs").addFilter(  # Prefect logs a failed state twice: as a message and as an exception
     lambda record: not (record.exc_info and isinstance(record.exc_info[1], FailedRun))
 )
+
+
+@dataclass(frozen=True)
+class Ending:
+    """How a stage has ended."""
+
+    result: Literal["ran", "unchanged", "failed", "not run"]
+    """`not run`: a stage before it has failed."""
+    counts: str = ""
+    """How many clips were computed, reused and failed."""
+    errors: str = ""
+
+    @classmethod
+    def of(cls, summary: Summary | None) -> "Ending":
+        if summary is None:
+            return cls("unchanged")
+        errors = "\n".join(summary.errors().splitlines()[-MAX_ERROR_LINES:])
+        return cls("failed" if summary.failed else "ran", summary.counts(), errors)
 
 
 @flow(flow_run_name="preprocess {dataset}", task_runner=IN_PARALLEL)
@@ -86,11 +112,11 @@ def run_up_to(stages: list[str], dataset: str, path: str | None = None, trial: b
         if trial:
             return _rehearse(stages, dataset)
         prepared = driver.prepare([Target(stage, dataset) for stage in stages])
+        for line in prepared.repetitions():
+            get_run_logger().info("%s", line)
+        rows = _rows(prepared, _run_all(prepared) if prepared.steps else {})
     except InputError as error:
         return Failed(message=str(error))
-    for line in prepared.repetitions():
-        get_run_logger().info("%s", line)
-    rows = _rows(prepared, _run_all(prepared))
     _show(rows, prepared.targets[0])
     if failed := [f"{row['stage']}: {row['why']}" for row in rows.values() if row["result"] == "failed"]:
         return Failed(message="\n".join(failed))
@@ -129,33 +155,83 @@ def _show(rows: dict[Target, Row], last: Target) -> None:
 
 
 def _end_at_once(*_: object) -> None:
-    """Handles SIGTERM, for example when the run is cancelled.
+    """Handles SIGTERM, for example when the run is cancelled. Prefect's own handler would wait for the stages.
 
-    The stages end with DVC. Prefect's own handler would wait for them.
+    The workers end with this process, and a training first saves its state.
     """
-    for dvc in psutil.Process().children():
-        dvc.terminate()
+    for display in list(OPEN_DISPLAYS):
+        display.close(Cancelled())
     os._exit(0)
 
 
-def _run_all(prepared: driver.Run) -> dict[Target, Repro]:
-    """Runs each stage as a task, after the stages that it reads. Those that are up to date share the first task."""
+def _run_all(prepared: driver.Run) -> dict[Target, Ending]:
+    """Runs each stage as a task, after the stages that it reads."""
     signal.signal(signal.SIGTERM, _end_at_once)
-    futures: dict[Target, PrefectFuture[Any]] = {}
-    for stages in filter(None, [prepared.unaffected, *([stage] for stage in prepared.affected)]):
-        earlier = [futures[one] for one in stages[0].reads(prepared.all_params)]
-        name = str(stages[0]) if len(stages) == 1 else "check the stages that are up to date"
-        must_force = partial(prepared.must_force, stages[0])  # asked at each attempt
-        future = repro.submit(name, stages, must_force, prepared.variables(), wait_for=earlier, return_state=False)
-        futures |= dict.fromkeys(stages, future)
-    for future in futures.values():
-        future.wait()
-    return {stage: _ending(stage, future.state) for stage, future in futures.items()}
+    futures: dict[_StageTask, PrefectFuture[Any]] = {}
+    with _printing_to_log() as output, prepared.running(output):
+        for one in _tasks(prepared):
+            earlier = [futures[other] for other in one.waits_for]
+            futures[one] = run_stages.submit(one.name, quote((prepared, one.steps)), wait_for=earlier)
+        for future in futures.values():
+            future.wait()
+    return {step.target: _ending(step.target, future.state) for one, future in futures.items() for step in one.steps}
 
 
-def _ending(stage: Target, state: State[Any]) -> Repro:
-    ended = state.result(raise_on_failure=False) if state.is_final() else {stage: Repro("not run")}
-    return ended[stage] if isinstance(ended, dict) else Repro("failed", errors=state.message or "")
+@dataclass(eq=False)
+class _StageTask:
+    name: str
+    steps: list[Step]
+    waits_for: list["_StageTask"]
+
+    def all_before(self) -> set["_StageTask"]:
+        return reached(self.waits_for, lambda one: one.waits_for)
+
+
+def _tasks(prepared: driver.Run) -> list[_StageTask]:
+    """Returns a task for each stage with work to do, in an order in which they can run.
+
+    The stages that are up to date share the first task. One that is not used joins the task that it waits for.
+    """
+    outdated = {step.target for step in prepared.steps if step.is_outdated and step.is_used}
+    up_to_date, task_of = _StageTask("check the stages that are up to date", [], []), dict[Target, _StageTask]()
+    for step in prepared.steps:
+        read = list(dict.fromkeys(task_of[target] for target in step.target.reads(prepared.all_params)))
+        last = [one for one in read if not any(one in other.all_before() for other in read)]
+        if outdated.isdisjoint(with_upstream([step.target], prepared.all_params)):
+            task_of[step.target] = up_to_date
+        elif not step.is_used and len(last) == 1:
+            task_of[step.target] = last[0]
+        else:
+            task_of[step.target] = _StageTask(str(step.target), [], last)
+        task_of[step.target].steps.append(step)
+    return list(dict.fromkeys(task_of.values()))
+
+
+@contextmanager
+def _printing_to_log() -> Iterator[Connection]:
+    """Sends what this process prints to the log of the flow run. Yields a pipe that does the same for the workers."""
+    logger, (reader, writer) = get_run_logger(), Pipe(duplex=False)
+
+    def log_lines() -> None:
+        with reader, os.fdopen(reader.fileno(), errors="replace", closefd=False) as lines:
+            for line in filter(str.strip, lines):
+                logger.info("%s", line.rstrip())
+
+    thread = Thread(target=log_lines, daemon=True)
+    thread.start()
+    try:
+        printed = os.fdopen(writer.fileno(), "w", buffering=1, closefd=False)
+        with writer, printed, redirect_stdout(printed), redirect_stderr(printed):
+            yield writer
+    finally:
+        thread.join(LAST_LINES_SECONDS)
+
+
+def _ending(target: Target, state: State[Any]) -> Ending:
+    endings = state.result(raise_on_failure=False) if state.is_final() else {}
+    if not isinstance(endings, dict):  # an exception
+        return Ending("failed", errors=state.message or "")
+    return endings.get(target, Ending("not run"))
 
 
 @task(
@@ -166,17 +242,22 @@ def _ending(stage: Target, state: State[Any]) -> Repro:
     cache_policy=NO_CACHE,
     persist_result=False,
 )
-def repro(
-    name: str, stages: list[Target], must_force: Callable[[], bool], variables: dict[str, str]
-) -> State[dict[Target, Repro]]:
-    """Runs `dvc repro`. `variables` are added to its environment."""
-    variables = {**variables, environment.PARENT_FLOW_RUN: str(flow_run.id)}
-    with GPUS if len(stages) == 1 and _uses_gpus(*stages[0]) else nullcontext():
-        ended = dvc_commands.repro(stages, force=must_force(), variables=variables, log=get_run_logger().info)
-    for one in ended.values():
-        if one.result in FAILED:
-            return Failed(name=BUSY if one.result == "busy" else "Failed", message=one.errors, data=ended)
-    return Completed(message=", ".join(sorted({one.result for one in ended.values()})), data=ended)
+def run_stages(name: str, work: Any) -> State[dict[Target, Ending]]:
+    """`work`: a run, and some of its steps. They run in their order, until one fails."""
+    prepared, steps = work
+    endings: dict[Target, Ending] = {}
+    for step in steps:
+        state = "Failed"
+        try:
+            with GPUS if step.missing and _uses_gpus(*step.target) else nullcontext():
+                summary = prepared.run_stage(step, environment.api_urls()[0], UUID(flow_run.id))
+            endings[step.target] = Ending.of(summary)
+        except InputError as error:
+            endings[step.target] = Ending("failed", errors=str(error))
+            state = BUSY if isinstance(error, FilesInUse) else state
+        if endings[step.target].result == "failed":
+            return Failed(name=state, message=endings[step.target].errors, data=endings)
+    return Completed(message=endings[steps[0].target].counts or "up to date", data=endings)
 
 
 def _uses_gpus(stage: str, dataset: str) -> bool:
@@ -189,13 +270,13 @@ def _uses_gpus(stage: str, dataset: str) -> bool:
     return False
 
 
-def _rows(prepared: driver.Run, ended: dict[Target, Repro]) -> dict[Target, Row]:
+def _rows(prepared: driver.Run, ended: dict[Target, Ending]) -> dict[Target, Row]:
     """Returns the table in the UI, with a row for each stage that is used or has failed."""
     causes = {step.target: table.why(step) for step in prepared.steps}
     rows = {}
     for stage in with_upstream(prepared.targets, prepared.all_params):
-        one = ended.get(stage, Repro("unchanged"))
-        if one.result in FAILED:
+        one = ended.get(stage, Ending("unchanged"))
+        if one.result == "failed":
             rows[stage] = {"stage": str(stage), "result": "failed", "clips": one.counts, "why": one.errors}
         elif not is_unused(*stage, prepared.all_params):
             rows[stage] = {"stage": str(stage), "result": one.result, "clips": one.counts, "why": causes.get(stage, "")}

@@ -1,25 +1,34 @@
-"""Prepares a run, for `vid2vid run` and the deployments alike.
+"""Runs stages, for `vid2vid run` and the deployments alike.
 
-DVC sees settings, raw files and manifests. Only the keys of results also show edited code, back-ends and weights.
-So a dry run comes first, and DVC is forced to start each stage that it finds out of date.
+A dry run finds the stages that are out of date. Workers compute their jobs, and DVC records each finished stage.
 """
 
-from contextlib import suppress
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from functools import cached_property
+from multiprocessing.connection import Connection
 from pathlib import Path
+from typing import TYPE_CHECKING
+from uuid import UUID
 
-from flows import dvc_commands
+from flows import stage as stage_command
 from flows.last_run import LastRun
 from pipeline import paths
-from pipeline.engine import preflight, stage_outputs, store_admin
+from pipeline.engine import file_hashes, pool, preflight, stage_outputs, store_admin
 from pipeline.engine.dry_run import DryRun, Step, table
-from pipeline.engine.stages import STAGES, Target, with_upstream
+from pipeline.engine.runner import Summary
+from pipeline.engine.stages import SCAN, STAGES, Target, is_in_project, skip_if_unused, with_upstream
 from pipeline.errors import InputError
+from pipeline.extraction import backends
 from pipeline.io.store import Store
 from pipeline.params.file import Params, load
 from pipeline.project import demos, new_dataset, stage_files
 from pipeline.project.create import create_if_missing
+
+if TYPE_CHECKING:
+    from flows.dvc_records import Recorder
 
 
 def add_missing(dataset: str, path: Path | None) -> None:
@@ -48,46 +57,62 @@ class Run:
     last_run: LastRun
     steps: list[Step] = field(default_factory=list)
     """In an order in which they can run. Empty if nothing has changed since the same run."""
-    outdated: dict[Target, int | None] = field(default_factory=dict)
-    """The stages that are out of date, with the time at which their output was written."""
-
-    def variables(self) -> dict[str, str]:
-        """Returns environment variables for the stages."""
-        return {preflight.TARGETS: " ".join(map(str, self.targets))}
 
     def repetitions(self) -> list[str]:
         """Returns a sentence with the cause for each stage that is computed again."""
         return [line for step in self.steps if (line := table.repetition(step))]
 
-    def must_force(self, stage: Target) -> bool:
-        """Returns whether the stage still has the output that is out of date. Another run may have replaced it.
+    @cached_property
+    def _recorder(self) -> "Recorder":
+        from flows.dvc_records import Recorder  # a run with nothing to do must not wait for DVC's import
 
-        DVC notices by itself if an output is missing.
+        return Recorder()
+
+    @contextmanager
+    def running(self, output: Connection | None = None) -> Iterator[None]:
+        """Within the block, `run_stage` can be called. `output` gets what the workers print.
+
+        Raises InputError first if a stage that has work to do would stop.
         """
-        return stage in self.outdated and _written(stage) is not None and _written(stage) == self.outdated[stage]
+        with pool.keeping_workers(output):
+            with _checked_meanwhile(self.steps, self.all_params):
+                recorder = self._recorder
+            try:
+                for dataset in sorted({step.target.dataset for step in self.steps} if is_in_project(SCAN) else ()):
+                    recorder.record(Target(SCAN, dataset))
+                yield
+            finally:
+                recorder.write()
 
-    @cached_property
-    def starting(self) -> set[Target]:
-        """The stages that will be started: those that are out of date, and those whose inputs change."""
-        changing = {step.target for step in self.steps if step.changes}
-        with_new_inputs = (step for step in self.steps if changing.intersection(step.target.reads(self.all_params)))
-        return {*self.outdated, *(step.target for step in with_new_inputs)}
+    def run_stage(self, step: Step, server: str = "", flow_run: UUID | None = None) -> Summary | None:
+        """Runs a stage and records it, unless it fails. Returns None if it is up to date, or not used.
 
-    @cached_property
-    def unaffected(self) -> list[Target]:
-        """The stages to which none of these leads. One call of DVC checks them all, and updates dvc.lock."""
-        stages = (step.target for step in self.steps)
-        return [stage for stage in stages if self.starting.isdisjoint(with_upstream([stage], self.all_params))]
-
-    @property
-    def affected(self) -> list[Target]:
-        """All others."""
-        return [step.target for step in self.steps if step.target not in self.unaffected]
+        `server`: the address of a Prefect server that shows it, as a part of `flow_run`.
+        """
+        target = step.target
+        if not step.is_outdated and self._recorder.is_recorded(target):
+            return None
+        try:
+            with self._recorder.recording(target):
+                # without its weights, a stage cannot be planned, but its output may be right
+                if (step.problem and not step.is_outdated) or skip_if_unused(*target):
+                    return None
+                summary = stage_command.run_and_report(target, server, flow_run=flow_run, is_checked=True)
+                if summary.failed:
+                    raise _StageFailed
+        except _StageFailed:
+            return summary
+        self._recorder.write()
+        return summary
 
     def succeeded(self) -> None:
-        """Lets the same run skip DVC next time, unless somebody has deleted outputs meanwhile."""
+        """Lets the same run end at once next time, unless somebody has deleted outputs meanwhile."""
         if all(stage_outputs.is_whole(STAGES[step.target.stage], step.target.dataset) for step in self.steps):
             self.last_run.remember()
+
+
+class _StageFailed(Exception):
+    """Keeps a stage from being recorded."""
 
 
 def prepare(targets: list[Target]) -> Run:
@@ -105,21 +130,32 @@ def prepare(targets: list[Target]) -> Run:
 
     for dataset in datasets:
         stage_outputs.adopt_outputs(dataset)
-    dvc_commands.allow_drives_without_locks()
+        if is_in_project(SCAN):
+            file_hashes.write(dataset, all_params.entry(dataset))
     steps = DryRun(all_params, files).steps(stages)
-    if any(step.problem for step in steps if step.is_outdated):  # before DVC removes an output
+    if any(step.problem for step in steps if step.is_outdated):
         require_runnable(steps, all_params)
     for step in steps:
         if step.record:  # results from `dvc pull` have none yet
             step.record.save(STAGES[step.target.stage], step.target.dataset, Store(paths.store()))
-    outdated = {step.target: _written(step.target) for step in steps if step.is_outdated}
-    return Run(targets, all_params, last_run, steps, outdated)
+    return Run(targets, all_params, last_run, steps)
 
 
-def _written(stage: Target) -> int | None:
-    with suppress(FileNotFoundError):
-        return paths.manifest(stage.folder).stat().st_mtime_ns
-    return None
+@contextmanager
+def _checked_meanwhile(steps: list[Step], all_params: Params) -> Iterator[None]:
+    """Looks for missing weights, libraries and options during the block, and raises InputError after it.
+
+    That imports the back-ends. So it is done by a worker, which needs them anyway.
+    """
+    with_work = [step.target for step in steps if step.missing]
+    stages = {dataset: {one.stage for one in with_work if one.dataset == dataset} for _, dataset in with_work}
+    has_own_code = any(section.own_file for name in stages for section in backends.chosen(all_params.entry(name)))
+    with pool.borrowed_worker(pool.gpu_of(0, all_params.machine), (), is_reusable=not has_own_code) as worker:
+        sys.stdout.flush()  # before the worker prints
+        checks = [worker.submit(preflight.check_stages, stages[name], name, all_params) for name in stages]
+        yield
+        for check in checks:
+            check.result()
 
 
 def require_runnable(steps: list[Step], all_params: Params) -> None:

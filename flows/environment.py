@@ -22,12 +22,6 @@ DEFAULT_API_URL = "http://127.0.0.1:4200/api"
 REPORTS_URL = "V2V_REPORTS_URL"
 """Where `make server` serves reports/."""
 
-PARENT_FLOW_RUN = "V2V_PARENT_FLOW_RUN"
-"""Id of the flow run that started DVC, if one did."""
-
-RESULT_FILE = "V2V_RESULT_FILE"
-"""Where each stage adds a line of JSON with its counts and errors, for that flow run."""
-
 TAG = "vid2vid"
 """All flow runs have it. A server may also have those of other programs."""
 

@@ -11,9 +11,9 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from dvc.api import DVCFileSystem  # type: ignore[import-untyped]
-from dvc.config import Config  # type: ignore[import-untyped]
-from dvc.repo import Repo  # type: ignore[import-untyped]
+from dvc.api import DVCFileSystem
+from dvc.config import Config
+from dvc.repo import Repo
 
 from pipeline import paths
 from pipeline.dataset.finished import REQUIRED, SPLITS, STAGES, Finished

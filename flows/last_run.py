@@ -9,9 +9,8 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from pathlib import Path
 
-from pipeline import fingerprint, params, paths, weights
-from pipeline.engine.preflight import weights_in
-from pipeline.extraction import backends
+from pipeline import fingerprint, params, paths
+from pipeline.engine.file_hashes import named_files
 from pipeline.io import outputs
 from pipeline.params import yaml_file
 from pipeline.params.file import load
@@ -51,12 +50,8 @@ class LastRun:
 
 
 def _named_files(entry: params.Entry) -> Iterator[Path]:
-    """Yields the files that count in keys, but that DVC does not know: weights, own back-ends and a palette."""
-    for _, name in weights_in("", entry.model_dump()):
-        named = weights.table().get(name)
-        yield named.file if named else paths.here_or_included(name).expanduser()
-    yield from filter(None, (section.own_file for section in backends.chosen(entry)))
-    yield from filter(None, [params.palette_file(entry.source)])
+    """Returns the files that count in keys, but that only a scan tells DVC of: weights, own back-ends and a palette."""
+    return (file for section in params.Entry.model_fields for _, file in named_files(entry, section))
 
 
 def _state(watched: Iterable[str]) -> str:

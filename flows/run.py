@@ -1,13 +1,12 @@
 """The command `vid2vid run`, and the demos: all stages up to a target, one after the other."""
 
-import subprocess
 import sys
-from itertools import groupby
 from pathlib import Path
 
-from flows import driver, dvc_commands, environment
+from flows import driver, environment
 from pipeline import paths, progress
 from pipeline.engine.dry_run import table
+from pipeline.engine.runner import Summary
 from pipeline.engine.stages import STAGES, Target, is_unused, require_stage
 from pipeline.io import outputs
 from pipeline.older_releases.projects import warn_of_older_blur
@@ -31,10 +30,11 @@ def run(dataset: str, stage: str = "report", path: Path | None = None, dry: bool
         return command.run(dataset, [stage]).show()
     driver.add_missing(dataset, path)
     prepared = driver.prepare([target])
-    status = _repro(prepared) if prepared.steps else 0
+    summaries = _run_stages(prepared) if prepared.steps else []
+    status = 1 if any(summary.failed for summary in summaries) else 0
     if is_unused(*target, prepared.all_params):
         print(f"{target} is not used: see {paths.PARAMS}")
-    elif status == 0 and not prepared.outdated:
+    elif status == 0 and not any(step.is_outdated for step in prepared.steps):
         print(f"{target} is up to date")
     if status == 0 and (target.folder / "index.html").is_file():
         _show_result(target)
@@ -56,17 +56,26 @@ def _show_dry_run(target: Target) -> int:
     return 0
 
 
-def _repro(prepared: driver.Run) -> int:
-    """Returns the exit status. All stages that will be started are forced, so that they can share a call of DVC."""
+def _run_stages(prepared: driver.Run) -> list[Summary]:
+    """Runs one stage after the other, until one fails. Returns the summaries of those that were not up to date.
+
+    After Ctrl-C or SIGTERM, a training first saves its state.
+    """
     for line in prepared.repetitions():
         print(line)
-    sys.stdout.flush()  # before the stages print
-    variables = prepared.variables() | _without_unusable_server()
-    for force, stages in groupby([*prepared.unaffected, *prepared.affected], lambda stage: stage in prepared.starting):
-        if status := run_to_end(dvc_commands.repro_command(stages, force=force), **variables):
-            return status
+    server, summaries = _usable_server(), []
+    try:
+        with outputs.cleaning_up(), prepared.running():
+            for step in prepared.steps:
+                if summary := prepared.run_stage(step, server):
+                    summaries.append(summary)
+                    if summary.failed:
+                        return summaries
+    except (KeyboardInterrupt, SystemExit):
+        print("Interrupted; finished work is kept. To continue, run the same command again.", file=progress.STDERR)
+        raise
     prepared.succeeded()
-    return 0
+    return summaries
 
 
 def _show_result(target: Target) -> None:
@@ -82,36 +91,16 @@ def _show_result(target: Target) -> None:
     print(f"\nOpen this page in a browser: {page.absolute().as_uri()}")
 
 
-def _without_unusable_server() -> dict[str, str]:
-    """Returns variables that keep the stages from a Prefect server that cannot be used.
-
-    Otherwise, each of them would say so.
-    """
+def _usable_server() -> str:
+    """Returns the address of the Prefect server that shows the stages, or an empty string."""
     if url := environment.url_for_display():
         environment.keep_quiet()
         from flows import connection  # imports Prefect
 
         if problem := connection.check(url):
             progress.notice(f"{problem}: the run goes on without it")
-            return {environment.API_URL: ""}
-    return {}
-
-
-def run_to_end(command: list[str], **variables: str) -> int:
-    """Returns the exit status.
-
-    After Ctrl-C or SIGTERM, waits until the stage has saved its work and DVC has released its locks.
-    """
-    with outputs.cleaning_up(), subprocess.Popen(command, env=environment.variables(**variables)) as dvc:
-        try:
-            return dvc.wait()
-        except (KeyboardInterrupt, SystemExit) as stopped:
-            # Ctrl-C reaches all processes of the terminal, but SIGTERM only this one
-            if isinstance(stopped, SystemExit):
-                dvc.terminate()
-            dvc.wait()
-            print("To continue, run the same command again.", file=progress.STDERR)
-            raise
+            return ""
+    return url
 
 
 if __name__ == "__main__":

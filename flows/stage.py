@@ -1,96 +1,155 @@
 """`python -m flows.stage NAME --dataset D`, which is the same as `vid2vid stage`: the command of every DVC stage.
 
 If a Prefect server answers, it shows the stage as a flow run and its clips as tasks. The work is the same without one.
+Most modules are imported only when they are needed: DVC also starts the stages that a data set does not use.
 """
 
-import json
 import os
 import sys
 from collections.abc import Callable
-from contextlib import suppress
 from itertools import pairwise
-from pathlib import Path
+from typing import TYPE_CHECKING
+from uuid import UUID
 
 import psutil  # type: ignore[import-untyped]
 
 from flows import environment
-from pipeline import launch, paths
-from pipeline.engine.stages import STAGES, require_stage, skip_if_unused
-from pipeline.errors import InputError
+from pipeline import launch, params, paths
+from pipeline.engine.stages import SCAN, STAGES, Target, require_stage, skip_if_unused, with_upstream
+from pipeline.errors import InputError, one_line
 from pipeline.params.file import load
 
-MODULE = "flows.stage"
-"""The module that torchrun runs. Tests run another one."""
+if TYPE_CHECKING:
+    from pipeline.engine.runner import Summary
 
 
 def run_command(stage: str, dataset: str) -> int:
     """Runs the stage and prints its summary. Returns the exit status: 1 if any clip failed."""
+    target, is_under_dvc = Target(stage, dataset), "DVC_STAGE" in os.environ
     abandoned = watch_dvc()
     try:
+        if stage == SCAN:
+            return _scan(dataset)
         require_stage(stage)
-        process = launch.this_process()
-        if process.rank > 0:  # started by torchrun; only process 0 writes results
+        if launch.this_process().rank > 0:  # started by torchrun; only process 0 writes results
             from pipeline.engine import runner
 
             runner.take_part(stage, dataset)  # computes this process's part of each training batch
             return 0
         if skip_if_unused(stage, dataset):
-            if "DVC_STAGE" not in os.environ:  # DVC runs all stages, so this would be a line for each unused one
-                print(f"{stage}@{dataset}: not used, see {paths.PARAMS}")
+            if not is_under_dvc:  # DVC runs all stages, so this would be a line for each unused one
+                print(f"{target}: not used, see {paths.PARAMS}")
             return 0
-        if STAGES[stage].distributed and process.world_size == 1:
-            from pipeline.engine import preflight
-
-            if (processes := preflight.training_processes(stage, dataset, load(paths.PARAMS))) > 1:
-                launch.terminate_when(abandoned)
-                threads = load(paths.PARAMS).machine.threads
-                return 0 if launch.torchrun(processes, threads, ["-m", MODULE, stage, "--dataset", dataset]) else 1
-        # Prefect and the runner are imported only when they are needed, because that takes seconds.
-        if url := environment.url_for_display():
-            environment.keep_quiet()
-            with launch.fast_imports():
-                from flows import stage_flow
-
-            summary = stage_flow.run(stage, dataset, url, abandoned)
-        else:
-            with launch.fast_imports():
-                from pipeline.engine import runner
-
-            launch.terminate_when(abandoned)
-            summary = runner.run(stage, dataset)
+        if not run_and_report(target, environment.url_for_display(), abandoned=abandoned).failed:
+            return 0
+        problem = ""
     except InputError as error:
-        print(error, file=sys.stderr)
-        _tell_flow(stage, dataset, errors=str(error))
-        return 1
+        problem = str(error)
     except KeyboardInterrupt:
-        print(f"{stage}@{dataset}: interrupted; finished work is kept", file=sys.stderr)
+        restore = f"; `dvc checkout {target}` brings the earlier output back" if is_under_dvc else ""
+        print(f"{target}: interrupted; finished work is kept{restore}", file=sys.stderr)
         return 130
+    if is_under_dvc and stage in STAGES and _restore_output(target) and problem and _is_still_right(target):
+        print(f"{target} keeps its output, which cannot be checked here: {one_line(problem)}", file=sys.stderr)
+        return 0
+    if problem:
+        print(problem, file=sys.stderr)
+    return 1
+
+
+def run_and_report(
+    target: Target,
+    server: str,
+    *,
+    flow_run: UUID | None = None,
+    is_checked: bool = False,
+    abandoned: Callable[[], bool] | None = None,
+) -> "Summary":
+    """Runs a stage, and prints its summary and its errors. `server`: the address of a Prefect server that shows it.
+
+    With `abandoned`, this process belongs to the stage, and ends when that is true or the stage is cancelled.
+    """
+    with launch.fast_imports():
+        from pipeline.engine import runner
+    if server:
+        environment.keep_quiet()
+        with launch.fast_imports():
+            from flows import stage_flow
+
+        with stage_flow.displayed(target, server, flow_run) as display:
+            if abandoned:
+                launch.terminate_when(lambda: abandoned() or display.is_cancelled())
+            summary = display.summary = runner.run(*target, display, is_checked=is_checked)
+    else:
+        if abandoned:
+            launch.terminate_when(abandoned)
+        summary = runner.run(*target, is_checked=is_checked)
     print(summary, flush=True)
-    page = paths.stage(dataset, stage) / "index.html"
-    if page.is_file():
+    if not summary.failed and (page := target.folder / "index.html").is_file():
         print(f"open {page}", flush=True)
     for outcome in summary.bad_footage:
         print(f"left out: {outcome.problem}", file=sys.stderr)
     if summary.failed:
         print(summary.errors(), file=sys.stderr)
-    _tell_flow(stage, dataset, summary.counts(), summary.errors())
-    return 1 if summary.failed else 0
+    return summary
+
+
+def _scan(dataset: str) -> int:
+    """Lists what DVC cannot see by itself. Without the footage, the list of raw files stays as it is."""
+    with launch.fast_imports():
+        from pipeline.engine import file_hashes, stage_outputs, store_admin
+
+    all_params = load(paths.PARAMS)
+    all_params.require(dataset)
+    path = params.raw_path(all_params.entry(dataset).source)
+    lacks_footage = path is not None and not (path.is_file() or (path.is_dir() and any(path.iterdir())))
+    stage_outputs.adopt_outputs(dataset)  # before DVC removes any that was pulled
+    if lacks_footage and paths.files_table(dataset).is_file():
+        print(f"{path} has no footage, so {paths.files_table(dataset)} stays as it is", file=sys.stderr)
+    else:
+        store_admin.list_raw_files(dataset)
+    file_hashes.write(dataset, all_params.entry(dataset))
+    return 0
+
+
+def _restore_output(target: Target) -> bool:
+    """Takes back the output that DVC has removed before it started the stage. Returns whether there is one now."""
+    from flows.dvc_records import Recorder
+    from pipeline.clips import clip_table
+
+    try:
+        Recorder().restore(target)
+    except InputError as error:
+        print(f"DVC has removed {target.folder}: `dvc pull {target}` may bring it back ({error})", file=sys.stderr)
+    has_output = paths.manifest(target.folder).is_file()
+    if has_output and target.stage == "clips":  # DVC does not cache this list
+        clip_table.write(target.dataset)
+    return has_output
+
+
+def _is_still_right(target: Target) -> bool:
+    """Returns whether the stage only lacks weights or a back-end, and has an output for these settings and inputs."""
+    from pipeline.clips import raw_files
+    from pipeline.engine.dry_run import DryRun
+
+    try:
+        all_params = load(paths.PARAMS)
+        stages = with_upstream([target], all_params)
+        files = {stage.dataset: raw_files.last_scan(stage.dataset) for stage in stages}
+        step = DryRun(all_params, files).steps(stages)[-1]
+    except InputError:
+        return False
+    return bool(step.problem) and not step.is_outdated
 
 
 def watch_dvc() -> Callable[[], bool]:
-    """Returns a function that tells whether DVC, or the flow run that started it, has ended since this call."""
+    """Returns a function that tells whether DVC has ended since this call."""
     stage = psutil.Process()
     parents = stage.parents() if "DVC_STAGE" in os.environ else []
     in_shell = bool(parents) and parents[0].cmdline()[-2:-1] == ["-c"]  # DVC may run `sh -c COMMAND`
-    family = [stage, *parents[: 1 + in_shell + (environment.PARENT_FLOW_RUN in os.environ)]]
+    family = [stage, *parents[: 1 + in_shell]]
     # When a process ends, its children get another parent.
     return lambda: any(child.ppid() != parent.pid for child, parent in pairwise(family))
-
-
-def _tell_flow(stage: str, dataset: str, counts: str = "", errors: str = "") -> None:
-    if file := os.environ.get(environment.RESULT_FILE):
-        with suppress(OSError), Path(file).open("a") as results:  # the disk may be full
-            print(json.dumps({"target": [stage, dataset], "counts": counts, "errors": errors}), file=results)
 
 
 if __name__ == "__main__":

@@ -5,10 +5,10 @@ If the server stops, they wait until it is back.
 """
 
 import logging
-import os
 import time
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from functools import partial
@@ -26,11 +26,12 @@ from prefect.states import Cancelled, Completed, Crashed, Failed, Pending, Retry
 
 from flows import connection, environment
 from flows.artifacts import PAGES, Artifacts
-from pipeline import launch, progress
+from pipeline import progress
 from pipeline.engine import runner, worker
 from pipeline.engine.dispatch import Observer
 from pipeline.engine.plan import Job
 from pipeline.engine.runner import Summary
+from pipeline.engine.stages import Target
 from pipeline.engine.worker import Outcome
 from pipeline.errors import InputError, one_line
 from pipeline.io.manifest import WHOLE
@@ -45,28 +46,26 @@ LAST_UPDATES_SECONDS = 60.0
 """Longest time that a finished stage waits for a slow server."""
 
 
-def run(stage: str, dataset: str, url: str, abandoned: Callable[[], bool]) -> Summary:
-    """Like `pipeline.engine.runner.run`.
+OPEN_DISPLAYS: "set[Display]" = set()
+"""Those of the stages that run now."""
 
-    SIGTERM ends this process if the run is cancelled or if `abandoned()` is true.
-    """
-    display = Display(stage, dataset, url)
 
-    def has_ended() -> bool:
-        if abandoned():
-            # if the parent was cancelled, the UI should say so of this run, too
-            display.cancelled.wait(2 * POLL_SECONDS)
-            return True
-        return display.cancelled.is_set()
-
-    launch.terminate_when(has_ended)
+@contextmanager
+def displayed(target: Target, url: str, parent: UUID | None) -> Iterator["Display"]:
+    """Shows the block as a flow run on this server. The block sets `summary`. `parent`: the run of a deployment."""
+    display = Display(*target, url, parent)
+    OPEN_DISPLAYS.add(display)
     try:
-        summary = runner.run(stage, dataset, display)
+        yield display
     except BaseException as error:
         display.close(Failed(message=str(error)) if isinstance(error, InputError) else Crashed(message=one_line(error)))
         raise
-    display.close(Failed(message=summary.errors()) if summary.failed else Completed(message=str(summary)), summary)
-    return summary
+    else:
+        summary = display.summary
+        assert summary
+        display.close(Failed(message=summary.errors()) if summary.failed else Completed(message=str(summary)))
+    finally:
+        OPEN_DISPLAYS.discard(display)
 
 
 @dataclass
@@ -87,11 +86,11 @@ class Display(Observer):
     _id: UUID
     _artifacts: Artifacts
 
-    def __init__(self, stage: str, dataset: str, url: str) -> None:
+    def __init__(self, stage: str, dataset: str, url: str, parent: UUID | None = None) -> None:
         self._stage, self._dataset, self._url = stage, dataset, url
         self._name = f"{stage}@{dataset}"
-        parent = os.environ.get(environment.PARENT_FLOW_RUN)
-        self._parent = UUID(parent) if parent else None
+        self._parent = parent
+        self.summary: Summary | None = None
         self._batch_of: dict[str, Batch] = {}
         self._training: Job | None = None
         self._next_poll = self._next_heartbeat = 0.0
@@ -102,6 +101,8 @@ class Display(Observer):
         self._thread.start()
 
     def planned(self, jobs: list[Job]) -> None:
+        if jobs[0].key_parts and jobs[0].name in self._batch_of:  # it goes on after its parts
+            return
         size = ceil(len(jobs) / MAX_TASKS)
         for start in range(0, len(jobs), size):
             batch = Batch([job.name for job in jobs[start : start + size]])
@@ -115,9 +116,12 @@ class Display(Observer):
     def ended(self, outcome: Outcome) -> None:
         self._updates.append(partial(self._show_end, self._batch_of[outcome.name], outcome))
 
-    def close(self, state: State[Any], summary: Summary | None = None) -> None:
-        if summary:
-            self._updates.append(partial(self._show_summary, summary))
+    def is_cancelled(self) -> bool:
+        return self.cancelled.is_set()
+
+    def close(self, state: State[Any]) -> None:
+        if self.summary:
+            self._updates.append(partial(self._show_summary, self.summary))
         self._updates.append(partial(self._set_state, state))
         self._closed.set()
         self._thread.join(LAST_UPDATES_SECONDS)

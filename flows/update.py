@@ -1,12 +1,11 @@
 """`vid2vid update`: brings a project to the installed release. Runs no stage, and says which would run again."""
 
-import subprocess
-
-from flows import dvc_commands, environment
+from flows.dvc_records import Recorder
 from pipeline import paths
 from pipeline.clips import raw_files
+from pipeline.engine import file_hashes
 from pipeline.engine.dry_run import DryRun, Step, table
-from pipeline.engine.stages import STAGES, Target, skip_if_unused, with_upstream
+from pipeline.engine.stages import SCAN, STAGES, Target, skip_if_unused, with_upstream
 from pipeline.extraction import backends
 from pipeline.params.file import Params, load
 from pipeline.project import create, edit_params, stage_files
@@ -38,12 +37,14 @@ def run() -> int:
         if step.is_used and step.target not in current:
             state = "would run again" if step.is_outdated else "is not checked"
             print(f"{step.target} {state}: {step.problem or table.why(step)}")
-    if not kept:
-        return 0
-    dvc_commands.allow_drives_without_locks()
-    # Otherwise, DVC would run these stages because their commands and dependencies have changed.
-    command = [*dvc_commands.QUIET_DVC, "commit", "--force", *map(dvc_commands.name_of, kept)]
-    return subprocess.run(command, env=environment.variables()).returncode
+    recorder = Recorder()
+    for dataset in dict.fromkeys(target.dataset for target in kept):
+        file_hashes.write(dataset, all_params.entry(dataset))
+        recorder.record(Target(SCAN, dataset))
+    for target in kept:  # otherwise, DVC would run them because their commands and dependencies have changed
+        recorder.record(target)
+    recorder.write()
+    return 0
 
 
 def _finished_stages(all_params: Params) -> list[Step]:

@@ -186,7 +186,7 @@ def _source(module: str) -> str:
 
 
 def remember_imported_code() -> None:
-    """From now on, `module_hash` is that of the code which this process has imported, also after an edit of its file."""
+    """From now on, `module_hash` is that of the code which this process has imported, whatever is edited later."""
     for module in list(sys.modules):
         _ImportWatcher.find_spec(module)
     sys.meta_path.insert(0, _ImportWatcher)

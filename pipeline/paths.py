@@ -1,6 +1,7 @@
 """Where files and folders are. docs/reference/files.md lists the files of each stage.
 
 data/<dataset>.files.csv              raw files with hashes (in git)
+data/<dataset>.hashes.yaml            hashes of weights, back-ends and palettes (in git)
 data/<dataset>.clips.csv              clips with their splits (in git)
 data/<dataset>.labels/                pictures that somebody has labelled with `vid2vid label` (in git)
 data/<dataset>.palette.yaml           the classes of a labelling tool (in git)
@@ -84,6 +85,11 @@ def weights() -> Path:
 def files_table(dataset: str) -> Path:
     """Raw files."""
     return DATA / f"{dataset}.files.csv"
+
+
+def file_hashes(dataset: str) -> Path:
+    """Weights, back-ends and other files that the settings name."""
+    return DATA / f"{dataset}.hashes.yaml"
 
 
 def own_labels(dataset: str) -> Path:

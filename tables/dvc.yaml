@@ -56,6 +56,8 @@ stages:
       - datasets.${key}.synthesize
       - datasets.${key}.tables
       - datasets.${key}.train_image_generator
+      - data/${key}.hashes.yaml:
+        - methods
       outs:
       - data/${key}/methods:
           persist: true
@@ -108,5 +110,7 @@ stages:
       - datasets.${key}.evaluate
       - datasets.${key}.tables
       - datasets.${key}.report
+      - data/${key}.hashes.yaml:
+        - tables
       outs:
       - reports/${key}.tables

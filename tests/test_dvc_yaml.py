@@ -32,10 +32,10 @@ def test_a_new_project_has_the_stages_that_the_last_release_wrote():
     """With other inputs or outputs, DVC would run them again."""
     texts = (DRIVE.folder / paths.DVC_YAML).read_text(), stage_files.text(paths.DVC_YAML, with_code=False)
     old, new = (YAML(typ="safe").load(text)["stages"] for text in texts)
+    del new["extra_maps"], new["scan"]  # `vid2vid update` adds them, and the hashes of the scan
     for stage in (*old.values(), *new.values()):
         stage["do"]["deps"] = sorted(file for file in stage["do"]["deps"] if "extra_maps" not in file)
-        stage["do"]["params"].sort()
-    del new["extra_maps"]  # `vid2vid update` adds it
+        stage["do"]["params"] = sorted(name for name in stage["do"]["params"] if isinstance(name, str))
     assert new == old
 
 
@@ -51,7 +51,7 @@ def test_the_table_has_each_stage_after_those_that_it_reads():
 
 
 def test_a_plain_dvc_repro_does_not_train_other_methods():
-    assert set(MAIN | TABLES) == set(STAGES)
+    assert set(MAIN | TABLES) == {"scan", *STAGES}
     assert set(TABLES) == preflight.upstream(STAGES["tables"]) - preflight.upstream(STAGES["report"]) | {"tables"}
     for name, stage in (MAIN | TABLES).items():
         assert stage["foreach"] == "${datasets}"

@@ -60,8 +60,12 @@ def counts(printed: str, stage: str) -> tuple[int, int]:
     return int(found[-1][0]), int(found[-1][1])
 
 
+def started(printed: str) -> list[str]:
+    return re.findall(r"^Running stage '(\w+)@smoke'", printed, re.MULTILINE)
+
+
 def test_a_second_run_does_nothing_and_files_are_stored_only_once(finished):
-    assert "Data and pipelines are up to date" in finished.run("dvc", "repro", "report@smoke")
+    assert started(finished.run("dvc", "repro", "report@smoke")) == ["scan"]
     assert json.loads(finished.run("dvc", "status", "--json", "report@smoke")) == {}
     assert "vid2vid" in finished.run("dvc", "metrics", "show")
     (frames,) = (finished.root / "data/smoke/clips").glob("test-*/frames.zip")
@@ -105,19 +109,15 @@ def experiments(clone: Clone) -> dict[str, dict[str, str]]:
 
 
 def check_typos(clone: Clone) -> None:
-    """DVC deletes the outputs of a stage before it runs the stage, except trained networks.
-
-    `dvc checkout` restores them.
-    """
+    """DVC deletes the outputs of a stage before it runs the stage. The stage takes them back if it fails."""
     params = clone.root / "params.yaml"
     correct = params.read_text()
     for section in ("train", "synthesize"):
         params.write_text(correct.replace(f"\n{section}:\n", f"\n{section}:\n  stpes: 3\n"))
-        assert f"{section}.stpes" in clone.run("dvc", "repro", f"{section}@smoke", succeeds=False)
+        assert f"{section}.stpes" in clone.run("dvc", "repro", "-s", f"{section}@smoke", succeeds=False)
     assert (clone.root / "data/smoke/train/networks").is_dir()
     params.write_text(correct)
-    clone.run("dvc", "checkout", "synthesize@smoke")
-    assert "Data and pipelines are up to date" in clone.run("dvc", "repro", "report@smoke")
+    assert started(clone.run("dvc", "repro", "report@smoke")) == ["scan"]
 
 
 def test_typos_in_settings_lose_no_results_and_experiments_can_be_compared(project):

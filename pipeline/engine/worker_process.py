@@ -12,7 +12,7 @@ from multiprocessing.connection import Connection
 from pathlib import Path
 from typing import Any, TypeVar
 
-from pipeline import fingerprint, launch, progress, weights
+from pipeline import fingerprint, launch, paths, progress, weights
 from pipeline.engine.plan import Job
 from pipeline.engine.worker import Outcome, compute
 from pipeline.io import arrays
@@ -112,6 +112,8 @@ def _set_up(
 ) -> None:
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     os.chdir(project)
+    if project != paths.CHECKOUT:  # it may have folders with the names of our packages
+        sys.path[:] = [folder for folder in sys.path if Path(folder).resolve() != project]
     os.environ.update(variables)
     if output:
         os.dup2(output.fileno(), sys.stdout.fileno())

@@ -13,8 +13,9 @@ from ruamel.yaml import YAML
 
 from pipeline import applications, fingerprint, params, paths
 from pipeline.clips import sources
+from pipeline.engine import file_hashes
 from pipeline.engine.keys import code_of
-from pipeline.engine.stages import STAGES, Stage, is_in_project
+from pipeline.engine.stages import SCAN, STAGES, Stage, is_in_project
 from pipeline.extraction import backends
 
 DATASET = "${key}"
@@ -40,11 +41,10 @@ def write(file: Path = paths.DVC_YAML, *, with_code: bool = False) -> None:
 def text(file: Path, *, with_code: bool) -> str:
     """`with_code`: for this repository."""
     is_below = file != paths.DVC_YAML
-    stages = {
-        name: {"foreach": "${datasets}", "do": ({"wdir": ".."} if is_below else {}) | _stage(stage, with_code)}
-        for name, stage in STAGES.items()
-        if stage.dvc_file == file
-    }
+    definitions = {} if is_below else {SCAN: _scan(with_code)}
+    definitions |= {name: _stage(stage, with_code) for name, stage in STAGES.items() if stage.dvc_file == file}
+    in_root = {"wdir": ".."} if is_below else {}
+    stages = {name: {"foreach": "${datasets}", "do": in_root | fields} for name, fields in definitions.items()}
     yaml, written = YAML(typ="safe"), StringIO()
     yaml.default_flow_style = False
     yaml.sort_base_mapping_type_on_output = False  # type: ignore[assignment]  # ruamel's types are too narrow
@@ -52,12 +52,23 @@ def text(file: Path, *, with_code: bool) -> str:
     return f"{BEGINNING}{IN_CLONE if with_code else IN_PROJECT}\n{written.getvalue()}"
 
 
-def _stage(stage: Stage, with_code: bool) -> dict[str, Any]:
+def _command(stage: str, with_code: bool) -> str:
     program = "python -m flows.stage" if with_code else "vid2vid stage"
+    return f"{program} {stage} --dataset {DATASET}"
+
+
+def _scan(with_code: bool) -> dict[str, Any]:
+    """It runs in each `dvc repro`. Its lists are in git, and stay if the files that they name are missing."""
+    lists = (paths.files_table(DATASET), paths.file_hashes(DATASET))
+    outputs = [{file.as_posix(): {"cache": False, "persist": True}} for file in lists]
+    return {"cmd": _command(SCAN, with_code), "always_changed": True, "outs": outputs}
+
+
+def _stage(stage: Stage, with_code: bool) -> dict[str, Any]:
     fields = {
-        "cmd": f"{program} {stage.name} --dataset {DATASET}",
+        "cmd": _command(stage.name, with_code),
         "deps": [*_inputs(stage), *(_code(stage) if with_code else ())],
-        "params": [*_settings(stage), *(() if with_code else _versions(stage))],
+        "params": [*_settings(stage), *(() if with_code else _versions(stage)), *_hashes(stage, with_code)],
         **_outputs(stage),
     }
     return {name: value for name, value in fields.items() if value}
@@ -106,6 +117,12 @@ def _settings(stage: Stage) -> list[str]:
 def _versions(stage: Stage) -> list[str]:
     of_backends = [name for name in backends.raised_versions() if name.startswith(f"{stage.name}_")]
     return [f"versions.{name}" for name in (stage.name, *of_backends)]
+
+
+def _hashes(stage: Stage, with_code: bool) -> list[dict[str, list[str]]]:
+    if stage.dvc_file != paths.DVC_YAML and not is_in_project(SCAN):
+        return []
+    return [{paths.file_hashes(DATASET).as_posix(): [stage.name] if with_code else [stage.name, file_hashes.CODE]}]
 
 
 def _outputs(stage: Stage) -> dict[str, list[Any]]:

@@ -12,7 +12,7 @@ import sys
 from collections.abc import Callable, Collection
 from contextlib import suppress
 from difflib import get_close_matches
-from functools import lru_cache
+from functools import cache, lru_cache
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, TypeVar
@@ -128,9 +128,20 @@ def load_once(load: Callable[..., T], path: Path, *arguments: Any) -> T:
     return _load_version(load, (state.st_ino, state.st_mtime_ns), path, *arguments)
 
 
+def cached_network(load: Callable[[str], T]) -> Callable[[str], T]:
+    """Like `functools.cache`, for a network that stays loaded until `drop_networks`."""
+    cached = cache(load)
+    _network_caches.append(cached)
+    return cached
+
+
+_network_caches: list[Any] = []
+
+
 def drop_networks() -> None:
-    """Forgets what `load_once` has loaded."""
-    _load_version.cache_clear()
+    """Forgets what `load_once` and `cached_network` have loaded."""
+    for cached in (_load_version, *_network_caches):
+        cached.cache_clear()
 
 
 @lru_cache(maxsize=3)

@@ -8,7 +8,6 @@ import os
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
-from functools import cache
 from math import atan2, cos, hypot, sin
 from tempfile import TemporaryFile
 
@@ -103,7 +102,7 @@ class Network:
         return points, float(scores[0].item()) if scores else 1.0
 
 
-@cache
+@weights.cached_network
 def network(name: str) -> Network:
     return Network(name)
 

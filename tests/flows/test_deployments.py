@@ -1,9 +1,11 @@
 """Runs deployments on a real Prefect server, with real DVC."""
 
 from collections.abc import Iterator
+from contextlib import suppress
 from subprocess import CompletedProcess
 from typing import Any, NamedTuple
 
+import psutil
 import pytest
 from prefect.client.orchestration import get_client
 from prefect.states import Cancelling
@@ -30,12 +32,21 @@ def cancel(run: Any) -> None:
 
 
 def kill_stage(run: Run) -> None:
-    next(process for process in run.processes() if process.cmdline()[1:3] == ["-m", "tests.flows.tiny_pipeline"]).kill()
+    """Kills its workers, also the one that tries the clip again."""
+
+    def kill_workers() -> bool:
+        with suppress(psutil.Error, ValueError):  # a process has just ended
+            for process in run.processes()[1:]:
+                if "--multiprocessing-fork" in process.cmdline():
+                    process.kill()
+        return run.state().is_final()
+
+    wait_for(kill_workers, MAX_SECONDS)
 
 
 ENDINGS = {
     "kill-flow": (lambda run: run.processes()[0].kill(), ("CRASHED", "CRASHED")),
-    "kill-stage": (kill_stage, ("FAILED", "CRASHED")),
+    "kill-stage": (kill_stage, ("FAILED", "FAILED")),
     "cancel-flow": (cancel, ("CANCELLED", "CANCELLED")),
     "cancel-stage": (lambda run: cancel(run.stages()[CLIPS]), ("FAILED", "CANCELLED")),
 }
@@ -83,6 +94,7 @@ def test_a_deployment_gives_the_same_results_as_dvc_repro(served: Project, proje
     watched = served.run("prefect", "deployment", "run", f"preprocess/{DATASET}", "--watch")
     assert watched.returncode == 0, watched.stdout + watched.stderr
     assert served.lock() == project.lock()
+    assert f"{SEGMENTATION}: 2 computed" in " ".join(watched.stdout.split())  # in the log
     assert start().final_state().message == "0 stages ran, 5 were up to date"
 
 

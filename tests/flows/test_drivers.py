@@ -1,5 +1,6 @@
 """`vid2vid run` and the deployments compute the same stages, and `--dry` names exactly these."""
 
+import json
 import re
 import shutil
 import subprocess
@@ -8,6 +9,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 import pytest
+from ruamel.yaml import YAML
 
 from flows import environment
 from pipeline.io import arrays
@@ -37,7 +39,8 @@ class Folders:
     project: Path
     variables: dict[str, str] = field(default_factory=dict)
 
-    def python(self, *arguments: str, **variables: str) -> str:
+    def python(self, *arguments: str, status: int | None = 0, **variables: str) -> str:
+        """`status`: the expected exit status; None = any but 0."""
         variables = {environment.API_URL: "", "PYTHONPATH": f"{self.code}:{AT_START}", **self.variables, **variables}
         done = subprocess.run(
             [sys.executable, *arguments],
@@ -48,7 +51,7 @@ class Folders:
             text=True,
             timeout=300,
         )
-        assert done.returncode == 0, done.stdout
+        assert done.returncode != 0 if status is None else done.returncode == status, done.stdout
         return done.stdout
 
     def run(self, dataset: str, *options: str) -> str:
@@ -158,8 +161,57 @@ def test_a_drive_without_locks(folders, check, tmp_path):
 def test_dvc_is_skipped_until_something_changes_that_it_does_not_see(folders):
     """The tests above begin with a copy, whose files are all new."""
     folders.run("own")
-    (folders.code / "flows/quiet_dvc.py").write_text("print('DVC has started')")
+    (folders.code / "flows/dvc_records.py").write_text("print('DVC has started'); raise SystemExit")
     assert folders.run("own") == "dataset@own is up to date\n"
     with (folders.code / CANNY).open("a") as file:
         file.write("EDITED = True\n")
     assert "DVC has started" in folders.run("own")
+
+
+def test_dvc_repro_computes_nothing_after_a_run_and_notices_what_the_settings_name(folders):
+    def computed():
+        printed = folders.python("-m", "dvc", "repro", "dataset@own")
+        return re.findall(r"Running stage '(\w+)@own'", printed)
+
+    assert computed() == ["scan"]
+    (folders.project / "level.txt").write_text("9")
+    assert computed() == ["scan", "edges", "dataset"] and folders.edges("own") == {9}
+    (folders.project / "mine.py").write_text(BACKEND.replace("* 0 +", "* 0 + 1 +"))
+    assert computed() == ["scan", "edges", "dataset"] and folders.edges("own") == {10}
+
+
+@pytest.mark.parametrize("driver", [("pipeline", "run", "own", "--stage", "dataset"), ("dvc", "repro", "dataset@own")])
+def test_a_colleague_without_the_weights_keeps_the_maps(folders, driver):
+    """DVC starts the stage `edges` for another device. The store does not have its results, as after `dvc pull`."""
+    shutil.rmtree(folders.project / ".store")
+    (folders.project / "level.txt").unlink()
+    changes = {"machine": {"device": "cuda"}, "datasets": {"own": {"dataset": {"min_frames": 7}}}}
+    change_params(folders.project / "params.yaml", changes)
+    assert "dataset@own: 2 computed" in folders.python("-m", *driver)
+    assert folders.edges("own") == {5}
+    assert json.loads(folders.python("-m", "dvc", "status", "--json", "edges@own", "dataset@own")) == {}
+
+
+@pytest.mark.parametrize("driver", [("pipeline", "run", "own", "--stage", "dataset"), ("dvc", "repro", "dataset@own")])
+def test_a_stage_whose_settings_change_meanwhile_is_not_recorded(folders, driver):
+    edit = "Path('params.yaml').write_text(Path('params.yaml').read_text().replace('level.txt', 'other.txt'))"
+    (folders.project / "other.txt").write_text("1")
+    (folders.project / "mine.py").write_text(f"from pathlib import Path\n{BACKEND}".replace("rgb:", f"rgb: {edit} and"))
+    before = YAML(typ="safe").load(folders.project / "dvc.lock")["stages"]["edges@own"]
+    assert "edges@own is not recorded" in folders.python("-m", *driver, status=None)
+    assert YAML(typ="safe").load(folders.project / "dvc.lock")["stages"]["edges@own"] == before
+    assert folders.edges("own") == {5}
+
+
+def test_a_worker_stores_nothing_if_its_code_is_not_that_of_the_key(folders):
+    """The back-end of the first stage edits Canny, which no worker has imported yet."""
+    edit = f"open({str(folders.code / CANNY)!r}, 'a').write('EDITED = True\\n')"
+    (folders.project / "flow.py").write_text(
+        f"import numpy\ndef build():\n    {edit}\n    return lambda a, b: numpy.zeros((*a.shape[:3], 2), 'float32')\n"
+    )
+    changes = {"optical_flow": {"backend": "flow.py"}, "edges": {"options": {"low": 50.0}}}
+    change_params(folders.project / "params.yaml", {"datasets": {"smoke": changes}})
+    stored = set(folders.project.glob(".store/*/*/edges.zip"))
+    printed = folders.python("-m", "pipeline", "run", "smoke", "--stage", "dataset", status=1)
+    assert f"{CANNY} was edited during the run" in printed
+    assert set(folders.project.glob(".store/*/*/edges.zip")) == stored

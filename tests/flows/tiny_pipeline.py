@@ -1,5 +1,7 @@
 """`python -m tests.flows.tiny_pipeline STAGE --dataset D`: like flows.stage, but with six fast stages for text files.
 
+With `run` in place of a stage, it is like `vid2vid run`.
+
 Each text file is a clip. Its text can make a stage wait or fail:
     slow ...    `clips` waits until a file `go` exists
     bad         `segmentation` raises InputError
@@ -8,13 +10,13 @@ Each text file is a clip. Its text can make a stage wait or fail:
 """
 
 import inspect
+import os
 import sys
 import time
 from pathlib import Path
 
 import pandas as pd
 
-from flows import stage
 from pipeline import fingerprint
 from pipeline.__main__ import main
 from pipeline.clips.sources import Item
@@ -52,10 +54,12 @@ def segmentation(clips: Path, out: Path) -> None:
 
 
 def optical_flow(clips: Path, out: Path) -> None:
+    with Path("workers.txt").open("a") as file:
+        print(os.getpid(), file=file)
     _write(out, _read(clips))
 
 
-def dataset(segmentation: Path, optical_flow: Path, out: Path) -> None:
+def dataset(clips: Path, segmentation: Path, optical_flow: Path, out: Path) -> None:
     _write(
         out,
         "".join(file.read_text() for folder in (segmentation, optical_flow) for file in sorted(folder.glob("*/text"))),
@@ -67,7 +71,7 @@ def quality_page(clips: Path, out: Path) -> None:
     (out / "index.html").write_text("all is well")  # the flows take a page without it for incomplete
 
 
-def train(dataset: Path, out: Path, device: str) -> None:
+def train(clips: Path, dataset: Path, out: Path, device: str) -> None:
     """Writes the sum of the process numbers, counted from 1."""
     import torch
     from accelerate import PartialState
@@ -89,6 +93,10 @@ def _write(folder: Path, text: str) -> None:
     (folder / "text").write_text(text)
 
 
+def nothing_is_missing(*_: object, **__: object) -> None:
+    pass
+
+
 class TinyStage(Stage):
     def parameters(self) -> dict[str, str]:
         return dict.fromkeys(inspect.signature(self.load()).parameters, "object")
@@ -105,12 +113,13 @@ for tiny_stage in (
     TinyStage("train", "tests.flows.tiny_pipeline:train", per="dataset", distributed=True),
 ):
     stages.STAGES[tiny_stage.name] = tiny_stage
-stage.MODULE = "tests.flows.tiny_pipeline"
 fingerprint.reached_modules = lambda *_: []
 plan.items_of = dry_run.items_of = lambda source, files: [
     Item(Path(file).stem, source.kind, (file,), {}) for file in files
 ]
-preflight.check = lambda *_: None
+preflight.check = preflight.check_stages = nothing_is_missing
 
 if __name__ == "__main__":
-    main(["stage", *sys.argv[1:]])
+    import tests.flows.tiny_pipeline  # noqa: F401  (other processes find the classes of its jobs under this name)
+
+    main(sys.argv[1:] if sys.argv[1] == "run" else ["stage", *sys.argv[1:]])

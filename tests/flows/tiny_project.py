@@ -61,6 +61,12 @@ class Project:
     def stage(self, name: str) -> subprocess.CompletedProcess[str]:
         return self.run("tests.flows.tiny_pipeline", name, "--dataset", DATASET)
 
+    def start_run(self, stage: str) -> subprocess.Popen[str]:
+        return self.start("tests.flows.tiny_pipeline", "run", DATASET, "--stage", stage)
+
+    def run_up_to(self, stage: str) -> subprocess.CompletedProcess[str]:
+        return self.run("tests.flows.tiny_pipeline", "run", DATASET, "--stage", stage)
+
     def manifest(self, stage: str) -> Path:
         return self.root / "data" / DATASET / stage / "manifest.csv"
 

@@ -3,7 +3,6 @@
 import threading
 from copy import copy
 from dataclasses import dataclass
-from functools import cache
 
 import cv2
 import numpy as np
@@ -32,7 +31,7 @@ def load(device: str = "cpu") -> Sam2:
         return _load(device)
 
 
-@cache
+@weights.cached_network
 def _load(device: str) -> Sam2:
     return Sam2.from_checkpoint(load_file(weights.path_of(WEIGHTS)), device)
 

@@ -118,14 +118,13 @@ def test_frames_too_small_for_the_image_generator_stop_a_run_at_its_start():
     preflight.require(["train_image_generator"], "smoke", changed(changes))
 
 
-def test_a_run_needs_only_what_its_target_needs(monkeypatch, capsys):
+def test_a_run_needs_only_what_its_target_needs(capsys):
     changes = {
         "train.vgg_weights": "torchvision-vgg19-imagenet1k_v1",
         "train.precision": "float16",
         "machine.devices": 8,
     }
-    monkeypatch.setenv(preflight.TARGETS, "dataset@smoke quality_page@smoke report@other")
-    preflight.check(STAGES["clips"], "smoke", changed(changes), preflight.targets_of_run("smoke"))
+    preflight.check(STAGES["clips"], "smoke", changed(changes), ["dataset", "quality_page"])
     assert capsys.readouterr().err == ""
     with pytest.raises(InputError, match=r"vgg19.*\n.*float16"):
         preflight.check(STAGES["clips"], "smoke", changed(changes), ["report"])

@@ -1,0 +1,60 @@
+"""Writes data/NAME.hashes.yaml, by which DVC notices edited weights, back-ends, palettes and code.
+
+It has a section for each stage, with the sha256 of each file that the stage's settings name.
+"""
+
+from collections.abc import Iterator
+from io import StringIO
+from pathlib import Path
+
+from ruamel.yaml import YAML
+
+from pipeline import fingerprint, params, paths, weights
+from pipeline.clips import raw_files
+from pipeline.engine.preflight import weights_in
+from pipeline.engine.stages import STAGES
+from pipeline.io import outputs
+from pipeline.params import yaml_file
+
+CODE = "edited_code"
+"""The section with the modules that differ from the released ones. In a clone, dvc.yaml lists the code itself."""
+
+
+def write(dataset: str, entry: params.Entry) -> None:
+    """A file that is missing here keeps its hash, because its results may have been pulled."""
+    table = paths.file_hashes(dataset)
+    before = yaml_file.read(table) if table.is_file() else None
+    hashes: dict[str, dict[str, str]] = {}
+    for stage in STAGES.values():
+        known = (before or {}).get(stage.name) or {}
+        files = {name: file for section in stage.settings() for name, file in named_files(entry, section)}
+        found = {name: _sha256(file) if file.exists() else known.get(name) for name, file in files.items()}
+        # those with a name in weights.csv are checked against it
+        hashes[stage.name] = {name: sha256 for name, sha256 in found.items() if sha256 and name not in weights.table()}
+    if Path.cwd() != paths.CHECKOUT:
+        hashes[CODE] = fingerprint.edited(fingerprint.all_modules())
+    if hashes != before:
+        yaml, text = YAML(typ="safe"), StringIO()
+        yaml.default_flow_style = False
+        yaml.dump(hashes, text)
+        with outputs.replacing(table) as new:
+            new.write_text(text.getvalue(), encoding="utf-8")
+
+
+def named_files(entry: params.Entry, section: str) -> Iterator[tuple[str, Path]]:
+    """Yields the weights, own back-ends and palette that a section names: as they are written, and where they are."""
+    for settings in entry.extra_maps.values() if section == "extra_maps" else [getattr(entry, section)]:
+        for _, name in weights_in(section, settings.model_dump()):
+            known = weights.table().get(name)
+            yield name, known.file if known else paths.here_or_included(name).expanduser()
+        if isinstance(settings, params.Backend) and settings.own_file:
+            yield settings.backend, settings.own_file
+    if section == "source" and (palette := params.palette_file(entry.source)):
+        yield "palette", palette
+
+
+def _sha256(path: Path) -> str:
+    """Takes a file or a folder. It is read again only after a change."""
+    files = sorted(filter(Path.is_file, path.rglob("*"))) if path.is_dir() else [path]
+    hashes = raw_files.remembered(lambda: {"files": [*map(fingerprint.file_sha256, files)]}, files, "sha256")
+    return fingerprint.key_of(hashes) if path.is_dir() else hashes["files"][0]
