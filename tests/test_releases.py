@@ -21,6 +21,7 @@ from safetensors.numpy import load_file
 import vid2vid
 from pipeline import paths
 from pipeline.engine import stage_outputs, store_admin, worker
+from pipeline.engine.job_kinds import kind_of
 from pipeline.engine.plan import Job, plan
 from pipeline.engine.stages import STAGES
 from pipeline.io import arrays, captions, manifest
@@ -148,7 +149,7 @@ def test_results_are_those_of_the_same_version(project, stored, stage):
         out = project / f"job{number}"
         out.mkdir()
         worker.call(job, out)
-        place = folder / job.name if STAGES[stage].folders else folder
+        place = kind_of(STAGES[stage]).folder(folder, job.name)
         computed |= {place / file.relative_to(out): file for file in out.rglob("*")}
     slack = TINY_NETWORKS if stage == "train" and stored != STREETS else 1.0
     if (str(stored), stage) == ("0.4.0-person", "clips"):

@@ -44,7 +44,7 @@ class Forecast:
         )
         # The size of a video says little about that of its frames.
         has_videos = any(
-            job.stage.per == "item" and len(job.arguments["item"].files) == 1 for job in self._waiting.values()
+            len(job.arguments["item"].files) == 1 for job in self._waiting.values() if "item" in job.arguments
         )
         if least > free and not has_videos:
             raise InputError(f"{problem}: free some, or see Disk space in docs/guide/paper.md; finished work is kept")
@@ -53,7 +53,7 @@ class Forecast:
 
 
 def _input_bytes(job: Job) -> int:
-    if job.stage.per == "item":
+    if "item" in job.arguments:
         files = [job.arguments["root"] / file for file in job.arguments["item"].files]
     else:
         files = [*job.arguments["clips"].glob("frames.*")] if "clips" in job.arguments else []

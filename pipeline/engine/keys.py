@@ -7,7 +7,7 @@ If a stage uses torch, the device and the number of threads count, too. But they
 data set. So a result that was finished with others is kept, and an unfinished training goes on.
 """
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Iterator
 from functools import cached_property
 from itertools import chain, product
 from pathlib import Path
@@ -15,14 +15,11 @@ from typing import Any, NamedTuple
 
 from pipeline import applications, fingerprint, params, paths, weights
 from pipeline.clips import sources
-from pipeline.clips.sources import Item
-from pipeline.engine import extra_maps, preflight, stage_outputs
-from pipeline.engine.stages import STAGES, Stage
-from pipeline.errors import InputError
+from pipeline.engine import preflight, stage_outputs
+from pipeline.engine.job_kinds import Inputs
+from pipeline.engine.stages import Stage
 from pipeline.extraction import backends
 from pipeline.fingerprint import key_of, keys_with
-from pipeline.io import manifest
-from pipeline.io.manifest import Row
 from pipeline.io.store import Store
 from pipeline.older_releases.keys import version_in_key
 from pipeline.params.file import Params
@@ -31,9 +28,6 @@ from pipeline.params.section import MOST_THREADS
 from pipeline.params.tasks import Application
 
 DEVICES = ("cpu", "cuda")
-
-Inputs = dict[str, Any]
-"""What a job reads, as keys of earlier results or hashes of raw files."""
 
 
 class Version(NamedTuple):
@@ -47,6 +41,7 @@ class Keys:
     def __init__(self, stage: Stage, dataset: str, all_params: Params, store: Store, extra_map: str = "") -> None:
         entry, machine = all_params.entry(dataset), all_params.machine
         self.stage, self.dataset, self.store = stage, dataset, store
+        self.all_params, self.entry = all_params, entry
         names = entry.extra_maps if stage.per == "map" and not extra_map else ()
         self.of_maps = {name: Keys(stage, dataset, all_params, store, name) for name in names}
         """Each extra map has its own back-end, and so its own keys."""
@@ -189,69 +184,3 @@ def _chosen_modules(stage: Stage, entry: params.Entry, sections: dict[str, param
         return {entry.source.kind: sources.module_name(entry.source.kind)}
     chosen = (one for one in sections.values() if isinstance(one, params.Backend))
     return {one.backend: backends.module_of(one) for one in chosen if one.backend}
-
-
-def inputs_of_item(item: Item, hashes: Mapping[str, str]) -> Inputs:
-    """`hashes`: the sha256 of each raw file."""
-    return {
-        "name": item.name,
-        "files": [hashes[file] for file in item.files],
-        "truth": {name: {t: hashes[file] for t, file in found.items()} for name, found in item.truth.items()},
-        "parameters": item.parameters,
-        "problem": item.problem,
-    }
-
-
-def inputs_of_jobs(
-    stage: Stage, entry: params.Entry, clips: list[Row], manifests: dict[str, list[Row]], own_labels: dict[str, str]
-) -> dict[str, Inputs]:
-    """Returns the inputs of each job by its name, for all stages but `clips` and `extra_maps`.
-
-    `manifests`: those of the stages that it reads. `own_labels`: the sha256 of each file in data/NAME.labels.
-    """
-    keys = {read: {row["clip"]: row["key"] for row in rows} for read, rows in manifests.items()}
-    if keys.pop("extra_maps", None) is not None and entry.extra_inputs:
-        keys["extra_maps"] = extra_maps.keys_of_clips(manifests["extra_maps"])
-
-    def keys_of(names: Collection[str]) -> Inputs:
-        return {read: {name: key for name, key in results.items() if name in names} for read, results in keys.items()}
-
-    if stage.per == "clip":
-        if entry.segmentation.backend == "given":
-            keys.pop("segmentation_model", None)  # given labels do not depend on the model
-        chosen = [row["clip"] for row in clips if row["split"] == "test" or not stage.only_test]
-        return {clip: _inputs_of_clip(clip, keys) for clip in chosen}
-    if stage.per == "split":
-        clips_of = {split: {row["clip"] for row in clips if row["split"] == split} for split in ("train", "test")}
-        return {split: {**keys_of(names), "split": split} for split, names in clips_of.items()}
-    if stage.per == "method":
-        models = {name: keys.pop(name) for name in stage.models(entry)}
-        of_all = keys_of({row[column] for row in clips for column in ("clip", "split")})
-        return {
-            f"{method}-{seed}": {**of_all, "method": method, "seed": seed, **_start_of(method, seed, entry, models)}
-            for method, seed in product(entry.tables.methods, entry.tables.seeds)
-        }
-    train = [row for row in clips if row["split"] == "train"]
-    used = {"all": clips, "train": train, "labelled": [row for row in train if row["labelled"]] or train}[stage.uses]
-    # A result has the name of its clip, split or method, or WHOLE.
-    names = {manifest.WHOLE, *(row[column] for row in used for column in ("clip", "split")), *keys.get("methods", ())}
-    drawn = {"own_labels": own_labels} if own_labels and stage.takes("own_labels") else {}
-    return {manifest.WHOLE: {**keys_of(names), **drawn}}
-
-
-def _start_of(method: str, seed: int, entry: params.Entry, models: Inputs) -> Inputs:
-    """Returns what `tables.from_train` adds to the inputs of a method. `models`: the keys of the trained ones."""
-    taken = {name: models[name] for name in entry.models_for(method, seed)}
-    if entry.tables.from_train and params.continues_frames(method):
-        taken["first_frame"] = entry.synthesize.first_frame
-    return taken
-
-
-def _inputs_of_clip(clip: str, keys: dict[str, dict[str, str]]) -> Inputs:
-    inputs: Inputs = {}
-    for read, results in keys.items():
-        if STAGES[read].clip_by_clip and clip not in results:
-            advice = "run it again with `dvc repro --force --single-item`"
-            raise InputError(f"the stage {read} did not make the clip {clip}: {advice}")
-        inputs[read] = results[clip] if STAGES[read].clip_by_clip else results
-    return inputs

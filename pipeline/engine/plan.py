@@ -1,22 +1,22 @@
-"""Plans the jobs of a stage: one for each source item, clip, split or method, or one for the whole data set."""
+"""Plans the jobs of a stage, for a run, a dry run and a trial alike. job_kinds.py has what differs between stages."""
 
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 from pipeline import launch, params, paths
 from pipeline.clips import raw_files
-from pipeline.clips.sources import Item, items_of
-from pipeline.conditions.maps import Maps
-from pipeline.engine import extra_maps, preflight, split_leaks, store_admin
-from pipeline.engine.keys import Inputs, Keys, inputs_of_item, inputs_of_jobs
+from pipeline.engine import preflight, store_admin
+from pipeline.engine.job_kinds import Inputs, Upstream, kind_of
+from pipeline.engine.keys import Keys
 from pipeline.engine.stages import STAGES, Stage, input_folders
 from pipeline.errors import InputError
 from pipeline.io import manifest
 from pipeline.io.store import Store
 from pipeline.params.file import Params
-from pipeline.progress import notice, notice_all
+from pipeline.params.tasks import require_ability
 
 GPU_LIBRARIES = {"torch", "pyopenpose"}
 
@@ -56,108 +56,70 @@ class Job:
         return self.arguments.get("device") == "cuda" and not GPU_LIBRARIES.isdisjoint(self.libraries)
 
 
-class Plan(NamedTuple):
-    jobs: list[Job]
-    keys: Keys
-    inputs: dict[str, Inputs]
-    """By the name of the job."""
+class Plan:
+    def __init__(self, keys: Keys, upstream: Upstream) -> None:
+        """Raises InputError if the stage cannot run."""
+        stage, dataset = keys.stage, keys.dataset
+        if stage.dvc_file == paths.TABLES_DVC_YAML:
+            require_ability(keys.entry.task, "tables", dataset)
+        if not any(row["split"] == "test" for row in upstream.clips):
+            preflight.check_without_tests(stage, dataset)
+        self.keys = keys
+        self.kind = kind_of(stage)(stage, dataset, keys.all_params, upstream)
+        self.inputs = self.kind.inputs()
+        self.chosen = {name: keys.of_job(one).choose(one) for name, one in self.inputs.items()}
+        """The inputs and the key of each job, by its name."""
+        self.results = [self.kind.result(name, key) for name, key in self.chosen.items()]
+        """Plans with equal results give the same output."""
 
-
-MakeJob = Callable[[str, Inputs, dict[str, Any]], Job]
-"""Makes a job from its name, its inputs, and arguments for the stage's function."""
+    @cached_property
+    def jobs(self) -> list[Job]:
+        make_job = _job_maker(self.keys)
+        return [
+            make_job(name, self.chosen[name], inputs, self.kind.arguments(name, inputs))
+            for name, inputs in self.inputs.items()
+        ]
 
 
 def plan(stage: Stage, dataset: str, all_params: Params, store: Store) -> Plan:
-    """Raises InputError if the stage cannot run."""
+    """Plans a stage from the outputs of earlier ones, and from the last scan. Raises InputError if it cannot run."""
     all_params.require(dataset)
-    for name in stage.models(all_params.entry(dataset)):
-        _require_current(STAGES[name], dataset, all_params, store)
-    if stage.per == "item":
-        inputs, arguments = _from_raw_files(dataset, all_params)
-    elif stage.per == "map":
-        entry, clips = all_params.entry(dataset), paths.stage(dataset, "clips")
-        files = raw_files.read(paths.files_table(dataset)) if params.raw_path(entry.source) else {}
-        inputs, arguments = extra_maps.jobs(entry, manifest.clips(clips), clips.resolve(), files)
-    else:
-        inputs, arguments = jobs_on_results(stage, dataset, all_params, input_folders(stage, dataset, all_params))
+    for name in stage.models(all_params.entry(dataset)):  # plain `dvc repro` does not know that it needs them
+        training = plan(STAGES[name], dataset, all_params, store)
+        if training.keys.version_in_use(training.inputs[manifest.WHOLE]) is None:
+            raise InputError(
+                f"the tables take the model of {name}@{dataset}, which is not up to date: "
+                f"`vid2vid run {dataset} --stage tables` runs both"
+            )
+    upstream = Upstream.read(stage, dataset, input_folders(stage, dataset, all_params))
+    if kind_of(stage).reads_raw_files and params.raw_path(all_params.entry(dataset).source):
+        upstream = replace(upstream, raw=_raw_hashes(dataset))
+    return Plan(Keys(stage, dataset, all_params, store), upstream)
+
+
+def _raw_hashes(dataset: str) -> dict[str, str]:
+    hashes = raw_files.read(paths.files_table(dataset))
+    if hashes and not any(hashes.values()):  # `new --for diffusion` has only listed the files
+        hashes, _ = raw_files.divided(store_admin.list_raw_files(dataset))
+    return hashes
+
+
+def job_maker(
+    stage: Stage, dataset: str, all_params: Params, store: Store
+) -> Callable[[str, Inputs, dict[str, Any]], Job]:
+    """Returns a function that makes a job outside of any plan, from its name, its inputs and its arguments."""
     keys = Keys(stage, dataset, all_params, store)
-    make_job = _job_maker(keys, all_params)
-    return Plan([make_job(name, inputs[name], arguments[name]) for name in inputs], keys, inputs)
+    make_job = _job_maker(keys)
+    return lambda name, inputs, arguments: make_job(name, keys.of_job(inputs).choose(inputs), inputs, arguments)
 
 
-def _require_current(training: Stage, dataset: str, all_params: Params, store: Store) -> None:
-    """Plain `dvc repro` does not know that the tables need this training."""
-    inputs, _ = jobs_on_results(training, dataset, all_params, input_folders(training, dataset, all_params))
-    if Keys(training, dataset, all_params, store).version_in_use(inputs[manifest.WHOLE]) is None:
-        raise InputError(
-            f"the tables take the model of {training.name}@{dataset}, which is not up to date: "
-            f"`vid2vid run {dataset} --stage tables` runs both"
-        )
-
-
-def _from_raw_files(dataset: str, all_params: Params) -> tuple[dict[str, Inputs], dict[str, dict[str, Any]]]:
-    """Returns the inputs and the arguments of each job."""
-    entry = all_params.entry(dataset)
-    files = raw_files.read(paths.files_table(dataset)) if params.raw_path(entry.source) else {}
-    if files and not any(files.values()):  # `new --for diffusion` has only listed them
-        files, _ = raw_files.divided(store_admin.list_raw_files(dataset))
-    items = items_of(entry.source, sorted(files))
-    preflight.check_items(items, dataset, all_params)
-    if warning := preflight.missing_split(items, dataset, ["training"]):
-        notice(warning)
-    if unhashed := [file for item in items for file in item.all_files if not files[file]]:
-        raise InputError(f"{unhashed[0]} was left out at the last scan: run `vid2vid scan {dataset}`")
-    notice_all(split_leaks.copies(items, files) if entry.has_maps else ())
-    return jobs_on_items(items, files)
-
-
-def jobs_on_items(items: list[Item], hashes: dict[str, str]) -> tuple[dict[str, Inputs], dict[str, dict[str, Any]]]:
-    """Returns the inputs and the arguments of each job. `hashes`: those of the raw files."""
-    return {item.name: inputs_of_item(item, hashes) for item in items}, {item.name: {"item": item} for item in items}
-
-
-def jobs_on_results(
-    stage: Stage, dataset: str, all_params: Params, folders: dict[str, Path]
-) -> tuple[dict[str, Inputs], dict[str, dict[str, Any]]]:
-    """Returns the inputs and the arguments of each job. `folders`: the outputs of the stages that it reads."""
-    entry = all_params.entry(dataset)
-    clips = manifest.clips(folders["clips"])
-    if not any(row["split"] == "test" for row in clips):
-        preflight.check_without_tests(stage, dataset)
-    folders = {name: folder.resolve() for name, folder in folders.items()}
-    manifests = {name: manifest.read(folder) for name, folder in folders.items()}
-    drawn = raw_files.read_own_labels(dataset) if stage.takes("own_labels") else {}
-    inputs = inputs_of_jobs(stage, entry, clips, manifests, drawn)
-    extra = {name: folders["extra_maps"] / name for name in entry.extra_inputs if "extra_maps" in folders}
-    picture = None if entry.has_maps else folders.get("clips")
-    maps = Maps(**{name: folders.get(name) for name in params.MAPS}, **extra, picture=picture)
-    common = {**dict.fromkeys(stage.reads()), **folders, "maps": maps}
-    common["own_labels"] = paths.own_labels(dataset).resolve() if drawn else None
-
-    def arguments(job: str) -> dict[str, Any]:
-        if stage.per == "clip":
-            of_clip = {name: folder / job for name, folder in folders.items() if STAGES[name].clip_by_clip}
-            return common | of_clip | {"maps": maps.of(job)}
-        own: dict[str, Any] = {name: inputs[job][name] for name in ("split", "method", "seed") if name in inputs[job]}
-        if stage.takes("models") and entry.tables.from_train:
-            own["models"] = {name: folders[name] for name in entry.models_for(own["method"], own["seed"])}
-        return common | own
-
-    return inputs, {job: arguments(job) for job in inputs}
-
-
-def job_maker(stage: Stage, dataset: str, all_params: Params, store: Store) -> MakeJob:
-    """For jobs that are not part of a plan, such as trials."""
-    return _job_maker(Keys(stage, dataset, all_params, store), all_params)
-
-
-def _job_maker(keys: Keys, all_params: Params) -> MakeJob:
+def _job_maker(keys: Keys) -> Callable[[str, str, Inputs, dict[str, Any]], Job]:
     """Computes what all jobs of a stage share."""
     if keys.of_maps:
-        makers = {name: _job_maker(own, all_params) for name, own in keys.of_maps.items()}
-        return lambda name, inputs, arguments: makers[inputs["map"]](name, inputs, arguments)
-    stage, dataset, store = keys.stage, keys.dataset, keys.store
-    entry, device = all_params.entry(dataset), all_params.machine.device
+        makers = {name: _job_maker(own) for name, own in keys.of_maps.items()}
+        return lambda name, key, inputs, arguments: makers[inputs["map"]](name, key, inputs, arguments)
+    stage, dataset, store, all_params = keys.stage, keys.dataset, keys.store, keys.all_params
+    entry, device = keys.entry, all_params.machine.device
     called = stage.for_application(entry.application)
     passed = called.parameters() | (stage.parameters() if called.takes("others") else {})
     root = raw_files.root(params.raw_path(entry.source) or Path()).resolve()
@@ -166,8 +128,7 @@ def _job_maker(keys: Keys, all_params: Params) -> MakeJob:
     is_alone = launch.this_process().world_size == 1
     processes = preflight.training_processes(stage.name, dataset, all_params) if stage.distributed and is_alone else 1
 
-    def make_job(name: str, inputs: Inputs, arguments: dict[str, Any]) -> Job:
-        key = keys.choose(inputs)
+    def make_job(name: str, key: str, inputs: Inputs, arguments: dict[str, Any]) -> Job:
         offered = {
             **arguments,
             **keys.sections,

@@ -7,7 +7,9 @@ from typing import Any
 
 from pipeline import params, paths
 from pipeline.engine import stage_outputs
-from pipeline.engine.keys import Inputs, Keys
+from pipeline.engine.job_kinds import Inputs
+from pipeline.engine.keys import Keys
+from pipeline.engine.plan import Plan
 from pipeline.engine.stages import STAGES, Stage
 from pipeline.fingerprint import file_sha256, key_of
 from pipeline.io import outputs
@@ -29,15 +31,15 @@ class Record:
     """The hashes of edited modules."""
 
     @classmethod
-    def of(cls, keys: Keys, entry: params.Entry, inputs: dict[str, Inputs], results: list[str]) -> "Record":
-        """`inputs`: those of all jobs. `results`: their keys."""
-        settings = entry.model_dump(mode="json", include=set(keys.stage.settings()))
+    def of(cls, plan: Plan) -> "Record":
+        keys = plan.keys
+        settings = keys.entry.model_dump(mode="json", include=set(keys.stage.settings()))
         edited: dict[str, str] = {}
         files: dict[str, str] = {}
         for own in (keys, *keys.of_maps.values()):
             edited |= own.shared.get("edited", {})
-            files |= _files(own, entry)
-        return cls(sorted(results), settings, _hashes(keys.stage, inputs), files, edited)
+            files |= _files(own)
+        return cls(sorted(plan.chosen.values()), settings, _hashes(keys.stage, plan.inputs), files, edited)
 
     @classmethod
     def last(cls, stage: Stage, dataset: str, store: Store) -> "Record | None":
@@ -73,10 +75,10 @@ def _hashes(stage: Stage, inputs: dict[str, Inputs]) -> dict[str, str]:
     return {name: key_of({name: sorted(results[name])})[:16] for name in results}
 
 
-def _files(keys: Keys, entry: params.Entry) -> dict[str, str]:
+def _files(keys: Keys) -> dict[str, str]:
     found = {keys.weights()[setting]: sha256 for setting, sha256 in keys.shared["weights"].items()}
     if "own_file" in keys.shared:
         found[keys.backend] = keys.shared["own_file"]
-    if keys.stage.per == "item" and (palette := params.palette_file(entry.source)):
+    if "source" in keys.stage.settings() and (palette := params.palette_file(keys.entry.source)):
         found[str(palette)] = file_sha256(palette)
     return found

@@ -4,7 +4,8 @@ import shutil
 from contextlib import suppress
 
 from pipeline import params, paths
-from pipeline.engine.keys import Inputs, Keys
+from pipeline.engine.job_kinds import Inputs
+from pipeline.engine.keys import Keys
 from pipeline.io.store import InUse
 from pipeline.progress import notice
 from pipeline.training.phase_cache import OTHER_MACHINE, PhaseCache, saved_step

@@ -4,32 +4,31 @@ output folder.
 
 import shutil
 import time
-from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import contextmanager
 from copy import copy
 from dataclasses import dataclass
 from itertools import groupby
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any
 
-from pipeline import params, paths
-from pipeline.clips import clip_table, raw_files
-from pipeline.engine import dispatch, extra_maps, preflight, raw_changes, resuming
+from pipeline import paths
+from pipeline.clips import clip_table
+from pipeline.engine import dispatch, preflight, raw_changes, resuming
 from pipeline.engine.dispatch import Observer
 from pipeline.engine.dry_run import causes
 from pipeline.engine.parts import with_parts
 from pipeline.engine.plan import Job, Plan, plan
+from pipeline.engine.publish import AllLeftOut, publish
 from pipeline.engine.records import Record
-from pipeline.engine.stage_outputs import clips_of_item, require_complete
-from pipeline.engine.stages import STAGES, Stage, is_unused, skip_if_unused
+from pipeline.engine.stage_outputs import require_complete
+from pipeline.engine.stages import STAGES, Target, is_unused, skip_if_unused
 from pipeline.engine.worker import Outcome, call
 from pipeline.errors import InputError, one_line, some_names, storage_problem
-from pipeline.io import captions, manifest
-from pipeline.io.outputs import UNFINISHED
+from pipeline.io import manifest
 from pipeline.io.store import ALL_RESULTS, InUse, Store
-from pipeline.params.file import Params, load
+from pipeline.params.file import load
+from pipeline.progress import notice_all
 
 
 @dataclass(frozen=True)
@@ -75,86 +74,74 @@ def run(stage_name: str, dataset: str, observer: Observer | None = None, *, is_c
     """
     if skip_if_unused(stage_name, dataset):
         return Summary(stage_name, dataset, 0, 0, [], 0.0)
-    stage, folder, store = STAGES[stage_name], paths.stage(dataset, stage_name), Store(paths.store())
-    with _alone(f"{stage_name}@{dataset}", folder, store):
-        start, all_params = time.monotonic(), load(paths.PARAMS)
-        try:
-            begun = plan(stage, dataset, all_params, store)
-        except InputError:
-            if not is_checked:  # it has the better message
-                preflight.check(stage, dataset, all_params, targets=None)
-            raise
-        jobs, keys, inputs = begun
-        missing = [job for job in jobs if not job.is_stored()]
-        if (missing or not jobs) and not is_checked:
-            preflight.check(stage, dataset, all_params, targets=None)
-        planned = store.root / "planned" / f"{stage_name}@{dataset}"
-        if missing:
-            require_complete([*stage.reads(), *stage.models(all_params.entry(dataset))], dataset)
-            # If the stage fails, `store prune` must keep what is finished.
-            manifest.write(planned, [{"clip": job.name, "key": job.key} for job in jobs])
-        for job in missing if stage.takes("work") else ():
-            resuming.take_over(keys, inputs[job.name], job.key)
-        observer = observer or Observer()
-        missing = [with_parts(job, dataset) if job.key_parts else job for job in missing]
+    target, store = Target(stage_name, dataset), Store(paths.store())
+    with _alone(str(target), target.folder, store):
+        start = time.monotonic()
+        planned, missing = _plan_and_check(target, store, is_checked=is_checked)
+        unfinished = store.root / "planned" / str(target)
         outcomes = []
-        with raw_changes.refused(missing, dataset, all_params.entry(dataset).source):
-            # extra maps take turns, because their back-ends may need other devices
-            for extra_map, own in groupby(missing, lambda job: job.arguments.get("name", "")):
-                title, stored = f"{stage_name}@{dataset} {extra_map}".strip(), len(jobs) - len(missing)
-                outcomes += dispatch.compute(title, [*own], all_params.machine, observer, stored, folder)
-        computed = sum(outcome.state == "computed" for outcome in outcomes)
-        failed = [outcome for outcome in outcomes if outcome.state == "failed"]
-        reused = len(jobs) - computed - len(failed)
-        bad = tuple(outcome for outcome in failed if outcome.is_bad_footage)
-        advice = preflight.advice_to_leave_out(len(bad), len(jobs), dataset, all_params)
-        if bad and len(bad) == len(failed) and all_params.entry(dataset).clips.may_leave_out(len(bad), len(jobs)):
-            failed = []
-        if failed:
-            return Summary(stage_name, dataset, computed, reused, failed, time.monotonic() - start, advice=advice)
         if missing:
-            all_params = _require_unchanged(begun, all_params)
-        entry = all_params.entry(dataset)
-        try:
-            left_out = publish(stage, jobs, store, folder, bad, entry)
-        except AllLeftOut as error:
-            table = paths.RUNS / f"{stage_name}-{dataset}.left_out.csv"
-            manifest.write_table(table, error.rows, list(error.rows[0]))
-            raise InputError(f"{error}; {table} lists them") from None
-        if stage.per == "item" and isinstance(source := entry.source, params.VideoFiles):
-            videos = {job.name: job.arguments["item"].files[0] for job in jobs}
-            files = [*raw_files.read(paths.files_table(dataset))] if source.caption_tables else []
-            captions.write(folder, raw_files.root(paths.raw(source.path)), videos, files)
-        Record.of(keys, entry, inputs, [job.key for job in jobs]).save(stage, dataset, store)
-        shutil.rmtree(planned, ignore_errors=True)
-        if stage.per == "item":
-            clip_table.write(dataset)
-        return Summary(stage_name, dataset, computed, reused, [], time.monotonic() - start, left_out, bad)
+            manifest.write(unfinished, planned.results)  # if the stage fails, `store prune` must keep what is finished
+            outcomes = _compute(planned, missing, observer or Observer())
+        num_jobs, computed = len(planned.jobs), sum(outcome.state == "computed" for outcome in outcomes)
+        failed = [outcome for outcome in outcomes if outcome.state == "failed"]
+        reused = num_jobs - computed - len(failed)
+        bad = tuple(outcome for outcome in failed if outcome.is_bad_footage)
+        if failed and (len(bad) < len(failed) or not planned.keys.entry.clips.may_leave_out(len(bad), num_jobs)):
+            advice = preflight.advice_to_leave_out(len(bad), num_jobs, dataset, planned.keys.all_params)
+            return Summary(*target, computed, reused, failed, time.monotonic() - start, advice=advice)
+        left_out = _publish(_planned_again(planned) if missing else planned, target, bad)
+        shutil.rmtree(unfinished, ignore_errors=True)
+        return Summary(*target, computed, reused, [], time.monotonic() - start, left_out, bad)
 
 
-def _require_unchanged(begun: Plan, before: Params) -> Params:
-    """Returns the present settings. Raises InputError if they, or the inputs, now ask for other results.
+def _plan_and_check(target: Target, store: Store, *, is_checked: bool) -> tuple[Plan, list[Job]]:
+    """Returns the plan, and its jobs without a result. Only these need footage and libraries."""
+    stage, all_params = STAGES[target.stage], load(paths.PARAMS)
+    try:
+        planned = plan(stage, target.dataset, all_params, store)
+        missing = [job for job in planned.jobs if not job.is_stored()]
+    except InputError:
+        if not is_checked:  # it has the better message
+            preflight.check(stage, target.dataset, all_params, targets=None)
+        raise
+    if (missing or not planned.jobs) and not is_checked:
+        preflight.check(stage, target.dataset, all_params, targets=None)
+    notice_all(planned.kind.warnings())
+    return planned, missing
+
+
+def _compute(planned: Plan, missing: list[Job], observer: Observer) -> list[Outcome]:
+    keys = planned.keys
+    stage, target = keys.stage, Target(keys.stage.name, keys.dataset)
+    require_complete([*stage.reads(), *stage.models(keys.entry)], keys.dataset)
+    for job in missing if stage.takes("work") else ():
+        resuming.take_over(keys, planned.inputs[job.name], job.key)
+    jobs = [with_parts(job, keys.dataset) if job.key_parts else job for job in missing]
+    outcomes, reused = [], len(planned.jobs) - len(jobs)
+    with raw_changes.refused(jobs, keys.dataset, keys.entry.source):
+        # extra maps take turns, because their back-ends may need other devices
+        for extra_map, own in groupby(jobs, lambda job: job.arguments.get("name", "")):
+            title = f"{target} {extra_map}".strip()
+            outcomes += dispatch.compute(title, [*own], keys.all_params.machine, observer, reused, target.folder)
+    return outcomes
+
+
+def _planned_again(begun: Plan) -> Plan:
+    """Plans with the present settings and inputs. Raises InputError if these ask for other results.
 
     DVC reads both after the stage, and would record them for results that were made with the earlier ones.
     """
-    stage, dataset, store = begun.keys.stage, begun.keys.dataset, begun.keys.store
-
-    def results(one: Plan, all_params: Params) -> list[dict[str, Any]]:
-        rows = [{"clip": job.name, "key": job.key} for job in one.jobs]
-        return extra_maps.with_use(rows, all_params.entry(dataset)) if stage.per == "map" else rows
-
-    def record(one: Plan, all_params: Params) -> Record:
-        return Record.of(one.keys, all_params.entry(dataset), one.inputs, [])
-
+    stage, dataset = begun.keys.stage, begun.keys.dataset
     try:
         all_params = copy(load(paths.PARAMS))
-        all_params.machine = before.machine  # a finished result keeps its device and its threads
+        all_params.machine = begun.keys.all_params.machine  # a finished result keeps its device and its threads
         if is_unused(stage.name, dataset, all_params):
             raise InputError(f"{dataset} no longer uses it")
-        now = plan(stage, dataset, all_params, store)
-        if results(now, all_params) == results(begun, before):
-            return all_params
-        found = causes.found(now.keys, all_params.entry(dataset), record(begun, before), record(now, all_params), {})
+        now = plan(stage, dataset, all_params, begun.keys.store)
+        if now.results == begun.results:
+            return now
+        found = causes.found(now.keys, Record.of(begun), Record.of(now), {})
         change = some_names(found) or "its inputs or its version are different"
     except InputError as error:
         change = one_line(error)
@@ -162,6 +149,20 @@ def _require_unchanged(begun: Plan, before: Params) -> Params:
         f"{stage.name}@{dataset} is not recorded, because of a change while it ran: {change}; "
         "its result is kept in the store, so run again"
     )
+
+
+def _publish(planned: Plan, target: Target, bad_footage: tuple[Outcome, ...]) -> int:
+    """Returns the number of clips that could not be used."""
+    try:
+        left_out = publish(planned, target.folder, bad_footage)
+    except AllLeftOut as error:
+        table = paths.RUNS / f"{target.stage}-{target.dataset}.left_out.csv"
+        manifest.write_table(table, error.rows, list(error.rows[0]))
+        raise InputError(f"{error}; {table} lists them") from None
+    Record.of(planned).save(planned.keys.stage, target.dataset, planned.keys.store)
+    if target.stage == "clips":
+        clip_table.write(target.dataset)
+    return left_out
 
 
 @contextmanager
@@ -188,83 +189,3 @@ def take_part(stage_name: str, dataset: str) -> None:
         if not job.is_stored():
             with TemporaryDirectory() as out:
                 call(job, Path(out))
-
-
-class AllLeftOut(InputError):
-    def __init__(self, rows: list[dict[str, Any]]) -> None:
-        # without `frames 0 to 29: `
-        reasons = Counter(row["reason"].partition(": ")[2] or row["reason"] for row in rows)
-        most_common = "; ".join(f"{count}: {reason}" for reason, count in reasons.most_common(5))
-        super().__init__(f"every clip is left out ({most_common})")
-        self.rows = rows
-
-
-def publish(
-    stage: Stage, jobs: list[Job], store: Store, folder: Path, bad: Sequence[Outcome], entry: params.Entry
-) -> int:
-    """Links all results to the output folder and writes its manifest.
-
-    Returns the number of clips that could not be used.
-    """
-    problems = {outcome.name: outcome.problem for outcome in bad}
-    sequences = [
-        {"item_key": job.key, "clip": job.name, "split": "", "num_frames": 0, "reason": problems[job.name]}
-        for job in jobs
-        if job.name in problems
-    ]
-    jobs = [job for job in jobs if job.name not in problems]
-    left_out = [*sequences, *_left_out(stage, jobs, store)]
-    if stage.per == "item":
-        rows = [row for job in jobs for row in clips_of_item(store, job.key)]
-    else:
-        rows = [{"clip": job.name, "key": job.key} for job in jobs]
-    if left_out and not rows:
-        raise AllLeftOut(left_out)
-    with _replacing(folder) as new:
-        for job in jobs:
-            store.link(job.key, new / job.name if stage.folders else new)
-            # These tables are about a single job. Their rows are in the manifest and in left_out.csv.
-            for table in (paths.clips_table(new), paths.clips_left_out(new)):
-                table.unlink(missing_ok=True)
-        if left_out:
-            manifest.write_table(paths.left_out(new), left_out, list(left_out[0]))
-        if stage.per == "map":
-            extra_maps.describe(new, manifest.clips(folder.with_name("clips")), entry)
-            rows = extra_maps.with_use(rows, entry)
-        if stage.per == "split" and entry.extra_maps:  # outside of all keys, so that a further map trains nothing again
-            (new / paths.EXTRA_MAPS).write_text("\n".join(sorted(entry.extra_maps)))
-        manifest.write(new, rows)
-    return len(left_out) - len(sequences)
-
-
-@contextmanager
-def _replacing(folder: Path) -> Iterator[Path]:
-    """Yields an empty folder, which takes the place of `folder` at the end of the block.
-
-    Unlike `outputs.replacing`, it does not flush thousands of files that are on the disk already, and it removes what
-    a killed run has left.
-    """
-    folder = folder.resolve()
-    beside = folder.with_name(UNFINISHED + folder.name)
-    new, old = beside / "new", beside / "old"
-    shutil.rmtree(beside, ignore_errors=True)
-    new.mkdir(parents=True)
-    try:
-        yield new
-        if folder.exists():
-            folder.rename(old)
-        new.rename(folder)
-    finally:
-        if old.exists() and not folder.exists():
-            old.rename(folder)
-        shutil.rmtree(beside, ignore_errors=True)
-
-
-def _left_out(stage: Stage, jobs: list[Job], store: Store) -> list[dict[str, Any]]:
-    """Returns the clips that could not be used, with the reasons.
-
-    `item_key` keeps `store prune` from removing the item's result.
-    """
-    tables = ((job, paths.clips_left_out(store.path(job.key))) for job in jobs)
-    rows = [(job, row) for job, table in tables if table.is_file() for row in manifest.table(table)]
-    return [{"item_key": job.key, **row} if stage.per == "item" else row for job, row in rows]

@@ -7,9 +7,9 @@ from pathlib import Path
 from typing import Any
 
 from pipeline import paths
+from pipeline.engine.job_kinds import kind_of
 from pipeline.engine.stages import STAGES, Stage
 from pipeline.errors import InputError
-from pipeline.fingerprint import key_of
 from pipeline.io import dvc_lock, manifest
 from pipeline.io.folders import is_hidden
 from pipeline.io.manifest import Row
@@ -52,13 +52,13 @@ def unusable_items(folder: Path) -> set[str]:
     return set()
 
 
-def clips_of_item(store: Store, item_key: str) -> list[Row]:
-    """Returns rows for the manifest. The key of a clip is derived from that of its item, unless it has its own."""
-    rows = []
-    for row in manifest.table(paths.clips_table(store.path(item_key))):
-        key = row.pop("key", "") or key_of({"item": item_key, "clip": row["clip"]})
-        rows.append({"clip": row["clip"], "key": key, "item_key": item_key, **row})
-    return rows
+def rows_by_key(folder: Path) -> dict[str, list[Row]]:
+    """Returns the rows of the manifest for each result in an output folder. A source item has any number of them."""
+    rows = rows_in(folder)
+    found: dict[str, list[Row]] = {key: [] for key in keys_in(folder)} if rows else {}
+    for row in rows or ():
+        found[row.get("item_key") or row["key"]].append(row)
+    return found
 
 
 def is_whole(stage: Stage, dataset: str) -> bool:
@@ -78,13 +78,12 @@ def require_complete(stages: Iterable[str], dataset: str) -> None:
 
 
 def _has_files(stage: Stage, folder: Path, rows: list[Row]) -> bool:
-    if stage.per == "split":  # these results have no folders
-        return True
     return all(is_complete(_place(stage, folder, row), stage.files) for row in rows)
 
 
 def _place(stage: Stage, folder: Path, row: Row) -> Path:
-    return folder if stage.per == "dataset" else folder / row["clip"]
+    """Returns the folder with the files of a row of the manifest."""
+    return folder / row["clip"] if "item_key" in row else kind_of(stage).folder(folder, row["clip"])
 
 
 def in_lock(stage: Stage, dataset: str) -> dict[str, Any]:
@@ -108,13 +107,10 @@ def _size(path: Path) -> int:
 def pulled_results(stage: Stage, dataset: str, store: Store) -> dict[str, list[Row]]:
     """Returns the whole results that are in the output but not in the store, as after `dvc pull`, with their rows."""
     folder = paths.stage(dataset, stage.name)
-    rows = rows_in(folder)
-    if stage.per == "split" or not rows:
+    if stage.per == "split":  # their files are in one folder, and cannot be told apart
         return {}
-    rows_of: dict[str, list[Row]] = {key: [] for key in set(keys_in(folder)) - unusable_items(folder)}
-    for row in rows:
-        rows_of[row.get("item_key") or row["key"]].append(row)
-    new = {key: own for key, own in rows_of.items() if not store.has(key, stage.files)}
+    unusable = unusable_items(folder)
+    new = {key: own for key, own in rows_by_key(folder).items() if not (key in unusable or store.has(key, stage.files))}
     if not new or not _has_locked_sizes(stage, dataset):
         return {}
     if stage.per == "dataset" and all(file == paths.manifest(folder) for file in files_in(folder)):
@@ -130,7 +126,7 @@ def adopt_outputs(dataset: str) -> None:
         for stage in STAGES.values():
             folder, new = paths.stage(dataset, stage.name), pulled_results(stage, dataset, store)
             left_out = manifest.left_out(folder) if new else []
-            title = f"storing {stage.name}@{dataset}" if stage.per != "dataset" else ""
+            title = f"storing {stage.name}@{dataset}" if len(new) > 1 else ""
             for key, rows in track(new.items(), title, len(new)):
                 with store.writing(key, stage.files) as entry:
                     _link_back(stage, folder, rows, entry)
@@ -140,9 +136,8 @@ def adopt_outputs(dataset: str) -> None:
 
 def _link_back(stage: Stage, folder: Path, rows: list[Row], entry: Path) -> None:
     for row in rows:
-        place = _place(stage, folder, row)
-        root = folder if stage.per == "item" else place  # an item has a folder for each of its clips
-        for file in files_in(place):
+        root = kind_of(stage).folder(folder, row["clip"])
+        for file in files_in(_place(stage, folder, row)):
             if file != paths.manifest(folder):
                 link_or_copy(file, entry / file.relative_to(root))
 

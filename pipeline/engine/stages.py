@@ -42,6 +42,8 @@ from pipeline.io import manifest
 from pipeline.params.file import Params, load
 from pipeline.params.tasks import Application
 
+SCAN = "scan"
+"""The first stage in dvc.yaml. It only lists files for DVC, so it has no results and is not in STAGES."""
 PAGE = ("index.html",)
 VIDEO_MODEL = ("losses.csv", "networks/generator.json", "networks/generator.safetensors")
 IMAGE_MODEL = ("losses.csv", "networks/image_generator.json", "networks/image_generator.safetensors")
@@ -53,7 +55,8 @@ class Stage:
     function: str
     """The function that does the work, as `module:function`."""
     per: Literal["item", "clip", "map", "split", "method", "dataset"]
-    """What one call works on. An item is a video or a folder of images. A map is one extra map of one clip."""
+    """What one call works on. An item is a video or a folder of images. A map is one extra map of one clip.
+    job_kinds.py has a class for each."""
     version: int = 1
     """Raise it when a change of the code changes results, so that they are computed again. It is part of their keys."""
     only_for: tuple[tuple[int, Application], ...] = ()
@@ -83,11 +86,6 @@ class Stage:
     def for_application(self, application: Application | None) -> "Stage":
         """Returns the stage with the function that the application has in place of the pipeline's, if it has one."""
         return replace(self, function=applications.name_of(application, self.name) or self.function)
-
-    @property
-    def folders(self) -> bool:
-        """Whether each result has its own folder in the stage's output folder."""
-        return self.per in ("clip", "map", "method")
 
     @property
     def clip_by_clip(self) -> bool:
@@ -214,8 +212,10 @@ class Target(NamedTuple):
 
 
 def is_in_project(stage: str) -> bool:
-    """The dvc.yaml of release 0.5 and older lacks `extra_maps`, until `vid2vid update` adds it."""
-    return stage != "extra_maps" or not paths.DVC_YAML.is_file() or b" extra_maps:" in paths.DVC_YAML.read_bytes()
+    """The dvc.yaml of an older release lacks the newer stages, until `vid2vid update` adds them."""
+    if stage not in ("extra_maps", SCAN) or not paths.DVC_YAML.is_file():
+        return True
+    return f" {stage}:".encode() in paths.DVC_YAML.read_bytes()
 
 
 def with_upstream(targets: Iterable[Target], all_params: Params) -> list[Target]:

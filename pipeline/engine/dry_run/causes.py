@@ -8,7 +8,8 @@ from typing import Any
 from pydantic import ValidationError
 
 from pipeline import fingerprint, params, paths
-from pipeline.engine.keys import Inputs, Keys, sections_of
+from pipeline.engine.job_kinds import Inputs
+from pipeline.engine.keys import Keys, sections_of
 from pipeline.engine.records import Record
 from pipeline.engine.stages import STAGES, Stage
 from pipeline.errors import some_names
@@ -17,9 +18,9 @@ from pipeline.io.manifest import Row
 LOST = "a file of its output is lost or changed"
 
 
-def found(keys: Keys, entry: params.Entry, last: Record, now: Record, inputs_before: dict[str, Inputs]) -> list[str]:
+def found(keys: Keys, last: Record, now: Record, inputs_before: dict[str, Inputs]) -> list[str]:
     """`inputs_before`: those of the jobs before the run."""
-    causes = [*changed_settings(keys.stage, entry, last), *raised_version(keys, inputs_before, kept=False)]
+    causes = [*changed_settings(keys.stage, keys.entry, last), *raised_version(keys, inputs_before, kept=False)]
     if last.inputs is None:
         return causes
     changed_files = [name for name in now.files if last.files.get(name, now.files[name]) != now.files[name]]

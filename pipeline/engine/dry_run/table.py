@@ -2,12 +2,13 @@
 
 from pipeline import params
 from pipeline.engine import resuming
-from pipeline.engine.dry_run import PLACEHOLDER, Step
+from pipeline.engine.dry_run.placeholders import PLACEHOLDER
+from pipeline.engine.dry_run.steps import Step
+from pipeline.engine.job_kinds import kind_of
 from pipeline.engine.stages import STAGES
 from pipeline.errors import one_line, some_names
 
 MOST_CAUSES = 5
-UNITS = {"clip": "clip", "map": "map", "split": "split", "method": "training", "item": "sequence"}
 
 
 def lines(steps: list[Step]) -> list[str]:
@@ -49,9 +50,10 @@ def _work(step: Step) -> str:
         return _training(step) if stage.takes("work") else "computed"
     if stage.per == "item":
         return _cuts(step)
-    up_to = "up to " if step.is_guess and stage.per != "method" else ""
-    count = f"{up_to}{len(step.missing)} of {_counted(len(step.rows), UNITS[stage.per])}"
-    return count + _begun_methods(step) if stage.per == "method" else count
+    count = f"{len(step.missing)} of {_counted(len(step.rows), kind_of(stage).unit)}"
+    if stage.per == "method":
+        return count + _begun_methods(step)
+    return f"up to {count}" if step.is_guess else count
 
 
 def _cuts(step: Step) -> str:

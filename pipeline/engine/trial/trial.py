@@ -10,9 +10,12 @@ from pipeline import params, paths
 from pipeline.clips.clip_count import PlannedSequence
 from pipeline.clips.sources import Item
 from pipeline.costs import Estimate, read_parts
-from pipeline.engine import disk_space, extra_maps, plan, pool, preflight, runner
+from pipeline.engine import disk_space, pool, preflight
+from pipeline.engine.job_kinds import Upstream
+from pipeline.engine.keys import Keys
 from pipeline.engine.parts import FEW_PIXELS
-from pipeline.engine.plan import Job
+from pipeline.engine.plan import Job, Plan
+from pipeline.engine.publish import publish
 from pipeline.engine.stages import STAGES, Target, input_folders, is_unused
 from pipeline.engine.trial import advice, extrapolation, stand_ins
 from pipeline.engine.trial.extrapolation import JobFailed
@@ -80,9 +83,9 @@ class Trial:
             return [StageResult(Estimate(stage), note=f"not tried, because it needs {failed[0]}")]
         if stage == "methods":
             return self._run_methods()
-        result, jobs = self._try(stage, stage)
+        result = self._try(stage, stage)
         if not result.problem:
-            return [self._published(result, stage, jobs)]
+            return [self._published(result, stage)]
         return [replace(result, note=self._use_stand_in(stage))]
 
     def _run_extra_maps(self) -> list[StageResult]:
@@ -90,36 +93,36 @@ class Trial:
         if "clips" not in self.outputs:
             return [StageResult(Estimate("extra_maps"), note="not tried, because it needs clips")]
         tried = {name: self._try("extra_maps", name) for name in self.entry.extra_maps}
-        working = {name: p for name, p in self.entry.extra_maps.items() if not tried[name][0].problem}
+        working = {name: p for name, p in self.entry.extra_maps.items() if not tried[name].problem}
         self.all_params = self.all_params.with_entry(
             self.dataset, self.entry.model_copy(update={"extra_maps": working})
         )
-        folder = self._publish("extra_maps", [job for name in working for job in tried[name][1]])
+        folder = self._publish("extra_maps")
         note = "later stages go on without it" if self.entry.has_maps else self._use_stand_in("edges")
         return [
             replace(result, maps=folder / name) if name in working else replace(result, note=note)
-            for name, (result, _) in tried.items()
+            for name, result in tried.items()
         ]
 
     def _run_methods(self) -> list[StageResult]:
         tried = [self._try("methods", name) for name in self._names_of_methods()]
-        if not any(result.problem for result, _ in tried):
-            self._publish("methods", [job for _, jobs in tried for job in jobs])
-        return [result for result, _ in tried]
+        if not any(result.problem for result in tried):
+            self._publish("methods")
+        return tried
 
     def _names_of_methods(self) -> list[str]:
         return [f"{method}-{seed}" for method in self.entry.tables.methods for seed in self.entry.tables.seeds]
 
-    def _try(self, stage: str, name: str) -> tuple[StageResult, list[Job]]:
+    def _try(self, stage: str, name: str) -> StageResult:
         """Computes the jobs of the stage, or of its map or method with this name."""
         result = StageResult(Estimate(name), backend=_backend_of(self.entry, name))
         try:
             self._require_runnable(stage, name)
-            jobs = [job for job in self._jobs(stage) if name in (stage, job.name.partition("/")[0])]
-            estimate, parts = self._measure(name, jobs)
-            return replace(result, estimate=estimate, parts=parts), jobs
+            jobs = [job for job in self._plan(stage).jobs if name in (stage, job.name.partition("/")[0])]
+            estimate, parts = self._measure(name, [*map(self._for_trial, jobs)])
+            return replace(result, estimate=estimate, parts=parts)
         except InputError as error:
-            return replace(result, problem=str(error)), []
+            return replace(result, problem=str(error))
         except JobFailed as failed:
             parts = read_parts(self._log_of(name))
             unfinished = next((part for part in parts if part.cost is None), None)
@@ -128,7 +131,7 @@ class Trial:
                 failed.outcome, stage, name, part=unfinished, dataset=self.dataset, machine=machine
             )
             finished = [part for part in parts if part.cost]
-            return replace(result, parts=finished, problem=problem, trace=failed.outcome.trace), []
+            return replace(result, parts=finished, problem=problem, trace=failed.outcome.trace)
 
     # Planning
 
@@ -153,21 +156,13 @@ class Trial:
         manifest.write(self.folder / "segmentation_model", [])
         return self.folder / "segmentation_model"
 
-    def _jobs(self, name: str) -> list[Job]:
+    def _plan(self, name: str) -> Plan:
         stage, folders = STAGES[name], self._inputs_of(name)
-        unhashed = dict.fromkeys(self._files, "")  # no other run looks for these results
         if name == "segmentation":
             self._require_segmentation_model(folders["segmentation_model"])
-        if stage.per == "item":
-            inputs, arguments = plan.jobs_on_items(self._items, unhashed)
-        elif stage.per == "map":
-            inputs, arguments = extra_maps.jobs(
-                self.entry, manifest.clips(folders["clips"]), folders["clips"], unhashed
-            )
-        else:
-            inputs, arguments = plan.jobs_on_results(stage, self.dataset, self.all_params, folders)
-        make_job = plan.job_maker(stage, self.dataset, self.all_params, self._store)
-        return [self._for_trial(make_job(job, inputs[job], arguments[job])) for job in inputs]
+        raw = dict.fromkeys(self._files, "not hashed")  # no other run looks for these results
+        upstream = replace(Upstream.read(stage, self.dataset, folders), raw=raw, sample=self._items)
+        return Plan(Keys(stage, self.dataset, self.all_params, self._store), upstream)
 
     def _require_runnable(self, stage: str, name: str) -> None:
         if stage == "extra_maps":
@@ -211,15 +206,15 @@ class Trial:
 
     # Results
 
-    def _publish(self, stage: str, jobs: list[Job]) -> Path:
+    def _publish(self, stage: str) -> Path:
         folder = self.folder / stage
-        runner.publish(STAGES[stage], jobs, self._store, folder, (), self.entry)
+        publish(self._plan(stage), folder)
         self.outputs[stage] = folder
         return folder
 
-    def _published(self, result: StageResult, stage: str, jobs: list[Job]) -> StageResult:
+    def _published(self, result: StageResult, stage: str) -> StageResult:
         try:
-            folder = self._publish(stage, jobs)
+            folder = self._publish(stage)
         except InputError as error:  # all clips are left out
             return replace(result, problem=str(error))
         return replace(result, maps=folder) if stage in (*params.MAPS, "optical_flow") else result
@@ -231,9 +226,8 @@ class Trial:
             return "later stages take the true labels"
         if settings := stand_ins.BACKENDS.get(stage):
             self.change(stage, **settings)
-            result, jobs = self._try(stage, stage)
-            if not result.problem:
-                self._publish(stage, jobs)
+            if not self._try(stage, stage).problem:
+                self._publish(stage)
                 return f"later stages take the maps of {settings['backend']}"
         return ""
 

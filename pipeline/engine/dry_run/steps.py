@@ -1,0 +1,189 @@
+"""Plans one stage after the other, each from the manifests that the earlier ones would write.
+
+The key of a result follows from the keys of its inputs. So all stages can be planned before the first one runs.
+"""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+from pipeline import paths
+from pipeline.clips import raw_files
+from pipeline.engine import stage_outputs
+from pipeline.engine.dry_run import causes, placeholders
+from pipeline.engine.job_kinds import Inputs, ItemJobs, Upstream
+from pipeline.engine.keys import Keys
+from pipeline.engine.plan import Plan
+from pipeline.engine.records import Record
+from pipeline.engine.stages import STAGES, Target, input_folders, is_unused
+from pipeline.errors import InputError
+from pipeline.io import dvc_lock, manifest
+from pipeline.io.manifest import Row
+from pipeline.io.store import Store
+from pipeline.params.file import Params
+
+
+@dataclass(frozen=True)
+class Step:
+    """What a run would do at one stage."""
+
+    target: Target
+    rows: list[Row] | None
+    """The manifest after the run. None if that cannot be known."""
+    is_outdated: bool = False
+    """Whether the output has other results than it should, or has lost a file."""
+    changes: bool = False
+    """Whether the manifest changes."""
+    is_used: bool = True
+    missing: dict[str, Inputs] = field(default_factory=dict)
+    """The jobs to compute, by their names."""
+    is_guess: bool = False
+    """Whether these depend on placeholders."""
+    is_doubtful: bool = False
+    """Whether the real clips may turn out to have these results already."""
+    causes: list[str] = field(default_factory=list)
+    remark: str = ""
+    problem: str = ""
+    """Why the stage cannot be planned."""
+    keys: Keys | None = None
+    record: Record | None = None
+    """Of the present output. None if the stage has never finished."""
+
+
+@dataclass(frozen=True)
+class _AfterScan(Store):
+    """The store as it is after a scan has added the results from `dvc pull`."""
+
+    known: dict[str, bool] = field(default_factory=dict)
+
+    def has(self, key: str, needed: Sequence[str] = ()) -> bool:
+        if key not in self.known:
+            self.known[key] = super().has(key, needed)
+        return self.known[key]
+
+    def keys(self) -> Iterator[str]:
+        yield from super().keys()
+        yield from (key for key, is_there in self.known.items() if is_there)
+
+
+class DryRun:
+    def __init__(self, all_params: Params, files: dict[str, list[Row]], *, count_clips: bool = False) -> None:
+        """`files`: the raw files of each data set, as a scan finds them.
+
+        With `count_clips`, there are as many placeholders as there can be clips. That opens each video that is not cut.
+        """
+        self._params = all_params
+        self._hashes = {dataset: raw_files.divided(rows) for dataset, rows in files.items()}
+        self._count_clips = count_clips
+        self._store = _AfterScan(paths.store())
+        self._steps: dict[Path, Step] = {}
+        """By the output folder."""
+
+    def steps(self, targets: list[Target]) -> list[Step]:
+        """`targets` must have each stage after those that it reads."""
+        for target in targets:
+            self._steps[target.folder] = self._step(target)
+        return list(self._steps.values())
+
+    def _step(self, target: Target) -> Step:
+        stage, before = STAGES[target.stage], stage_outputs.rows_in(target.folder)
+        if is_unused(*target, self._params):
+            return Step(target, rows=[], is_outdated=before != [], changes=before != [], is_used=False)
+        unknown = Step(target, rows=None, is_outdated=True, changes=True)
+        earlier = self._earlier(target)
+        if awaited := [name for name, step in earlier.items() if step.rows is None]:
+            return replace(unknown, causes=[f"it waits for {awaited[0]}"])
+        pulled = stage_outputs.pulled_results(stage, target.dataset, self._store)
+        self._store.known.update(dict.fromkeys(pulled, True))
+        try:
+            keys = Keys(stage, target.dataset, self._params, self._store)
+        except InputError as error:  # results from `dvc pull` are of use without the weights that have made them
+            is_kept = not any(step.changes for step in earlier.values()) and self._is_as_recorded(target)
+            return replace(Step(target, before) if is_kept else unknown, problem=str(error))
+        folders = {name: step.target.folder for name, step in earlier.items()}
+        manifests = {name: step.rows or [] for name, step in earlier.items()}
+        try:
+            plan = Plan(keys, Upstream(folders, manifests, *self._hashes[target.dataset]))
+            return self._compared(target, plan, before)
+        except InputError as error:
+            return replace(unknown, problem=str(error))
+
+    def _earlier(self, target: Target) -> dict[str, Step]:
+        folders = input_folders(STAGES[target.stage], target.dataset, self._params)
+        return {name: self._steps[folder] for name, folder in folders.items()}
+
+    def _cuts(self, dataset: str) -> Step:
+        return self._steps[paths.stage(dataset, "clips")]
+
+    def _is_as_recorded(self, target: Target) -> bool:
+        """Returns whether the output is whole, and dvc.lock shows that it has the present settings and inputs."""
+        stage, dataset = STAGES[target.stage], target.dataset
+        locked, last = stage_outputs.in_lock(stage, dataset), Record.last(stage, dataset, self._store)
+        if not (locked and last and stage_outputs.is_whole(stage, dataset)) or dvc_lock.has_other_inputs(locked):
+            return False
+        reads_table = paths.files_table(dataset) in dvc_lock.inputs(locked)  # a dry run does not write it
+        if reads_table and raw_files.divided(raw_files.last_scan(dataset)) != self._hashes[dataset]:
+            return False
+        return not causes.changed_settings(stage, self._params.entry(dataset), last)
+
+    def _rows(self, plan: Plan) -> list[Row]:
+        """Returns the manifest after the run."""
+        if isinstance(plan.kind, ItemJobs):
+            return placeholders.clips(plan.kind, plan.results, self._store, count_clips=self._count_clips)
+        return plan.kind.rows(plan.results, self._store)
+
+    def _compared(self, target: Target, plan: Plan, before: list[Row] | None) -> Step:
+        """Compares the plan with the output, whose manifest is `before`."""
+        stage, rows, now = plan.keys.stage, self._rows(plan), Record.of(plan)
+        changes = before is None or _results(rows) != _results(before)
+        has_all_keys = not changes and plan.keys.in_use.issuperset(plan.chosen.values())
+        if has_all_keys and stage_outputs.is_whole(stage, target.dataset):
+            remark = causes.kept_version(plan.keys, self._inputs_before(target, plan))
+            return Step(target, rows, remark=remark, keys=plan.keys, record=now)
+
+        unusable = stage_outputs.unusable_items(target.folder)
+        not_stored = (name for name, key in plan.chosen.items() if not self._store.has(key, stage.files))
+        missing = {name: plan.inputs[name] for name in not_stored if plan.chosen[name] not in unusable}
+        last = Record.last(stage, target.dataset, self._store)
+        step = Step(target, rows, is_outdated=True, changes=changes, missing=missing, keys=plan.keys, record=last)
+        why = [causes.LOST] if has_all_keys else self._causes(step, plan, now, before)
+        if isinstance(plan.kind, ItemJobs):
+            return replace(step, causes=why)
+        is_guess = any(row.get(placeholders.PLACEHOLDER) for row in self._cuts(target.dataset).rows or ())
+        # The clips of an edit keep their keys if its keyframes show the same. `dvc pull` may bring only a model.
+        lacks_only_clips = before is not None and not paths.manifest(self._cuts(target.dataset).target.folder).exists()
+        is_doubtful = is_guess and (plan.keys.entry.task == "edit" or lacks_only_clips)
+        return replace(step, causes=why, is_guess=is_guess, is_doubtful=is_doubtful)
+
+    def _causes(self, step: Step, plan: Plan, now: Record, before: list[Row] | None) -> list[str]:
+        if step.record is None:
+            is_begun = len(step.missing) < len(plan.inputs)
+            return ["it has not finished yet" if is_begun else "it has no results yet"]
+        inputs_before = self._inputs_before(step.target, plan)
+        found = causes.found(plan.keys, step.record, now, inputs_before)
+        if step.record.inputs is None and before is not None:  # only the old settings are known
+            changing = [name for name, earlier in self._earlier(step.target).items() if earlier.changes]
+            found += causes.new_results(changing)
+            found += causes.other_items(now, list(step.missing), before) if isinstance(plan.kind, ItemJobs) else []
+        if found:
+            return found
+        if before is None:
+            return ["its output is missing, but `dvc pull` may have it"]
+        if not stage_outputs.is_whole(plan.keys.stage, step.target.dataset):
+            return [causes.LOST, *causes.raised_version(plan.keys, inputs_before, kept=True)]
+        return [causes.candidates(plan.keys, now, list(step.missing))]
+
+    def _inputs_before(self, target: Target, plan: Plan) -> dict[str, Inputs]:
+        """Returns the inputs that the jobs have before the run. Empty if an earlier stage has no output for them."""
+        if not any(step.changes for step in self._earlier(target).values()):
+            return plan.inputs
+        try:
+            upstream = plan.kind.upstream
+            manifests = {name: manifest.read(folder) for name, folder in upstream.folders.items()}
+            return replace(plan.kind, upstream=replace(upstream, manifests=manifests)).inputs()
+        except InputError:
+            return {}
+
+
+def _results(rows: list[Row]) -> list[tuple[str, ...]]:
+    return [(row["clip"], row["key"], row.get("use", "")) for row in rows]

@@ -1,0 +1,341 @@
+"""The kinds of job, one for each value of `Stage.per`.
+
+A kind says which jobs a stage has, what each one reads and is called with, and how the results appear in the output.
+"""
+
+import json
+from dataclasses import dataclass, field
+from functools import cached_property
+from itertools import product
+from pathlib import Path
+from typing import Any, ClassVar
+
+from pipeline import params, paths
+from pipeline.clips import raw_files
+from pipeline.clips.given_maps import GivenMap
+from pipeline.clips.sources import Item, items_of
+from pipeline.conditions.extra import Extra
+from pipeline.conditions.maps import Maps
+from pipeline.engine import extra_maps, preflight, split_leaks
+from pipeline.engine.stages import STAGES, Stage
+from pipeline.errors import InputError
+from pipeline.fingerprint import key_of
+from pipeline.io import captions, manifest
+from pipeline.io.manifest import WHOLE, Row
+from pipeline.io.store import Store
+from pipeline.params.file import Params
+
+Inputs = dict[str, Any]
+"""What a job reads, as keys of earlier results or hashes of raw files."""
+
+
+@dataclass(frozen=True)
+class Upstream:
+    """What a stage is planned from. A dry run simulates the manifests, and a trial has other folders."""
+
+    folders: dict[str, Path]
+    manifests: dict[str, list[Row]]
+    """The output of each stage that it reads, and its manifest."""
+    raw: dict[str, str] = field(default_factory=dict)
+    own_labels: dict[str, str] = field(default_factory=dict)
+    """The sha256 of each raw file, and of each file in data/NAME.labels."""
+    sample: list[Item] | None = None
+    """The items of a trial. None = all that the raw files have."""
+
+    @classmethod
+    def read(cls, stage: Stage, dataset: str, folders: dict[str, Path]) -> "Upstream":
+        """Reads the manifests and the hashes of own labels. Raises InputError if a folder has no manifest."""
+        manifests = {name: manifest.read(folder) for name, folder in folders.items()}
+        own_labels = raw_files.read_own_labels(dataset) if stage.takes("own_labels") else {}
+        return cls({name: folder.resolve() for name, folder in folders.items()}, manifests, own_labels=own_labels)
+
+    @property
+    def clips(self) -> list[Row]:
+        return self.manifests.get("clips", [])
+
+
+@dataclass
+class JobKind:
+    stage: Stage
+    dataset: str
+    all_params: Params
+    upstream: Upstream
+
+    unit: ClassVar[str]
+    """What messages call one job."""
+    reads_raw_files: ClassVar[bool] = False
+
+    @cached_property
+    def entry(self) -> params.Entry:
+        return self.all_params.entry(self.dataset)
+
+    def inputs(self) -> dict[str, Inputs]:
+        """Returns the inputs of each job, by its name."""
+        raise NotImplementedError
+
+    def arguments(self, name: str, inputs: Inputs) -> dict[str, Any]:
+        """Returns what the job offers to the function of the stage, which takes only some of it."""
+        return self._of_whole_data_set
+
+    @staticmethod
+    def folder(output: Path, name: str) -> Path:
+        """Returns where the files of a job are in the output."""
+        return output / name
+
+    def result(self, name: str, key: str) -> Row:
+        """Returns all that decides what a job adds to the output."""
+        return {"clip": name, "key": key}
+
+    def rows(self, results: list[Row], store: Store) -> list[Row]:
+        """Returns the manifest of the output."""
+        return results
+
+    def add_files(self, output: Path) -> None:
+        """Writes the files of the output that are outside of all keys."""
+
+    def warnings(self) -> list[str]:
+        return []
+
+    @cached_property
+    def _of_whole_data_set(self) -> dict[str, Any]:
+        folders = self.upstream.folders
+        extra = {name: folders["extra_maps"] / name for name in self.entry.extra_inputs if "extra_maps" in folders}
+        picture = None if self.entry.has_maps else folders.get("clips")
+        maps = Maps(**{name: folders.get(name) for name in params.MAPS}, **extra, picture=picture)
+        own_labels = paths.own_labels(self.dataset).resolve() if self.upstream.own_labels else None
+        return {**dict.fromkeys(self.stage.reads()), **folders, "maps": maps, "own_labels": own_labels}
+
+    def _earlier_keys(self) -> dict[str, dict[str, str]]:
+        """Returns the keys of each stage that is read, by the names of its results."""
+        manifests = dict(self.upstream.manifests)
+        of_maps = manifests.pop("extra_maps", None)
+        keys = {read: {row["clip"]: row["key"] for row in rows} for read, rows in manifests.items()}
+        if of_maps is not None and self.entry.extra_inputs:
+            keys["extra_maps"] = MapJobs.keys_of_clips(of_maps)
+        return keys
+
+
+class ItemJobs(JobKind):
+    """One for each video or folder of images. Its result has a folder for each clip, and the manifest lists these."""
+
+    unit = "sequence"
+    reads_raw_files = True
+
+    @cached_property
+    def items(self) -> dict[str, Item]:
+        sample = self.upstream.sample
+        items = items_of(self.entry.source, sorted(self.upstream.raw)) if sample is None else sample
+        preflight.check_items(items, self.dataset, self.all_params)
+        return {item.name: item for item in items}
+
+    def inputs(self) -> dict[str, Inputs]:
+        hashes = self.upstream.raw
+        if unhashed := [file for item in self.items.values() for file in item.all_files if not hashes[file]]:
+            raise InputError(f"{unhashed[0]} was left out at the last scan: run `vid2vid scan {self.dataset}`")
+        return {
+            name: {
+                "name": name,
+                "files": [hashes[file] for file in item.files],
+                "truth": {kind: {t: hashes[file] for t, file in found.items()} for kind, found in item.truth.items()},
+                "parameters": item.parameters,
+                "problem": item.problem,
+            }
+            for name, item in self.items.items()
+        }
+
+    def arguments(self, name: str, inputs: Inputs) -> dict[str, Any]:
+        return {"item": self.items[name]}
+
+    @staticmethod
+    def folder(output: Path, name: str) -> Path:
+        return output
+
+    def rows(self, results: list[Row], store: Store) -> list[Row]:
+        """The key of a clip is derived from that of its item, unless it has its own."""
+        rows = []
+        for item_key in (result["key"] for result in results):
+            for row in manifest.table(paths.clips_table(store.path(item_key))):
+                key = row.pop("key", "") or key_of({"item": item_key, "clip": row["clip"]})
+                rows.append({"clip": row["clip"], "key": key, "item_key": item_key, **row})
+        return rows
+
+    def add_files(self, output: Path) -> None:
+        if isinstance(source := self.entry.source, params.VideoFiles):
+            videos = {name: item.files[0] for name, item in self.items.items()}
+            files = [*self.upstream.raw] if source.caption_tables else []
+            captions.write(output, raw_files.root(paths.raw(source.path)), videos, files)
+
+    def warnings(self) -> list[str]:
+        items = list(self.items.values())
+        copies = split_leaks.copies(items, self.upstream.raw) if self.entry.has_maps else ()
+        return list(filter(None, [preflight.missing_split(items, self.dataset, ["training"]), *copies]))
+
+
+class ClipJobs(JobKind):
+    unit = "clip"
+
+    def inputs(self) -> dict[str, Inputs]:
+        keys = self._earlier_keys()
+        if self.entry.segmentation.backend == "given":
+            keys.pop("segmentation_model", None)  # given labels do not depend on the model
+        clips = [row["clip"] for row in self.upstream.clips if row["split"] == "test" or not self.stage.only_test]
+        return {clip: {read: self._of_clip(clip, read, keys[read]) for read in keys} for clip in clips}
+
+    def arguments(self, name: str, inputs: Inputs) -> dict[str, Any]:
+        of_clip = {read: folder / name for read, folder in self.upstream.folders.items() if STAGES[read].clip_by_clip}
+        return self._of_whole_data_set | of_clip | {"maps": self._of_whole_data_set["maps"].of(name)}
+
+    @staticmethod
+    def _of_clip(clip: str, read: str, keys: dict[str, str]) -> str | dict[str, str]:
+        if not STAGES[read].clip_by_clip:
+            return keys
+        if clip not in keys:
+            advice = "run it again with `dvc repro --force --single-item`"
+            raise InputError(f"the stage {read} did not make the clip {clip}: {advice}")
+        return keys[clip]
+
+
+class MapJobs(JobKind):
+    """One called NAME/CLIP for each extra map and clip.
+
+    The manifest also has the column `use`, with the settings that change later results but not the stored values.
+    """
+
+    unit = "map"
+    reads_raw_files = True
+
+    @cached_property
+    def _given(self) -> dict[str, GivenMap]:
+        """The maps among the raw files, by the name of the job."""
+        found = extra_maps.given(self.entry, list(self.upstream.raw))
+        names = [name for name, p in sorted(self.entry.extra_maps.items()) if p.backend == "given"]
+        clips = [row for row in self.upstream.clips if "sequence" in row]  # the placeholders of a dry run have none
+        return {
+            f"{name}/{row['clip']}": extra_maps.require_given(found, name, row["sequence"])
+            for name, row in product(names, clips)
+        }
+
+    def inputs(self) -> dict[str, Inputs]:
+        inputs = {
+            f"{name}/{row['clip']}": {"map": name, "clips": row["key"]}
+            for name, row in product(sorted(self.entry.extra_maps), self.upstream.clips)
+        }
+        of_files: dict[tuple[str, str], str] = {}  # all clips of a sequence have the same, and it may have thousands
+        for job, given in self._given.items():
+            if (sequence := (given.name, given.item.name)) not in of_files:
+                of_files[sequence] = key_of({file: self.upstream.raw[file] for file in given.files})
+            inputs[job]["given"] = of_files[sequence]
+        return inputs
+
+    def arguments(self, name: str, inputs: Inputs) -> dict[str, Any]:
+        given = {"given": self._given[name]} if name in self._given else {}
+        return {"name": inputs["map"], "clips": self.upstream.folders["clips"] / name.partition("/")[2], **given}
+
+    def result(self, name: str, key: str) -> Row:
+        p = self.entry.extra_maps[name.partition("/")[0]]
+        return {"clip": name, "key": key, "use": p.model_dump_json(include={"input", "range", "inverse"})}
+
+    def add_files(self, output: Path) -> None:
+        """Writes the form and the range of each map."""
+        for name, p in self.entry.extra_maps.items():
+            splits = {output / name / row["clip"] / f"{name}.zip": row["split"] for row in self.upstream.clips}
+            training = [file for file, split in splits.items() if split == "train"]
+            Extra.of_clips(name, p, list(splits), training).save(output / name)
+
+    @staticmethod
+    def keys_of_clips(rows: list[Row]) -> dict[str, str]:
+        """Takes the manifest. Returns a key for each clip, of only those maps that the generator sees."""
+        seen: dict[str, dict[str, Any]] = {}
+        for row in rows:
+            name, _, clip = row["clip"].partition("/")
+            if json.loads(row["use"])["input"]:
+                seen.setdefault(clip, {})[name] = row["key"], row["use"]
+        return {clip: key_of(maps) for clip, maps in seen.items()}
+
+
+class SplitJobs(JobKind):
+    unit = "split"
+
+    def inputs(self) -> dict[str, Inputs]:
+        keys, inputs = self._earlier_keys(), {}
+        for split in ("train", "test"):
+            clips = {row["clip"] for row in self.upstream.clips if row["split"] == split}
+            inputs[split] = {**_only(clips, keys), "split": split}
+        return inputs
+
+    def arguments(self, name: str, inputs: Inputs) -> dict[str, Any]:
+        return self._of_whole_data_set | {"split": name}
+
+    @staticmethod
+    def folder(output: Path, name: str) -> Path:
+        return output
+
+    def add_files(self, output: Path) -> None:
+        if names := sorted(self.entry.extra_maps):  # in no key, so that a further map trains nothing again
+            (output / paths.EXTRA_MAPS).write_text("\n".join(names))
+
+
+class MethodJobs(JobKind):
+    """One called METHOD-SEED for each training that the tables compare."""
+
+    unit = "training"
+
+    def inputs(self) -> dict[str, Inputs]:
+        keys, tables, inputs = self._earlier_keys(), self.entry.tables, {}
+        models = {name: keys.pop(name) for name in self.stage.models(self.entry)}
+        of_all = _only(_clips_and_splits(self.upstream.clips), keys)
+        for method, seed in product(tables.methods, tables.seeds):
+            start: Inputs = {name: models[name] for name in self.entry.models_for(method, seed)}
+            if tables.from_train and params.continues_frames(method):
+                start["first_frame"] = self.entry.synthesize.first_frame
+            inputs[f"{method}-{seed}"] = {**of_all, "method": method, "seed": seed, **start}
+        return inputs
+
+    def arguments(self, name: str, inputs: Inputs) -> dict[str, Any]:
+        method, seed = inputs["method"], inputs["seed"]
+        own = {"method": method, "seed": seed}
+        if self.entry.tables.from_train:
+            own["models"] = {read: self.upstream.folders[read] for read in self.entry.models_for(method, seed)}
+        return self._of_whole_data_set | own
+
+
+class DatasetJob(JobKind):
+    """A single one, for the whole data set."""
+
+    unit = "data set"
+
+    def inputs(self) -> dict[str, Inputs]:
+        keys, clips = self._earlier_keys(), self.upstream.clips
+        train = [row for row in clips if row["split"] == "train"]
+        used = {"all": clips, "train": train, "labelled": [row for row in train if row["labelled"]] or train}
+        # A result has the name of its clip, split or method, or WHOLE.
+        inputs = _only({WHOLE, *_clips_and_splits(used[self.stage.uses]), *keys.get("methods", ())}, keys)
+        if self.upstream.own_labels and self.stage.takes("own_labels"):
+            inputs["own_labels"] = self.upstream.own_labels
+        return {WHOLE: inputs}
+
+    @staticmethod
+    def folder(output: Path, name: str) -> Path:
+        return output
+
+
+KINDS: dict[str, type[JobKind]] = {
+    "item": ItemJobs,
+    "clip": ClipJobs,
+    "map": MapJobs,
+    "split": SplitJobs,
+    "method": MethodJobs,
+    "dataset": DatasetJob,
+}
+
+
+def kind_of(stage: Stage) -> type[JobKind]:
+    return KINDS[stage.per]
+
+
+def _only(names: set[str], keys: dict[str, dict[str, str]]) -> Inputs:
+    return {read: {name: key for name, key in results.items() if name in names} for read, results in keys.items()}
+
+
+def _clips_and_splits(clips: list[Row]) -> set[str]:
+    return {row[column] for row in clips for column in ("clip", "split")}

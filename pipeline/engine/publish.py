@@ -1,0 +1,88 @@
+"""Makes the output folder of a stage from its results in the store."""
+
+import shutil
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+
+from pipeline import paths
+from pipeline.engine.job_kinds import ItemJobs
+from pipeline.engine.plan import Plan
+from pipeline.engine.worker import Outcome
+from pipeline.errors import InputError
+from pipeline.io import manifest
+from pipeline.io.manifest import Row
+from pipeline.io.outputs import UNFINISHED
+
+
+class AllLeftOut(InputError):
+    def __init__(self, rows: list[Row]) -> None:
+        # without `frames 0 to 29: `
+        reasons = Counter(row["reason"].partition(": ")[2] or row["reason"] for row in rows)
+        most_common = "; ".join(f"{count}: {reason}" for reason, count in reasons.most_common(5))
+        super().__init__(f"every clip is left out ({most_common})")
+        self.rows = rows
+
+
+def publish(plan: Plan, folder: Path, bad_footage: Sequence[Outcome] = ()) -> int:
+    """Links the results to the folder, and writes its manifest. After an error, the folder is as before.
+
+    Returns the number of clips that could not be used. Raises AllLeftOut if no other remains.
+    """
+    kind, store = plan.kind, plan.keys.store
+    problems = {outcome.name: outcome.problem for outcome in bad_footage}
+    results = [result for result in plan.results if result["clip"] not in problems]
+    sequences = [
+        {"item_key": key, "clip": name, "split": "", "num_frames": 0, "reason": problems[name]}
+        for name, key in plan.chosen.items()
+        if name in problems
+    ]
+    clips = [row for result in results for row in _clips_left_out(plan, result["key"])]
+    rows, left_out = kind.rows(results, store), [*sequences, *clips]
+    if left_out and not rows:
+        raise AllLeftOut(left_out)
+    with _replacing(folder) as new:
+        for result in results:
+            store.link(result["key"], kind.folder(new, result["clip"]))
+            # These tables are about a single job. Their rows are in the manifest and in left_out.csv.
+            for table in (paths.clips_table(new), paths.clips_left_out(new)):
+                table.unlink(missing_ok=True)
+        if left_out:
+            manifest.write_table(paths.left_out(new), left_out, list(left_out[0]))
+        kind.add_files(new)
+        manifest.write(new, rows)
+    return len(clips)
+
+
+def _clips_left_out(plan: Plan, key: str) -> list[Row]:
+    """Returns the clips that a job could not use, with the reasons.
+
+    `item_key` keeps `store prune` from removing the result of an item without other clips.
+    """
+    table = paths.clips_left_out(plan.keys.store.path(key))
+    rows = manifest.table(table) if table.is_file() else []
+    return [{"item_key": key, **row} for row in rows] if isinstance(plan.kind, ItemJobs) else rows
+
+
+@contextmanager
+def _replacing(folder: Path) -> Iterator[Path]:
+    """Yields an empty folder, which takes the place of `folder` at the end of the block.
+
+    Unlike `outputs.replacing`, it does not flush thousands of files that are on the disk already, and it removes what
+    a killed run has left.
+    """
+    folder = folder.resolve()
+    beside = folder.with_name(UNFINISHED + folder.name)
+    new, old = beside / "new", beside / "old"
+    shutil.rmtree(beside, ignore_errors=True)
+    new.mkdir(parents=True)
+    try:
+        yield new
+        if folder.exists():
+            folder.rename(old)
+        new.rename(folder)
+    finally:
+        if old.exists() and not folder.exists():
+            old.rename(folder)
+        shutil.rmtree(beside, ignore_errors=True)
