@@ -98,15 +98,19 @@ def run(stage_name: str, dataset: str, observer: Observer | None = None, *, is_c
 def _plan_and_check(target: Target, store: Store, *, is_checked: bool) -> tuple[Plan, list[Job]]:
     """Returns the plan, and its jobs without a result. Only these need footage and libraries."""
     stage, all_params = STAGES[target.stage], load(paths.PARAMS)
+
+    def check() -> None:
+        if not is_checked:
+            preflight.check(stage, target.dataset, all_params, None)
+
     try:
         planned = plan(stage, target.dataset, all_params, store)
-        missing = [job for job in planned.jobs if not job.is_stored()]
     except InputError:
-        if not is_checked:  # it has the better message
-            preflight.check(stage, target.dataset, all_params, targets=None)
+        check()  # it has the better message
         raise
-    if (missing or not planned.jobs) and not is_checked:
-        preflight.check(stage, target.dataset, all_params, targets=None)
+    missing = [job for job in planned.jobs if not job.is_stored()]
+    if missing or not planned.jobs:
+        check()
     notice_all(planned.kind.warnings())
     return planned, missing
 

@@ -20,6 +20,7 @@ from pipeline.errors import InputError
 from pipeline.io import dvc_lock, manifest
 from pipeline.io.manifest import Row
 from pipeline.io.store import Store
+from pipeline.params import yaml_file
 from pipeline.params.file import Params
 
 
@@ -120,6 +121,10 @@ class DryRun:
         stage, dataset = STAGES[target.stage], target.dataset
         locked, last = stage_outputs.in_lock(stage, dataset), Record.last(stage, dataset, self._store)
         if not (locked and last and stage_outputs.is_whole(stage, dataset)) or dvc_lock.has_other_inputs(locked):
+            return False
+        hashes = paths.file_hashes(dataset)  # a colleague may have committed other weights
+        recorded = locked.get("params", {}).get(hashes.as_posix())
+        if recorded and hashes.is_file() and recorded.get(stage.name) != yaml_file.read(hashes).get(stage.name):
             return False
         reads_table = paths.files_table(dataset) in dvc_lock.inputs(locked)  # a dry run does not write it
         if reads_table and raw_files.divided(raw_files.last_scan(dataset)) != self._hashes[dataset]:

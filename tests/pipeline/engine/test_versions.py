@@ -83,6 +83,15 @@ def test_a_map_that_cannot_be_checked_is_outdated_after_other_raw_files(pulled_m
     assert step_of("extra_maps").is_outdated
 
 
+def test_a_map_that_cannot_be_checked_is_outdated_after_its_back_end_was_edited_elsewhere(pulled_map):
+    lock, hashes = yaml_file.read(LOCK), paths.file_hashes("drive")
+    lock["stages"]["extra_maps@drive"]["params"][str(hashes)] = {"extra_maps": {"heat.py": "old"}}
+    YAML(typ="safe").dump(lock, LOCK)
+    for sha256, is_outdated in (("old", False), ("new", True)):
+        hashes.write_text(f"extra_maps: {{heat.py: {sha256}}}")
+        assert step_of("extra_maps").is_outdated == is_outdated
+
+
 def test_a_model_that_cannot_be_checked_is_outdated_if_an_earlier_run_has_changed_its_inputs():
     change(train={"vgg_weights": "gone.pth"})
     LOCK.write_text(LOCK.read_text().replace("vgg_weights:\n", "vgg_weights: gone.pth\n"))
