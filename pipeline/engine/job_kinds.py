@@ -4,6 +4,7 @@ A kind says which jobs a stage has, what each one reads and is called with, and 
 """
 
 import json
+from abc import ABC, abstractmethod
 from dataclasses import dataclass, field
 from functools import cached_property
 from itertools import product
@@ -55,7 +56,7 @@ class Upstream:
 
 
 @dataclass
-class JobKind:
+class JobKind(ABC):
     stage: Stage
     dataset: str
     all_params: Params
@@ -69,9 +70,9 @@ class JobKind:
     def entry(self) -> params.Entry:
         return self.all_params.entry(self.dataset)
 
+    @abstractmethod
     def inputs(self) -> dict[str, Inputs]:
         """Returns the inputs of each job, by its name."""
-        raise NotImplementedError
 
     def arguments(self, name: str, inputs: Inputs) -> dict[str, Any]:
         """Returns what the job offers to the function of the stage, which takes only some of it."""
@@ -90,7 +91,7 @@ class JobKind:
         """Returns the manifest of the output."""
         return results
 
-    def add_files(self, output: Path) -> None:
+    def add_files(self, output: Path) -> None:  # noqa: B027
         """Writes the files of the output that are outside of all keys."""
 
     def warnings(self) -> list[str]:

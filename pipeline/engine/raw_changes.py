@@ -10,22 +10,23 @@ from pipeline import params, paths
 from pipeline.clips import raw_files
 from pipeline.engine.plan import Job
 from pipeline.errors import InputError, some_names
+from pipeline.fingerprint import file_sha256
 
 
 @contextmanager
 def refused(jobs: list[Job], dataset: str, source: params.Source) -> Iterator[None]:
     """The block computes these jobs. Raises InputError if one of their raw files changes before or during it.
 
-    The results of such files are removed from the store. Only sizes and times are compared.
+    The results of such files are removed from the store.
     """
-    names = {name for job in jobs for name in _raw_files(job)}
-    before = _states(names, source) if names else {}
-    if changed := _changed_since_scan(before, dataset):
+    files = _paths({name for job in jobs for name in _raw_files(job)}, source)
+    before = {name: _state(file) for name, file in files.items()}
+    if changed := _changed_since_scan(files, before, dataset):
         raise InputError(f"{some_names(changed)} changed after the last scan: run `vid2vid scan {dataset}`")
     try:
         yield
     finally:
-        edited = {name for name, state in _states(names, source).items() if state != before[name]} if names else set()
+        edited = {name for name, file in files.items() if _state(file) != before[name]}
         for job in jobs:
             if not edited.isdisjoint(_raw_files(job)):
                 with suppress(FileNotFoundError):  # it has failed, or has not begun
@@ -43,29 +44,29 @@ def _raw_files(job: Job) -> list[str]:
     return list(job.arguments["item"].all_files) if "item" in job.arguments else []
 
 
-def _states(names: set[str], source: params.Source) -> dict[str, Any]:
-    """Returns the size and the times of each file, as a scan keeps them. None if it is missing."""
+def _paths(names: set[str], source: params.Source) -> dict[str, Path]:
     root = raw_files.root(params.raw_path(source) or Path())
     other_roots = {setting: raw_files.root(path) for setting, path in params.other_paths(source).items()}
-    states: dict[str, Any] = dict.fromkeys(names)
+    files = {}
     for name in names:
         setting, _, rest = name[1:].partition("/")  # files outside of the source's path are called /SETTING/FILE
-        file = other_roots.get(setting, root) / rest if name.startswith("/") else root / name
-        with suppress(OSError):
-            state = file.stat()
-            states[name] = [state.st_size, [state.st_mtime_ns, state.st_ctime_ns]]
-    return states
+        files[name] = other_roots.get(setting, root) / rest if name.startswith("/") else root / name
+    return files
 
 
-def _changed_since_scan(states: dict[str, Any], dataset: str) -> list[str]:
-    """A dry run also scans, but does not write the table. So the hashes of both are compared, too."""
-    if not states:
+def _state(file: Path) -> list[Any]:
+    """Returns the size and the times of a file, as a scan keeps them. Empty if it is missing."""
+    with suppress(OSError):
+        state = file.stat()
+        return [state.st_size, [state.st_mtime_ns, state.st_ctime_ns]]
+    return []
+
+
+def _changed_since_scan(files: dict[str, Path], states: dict[str, list[Any]], dataset: str) -> list[str]:
+    """Reads only the files whose times are not those of the scan, as in a copy of the project."""
+    last_scan = paths.store() / "scans" / f"{dataset}.json"
+    if not files or not last_scan.is_file():  # the table has come with git
         return []
-    try:
-        scanned = json.loads((paths.store() / "scans" / f"{dataset}.json").read_bytes())
-    except (FileNotFoundError, ValueError):  # the table has come with git
-        return []
-    hashes = raw_files.read(paths.files_table(dataset))
-    return sorted(
-        name for name in states.keys() & scanned.keys() if scanned[name] != [*(states[name] or ()), hashes[name]]
-    )
+    scanned, hashes = json.loads(last_scan.read_bytes()), raw_files.read(paths.files_table(dataset))
+    in_doubt = (name for name in files if states[name] and scanned.get(name) != [*states[name], hashes[name]])
+    return sorted(name for name in in_doubt if file_sha256(files[name]) != hashes[name])

@@ -20,7 +20,7 @@ import pandas as pd
 from pipeline import fingerprint
 from pipeline.__main__ import main
 from pipeline.clips.sources import Item
-from pipeline.engine import dry_run, plan, preflight, stages
+from pipeline.engine import job_kinds, preflight, stages
 from pipeline.engine.stages import Stage
 from pipeline.errors import InputError
 
@@ -114,9 +114,7 @@ for tiny_stage in (
 ):
     stages.STAGES[tiny_stage.name] = tiny_stage
 fingerprint.reached_modules = lambda *_: []
-plan.items_of = dry_run.items_of = lambda source, files: [
-    Item(Path(file).stem, source.kind, (file,), {}) for file in files
-]
+job_kinds.items_of = lambda source, files: [Item(Path(file).stem, source.kind, (file,), {}) for file in files]
 preflight.check = preflight.check_stages = nothing_is_missing
 
 if __name__ == "__main__":

@@ -106,7 +106,7 @@ def test_a_missing_connection_stops_a_run_at_its_start(tmp_path, monkeypatch):
     monkeypatch.setattr(constants, "HF_HUB_OFFLINE", True)
     monkeypatch.setattr(constants, "HF_HUB_CACHE", str(tmp_path / "hub"))
     assert refusal("smoke", {}).startswith("resnet50.a1_in1k: https://huggingface.co/timm/")
-    preflight.check(STAGES["optical_flow"], "smoke", changed({}))
+    preflight.check(STAGES["optical_flow"], "smoke", changed({}), None)
 
 
 def test_frames_too_small_for_the_image_generator_stop_a_run_at_its_start():
