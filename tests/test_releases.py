@@ -20,7 +20,8 @@ from safetensors.numpy import load_file
 
 import vid2vid
 from pipeline import paths
-from pipeline.engine import stage_outputs, store_admin, worker
+from pipeline.conditions import extra
+from pipeline.engine import extra_maps, stage_outputs, store_admin, worker
 from pipeline.engine.plan import Job, plan
 from pipeline.engine.stages import STAGES
 from pipeline.io import arrays, captions, manifest
@@ -52,6 +53,7 @@ class Stored:
     release: str
     name: str
     application: Application | None = None
+    last_stage: str = "report"
 
     @property
     def folder(self) -> Path:
@@ -85,6 +87,7 @@ def versions_in(project: Path) -> dict[str, int]:
 
 STREETS, EDIT = Stored("0.1.0", "small"), Stored("0.2.0", "edit", "edit")
 PLACE, DRIVE = Stored("0.4.0", "street", "place"), Stored("0.5.0", "drive")
+LABELLED = Stored("0.6.0", "labelled")
 STORED = [
     STREETS,
     EDIT,
@@ -95,6 +98,10 @@ STORED = [
     Stored("0.4.0", "person", "person"),
     PLACE,
     DRIVE,
+    LABELLED,
+    Stored("0.6.0", "cityscapes"),
+    Stored("0.6.0", "paired", last_stage="train"),
+    Stored("0.6.0", "diffusion", last_stage="dataset"),
 ]
 
 
@@ -122,7 +129,8 @@ def test_an_update_computes_nothing_again(project, stored):
 
     Raise the version of a stage only if its results have changed.
     """
-    assert {"clips", "dataset", "train", "synthesize", "evaluate", "report"} <= set(stored.stages())
+    expected = ["clips", "dataset", "train", "synthesize", "evaluate", "report"]
+    assert set(expected[: expected.index(stored.last_stage) + 1]) <= set(stored.stages())
     all_params = open_copy(stored)
     for stage in stored.unchanged_stages():
         keys = {job.key for job in jobs(stage, stored, all_params)}
@@ -150,14 +158,22 @@ def test_results_are_those_of_the_same_version(project, stored, stage):
         worker.call(job, out)
         place = folder / job.name if STAGES[stage].folders else folder
         computed |= {place / file.relative_to(out): file for file in out.rglob("*")}
-    slack = TINY_NETWORKS if stage == "train" and stored != STREETS else 1.0
+    slack = TINY_NETWORKS if stage in ("train", "train_image_generator") and stored != STREETS else 1.0
     if (str(stored), stage) == ("0.4.0-person", "clips"):
         slack = FOLLOWED_OUTLINE
+    written_by_runner = (paths.manifest(folder), folder / captions.FILE, *folder.glob(f"*/{extra.FILE}"))
     for file in sorted(folder.rglob("*")):
-        # The runner writes the manifest and the captions, not the jobs.
-        if file.suffix in READERS and file not in (paths.manifest(folder), folder / captions.FILE):
+        if file.suffix in READERS and file not in written_by_runner:
             assert file in computed, f"{file} is no longer written"
             assert_close(READERS[file.suffix](computed[file]), READERS[file.suffix](file), file.as_posix(), slack=slack)
+
+
+def test_given_depth_keeps_its_range(project):
+    entry, folder = open_copy(LABELLED).entry(LABELLED.name), paths.stage(LABELLED.name, "extra_maps")
+    file = folder / "depth" / extra.FILE
+    file.unlink()
+    extra_maps.describe(folder, entry)
+    assert_close(json.loads(file.read_text()), json.loads((LABELLED.folder / file).read_text()), file.as_posix())
 
 
 @pytest.mark.slow

@@ -15,7 +15,9 @@ from pipeline.extraction import backends
 CHECKED = {
     "edges_canny",
     "edges_face_landmarks",
+    "extra_maps_given",
     "instances_components",
+    "instances_given",
     "optical_flow_opencv_dis",
     "pose_given",
     "segmentation_given",
