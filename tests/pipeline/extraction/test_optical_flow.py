@@ -1,3 +1,4 @@
+import runpy
 from pathlib import Path
 
 import cv2
@@ -9,6 +10,7 @@ from models.warp import warp
 from pipeline import params
 from pipeline.errors import InputError
 from pipeline.extraction.backends.optical_flow import opencv_dis, ptlflow, torchvision_raft
+from pipeline.extraction.backends.optical_flow._network import measure_with
 from pipeline.extraction.optical_flow import confidence, measured, run_clip
 from pipeline.io import arrays
 from pipeline.vision.warping import sampled
@@ -141,6 +143,37 @@ def test_torchvision_loads_the_weights_of_the_authors_of_raft(tmp_path):
     expected = ptlflow.build("raft", "cpu", str(tmp_path / "a.pth"))(source, target)
     raft = torchvision_raft.build("raft_large", "cpu", str(tmp_path / "a.pth"), updates=32)
     np.testing.assert_allclose(raft(source, target), expected, atol=1e-3 * np.abs(expected).max())
+
+
+@pytest.mark.slow
+def test_correlations_in_chunks_equal_those_of_ptlflow_and_keep_their_positions_in_bfloat16():
+    from ptlflow.models.flownet import submodules as flownet
+    from ptlflow.utils import correlation
+
+    ptlflow.import_ptlflow()
+    original = runpy.run_path(correlation.__file__)
+    torch.manual_seed(0)
+    features = torch.randn(2, 1, 32, 6, 300).bfloat16()  # bfloat16 lacks the odd numbers above 256
+    flow = torch.randn(1, 2, 6, 300)
+    with torch.autocast("cpu", torch.bfloat16):
+        of_flownet = flownet.correlate(*features)
+        of_others = correlation.IterSpatialCorrelationSampler(patch_size=21, dilation_patch=2)(*features)
+        translated = correlation.IterTranslatedSpatialCorrelationSampler(patch_size=9)(*features, flow)
+    exact = features.float()
+    expected = original["iter_spatial_correlation_sample"](*exact, patch_size=21, dilation_patch=2)
+    assert torch.equal(of_others, expected)
+    assert torch.equal(of_flownet, expected.flatten(1, 2) / 32)
+    assert torch.equal(translated, original["iter_translated_spatial_correlation_sample"](*exact, flow, patch_size=9))
+
+
+def test_a_network_gets_one_pair_at_a_time():
+    def network(source, target):
+        assert len(source) == 1
+        return 255 * (target - source)[:, :2]
+
+    frames = np.stack([texture(seed=0), texture(seed=1)])
+    flows = measure_with(network, stride=8, device="cpu", precision="float32")(frames, frames[::-1].copy())
+    np.testing.assert_allclose(flows, (frames[::-1].astype(int) - frames)[..., :2], atol=1e-4)
 
 
 @pytest.mark.slow
