@@ -125,7 +125,7 @@ def _allow_drives_without_locks() -> None:
     for lock in (".dvc/tmp/lock", ".dvc/tmp/rwlock.lock"):
         Path(lock).unlink(missing_ok=True)  # with the new setting, a lock is held as long as its file exists
     with Config.from_cwd().edit("local") as local:
-        local["core"]["hardlink_lock"] = True
+        local["core"]["hardlink_lock"] = "true"
 
 
 def _has_locks(path: Path) -> bool:

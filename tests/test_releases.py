@@ -20,13 +20,9 @@ from safetensors.numpy import load_file
 
 import vid2vid
 from pipeline import paths
-<<<<<<< HEAD
+from pipeline.conditions import extra
 from pipeline.engine import stage_outputs, store_admin, worker
 from pipeline.engine.job_kinds import kind_of
-=======
-from pipeline.conditions import extra
-from pipeline.engine import extra_maps, stage_outputs, store_admin, worker
->>>>>>> main
 from pipeline.engine.plan import Job, plan
 from pipeline.engine.stages import STAGES
 from pipeline.io import arrays, captions, manifest
@@ -174,10 +170,10 @@ def test_results_are_those_of_the_same_version(project, stored, stage):
 
 
 def test_given_depth_keeps_its_range(project):
-    entry, folder = open_copy(LABELLED).entry(LABELLED.name), paths.stage(LABELLED.name, "extra_maps")
+    all_params, folder = open_copy(LABELLED), paths.stage(LABELLED.name, "extra_maps")
     file = folder / "depth" / extra.FILE
     file.unlink()
-    extra_maps.describe(folder, entry)
+    plan(STAGES["extra_maps"], LABELLED.name, all_params, Store(paths.store())).kind.add_files(folder)
     assert_close(json.loads(file.read_text()), json.loads((LABELLED.folder / file).read_text()), file.as_posix())
 
 
