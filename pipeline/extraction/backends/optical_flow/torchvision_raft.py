@@ -2,7 +2,7 @@
 
 import re
 from pathlib import Path
-from typing import Literal
+from typing import Any, Literal
 
 import torchvision
 from torch import Tensor, nn
@@ -42,11 +42,12 @@ def build(
     precision: Literal["float32", "bfloat16"] = "float32",
 ) -> Measure:
     """`updates`: how often RAFT refines the flow. More updates are slower and more accurate."""
-    network = load_once(_load, path_of(weights), model, device)
+    network: Any = load_once(_load, path_of(weights), model, device)
 
     def flow(source: Tensor, target: Tensor) -> Tensor:
         # one flow for each update
         refined: list[Tensor] = network(source * 2 - 1, target * 2 - 1, num_flow_updates=updates)
+        network.corr_block.corr_pyramid = []  # or it stays while the next one is built: 6 GB at 2048x1024
         return refined[-1]
 
     return measure_with(flow, stride=8, device=device, precision=precision)
