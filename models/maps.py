@@ -53,7 +53,7 @@ def halved(x: Float[Tensor, "*batch c h w"]) -> Float[Tensor, "*batch c _ _"]:
     images = x.flatten(0, -4)
     if torch.__version__ < "2.14" and x.is_cuda and x.requires_grad:
         # There, CUDA's backward pass for channels_last ignores the padding (pytorch#188344).
-        images = images.to(memory_format=torch.contiguous_format)  # type: ignore[call-overload]
+        images = images.to(memory_format=torch.contiguous_format)
     half = F.avg_pool2d(images, 3, stride=2, padding=1, count_include_pad=False)
     return half.reshape(*x.shape[:-2], *half.shape[-2:])
 

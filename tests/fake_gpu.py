@@ -7,6 +7,7 @@ The tensors of FakeGpu have a shape, a type and a device, but no values. So it c
         take_a_step()
     gpu.peak           # bytes, when the tensors on the GPU took most
     gpu.waits          # the lines where the CPU waited for a value from the GPU
+    gpu.problems       # what CUDA would refuse or get wrong: see cuda_limits.py
 
 Code whose shapes depend on values cannot run on it: `nonzero`, `unique`, and choosing by a mask.
 
@@ -21,20 +22,24 @@ import traceback
 import weakref
 from collections import Counter
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, nullcontext
+from functools import partial
 from pathlib import Path
 from typing import Any, Self
 from unittest import mock
 
+import numpy as np
 import torch
 from torch._subclasses.fake_tensor import FakeTensor, FakeTensorMode
 from torch.overrides import TorchFunctionMode
 from torch.utils import backend_registration
 from torch.utils._python_dispatch import TorchDispatchMode
-from torch.utils._pytree import tree_leaves
-from torch.utils.checkpoint import _recomputation_hook
+from torch.utils.checkpoint import _recomputation_hook, checkpoint
 
-REPOSITORY = str(Path(__file__).parents[1])
+from tests import cuda_limits
+
+REPOSITORY = Path(__file__).parents[1]
+SOURCE = tuple(f"{REPOSITORY / folder}/" for folder in ("pipeline", "models"))
 READ_A_VALUE = torch.ops.aten._local_scalar_dense.default
 ASK_FOR_DEVICE = torch.ops.prim.device.default
 FILL_RANDOMLY = torch.ops.aten.uniform_.default, torch.ops.aten.normal_.default
@@ -56,6 +61,7 @@ class FakeGpu(TorchDispatchMode):
     def __init__(self) -> None:
         super().__init__()
         self.waits = Counter[str]()
+        self.problems = set[str]()
         self.peak = self.used = 0
         self._storages: dict[int, weakref.ref[Any]] = {}
         self._in_backward = False
@@ -69,6 +75,9 @@ class FakeGpu(TorchDispatchMode):
             mock.patch("torch.cuda.is_bf16_supported", return_value=True),
             mock.patch("torch.cuda.synchronize"),
             mock.patch("torch.cuda.Event"),
+            mock.patch.object(FakeTensor, "numpy", _zeros_like),
+            # inference mode would hide the operations that others consist of
+            mock.patch("torch._C._InferenceMode", lambda _: torch.no_grad()),
             # Module.to swaps tensors only if nothing refers to them
             mock.patch("torch.utils.weakref.getweakrefs", return_value=[]),
             # copies of a network share it
@@ -122,10 +131,13 @@ class FakeGpu(TorchDispatchMode):
             return arguments[0].fake_device
         if operation in FILL_RANDOMLY and keywords.get("generator") is None:
             return arguments[0]
+        for problem in cuda_limits.problems(operation, arguments, _on_fake_gpu(arguments)):
+            self.problems.add(f"{_line()}: {operation}: {problem}")
+        if operation is torch.ops.aten.cudnn_grid_sampler.default:  # it has no fake form
+            operation, arguments = torch.ops.aten.grid_sampler_2d.default, (*arguments, 0, 0, True)
         result = operation(*arguments, **keywords)
-        for tensor in tree_leaves(result):
-            if isinstance(tensor, torch.Tensor) and tensor.device.type == "cuda":
-                self._count(tensor.untyped_storage())
+        for tensor in _on_fake_gpu([result]):
+            self._count(tensor.untyped_storage())
         return result
 
     def _count(self, storage: torch.UntypedStorage) -> None:
@@ -143,12 +155,19 @@ class FakeGpu(TorchDispatchMode):
 
 def _line() -> str:
     """The line of the project that runs."""
-    own = [
-        frame
-        for frame in traceback.extract_stack()
-        if frame.filename.startswith(REPOSITORY) and frame.filename != __file__
-    ]
-    return f"{Path(own[-1].filename).relative_to(REPOSITORY)}:{own[-1].lineno}" if own else "PyTorch"
+    own = [frame for frame in traceback.extract_stack() if frame.filename.startswith(SOURCE)]
+    return f"{Path(own[-1].filename).relative_to(REPOSITORY)}:{own[-1].lineno}" if own else "elsewhere"
+
+
+def _on_fake_gpu(values: Any) -> list[FakeTensor]:
+    return [one for one in _tensors(values) if isinstance(one, FakeTensor) and one.fake_device.type == "cuda"]
+
+
+def _zeros_like(tensor: FakeTensor) -> np.ndarray:
+    """Stands in for `numpy()`."""
+    if tensor.is_cuda:
+        raise TypeError("can't convert cuda:0 device type tensor to numpy")
+    return np.zeros(tensor.shape, str(tensor.dtype).removeprefix("torch."))
 
 
 class CpuAsGpu(TorchFunctionMode):
@@ -188,6 +207,8 @@ class CpuAsGpu(TorchFunctionMode):
                 lambda own, device_type, *more, **named: autocast(own, "cpu", *more, **named),
             ),
             mock.patch.object(threading.Thread, "run", run),
+            # Backward passes run outside of this mode, but what checkpointing computes again must take the same path.
+            mock.patch("models.blocks.checkpoint", partial(checkpoint, context_fn=lambda: (nullcontext(), self))),
             self,
         ):
             yield self

@@ -165,6 +165,8 @@ CASES = {
                 "earlier_phases": [{"scales": 1}],
                 "steps": 1,
                 "norm_groups": 2,
+                "checkpointing": True,
+                "batch_size": 2,
                 "downscaling": "paper",
                 "initialization": "paper",
                 "start_from_nothing": 0.0,
@@ -320,7 +322,7 @@ CASES = {
 }
 
 NOT_COVERED = {
-    "ptlflow": "slow to import; it moves tensors with the same code as torchvision_raft",
+    "ptlflow": "slow with values; `gpu_path large` runs FlowNet2 without them",
     "detectron2_maskrcnn": "detectron2 is not among the installed packages",
     "densepose": "needs detectron2",
     "densepose_and_openpose": "needs detectron2 and OpenPose",

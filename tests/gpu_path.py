@@ -3,18 +3,21 @@
 python -m tests.gpu_path stages [DATASET ...]   # the stages and commands of gpu_cases.py
 python -m tests.gpu_path resumed  # a training that has begun on a CPU
 python -m tests.gpu_path mistakes # wrong code that the pretended GPU must refuse
-python -m tests.gpu_path small    # a training step of each entry of the catalog, with small frames
-python -m tests.gpu_path others   # synthesis and segmentation
-python -m tests.gpu_path large [ENTRY [PHASE]]  # the memory of a training at its own size; phases count from 0
+python -m tests.gpu_path limits   # code that breaks each of CUDA's limits
+python -m tests.gpu_path small    # a training step of the catalog's other entries than the paper's, with small frames
+python -m tests.gpu_path large [ENTRY [PART ...]]  # the networks of the paper's entries, at their true sizes
+
+A part is a stage, a name that `large` prints, or the number of a phase of `train`, which counts from 0.
 """
 
 import json
 import os
 import shutil
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import chdir, redirect_stderr, redirect_stdout
+from functools import partial
 from io import StringIO
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -23,39 +26,29 @@ from unittest import mock
 
 import numpy as np
 import torch
+import torch.nn.functional as F
+from torch.torch_version import TorchVersion
 
 from tests.fake_gpu import CpuAsGpu, FakeGpu  # isort: skip  (it must be imported before anything uses a GPU)
 
 
 from benchmarks.measure import PARAMS
-from benchmarks.training_step import training_step
-from models.video_generator import State
-from pipeline import launch, params, paths
+from models.maps import halved
+from pipeline import launch, paths
 from pipeline.__main__ import main
-from pipeline.conditions.edges import Edges
-from pipeline.conditions.face import Face
-from pipeline.conditions.instances import Instances
-from pipeline.conditions.labels import Labels
-from pipeline.conditions.maps import MapKind
-from pipeline.conditions.pose import Pose
-from pipeline.engine import check_backends
-from pipeline.extraction.segmenter.network import Segmenter
-from pipeline.io import palettes
 from pipeline.params import yaml_file
 from pipeline.params.file import load
-from pipeline.trained.step import next_window, step
-from pipeline.training import setup
-from pipeline.training.devices import Devices
-from tests import gpu_cases
+from tests import gpu_cases, gpu_networks
 
-SMALL = (64, 64)
+SMALL = {"width": 64, "height": 64}
+AS_OLDEST_TORCH = mock.patch.object(torch, "__version__", TorchVersion("2.12.0"))
+"""Turns on the rules and the workarounds for the oldest version that pyproject.toml allows."""
 
 
 def stages(*datasets: str) -> Iterator[dict[str, Any]]:
     """Counts the operations on the GPU of each stage and command that a case names."""
     os.environ["V2V_STORE"] = "store"
     with TemporaryDirectory() as project, chdir(project), CpuAsGpu().installed() as gpu:
-        check_backends._in_own_process = lambda work: work()  # another process would not have this GPU
         launch.require_gpus_for_others = launch.require_gpus
         gpu_cases.write_params()
         for dataset in datasets or gpu_cases.CASES:
@@ -105,21 +98,33 @@ def mistakes() -> Iterator[dict[str, Any]]:
     yield {"accepted": accepted}
 
 
-def kind_of(entry: params.Entry) -> MapKind:
-    """The maps that the stages of this entry would make."""
-    faces = str(entry.edges.backend).startswith("face_sketch")
-    return MapKind(
-        Labels(palettes.load("cityscapes")) if entry.segmentation.backend else None,
-        Instances() if entry.segmentation.backend and entry.instances.backend else None,
-        (Face() if faces else Edges()) if entry.edges.backend else None,
-        Pose(layers=2) if entry.pose.backend else None,
-    )
+def limits() -> Iterator[dict[str, Any]]:
+    """Checks FakeGpu itself: each mistake must break one rule of cuda_limits.py."""
+
+    def empty(*shape: int, **options: Any) -> torch.Tensor:
+        return torch.empty(shape, device="cuda", **options)
+
+    def pool(halve: Callable[[torch.Tensor], torch.Tensor]) -> None:
+        images = empty(1, 3, 8, 8, memory_format=torch.channels_last, requires_grad=True)
+        torch.autograd.backward(halve(images).sum())
+
+    for name, mistake in {
+        "kernel": lambda: torch.ops.aten._scaled_dot_product_flash_attention_for_cpu(*empty(3, 1, 1, 8, 8)),
+        "empty": lambda: F.interpolate(empty(0, 3, 8, 8), (4, 4), mode="bicubic", antialias=True),
+        "offsets": lambda: F.pad(empty(10, 108, 1024, 2048), (3, 3, 3, 3), mode="reflect"),
+        "positions": lambda: F.grid_sample(*empty(2, 1, 2, 2, 2, dtype=torch.bfloat16), align_corners=True),
+        "images": lambda: F.grid_sample(*empty(2, 65536, 2, 2, 2), align_corners=True),
+        "padding": lambda: pool(torch.nn.AvgPool2d(3, stride=2, padding=1)),
+        "no mistake": lambda: pool(halved),
+    }.items():
+        with AS_OLDEST_TORCH:
+            yield {"what": name, **on_fake_gpu(mistake)}
 
 
-def step_of(train: params.Train, kind: MapKind, size: tuple[int, int], phase: int = -1) -> dict[str, Any]:
+def on_fake_gpu(work: Callable[[], object]) -> dict[str, Any]:
     with FakeGpu() as gpu:
-        training_step(train, kind, size, "cuda", phase)()
-        return {"gigabytes": round(gpu.peak / 1e9, 1), "waits": dict(gpu.waits)}
+        work()
+        return {"gigabytes": round(gpu.peak / 1e9, 1), "waits": dict(gpu.waits), "problems": sorted(gpu.problems)}
 
 
 def small() -> Iterator[dict[str, Any]]:
@@ -136,48 +141,30 @@ def small() -> Iterator[dict[str, Any]]:
         "batch_size": 1,
         "earlier_phases": [],
     }
-    for name in [name for name in all_params.catalog() if name not in all_params.datasets()]:
+    for name in [name for name in all_params.catalog() if name not in (*all_params.datasets(), *gpu_networks.PAPER)]:
         entry = all_params.example(name)
-        kind = kind_of(entry)
+        entry = entry.model_copy(update={"clips": entry.clips.model_copy(update=SMALL)})
+        kind = gpu_networks.kind_of(entry)
         if (entry.train, kind) not in seen and not entry.train.appearance:  # that encoder needs the values of instances
             is_new = all(train.generator.architecture != entry.train.generator.architecture for train, _ in seen)
             seen.append((entry.train, kind))
             for precision in ("float32", "bfloat16") if is_new else ("bfloat16",):
                 generator = entry.train.generator.model_copy(update={"blocks": 2, "fine_blocks": 1})
                 p = entry.train.model_copy(update={**short, "precision": precision, "generator": generator})
-                yield {"what": f"{name}, {precision}", **step_of(p, kind, SMALL)}
+                with AS_OLDEST_TORCH:
+                    yield {"what": f"{name}, {precision}", **on_fake_gpu(partial(gpu_networks.train, entry, p, -1))}
 
 
-def others() -> Iterator[dict[str, Any]]:
-    """Synthesis, and the network that makes labels. RAFT cannot run: PyTorch has no fake form of its grid_sample."""
-    entry = load(PARAMS).example("cityscapes")
-    kind, rgb = kind_of(entry), np.zeros((2, 64, 64, 3), np.uint8)
-    with FakeGpu() as gpu, mock.patch.multiple(setup, path_of=mock.DEFAULT, load_weights=mock.DEFAULT):
-        network, window, state = (
-            setup.vid2vid(entry.train, kind, Devices("cuda")).generator.requires_grad_(False),
-            None,
-            State(None),
-        )
-        maps = {
-            "label": torch.zeros(SMALL, dtype=torch.uint8).to("cuda"),
-            "instance": torch.zeros(SMALL, dtype=torch.int32).to("cuda"),
-        }
-        for _ in range(3):
-            window = next_window(network, maps, window)
-            _, state = step(network, kind, window, state)
-        yield {"what": "synthesis", "waits": dict(gpu.waits)}
-    with FakeGpu() as gpu:
-        segmenter = Segmenter.untrained("deeplabv3_resnet101", palettes.load("cityscapes"), 1.0, "cuda")
-        torch.autograd.backward(segmenter.logits(rgb).mean())
-        yield {"what": "segmentation", "waits": dict(gpu.waits)}
-
-
-def large(name: str = "cityscapes", phase: str = "-1") -> Iterator[dict[str, Any]]:
-    entry = load(PARAMS).example(name)
-    yield {"what": name, **step_of(entry.train, kind_of(entry), (entry.clips.width, entry.clips.height), int(phase))}
+def large(name: str = "", *chosen: str) -> Iterator[dict[str, Any]]:
+    for entry_name in [name] if name else gpu_networks.PAPER:
+        entry = load(PARAMS).example(entry_name)
+        phases = [int(one) for one in chosen if one.lstrip("-").isdigit()]
+        for part, work in gpu_networks.parts(entry, phases):
+            if not chosen or {part, part.split()[0], part.removeprefix("train ")} & set(chosen):
+                yield {"what": f"{entry_name}: {part}", **on_fake_gpu(work)}
 
 
 if __name__ == "__main__":
-    checks = {check.__name__: check for check in (stages, resumed, mistakes, small, others, large)}
+    checks = {check.__name__: check for check in (stages, resumed, mistakes, limits, small, large)}
     for line in checks[sys.argv[1]](*sys.argv[2:]):
         print(json.dumps(line), flush=True)

@@ -15,6 +15,7 @@ import pytest
 from pipeline import fingerprint
 from pipeline.engine.stages import STAGES
 from pipeline.extraction import backends
+from pipeline.params.file import load
 from tests.conftest import REPOSITORY
 from tests.gpu_cases import CASES, NOT_COVERED
 
@@ -22,9 +23,9 @@ LARGEST = 24
 """Gigabytes, as in docs/guide/training.md. CUDA and cuDNN need 10 to 20 % more."""
 
 
-def results(what: str) -> list[dict[str, Any]]:
+def results(*arguments: str) -> list[dict[str, Any]]:
     done = subprocess.run(
-        [sys.executable, "-m", "tests.gpu_path", what], cwd=REPOSITORY, text=True, capture_output=True
+        [sys.executable, "-m", "tests.gpu_path", *arguments], cwd=REPOSITORY, text=True, capture_output=True
     )
     assert done.returncode == 0, done.stderr  # an operation got tensors of two devices
     return [json.loads(line) for line in done.stdout.splitlines()]
@@ -76,13 +77,36 @@ def test_the_gpu_with_values_refuses_what_cuda_refuses():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("what", ["small", "others"])
-def test_no_step_waits_for_the_gpu(what):
-    found = results(what)
-    assert found and {one["what"]: one["waits"] for one in found if one["waits"]} == {}
+def test_each_limit_of_cuda_is_noticed():
+    problems = {one["what"]: one["problems"] for one in results("limits")}
+    assert problems.pop("no mistake") == []
+    assert len(problems) == 6
+    for word, (problem,) in problems.items():
+        assert word in problem.rpartition(": ")[2]
 
 
 @pytest.mark.slow
-def test_the_largest_training_fits_into_its_memory():
-    (found,) = results("large")
-    assert 10 < found["gigabytes"] < LARGEST and not found["waits"]
+def test_no_small_step_waits_for_the_gpu_or_breaks_a_limit():
+    found = results("small")
+    assert found and [one for one in found if one["waits"] or one["problems"]] == []
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("entry", "parts", "largest"),
+    [
+        ("cityscapes", ["segmentation_model", "segmentation", "optical_flow", "synthesize", "evaluate"], 19),
+        ("cityscapes", ["-1", "train_image_generator"], 23),
+        ("dance", ["0", "-1", "synthesize"], 22),
+    ],
+)
+def test_the_networks_of_the_paper_fit_a_gpu_at_their_true_sizes(entry, parts, largest):
+    """`largest`: gigabytes, as in the guide. All parts would take a quarter of an hour: `gpu_path large`."""
+    found = results("large", entry, *parts)
+    assert len(found) >= len(parts)
+    assert [one for one in found if one["waits"] or one["problems"]] == []
+    assert max(one["gigabytes"] for one in found) == pytest.approx(largest, abs=0.6)
+    workers = load(REPOSITORY / "params.yaml").machine.workers_per_gpu
+    for one in found:
+        stage = one["what"].split()[1]
+        assert one["gigabytes"] * (workers if STAGES[stage].clip_by_clip else 1) < LARGEST, one

@@ -83,6 +83,7 @@ def repeated_step(
     `size`: width and height of the clips. `max_frames` limits the length of sequences. `processes` share a batch.
     `image`: train pix2pixHD with this generator, in place of `network`.
     The first call also takes the first step of the sequence, for the frames before and the state of the optimizers.
+    Only the second call is sure to have all of that state: a frame without a past does not train the optical flow.
     """
     devices, schedule = Devices(device, alone=True), Schedule(p.phases(), max_frames)
     late = late_step(schedule, phase % len(p.phases()))

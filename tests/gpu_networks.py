@@ -1,0 +1,149 @@
+"""Runs the networks of an entry on FakeGpu, at their true sizes and with random weights: see `gpu_path.large`.
+
+Mask R-CNN, DensePose and OpenPose are left out: their shapes depend on values.
+"""
+
+from collections.abc import Callable, Iterator
+from functools import partial
+from types import SimpleNamespace
+from typing import Any
+from unittest import mock
+
+import numpy as np
+import torch
+import torch.nn.functional as F
+
+from benchmarks.training_step import training_step
+from pipeline import params
+from pipeline.conditions.edges import Edges
+from pipeline.conditions.face import Face
+from pipeline.conditions.instances import Instances
+from pipeline.conditions.labels import Labels
+from pipeline.conditions.maps import MapKind
+from pipeline.conditions.pose import Pose
+from pipeline.evaluation import perceptual_distance, video_fid
+from pipeline.extraction.backends.optical_flow import ptlflow
+from pipeline.extraction.segmenter.network import Segmenter
+from pipeline.io import palettes
+from pipeline.tables.methods import METHODS
+from pipeline.trained.generate import generate, generate_single_frames
+from pipeline.training import setup
+from pipeline.training.devices import Devices
+from pipeline.weights import resnet50
+
+PAPER = "cityscapes", "apolloscape", "faceforensics", "dance"
+WITHOUT_FILE = {"path_of": mock.DEFAULT, "load_weights": mock.DEFAULT, "load_once": lambda load, *rest: load(*rest)}
+"""Patches for a module that loads weights."""
+
+
+def parts(entry: params.Entry, phases: list[int]) -> Iterator[tuple[str, Callable[[], object]]]:
+    """Yields the name of each part of a run, and a function that runs it on `cuda`. A name begins with its stage.
+
+    `phases`: the numbers of those of `train`. If it is empty, one of each kind is taken.
+    """
+    if entry.segmentation.backend == "trained" and str(entry.segmentation_model.architecture).startswith("deeplab"):
+        yield "segmentation_model", partial(_train_segmenter, entry)
+        yield "segmentation", partial(_label, entry)
+    if entry.optical_flow.backend == "ptlflow":
+        ptlflow.import_ptlflow()  # not on FakeGpu, because its modules compute values
+        yield "optical_flow", partial(_measure_flow, entry)
+    for phase in phases or demanding_phases(entry.train):
+        yield f"train {phase}", partial(train, entry, entry.train, phase)
+    if (image := entry.train_image_generator).enabled:
+        p = image.of(entry.train)
+        for phase in demanding_phases(p):
+            yield f"train_image_generator {phase}", partial(train, entry, p, phase, image=image.generator)
+    yield "synthesize", partial(_synthesize, entry)
+    yield "evaluate", partial(_score, entry)
+    for name in entry.tables.methods:
+        if name != "vid2vid":
+            p = METHODS[name].change(entry.train).for_comparison()
+            yield f"methods {name}", partial(train, entry, p, -1, network=METHODS[name].network)
+
+
+def demanding_phases(p: params.Train) -> list[int]:
+    """Returns the number of one phase of each kind: the last, whose windows and sequences are the longest."""
+    kinds = [(phase.scales, phase.only_finest, phase.discriminators) for phase in p.phases()]
+    return sorted({kind: number for number, kind in enumerate(kinds)}.values())
+
+
+def kind_of(entry: params.Entry) -> MapKind:
+    """The maps that the stages of this entry would make."""
+    faces = str(entry.edges.backend).startswith("face_sketch")
+    return MapKind(
+        Labels(palettes.load("cityscapes")) if entry.segmentation.backend else None,
+        Instances() if entry.segmentation.backend and entry.instances.backend else None,
+        (Face() if faces else Edges()) if entry.edges.backend else None,
+        Pose(layers=2) if entry.pose.backend else None,
+    )
+
+
+def train(entry: params.Entry, p: params.Train, phase: int, **options: Any) -> None:
+    """Takes the first and the last step of a sequence."""
+    size = p.augmentation.crop or (entry.clips.width, entry.clips.height)
+    take = training_step(p, kind_of(entry), size, "cuda", phase, **options)
+    take()
+    settings = p.phases()[phase]
+    is_one_step = settings.sequence_frames == settings.window_frames
+    began_without_flow = p.start_from_nothing == 1 and settings.window_frames == 1
+    if is_one_step or began_without_flow:  # the last step still lacked the optimizers' state, or a part of it
+        take()
+
+
+def _frames(entry: params.Entry, count: int) -> np.ndarray:
+    return np.zeros((count, entry.clips.height, entry.clips.width, 3), np.uint8)
+
+
+def _segmenter(p: params.SegmentationModel) -> Segmenter:
+    return Segmenter.untrained(p.architecture, palettes.load("cityscapes"), p.enlarge, "cuda")
+
+
+def _train_segmenter(entry: params.Entry) -> None:
+    """Like the stage, but without the weights of classes, which need the values of the labels."""
+    p, segmenter = entry.segmentation_model, _segmenter(entry.segmentation_model)
+    width, height = p.crop or (entry.clips.width, entry.clips.height)
+    rgb = np.zeros((p.batch_size, height, width, 3), np.uint8)
+    optimizer = torch.optim.SGD(segmenter.network.parameters(), momentum=0.9)
+    for _ in range(2):  # the second step has the momentum and the gradients of the first
+        with torch.autocast("cuda", torch.bfloat16, enabled=p.precision == "bfloat16"):
+            logits = segmenter.logits(rgb)
+        loss = F.cross_entropy(logits, segmenter.channels_of(rgb[..., 0]).to("cuda"))
+        optimizer.zero_grad()
+        torch.autograd.backward(loss)
+        optimizer.step()
+
+
+def _label(entry: params.Entry) -> None:
+    segmenter = _segmenter(entry.segmentation_model)
+    segmenter.network.eval()
+    segmenter.predict(_frames(entry, entry.segmentation.batch_size))
+
+
+def _measure_flow(entry: params.Entry) -> None:
+    """Measures both directions, which `round_trip` would."""
+    # ptlflow's networks have metrics, which copy tensors in a way that needs values
+    with mock.patch.multiple(ptlflow, **WITHOUT_FILE), mock.patch("torchmetrics.metric.deepcopy", lambda value: value):
+        measure = ptlflow.build(device="cuda", **entry.optical_flow.options)
+    measure(_frames(entry, 2), _frames(entry, 2))
+
+
+def _synthesize(entry: params.Entry) -> None:
+    """Generates the first frames as the entry says, and two more."""
+    kind, image, devices = kind_of(entry), entry.train_image_generator, Devices("cuda")
+    maps, past = kind.blank(entry.clips.height, entry.clips.width), entry.train.generator.past_frames
+    first_frames = None
+    with mock.patch.multiple(setup, path_of=mock.DEFAULT, load_weights=mock.DEFAULT):
+        video = SimpleNamespace(network=setup.vid2vid(entry.train, kind, devices).generator, kind=kind)
+        if entry.synthesize.first_frame == "image_generator":
+            network = setup.pix2pix_hd(image.of(entry.train), image.generator, kind, devices).generator
+            first_frames = generate_single_frames(SimpleNamespace(network=network, kind=kind), [maps] * past, "cuda")
+    list(generate(video, [maps] * (past + 2), "cuda", first_frames))
+
+
+def _score(entry: params.Entry) -> None:
+    """Computes the features of ResNet-50, and those of the video FID."""
+    with mock.patch.object(perceptual_distance, "resnet50", lambda device: resnet50.ResNet50().to(device).eval()):
+        perceptual_distance.FrameFeatures("cuda").of_window(_frames(entry, 2))
+    if p := entry.evaluate.video_network:
+        with mock.patch.multiple(video_fid, **WITHOUT_FILE):
+            video_fid.VideoNetwork(p, "cuda").of_window(_frames(entry, p.window_frames))
