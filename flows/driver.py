@@ -75,7 +75,7 @@ class Run:
         Raises InputError first if a stage that has work to do would stop.
         """
         with pool.keeping_workers(output):
-            with _checked_meanwhile(self.steps, self.all_params):
+            with _preflight_in_worker(self.steps, self.all_params):
                 recorder = self._recorder
             try:
                 for dataset in sorted({step.target.dataset for step in self.steps} if is_in_project(SCAN) else ()):
@@ -95,7 +95,7 @@ class Run:
         try:
             with self._recorder.recording(target):
                 # without its weights, a stage cannot be planned, but its output may be right
-                if (step.problem and not step.is_outdated) or skip_if_unused(*target):
+                if skip_if_unused(*target) or (step.problem and stage_command.is_still_right(target)):
                     return None
                 summary = stage_command.run_and_report(target, server, flow_run=flow_run, is_checked=True)
                 if summary.failed:
@@ -142,10 +142,10 @@ def prepare(targets: list[Target]) -> Run:
 
 
 @contextmanager
-def _checked_meanwhile(steps: list[Step], all_params: Params) -> Iterator[None]:
+def _preflight_in_worker(steps: list[Step], all_params: Params) -> Iterator[None]:
     """Looks for missing weights, libraries and options during the block, and raises InputError after it.
 
-    That imports the back-ends. So it is done by a worker, which needs them anyway.
+    That imports back-ends, which the worker needs anyway, and the driver does not.
     """
     with_work = [step.target for step in steps if step.missing]
     stages = {dataset: {one.stage for one in with_work if one.dataset == dataset} for _, dataset in with_work}

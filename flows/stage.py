@@ -46,10 +46,10 @@ def run_command(stage: str, dataset: str) -> int:
     except InputError as error:
         problem = str(error)
     except KeyboardInterrupt:
-        restore = f"; `dvc checkout {target}` brings the earlier output back" if is_under_dvc else ""
+        restore = f"; `dvc checkout {_dvc_name(target)}` brings the earlier output back" if is_under_dvc else ""
         print(f"{target}: interrupted; finished work is kept{restore}", file=sys.stderr)
         return 130
-    if is_under_dvc and stage in STAGES and _restore_output(target) and problem and _is_still_right(target):
+    if is_under_dvc and stage in STAGES and _restore_output(target) and problem and is_still_right(target):
         print(f"{target} keeps its output, which cannot be checked here: {one_line(problem)}", file=sys.stderr)
         return 0
     if problem:
@@ -120,14 +120,15 @@ def _restore_output(target: Target) -> bool:
     try:
         Recorder().restore(target)
     except InputError as error:
-        print(f"DVC has removed {target.folder}: `dvc pull {target}` may bring it back ({error})", file=sys.stderr)
+        advice = f"`dvc pull {_dvc_name(target)}` may bring it back"
+        print(f"DVC has removed {target.folder}, and its cache lacks it: {advice} ({error})", file=sys.stderr)
     has_output = paths.manifest(target.folder).is_file()
     if has_output and target.stage == "clips":  # DVC does not cache this list
         clip_table.write(target.dataset)
     return has_output
 
 
-def _is_still_right(target: Target) -> bool:
+def is_still_right(target: Target) -> bool:
     """Returns whether the stage only lacks weights or a back-end, and has an output for these settings and inputs."""
     from pipeline.clips import raw_files
     from pipeline.engine.dry_run import DryRun
@@ -140,6 +141,11 @@ def _is_still_right(target: Target) -> bool:
     except InputError:
         return False
     return bool(step.problem) and not step.is_outdated
+
+
+def _dvc_name(target: Target) -> str:
+    is_of_tables = target.stage in STAGES and STAGES[target.stage].dvc_file == paths.TABLES_DVC_YAML
+    return f"{paths.TABLES_DVC_YAML}:{target}" if is_of_tables else str(target)
 
 
 def watch_dvc() -> Callable[[], bool]:

@@ -101,7 +101,9 @@ class Display(Observer):
         self._thread.start()
 
     def planned(self, jobs: list[Job]) -> None:
-        if jobs[0].key_parts and jobs[0].name in self._batch_of:  # it goes on after its parts
+        if (
+            jobs[0].key_parts and jobs[0].name in self._batch_of
+        ):  # the job starts again after its parts, and is shown already
             return
         size = ceil(len(jobs) / MAX_TASKS)
         for start in range(0, len(jobs), size):

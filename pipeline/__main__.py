@@ -143,9 +143,7 @@ def _add_pipeline(commands: Any) -> None:
 
 
 def _add_data_sets(commands: Any) -> None:
-    scan = _add(
-        commands, "scan", "pipeline.commands:scan", "list the raw files for DVC; every run does that first"
-    )
+    scan = _add(commands, "scan", "pipeline.commands:scan", "list the raw files for DVC; every run does that first")
     scan.add_argument("datasets", nargs="*", metavar="DATASET", help="default: all data sets in params.yaml")
     check = _add(
         commands,

@@ -5,7 +5,7 @@ import resource
 import sys
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
@@ -28,6 +28,12 @@ def cost_since(start: float) -> Cost:
     torch = sys.modules.get("torch")
     gpu_memory = torch.cuda.max_memory_allocated() if torch and torch.cuda.is_initialized() else 0
     return Cost(time.perf_counter() - start, memory, gpu_memory)
+
+
+def reset_peak_memory() -> None:
+    """Lets the peak of this process begin anew. Only Linux can."""
+    with suppress(OSError):
+        Path("/proc/self/clear_refs").write_text("5")
 
 
 @dataclass

@@ -185,6 +185,20 @@ def _source(module: str) -> str:
     return path.read_text()
 
 
+def edited_since_read(modules: Iterable[str]) -> list[str]:
+    """Returns the modules whose files now have other code than when this process has read them."""
+
+    def is_edited(module: str) -> bool:
+        file = module_file(module)
+        text = file.read_text() if file else ""
+        with suppress(SyntaxError):
+            is_same = text == _source(module)
+            return not is_same and _without_comments(ast.parse(text)) != _without_comments(syntax_tree(module))
+        return True
+
+    return list(filter(is_edited, modules))
+
+
 def remember_imported_code() -> None:
     """From now on, `module_hash` is that of the code which this process has imported, whatever is edited later."""
     for module in list(sys.modules):

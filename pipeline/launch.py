@@ -53,17 +53,27 @@ def torchrun(processes: int, threads: int, arguments: list[str]) -> bool:
     """Runs a program in several processes on this machine. Returns whether all have succeeded.
 
     `arguments`: further options of torchrun, and the program.
+    A signal is passed on to the processes, and has its usual effect when they have ended.
     """
     from torch.distributed.elastic.multiprocessing.api import SignalException
     from torch.distributed.elastic.multiprocessing.errors import ChildFailedError
     from torch.distributed.run import main
 
     os.environ.setdefault("OMP_NUM_THREADS", str(threads))
+    handlers = {number: signal.getsignal(number) for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)}
+    received = None
     try:
         main(["--standalone", f"--nproc-per-node={processes}", f"--shutdown-timeout={SAVE_SECONDS}", *arguments])
-    except (ChildFailedError, SignalException):  # the processes have told the reason
+    except ChildFailedError:  # the processes have told the reason
         return False
-    return True
+    except SignalException as stopped:
+        received = stopped.sigval
+    finally:
+        for number, handler in handlers.items():  # torchrun leaves its own
+            signal.signal(number, handler)
+    if received:
+        signal.raise_signal(received)
+    return received is None
 
 
 def terminate_when(ended: Callable[[], bool]) -> None:

@@ -46,7 +46,7 @@ class Job:
     processes: int = 1
     """With more, torchrun computes it in one process for each device."""
     is_trial: bool = False
-    """Such a job gets a worker, so that its memory is its own and a crash ends nothing else. It has one attempt."""
+    """Such a job has only one attempt."""
 
     def is_stored(self) -> bool:
         return self.store.has(self.key, self.stage.files)

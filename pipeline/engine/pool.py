@@ -14,7 +14,7 @@ from pipeline import launch, params, progress
 from pipeline.engine.plan import Job
 from pipeline.engine.worker import Outcome, compute
 from pipeline.engine.worker_process import Worker
-from pipeline.errors import named
+from pipeline.errors import InputError, named
 
 OnStart = Callable[[str], None]
 """Is called with the name of a job before each attempt."""
@@ -76,7 +76,7 @@ def compute_all(
     if computes_here(jobs, machine):
         yield from (with_retry(compute, job, on_start) for job in jobs)
         return
-    number, stopped = num_workers(jobs, machine), Event()
+    number, is_reusable, stopped = num_workers(jobs, machine), _can_reuse_worker(jobs[0]), Event()
     idle: SimpleQueue[Worker] = SimpleQueue()
 
     def compute_in_idle_worker(job: Job) -> Outcome:
@@ -90,21 +90,23 @@ def compute_all(
     with ExitStack() as workers:
         for index in range(number):
             gpu = None if jobs[0].processes > 1 else gpu_of(index, machine)
-            idle.put(workers.enter_context(borrowed_worker(gpu, jobs[0].libraries, is_reusable=_is_harmless(jobs[0]))))
+            idle.put(workers.enter_context(borrowed_worker(gpu, jobs[0].libraries, is_reusable=is_reusable)))
         threads = ThreadPoolExecutor(number)
         try:
             for future in as_completed([threads.submit(compute_in_idle_worker, job) for job in jobs]):
+                if is_cancelled():
+                    raise InputError("interrupted; finished work is kept")
                 yield future.result()
         finally:
             stopped.set()
             threads.shutdown(cancel_futures=True)
 
 
-def _is_harmless(job: Job) -> bool:
+def _can_reuse_worker(job: Job) -> bool:
     """Returns whether the job leaves its process fit for other stages.
 
     CUDA keeps memory on the GPU until the process ends. A user's back-end may change any setting of a library, and
-    torchrun replaces the handlers of signals.
+    torchrun's launcher sets variables of the environment.
     """
     own_file = getattr(job.arguments.get("p"), "own_file", None)
     return not (job.uses_gpu or own_file or job.processes > 1)
@@ -112,7 +114,7 @@ def _is_harmless(job: Job) -> bool:
 
 def computes_here(jobs: list[Job], machine: params.Machine) -> bool:
     """Returns whether this process computes the jobs itself, without workers."""
-    is_watched = (jobs[0].stage.clip_by_clip or jobs[0].is_trial) and machine.stall_seconds
+    is_watched = jobs[0].stage.clip_by_clip and machine.stall_seconds
     return num_workers(jobs, machine) == 1 and not is_watched and not _pool.keeps_workers
 
 

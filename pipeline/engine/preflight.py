@@ -218,7 +218,7 @@ def missing(dataset: str, entry: params.Entry, name: str) -> Iterator[str]:
     if isinstance(section, params.Backend) and section.backend:
         if libraries := backends.missing_libraries(section):
             yield from libraries
-        else:
+        elif backends.has_options(section):
             backends.check_options(section)
     if isinstance(section, params.Evaluate):
         for lacking in weights.to_fetch([metric.weights for metric in section.asked()]):

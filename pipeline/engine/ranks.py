@@ -38,6 +38,8 @@ def take_part(folder: Path) -> None:
     job, out = pickle.loads((folder / JOB_FILE).read_bytes())
     process = launch.this_process()
     fingerprint.remember_imported_code()
+    parent = os.getppid()  # it holds the lock of the checkpoints
+    launch.terminate_when(lambda: os.getppid() != parent)
     try:
         if job.uses_gpu:
             launch.require_gpus(process.local_world_size)

@@ -12,7 +12,7 @@ from itertools import groupby
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from pipeline import paths
+from pipeline import fingerprint, paths
 from pipeline.clips import clip_table
 from pipeline.engine import dispatch, preflight, raw_changes, resuming
 from pipeline.engine.dispatch import Observer
@@ -90,6 +90,7 @@ def run(stage_name: str, dataset: str, observer: Observer | None = None, *, is_c
         if failed and (len(bad) < len(failed) or not planned.keys.entry.clips.may_leave_out(len(bad), num_jobs)):
             advice = preflight.advice_to_leave_out(len(bad), num_jobs, dataset, planned.keys.all_params)
             return Summary(*target, computed, reused, failed, time.monotonic() - start, advice=advice)
+        _require_same_code(planned)
         left_out = _publish(_planned_again(planned) if missing else planned, target, bad)
         shutil.rmtree(unfinished, ignore_errors=True)
         return Summary(*target, computed, reused, [], time.monotonic() - start, left_out, bad)
@@ -131,6 +132,21 @@ def _compute(planned: Plan, missing: list[Job], observer: Observer) -> list[Outc
     return outcomes
 
 
+def _require_same_code(planned: Plan) -> None:
+    """Raises InputError if DVC would record other code than the keys were made from."""
+    keys = planned.keys
+    modules = {module for own in (keys, *keys.of_maps.values()) for module in own.code}
+    if edited := fingerprint.edited_since_read(sorted(modules)):
+        raise _not_recorded(planned, f"the code of {some_names(edited)} was edited")
+
+
+def _not_recorded(planned: Plan, change: str) -> InputError:
+    return InputError(
+        f"{planned.keys.stage.name}@{planned.keys.dataset} is not recorded, because of a change while it ran: "
+        f"{change}; its result is kept in the store, so run again"
+    )
+
+
 def _planned_again(begun: Plan) -> Plan:
     """Plans with the present settings and inputs. Raises InputError if these ask for other results.
 
@@ -149,10 +165,7 @@ def _planned_again(begun: Plan) -> Plan:
         change = some_names(found) or "its inputs or its version are different"
     except InputError as error:
         change = one_line(error)
-    raise InputError(
-        f"{stage.name}@{dataset} is not recorded, because of a change while it ran: {change}; "
-        "its result is kept in the store, so run again"
-    )
+    raise _not_recorded(begun, change)
 
 
 def _publish(planned: Plan, target: Target, bad_footage: tuple[Outcome, ...]) -> int:

@@ -12,7 +12,7 @@ from multiprocessing.connection import Connection
 from pathlib import Path
 from typing import Any, TypeVar
 
-from pipeline import fingerprint, launch, paths, progress, weights
+from pipeline import costs, fingerprint, launch, paths, progress, weights
 from pipeline.engine.plan import Job
 from pipeline.engine.worker import Outcome, compute
 from pipeline.io import arrays
@@ -20,7 +20,7 @@ from pipeline.io import arrays
 T = TypeVar("T")
 
 EXIT_SECONDS = 5.0
-"""A worker has this long to clean up before it is killed. A training has `launch.SAVE_SECONDS`."""
+"""A worker has this long to clean up before it is killed. A training first has `launch.SAVE_SECONDS`."""
 
 
 class Worker:
@@ -80,7 +80,7 @@ class Worker:
         idle_seconds = 0
         while not wait([future], timeout=1).done:
             if is_stopped():
-                self.close(launch.SAVE_SECONDS if job.stage.takes("work") else EXIT_SECONDS)
+                self.close(EXIT_SECONDS + (launch.SAVE_SECONDS if job.stage.takes("work") else 0))
                 return Outcome(job.name, "failed", "interrupted")
             count = self._heartbeats.value
             idle_seconds = idle_seconds + 1 if count == last_count else 0
@@ -137,3 +137,4 @@ def _drop_networks() -> None:
     weights.drop_networks()
     arrays.close_files()
     launch.release_memory()
+    costs.reset_peak_memory()

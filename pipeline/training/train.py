@@ -84,9 +84,9 @@ def run(
     if may_need_much_memory and not devices.any(paths.training_state(work).is_file()):
         memory_probe.require_memory(p, training_clips, kind, devices, network)
     trainer = setup.pix2pix_hd(p, image.generator, kind, devices) if image else setup.vid2vid(p, kind, devices, network)
-    of_steps = trial_settings(p, int(training_clips["num_frames"].max())) if trial else p
+    step_settings = trial_settings(p, int(training_clips["num_frames"].max())) if trial else p
     options = {"past_frames": trainer.generator.past_frames, "rank": devices.rank, "world_size": devices.world_size}
-    windows = reader(clips, optical_flow, maps, training_clips, of_steps, **options)
+    windows = reader(clips, optical_flow, maps, training_clips, step_settings, **options)
     validation = Validation(windows, validation_clips, trainer)
     test_windows = diagnostics.test_windows(windows, read_index(dataset, "test")) if reader is Windows else None
     same_windows = test_windows and diagnostics.same_windows(test_windows)
@@ -180,6 +180,8 @@ def _train(
             signals.append(signal.SIGTERM)  # for the processes that have not received the signal
             break
         del batch, step_input, fake  # the next batch needs the memory
+    for log in unlogged:  # the steps of a trial end without a save
+        log()
 
     # The last validation is not in the saved state, because a longer training would not have it.
     is_validated = any(row["step"] == state.step for row in state.validation)

@@ -203,6 +203,13 @@ def test_a_stage_whose_settings_change_meanwhile_is_not_recorded(folders, driver
     assert folders.edges("own") == {5}
 
 
+def test_a_stage_whose_code_is_edited_after_its_import_is_not_recorded(folders):
+    edit = f"open({str(folders.code / 'pipeline/extraction/edges.py')!r}, 'a').write('EDITED = True\\n')"
+    (folders.project / "mine.py").write_text(BACKEND.replace("rgb:", f"rgb: {edit} and"))
+    printed = folders.python("-m", "dvc", "repro", "edges@own", status=None)
+    assert "edges@own is not recorded" in printed and "the code of pipeline.extraction.edges was edited" in printed
+
+
 def test_a_worker_stores_nothing_if_its_code_is_not_that_of_the_key(folders):
     """The back-end of the first stage edits Canny, which no worker has imported yet."""
     edit = f"open({str(folders.code / CANNY)!r}, 'a').write('EDITED = True\\n')"

@@ -1,9 +1,13 @@
 """Training in two processes of one machine, and on two machines, which are two torchrun processes on this machine."""
 
+import signal
+
+import psutil
 import pytest
 
 from tests.clone import free_port
 from tests.conftest import change_params
+from tests.flows.processes import assert_ended, wait_for
 from tests.flows.tiny_project import DATASET, Project
 
 pytestmark = pytest.mark.slow
@@ -37,6 +41,21 @@ def test_two_devices_of_one_machine_train_together(project: Project) -> None:
     done = project.stage("train")
     assert done.returncode == 0 and f"train@{DATASET}: 1 computed" in done.stdout, done.stderr
     assert (project.manifest("train").parent / "text").read_text() == "3 by 2, written by 0"
+
+
+@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGKILL])
+def test_no_process_of_a_training_outlives_its_stage(project: Project, number: int) -> None:
+    project.raw(one="endless")
+    run_stages_before_training(project)
+    change_params(project.root / "params.yaml", {"machine": {"devices": 2}, "train": {"batch_size": 2}})
+    with (project.root / "printed.txt").open("w") as output:
+        stage = project.start("tests.flows.tiny_pipeline", "train", "--dataset", DATASET, output=output)
+    wait_for(lambda: len(list(project.root.glob("training?"))) == 2, 120)
+    running = psutil.Process(stage.pid).children(recursive=True)
+    stage.send_signal(number)
+    assert stage.wait(30) == -number
+    assert_ended(running, 30)
+    assert "out of memory" not in (project.root / "printed.txt").read_text()
 
 
 def test_two_machines_train_together_and_reuse_the_result(project: Project) -> None:

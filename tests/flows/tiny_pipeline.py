@@ -7,6 +7,7 @@ Each text file is a clip. Its text can make a stage wait or fail:
     bad         `segmentation` raises InputError
     unlucky     `segmentation` raises RuntimeError, but only the first time
     refused     `train` raises InputError in the second process
+    endless     `train` does not end
 """
 
 import inspect
@@ -79,6 +80,9 @@ def train(clips: Path, dataset: Path, out: Path, device: str) -> None:
     process = PartialState(cpu=device == "cpu")
     if "refused" in _read(dataset) and process.process_index == 1:
         raise InputError("the maps are upside down")
+    if "endless" in _read(dataset):
+        Path(f"training{process.process_index}").touch()
+        time.sleep(600)
     total = torch.tensor(process.process_index + 1)
     torch.distributed.all_reduce(total)
     _write(out, f"{total} by {process.num_processes}, written by {process.process_index}")

@@ -13,7 +13,7 @@ from pipeline.clips.sources import Footage, Item, open_item
 from pipeline.costs import Estimate
 from pipeline.engine import disk_space
 from pipeline.engine.stages import STAGES
-from pipeline.engine.trial.trial import Trial, temporary_folder
+from pipeline.engine.trial.trial import Trial, workspace
 from pipeline.io import manifest
 from pipeline.params.file import Params
 from pipeline.params.tasks import require_ability
@@ -35,7 +35,7 @@ def run(dataset: str, all_params: Params, files: list[str], sequences: list[Plan
     require_ability(all_params.entry(dataset).task, "backends", dataset)
     item = max((sequence.item for sequence in sequences), key=lambda item: bool(item.truth.get("label")))
     notice(f"trying the back-ends on {FRAMES} frames of {item.name}")
-    with temporary_folder() as folder:
+    with workspace(all_params.machine) as folder:
         trial = Trial(dataset, all_params, files=files, sequences=sequences, items=[item], folder=folder)
         _write_clip(trial, item)
         return trial.write_page([*_results(trial)], "the clips, their maps and the generated videos")

@@ -11,7 +11,7 @@ from pipeline.costs import Estimate
 from pipeline.engine import preflight
 from pipeline.engine.stages import Target, is_unused, with_upstream
 from pipeline.engine.trial.sample import GROWTH, samples
-from pipeline.engine.trial.trial import Trial, temporary_folder
+from pipeline.engine.trial.trial import Trial, workspace
 from pipeline.errors import InputError, named
 from pipeline.io import manifest
 from pipeline.params.file import Params, load
@@ -34,7 +34,7 @@ def run(dataset: str, stages: list[str], say: Callable[[str], None] = lambda lin
     in_order = [target.stage for target in targets if target.dataset == dataset]
 
     for attempt, items in enumerate(samples(sequences, entry), start=1):
-        with temporary_folder() as folder:
+        with workspace(all_params.machine) as folder:
             trial = Trial(dataset, all_params, files=files, sequences=sequences, items=items, folder=folder)
             _fit_settings_to_sample(trial, sequences)
             results = list(bad_footage)

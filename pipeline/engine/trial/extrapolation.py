@@ -38,7 +38,7 @@ def of_frames(name: str, jobs: list[Job], counts: FrameCounts, machine: params.M
     for number, job in enumerate(islice(cycle(jobs), num_copies)):
         copies.append(replace(job, name=f"{job.name} {number}", key=key_of({job.key: number})))
         frames_of[copies[-1].name] = frames_of[job.name]
-    if workers < machine.workers and len(frames.whole_run) < len(frames_of):  # the copies must not get further ones
+    if workers < machine.workers and len(frames.whole_run) < len(frames_of):  # the copies must not add workers
         machine = machine.model_copy(update={"workers": workers, "devices": min(workers, machine.devices)})
 
     start = time.perf_counter()

@@ -1,7 +1,7 @@
 """Runs stages on a sample, with the jobs of a real run, in a temporary folder."""
 
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -30,13 +30,19 @@ from pipeline.report.trial_page import Findings, StageResult
 
 
 @contextmanager
-def temporary_folder() -> Iterator[Path]:
-    """Yields a folder on the drive of the store, which Dask's workers see, and which `store prune` cleans."""
+def workspace(machine: params.Machine) -> Iterator[Path]:
+    """Yields a temporary folder in the store, which Dask's workers see, and which `store prune` cleans.
+
+    Within the block, workers compute all jobs, as in a run, so a crash ends no other stage. The settings for a
+    debugger keep them in this process.
+    """
+    is_for_debugger = machine.workers == 1 and machine.stall_seconds is None
+    workers = nullcontext() if is_for_debugger else pool.keeping_workers()
     parent = paths.store() / "tmp"
     new_folders = [folder for folder in (parent, paths.store()) if not folder.exists()]
     parent.mkdir(parents=True, exist_ok=True)
     try:
-        with outputs.cleaning_up(), arrays.temporary_folder(parent) as folder:
+        with outputs.cleaning_up(), arrays.temporary_folder(parent) as folder, workers:
             yield folder
     finally:
         for new in new_folders:
@@ -141,7 +147,7 @@ class Trial:
     def _inputs_of(self, stage: str) -> dict[str, Path]:
         """Returns the folders of the stages that it reads, as far as they are there."""
         folders = dict(self.outputs)
-        if self.entry.segmentation.weights_from != self.dataset and "segmentation_model" not in folders:
+        if self.entry.segmentation.weights_from != self.dataset:
             folders["segmentation_model"] = self._model_of_other_data_set()
         # The segmentation model has learned nothing yet, and would give the instances nothing to find.
         if stage == "instances" and "clips" in folders and (true := stand_ins.true_labels(folders["clips"])):

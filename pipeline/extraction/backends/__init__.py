@@ -19,6 +19,7 @@ WEIGHTS             the names in weights.csv that it needs without an option; * 
 VERSION             raise it when its results change; the default is 1
 """
 
+import ast
 import importlib
 import inspect
 import json
@@ -128,12 +129,26 @@ def missing_libraries(section: params.Backend) -> list[str]:
     ]
 
 
+def has_options(section: params.Backend) -> bool:
+    """Returns whether `check_options` has anything to check. It imports the back-end, which may take seconds."""
+    if section.options or section.own_file:
+        return True
+    definitions = fingerprint.syntax_tree(module_of(section)).body
+    build = next(node.args for node in definitions if isinstance(node, ast.FunctionDef) and node.name == "build")
+    return any(argument.arg not in _passed_to(section) for argument in (*build.args, *build.kwonlyargs))
+
+
+def _passed_to(section: params.Backend) -> tuple[str, ...]:
+    """Returns the arguments of `build` that are no options."""
+    return "clips", "device", *PASSED_BY_STAGE.get(params.section_name(type(section)), ())
+
+
 def check_options(section: params.Backend) -> dict[str, Any]:
     """Returns the options with the types that `build` names, or raises InputError.
 
     The libraries of the back-end must be installed.
     """
-    passed = "clips", "device", *PASSED_BY_STAGE.get(params.section_name(type(section)), ())
+    passed = _passed_to(section)
     try:
         parameters = inspect.signature(_build_of(section), eval_str=True).parameters.values()
     except NameError as error:

@@ -75,8 +75,9 @@ def test_a_project_of_the_last_release_is_up_to_date_and_stays_as_it_is(drive, d
 @pytest.mark.parametrize("stored", STORED, ids=str)
 def test_older_projects_are_up_to_date_up_to_the_training_and_raised_versions_are_named(dry, stored):
     open_copy(stored)
-    table = dry(stored.name)
-    assert set([*table.values()][: [*table].index("train") + 1]) == {UP_TO_DATE}
+    last = next(stage for stage in ("report", "train", "dataset") if stage in stored.stages())
+    table = dry(stored.name, stage=last)
+    assert set([*table.values()][: [*table].index("train" if last == "report" else last) + 1]) == {UP_TO_DATE}
     raised = {stage for stage in table if stage not in stored.unchanged_stages()}
     assert {stage for stage, (_, why) in table.items() if "version" in why} == raised
 

@@ -19,6 +19,7 @@ def test_a_project_has_the_released_defaults_and_all_stages(project):
     assert set(load(paths.PARAMS).catalog()) == {*released["datasets"], *yaml_file.read(CATALOG)["catalog"]}
 
     stages = YAML(typ="safe").load(paths.DVC_YAML)["stages"]
+    assert stages.pop("scan")["do"]["always_changed"]
     assert set(stages) | {"methods", "tables"} == set(STAGES)
     for name, stage in stages.items():
         assert stage["do"]["cmd"] == f"vid2vid stage {name} --dataset ${{key}}"

@@ -7,7 +7,7 @@ import pytest
 from PIL import Image
 
 from pipeline import paths
-from pipeline.engine import check_data
+from pipeline.engine import check_data, runner
 from pipeline.io import palettes
 from pipeline.project import new_dataset
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
@@ -53,3 +53,14 @@ def test_a_training_is_timed_by_its_steps(project, capsys):
         "optical_flow",
         "instances",
     }
+
+
+@pytest.mark.slow
+def test_the_trained_model_of_another_data_set_makes_the_labels(project, capsys):
+    paths.PARAMS.write_text(PARAMS_TEXT)
+    change_params(paths.PARAMS, {"machine": IN_PROCESS})
+    new_dataset.run("x", None, "smoke", weights_from="smoke")
+    assert check_data.run("x", backends=True) == 1 and "run smoke --stage segmentation_model" in capsys.readouterr().out
+    for stage in ("clips", "segmentation_model"):
+        runner.run(stage, "smoke")
+    assert check_data.run("x", backends=True) == 0
