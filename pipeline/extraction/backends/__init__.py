@@ -130,12 +130,14 @@ def missing_libraries(section: params.Backend) -> list[str]:
 
 
 def has_options(section: params.Backend) -> bool:
-    """Returns whether `check_options` has anything to check. It imports the back-end, which may take seconds."""
+    """Returns whether options are given or required. `check_options` imports the back-end, which may take seconds."""
     if section.options or section.own_file:
         return True
     definitions = fingerprint.syntax_tree(module_of(section)).body
     build = next(node.args for node in definitions if isinstance(node, ast.FunctionDef) and node.name == "build")
-    return any(argument.arg not in _passed_to(section) for argument in (*build.args, *build.kwonlyargs))
+    required = build.args[: len(build.args) - len(build.defaults)]
+    required += [keyword for keyword, default in zip(build.kwonlyargs, build.kw_defaults, strict=True) if not default]
+    return any(argument.arg not in _passed_to(section) for argument in required)
 
 
 def _passed_to(section: params.Backend) -> tuple[str, ...]:
