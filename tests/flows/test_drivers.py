@@ -158,6 +158,15 @@ def test_a_drive_without_locks(folders, check, tmp_path):
     assert "hardlink_lock = true" in (folders.project / ".dvc/config.local").read_text()
 
 
+def test_a_deployment_can_be_a_trial(folders, server):
+    (folders.project / "mine.py").write_text(BACKEND.replace("rgb[..., :1] * 0", "1 / 0"))
+    lock = (folders.project / "dvc.lock").read_text()
+    trial = DEPLOYMENT.replace("return_state", "trial=True, return_state")
+    assert "ZeroDivisionError" in folders.python("-c", trial, "own", **server.project.variables).splitlines()[-1]
+    assert "ZeroDivisionError" in (folders.project / "reports/own.backends/index.html").read_text()
+    assert (folders.project / "dvc.lock").read_text() == lock and folders.edges("own") == {5}
+
+
 def test_dvc_is_skipped_until_something_changes_that_it_does_not_see(folders):
     """The tests above begin with a copy, whose files are all new."""
     folders.run("own")
