@@ -171,7 +171,9 @@ def _run_all(prepared: driver.Run) -> dict[Target, Ending]:
     with _printing_to_log() as output, prepared.running(output):
         for one in _tasks(prepared):
             earlier = [futures[other] for other in one.waits_for]
-            futures[one] = run_stages.submit(one.name, quote((prepared, one.steps)), wait_for=earlier)
+            futures[one] = run_stages.submit(
+                one.name, quote((prepared, one.steps)), return_state=False, wait_for=earlier
+            )
         for future in futures.values():
             future.wait()
     return {step.target: _ending(step.target, future.state) for one, future in futures.items() for step in one.steps}
