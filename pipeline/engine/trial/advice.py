@@ -16,7 +16,7 @@ def explained(
     """
     problem = one_line(failed.problem) if failed.trace else failed.problem
     is_too_large = mentions_memory(problem)
-    if part and is_too_large and part.name.startswith("phase"):
+    if part and is_too_large and failed.trace and part.name.startswith("phase"):
         sizes = "batch_size" if stage == "train_image_generator" else "batch_size or window_frames"
         return f"{part.name}: {problem}; lower {sizes} in datasets.{dataset}.{part.settings}"
     if part:
