@@ -3,13 +3,16 @@
 import os
 import signal
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ProcessPoolExecutor, wait
 from concurrent.futures.process import BrokenProcessPool
+from contextlib import contextmanager
 from ctypes import c_uint64
 from multiprocessing import get_context
 from multiprocessing.connection import Connection
 from pathlib import Path
+from threading import Lock
+from types import ModuleType
 from typing import Any, TypeVar
 
 from pipeline import costs, fingerprint, launch, paths, progress, weights
@@ -21,6 +24,8 @@ T = TypeVar("T")
 
 EXIT_SECONDS = 5.0
 """A worker has this long to clean up before it is killed. A training first has `launch.SAVE_SECONDS`."""
+
+_MAIN_MODULE_LOCK = Lock()
 
 
 class Worker:
@@ -53,7 +58,8 @@ class Worker:
         os.environ.setdefault("PYTHONWARNINGS", "ignore:resource_tracker")
         setup = (os.getpid(), self._project, self._variables, self._heartbeats, self._output)
         self._executor = ProcessPoolExecutor(1, get_context("spawn"), initializer=_set_up, initargs=setup)
-        return self._executor.submit(_call, function, *arguments)
+        with _hiding_main_module():
+            return self._executor.submit(_call, function, *arguments)
 
     def compute(self, stall_seconds: int | None, is_stopped: Callable[[], bool], job: Job) -> Outcome:
         """`is_stopped` tells whether nobody waits for the job any longer."""
@@ -105,6 +111,17 @@ class Worker:
             process.kill()
         self._executor.shutdown(wait=False)
         self._executor, self.libraries = None, set()
+
+
+@contextmanager
+def _hiding_main_module() -> Iterator[None]:
+    """Keeps a new process from running the main module again: all of Prefect, or a script that starts a run."""
+    with _MAIN_MODULE_LOCK:
+        main, sys.modules["__main__"] = sys.modules["__main__"], ModuleType("__main__")
+        try:
+            yield
+        finally:
+            sys.modules["__main__"] = main
 
 
 def _set_up(

@@ -54,7 +54,8 @@ class Run:
 
     def processes(self) -> list[psutil.Process]:
         """The process of the flow, and all its descendants."""
-        (flow,) = (process for process in psutil.process_iter(["environ"]) if self._started(process))
+        started = [process for process in psutil.process_iter(["environ"]) if self._started(process)]
+        (flow,) = (process for process in started if process.parent() not in started)  # workers inherit the variable
         return [flow, *flow.children(recursive=True)]
 
     def _started(self, process: psutil.Process) -> bool:

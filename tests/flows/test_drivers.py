@@ -161,8 +161,9 @@ def test_a_drive_without_locks(folders, check, tmp_path):
 def test_a_deployment_can_be_a_trial(folders, server):
     (folders.project / "mine.py").write_text(BACKEND.replace("rgb[..., :1] * 0", "1 / 0"))
     lock = (folders.project / "dvc.lock").read_text()
-    trial = DEPLOYMENT.replace("return_state", "trial=True, return_state")
-    assert "ZeroDivisionError" in folders.python("-c", trial, "own", **server.project.variables).splitlines()[-1]
+    script = folders.project / "script.py"  # the workers must not run it again
+    script.write_text(DEPLOYMENT.replace("return_state", "trial=True, return_state"))
+    assert "ZeroDivisionError" in folders.python(script.name, "own", **server.project.variables).splitlines()[-1]
     assert "ZeroDivisionError" in (folders.project / "reports/own.backends/index.html").read_text()
     assert (folders.project / "dvc.lock").read_text() == lock and folders.edges("own") == {5}
 
