@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from functools import partial
 from importlib.machinery import ModuleSpec, PathFinder
 from multiprocessing import get_context
-from threading import Thread
+from threading import Lock, Thread
 from types import ModuleType
 from typing import Any
 
@@ -25,6 +25,8 @@ from pipeline.errors import InputError
 
 SAVE_SECONDS = 60
 """After SIGTERM, a training has this long to finish a step and save a checkpoint."""
+
+_MAIN_MODULE_LOCK = Lock()
 
 
 @dataclass(frozen=True)
@@ -143,7 +145,20 @@ def require_gpus_for_others(number: int) -> None:
     In the compute mode "exclusive process", a context would lock the workers out.
     """
     with ProcessPoolExecutor(1, get_context("spawn")) as process:
-        process.submit(require_gpus, number).result()
+        with hiding_main_module():
+            check = process.submit(require_gpus, number)
+        check.result()
+
+
+@contextmanager
+def hiding_main_module() -> Iterator[None]:
+    """Keeps a new process from running the main module again: all of Prefect, or a script that starts a run."""
+    with _MAIN_MODULE_LOCK:
+        main, sys.modules["__main__"] = sys.modules["__main__"], ModuleType("__main__")
+        try:
+            yield
+        finally:
+            sys.modules["__main__"] = main
 
 
 def half_precision() -> str:

@@ -3,16 +3,13 @@
 import os
 import signal
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from concurrent.futures import Future, ProcessPoolExecutor, wait
 from concurrent.futures.process import BrokenProcessPool
-from contextlib import contextmanager
 from ctypes import c_uint64
 from multiprocessing import get_context
 from multiprocessing.connection import Connection
 from pathlib import Path
-from threading import Lock
-from types import ModuleType
 from typing import Any, TypeVar
 
 from pipeline import costs, fingerprint, launch, paths, progress, weights
@@ -24,8 +21,6 @@ T = TypeVar("T")
 
 EXIT_SECONDS = 5.0
 """A worker has this long to clean up before it is killed. A training first has `launch.SAVE_SECONDS`."""
-
-_MAIN_MODULE_LOCK = Lock()
 
 
 class Worker:
@@ -58,7 +53,7 @@ class Worker:
         os.environ.setdefault("PYTHONWARNINGS", "ignore:resource_tracker")
         setup = (os.getpid(), self._project, self._variables, self._heartbeats, self._output)
         self._executor = ProcessPoolExecutor(1, get_context("spawn"), initializer=_set_up, initargs=setup)
-        with _hiding_main_module():
+        with launch.hiding_main_module():
             return self._executor.submit(_call, function, *arguments)
 
     def compute(self, stall_seconds: int | None, is_stopped: Callable[[], bool], job: Job) -> Outcome:
@@ -111,17 +106,6 @@ class Worker:
             process.kill()
         self._executor.shutdown(wait=False)
         self._executor, self.libraries = None, set()
-
-
-@contextmanager
-def _hiding_main_module() -> Iterator[None]:
-    """Keeps a new process from running the main module again: all of Prefect, or a script that starts a run."""
-    with _MAIN_MODULE_LOCK:
-        main, sys.modules["__main__"] = sys.modules["__main__"], ModuleType("__main__")
-        try:
-            yield
-        finally:
-            sys.modules["__main__"] = main
 
 
 def _set_up(
