@@ -71,6 +71,7 @@ def results_of(findings):
     return {result.name: result for result in findings.results}
 
 
+@pytest.mark.slow
 def test_a_trial_decodes_only_its_sample_and_leaves_only_its_page(project, monkeypatch):
     add_video(street(400))
     before, decoded, frames = contents(project), [], video.frames
@@ -90,6 +91,7 @@ def test_a_trial_decodes_only_its_sample_and_leaves_only_its_page(project, monke
     assert (first.total_seconds, last.total_seconds) == (1000 * first.cost.seconds, 100_000 * last.cost.seconds)
 
 
+@pytest.mark.slow
 def test_the_disk_space_is_that_of_the_run(project):
     add_video(street(88))
     estimates = {name: result.estimate.disk for name, result in results_of(command.run("x", ["dataset"])).items()}
@@ -99,6 +101,7 @@ def test_the_disk_space_is_that_of_the_run(project):
         assert estimates[stage] == pytest.approx(disk_space.size_of(paths.stage("x", stage)), rel=0.2)
 
 
+@pytest.mark.slow
 def test_a_broken_back_end_and_a_last_phase_that_is_too_large_are_found_at_once(project, monkeypatch):
     Path("mine.py").write_text(BROKEN.format("return 1 / 0"))
     phase = {**TINY["earlier_phases"][0], "batch_size": 1}
@@ -123,6 +126,7 @@ def test_a_broken_back_end_and_a_last_phase_that_is_too_large_are_found_at_once(
     assert not paths.RUNS.exists()
 
 
+@pytest.mark.slow
 def test_a_map_that_fails_is_left_out_of_the_training(project):
     Path("mine.py").write_text(BROKEN.format("return 1 / 0"))
     add_video(street(24), edges={"backend": None}, extra_maps={"heat": {"backend": "mine.py", "mirror": True}})
@@ -137,6 +141,7 @@ def test_a_video_that_begins_with_black_frames_gets_a_larger_sample(project, cap
     assert "trying a larger one" in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_settings_for_the_whole_data_set_do_not_refuse_the_sample(project):
     validation = {"every": 50, "clips": 3, "frames": 4, "take": "best", "measure": "reconstruction"}
     add_video(street(88), dataset={"exclude": ["raw_000040"]}, train={"validation": validation})
