@@ -62,8 +62,7 @@ class Plan:
         stage, dataset = keys.stage, keys.dataset
         if stage.dvc_file == paths.TABLES_DVC_YAML:
             require_ability(keys.entry.task, "tables", dataset)
-        if not any(row["split"] == "test" for row in upstream.clips):
-            preflight.check_without_tests(stage, dataset)
+        _check_test_clips(stage, dataset, upstream.clips)
         self.keys = keys
         self.kind = kind_of(stage)(stage, dataset, keys.all_params, upstream)
         self.inputs = self.kind.inputs()
@@ -91,10 +90,17 @@ def plan(stage: Stage, dataset: str, all_params: Params, store: Store) -> Plan:
                 f"the tables take the model of {name}@{dataset}, which is not up to date: "
                 f"`vid2vid run {dataset} --stage tables` runs both"
             )
+    if stage.name in preflight.NEED_TESTS:  # before an error asks for a training, which would not help
+        _check_test_clips(stage, dataset, manifest.clips(paths.stage(dataset, "clips")))
     upstream = Upstream.read(stage, dataset, input_folders(stage, dataset, all_params))
     if kind_of(stage).reads_raw_files and params.raw_path(all_params.entry(dataset).source):
         upstream = replace(upstream, raw=_raw_hashes(dataset))
     return Plan(Keys(stage, dataset, all_params, store), upstream)
+
+
+def _check_test_clips(stage: Stage, dataset: str, clips: list[manifest.Row]) -> None:
+    if not any(row["split"] == "test" for row in clips):
+        preflight.check_without_tests(stage, dataset)
 
 
 def _raw_hashes(dataset: str) -> dict[str, str]:
