@@ -86,10 +86,10 @@ def new(
     if like and quick:
         raise InputError("--quick only works with --task: with --like, train.step_share shortens the training")
     choices = Choices(
-        frames,
-        labels,
-        palette,
-        parse_packing(packing),
+        frames=frames,
+        labels=labels,
+        palette=palette,
+        packing=parse_packing(packing),
         size=parse_size(size),
         clip_frames=clip_frames,
         frames_per_second=frames_per_second,

@@ -4,8 +4,9 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from pipeline import params
-from pipeline.clips import given_maps, raw_files
+from pipeline.clips import raw_files
 from pipeline.clips.given_maps import GivenMap
+from pipeline.clips.given_maps.files import files_of
 from pipeline.clips.sources import items_of
 from pipeline.errors import InputError
 
@@ -21,7 +22,7 @@ def given(entry: params.Entry, files: Sequence[str]) -> Given:
     return {
         (name, sequence): GivenMap(name, items[sequence], root, own, entry.clips)
         for name, word in words.items()
-        for sequence, own in given_maps.files_of(str(word), [*items.values()], root, files).items()
+        for sequence, own in files_of(str(word), [*items.values()], root, files).items()
     }
 
 

@@ -1,7 +1,7 @@
 """`datasets.NAME.source`: where the frames come from. docs/guide/own-data.md shows the folder layouts."""
 
 from pathlib import Path
-from typing import Annotated, Literal, get_args
+from typing import Annotated, Any, Literal, get_args
 
 from pydantic import Field, PositiveFloat, model_validator
 
@@ -65,7 +65,34 @@ class Packing(Section):
         return self
 
 
-class Frames(Section):
+READING = 1
+"""What `vid2vid new` writes as `source.reading`."""
+ALWAYS_RIGHT = ("accurate_colours", "ignore_flashes", "cut_at_gaps", "caption_tables", "use_numbers")
+"""The settings that `reading: 1` turns on."""
+
+
+class OwnFiles(Section):
+    """Settings that all sources share whose files may lie anywhere in a folder."""
+
+    reading: Annotated[int, Field(ge=0, le=READING)] = 0
+    """The version of the rules by which files are read. `vid2vid new` writes the newest.
+    1 = `accurate_colours`, `ignore_flashes`, `cut_at_gaps`, `caption_tables` and `use_numbers` are true unless you set
+    them, and footage with the same hash counts once."""
+
+    @model_validator(mode="before")
+    @classmethod
+    def _with_settings_of_reading(cls, values: Any) -> Any:
+        if isinstance(values, dict) and values.get("reading"):
+            return cls.newest_reading() | values
+        return values
+
+    @classmethod
+    def newest_reading(cls) -> dict[str, Any]:
+        """Returns `reading` for a new data set, and the settings that it stands for."""
+        return {"reading": READING} | {name: True for name in ALWAYS_RIGHT if name in cls.model_fields}
+
+
+class Frames(OwnFiles):
     """Folders of images, optionally with label images."""
 
     kind: Literal["frames"]
@@ -125,7 +152,7 @@ class Frames(Section):
     ids."""
 
 
-class VideoFiles(Section):
+class VideoFiles(OwnFiles):
     """Settings that Videos and FaceForensics share."""
 
     path: str

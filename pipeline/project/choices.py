@@ -1,7 +1,7 @@
 """The options of `vid2vid new --task` that say how footage is read and cut."""
 
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from pydantic import ValidationError
 
@@ -18,6 +18,9 @@ class Choices:
 
     frames: str = ""
     labels: str = ""
+    footage: list[str] = field(default_factory=list)
+    maps: dict[str, list[str]] = field(default_factory=dict)
+    """The patterns of --footage and --map."""
     palette: str = ""
     packing: params.Packing | None = None
     few_sequences: bool = False

@@ -11,6 +11,8 @@ from typing import Any, cast
 from pipeline import applications, params, paths
 from pipeline.clips import raw_files, repeats
 from pipeline.clips.clips import plan_cuts
+from pipeline.clips.given_maps import finding
+from pipeline.clips.given_maps.files import CONTROL, files_of
 from pipeline.clips.sources import Footage, Item, items_of, open_item
 from pipeline.errors import BadFootage, InputError, some_names
 from pipeline.io import video
@@ -110,7 +112,10 @@ def draft_of(
         maps["segmentation_model"] = {"pretrained_weights": pretrained}
         del maps["segmentation"]["options"]  # only the classes of this model
     usable = [item for item in items if item.name in footage]
-    if beside := maps_beside.settings(usable, raw_files.root(path), files, task):
+    root = raw_files.root(path)
+    words = dict.fromkeys([CONTROL, *finding.words_in(files)])
+    given = {word: own for word in words if (own := files_of(word, usable, root, files))}
+    if beside := maps_beside.settings(given, usable, root, task, choices):
         maps["extra_maps"] = maps.get("extra_maps", {}) | beside
     width, height = _usual_size([*sizes.values()])
     small = frame_size(1.0 if task == "face" else width / height, min(recipe.pixels, width * height))

@@ -4,7 +4,7 @@ That stage does not read them, so adding a map leaves the clips as they are.
 """
 
 import pickle
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import lru_cache
 from pathlib import Path
@@ -15,27 +15,15 @@ import numpy as np
 
 from pipeline import params, sample_world
 from pipeline.clips.fit import centre_crop, fit_map
-from pipeline.clips.given_maps import finding
 from pipeline.clips.given_maps.reading import MapFiles, Values
 from pipeline.clips.sources import VIDEOS, Footage, Item, open_item, pairing
 from pipeline.errors import InputError
-from pipeline.io import arrays, folders, images, video, video_tables
+from pipeline.io import arrays, folders, images, video
 from pipeline.params.preprocessing import has_similar_shape
 from pipeline.vision.boxes import Box
 
-CONTROL = "control"
-"""The map of the control videos that a table names."""
 SAME_LENGTH = 1.5
 """In frames of the slower video. The lengths of two videos with different rates may differ by this much."""
-
-
-def files_of(word: str, items: Sequence[Item], root: Path, files: Sequence[str]) -> dict[str, list[str]]:
-    """Returns the files of the map that is named `word`, for each sequence that has it."""
-    footage = {item.name: item.files[0] for item in items if item.files}
-    rendered: dict[str, list[str]] = {item.name: [] for item in items if "render" in item.parameters}
-    listed = video_tables.read(root, files).control_of if word == CONTROL else {}
-    of_tables = {name: [listed[file]] for name, file in footage.items() if file in listed}
-    return rendered if rendered and word == "depth" else finding.files_of(word, footage, files) | of_tables
 
 
 @dataclass(frozen=True)

@@ -112,11 +112,10 @@ def _files_of(
         "labels_cover": "some",
         "palette": choices.palette or None,
         "packing": choices.packing,
-        "use_numbers": True,
         "scene_threshold": None
         if known and known.packing
         else _from_catalog(params.Videos, "videos", all_params).scene_threshold,
-        "ignore_flashes": True,
+        **params.Frames.newest_reading(),
     }
     if rate := choices.frames_per_second or (known.frames_per_second if known else None):
         settings["frames_per_second"] = rate
@@ -163,7 +162,7 @@ def _folder_of_frames(path: Path, files: list[str], layout: Layout, task: Task) 
 
 
 def _of_videos(name: str, path: Path, files: list[str], all_params: Params, choices: Choices) -> params.Videos:
-    better = {"accurate_colours": True, "ignore_flashes": True}  # a project may have an older catalog of its own
+    better = params.Videos.newest_reading()
     source = _from_catalog(params.Videos, "videos", all_params, path=str(path), **better, **params.NEW_READING)
     root, videos = raw_files.root(path), footage_files(source, files)
     rows = [Row(video, split) for video, split in published_splits.of_files(root, files, videos).items()]

@@ -1,40 +1,40 @@
 """Chooses `extra_maps` for the maps that lie beside new footage."""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
 from pipeline import params
 from pipeline.clips import given_maps
-from pipeline.clips.given_maps import finding
+from pipeline.clips.given_maps.files import CONTROL, MapsOfSequences
 from pipeline.clips.sources import Item
 from pipeline.engine import preflight
 from pipeline.errors import InputError, some_names
 from pipeline.progress import notice, track
+from pipeline.project.choices import Choices
 
 EXACT = re.compile(r"depth|disparity|normal|seg|mask|flow|densepose")
 """The mean of two such values would be wrong. Other maps are drawings, whose thin lines need smooth scaling."""
 
 
-def settings(items: Sequence[Item], root: Path, files: Sequence[str], task: str) -> dict[str, dict[str, Any]]:
-    """The generator sees only the map that is the task."""
+def settings(
+    beside: Mapping[str, MapsOfSequences], items: Sequence[Item], root: Path, task: str, choices: Choices
+) -> dict[str, dict[str, Any]]:
+    """Returns `extra_maps` for the maps `beside` the footage. The generator sees only the map that is the task."""
     maps: dict[str, dict[str, Any]] = {}
-    for word in dict.fromkeys([given_maps.CONTROL, *finding.words_in(files)]):
-        found = given_maps.files_of(word, items, root, files)
-        if not found:
-            continue
+    for word, found in beside.items():
         try:
             _require_usable(items, root, found)
         except InputError as problem:
-            if word.startswith(task) and task == "depth":
+            if word in choices.maps or (word.startswith(task) and task == "depth"):
                 raise InputError(f"the {word} maps cannot be used: {problem}") from None
             notice(f"warning: the {word} maps are not used: {problem}")
             continue
         name = "depth" if word.startswith("depth") and "depth" not in maps else re.sub(r"\W", "_", word)
         name = f"given_{name}" if params.TAKEN_NAMES.fullmatch(name) else name
         options: dict[str, Any] = {} if name == word else {"named": word}
-        if not EXACT.search(found[items[0].name][0].lower() if word == given_maps.CONTROL else word):
+        if not EXACT.search(found[items[0].name][0].lower() if word == CONTROL else word):
             options["smooth"] = True
         maps[name] = {"backend": "given", **({"options": options} if options else {}), "input": name == task}
     return maps
