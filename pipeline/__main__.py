@@ -244,6 +244,22 @@ def _add_new(commands: Any) -> None:
         about += ". For a person: their mask in one frame, if it is not found from the pose" * (option == "--cut-out")
         new.add_argument(option, type=Path, action="append", default=[], metavar="MASK", help=about)
     new.add_argument(
+        "--footage",
+        action="append",
+        default=[],
+        metavar="PATTERN",
+        help="the footage in PATH, as in '{name}_src.mp4' or '{name}/rgb/{frame}.png'; * is anything, "
+        "and ! in front leaves files out; may be repeated",
+    )
+    new.add_argument(
+        "--map",
+        dest="maps",
+        action="append",
+        default=[],
+        metavar="NAME=PATTERN",
+        help="the files of a map in PATH, as in 'depth={name}_depths.npz'; may be repeated",
+    )
+    new.add_argument(
         "--frames", default="", metavar="FOLDER", help="the folder of the frames in PATH, if there is a choice"
     )
     new.add_argument(

@@ -1,5 +1,6 @@
 """Short commands of `vid2vid`. Others are functions of the module that does the work: see pipeline/__main__.py."""
 
+from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -8,15 +9,14 @@ from typing import Any
 from pipeline import paths, weights
 from pipeline.clips import clip_table, raw_files
 from pipeline.clips.sources import items_of
-from pipeline.engine import preflight, split_leaks, store_admin
+from pipeline.engine import file_roles, preflight, split_leaks, store_admin
 from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError
 from pipeline.params.file import load, load_or_released
 from pipeline.progress import notice_all
 from pipeline.project import for_diffusion, frame_bytes, machine, new_dataset, new_from_footage, recipes
-from pipeline.project.choices import Choices, parse_packing, parse_size
+from pipeline.project.choices import Choices, parse_maps, parse_packing, parse_pattern, parse_size
 from pipeline.project.create import create_if_missing
-from pipeline.project.raw_data import unused_tables
 
 OF_THE_PAPER = ("cityscapes", "apolloscape", "faceforensics", "dance")
 
@@ -64,6 +64,8 @@ def new(
     clip_frames: int | None = None,
     frames_per_second: float | None = None,
     trainer: str | None = None,
+    footage: Sequence[str] = (),
+    maps: Sequence[str] = (),
     **masks: list[Path],
 ) -> None:
     """`masks`: the files of --remove, --cut-out and --blur."""
@@ -83,11 +85,15 @@ def new(
             "--frames, --labels and --packing only work with --task street, person, edges or depth, "
             "and --palette also with --like"
         )
+    if (footage or maps) and (task in (None, "edit", "portrait") or not (path and path.expanduser().is_dir())):
+        raise InputError("--footage and --map need a folder as PATH, and --task street, person, face, edges or depth")
     if like and quick:
         raise InputError("--quick only works with --task: with --like, train.step_share shortens the training")
     choices = Choices(
         frames=frames,
         labels=labels,
+        footage=[parse_pattern("--footage", pattern, path) for pattern in footage],
+        maps=parse_maps(maps, path),
         palette=palette,
         packing=parse_packing(packing),
         size=parse_size(size),
@@ -131,7 +137,7 @@ def new(
             print("For the video of one person, --task portrait is faster, and has the size of the footage.")
     else:
         raise InputError("--task needs the path of a video, or of a folder of videos")
-    _say_what_is_next(name, only_dataset=choices.keeps_all, hashes_later=choices.for_diffusion)
+    _say_what_is_next(name, choices)
 
 
 def _say_how_long(name: str) -> None:
@@ -147,7 +153,8 @@ def _say_how_long(name: str) -> None:
         )
 
 
-def _say_what_is_next(name: str, *, only_dataset: bool, hashes_later: bool) -> None:
+def _say_what_is_next(name: str, choices: Choices) -> None:
+    only_dataset, hashes_later = choices.keeps_all, choices.for_diffusion
     all_params, command = load(paths.PARAMS), f"vid2vid run {name}" + " --stage dataset" * only_dataset
     # the segmentation model may be that of another data set
     for dataset in {name, all_params.entry(name).segmentation.weights_from}:
@@ -156,8 +163,8 @@ def _say_what_is_next(name: str, *, only_dataset: bool, hashes_later: bool) -> N
     if all_params.entry(name).has_maps:
         with suppress(InputError):  # the check below reports it
             items = items_of(source, sorted(hashes))
+            file_roles.show(all_params.entry(name), items, sorted(hashes), with_options=not choices.footage)
             notice_all(split_leaks.warnings(name, source, items, hashes))
-            notice_all(unused_tables.notices(source, items, sorted(hashes)))
             notice_all(frame_bytes.notices(name, all_params.entry(name), items))
     try:
         preflight.check(STAGES["clips"], name, all_params, ["dataset"] if only_dataset else STAGES)

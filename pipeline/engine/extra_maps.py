@@ -22,7 +22,7 @@ def given(entry: params.Entry, files: Sequence[str]) -> Given:
     return {
         (name, sequence): GivenMap(name, items[sequence], root, own, entry.clips)
         for name, word in words.items()
-        for sequence, own in files_of(str(word), [*items.values()], root, files).items()
+        for sequence, own in files_of(str(word), entry.source, [*items.values()], root, files).items()
     }
 
 
@@ -30,6 +30,6 @@ def require_given(found: Given, name: str, sequence: str) -> GivenMap:
     if (name, sequence) not in found:
         raise InputError(
             f"extra_maps.{name}.backend is given, but {sequence} has no such map of its own: "
-            "put it beside the footage, as docs/guide/maps.md shows, or choose another back-end"
+            "add its files, check the patterns in source.footage and source.maps, or choose another back-end"
         )
     return found[name, sequence]

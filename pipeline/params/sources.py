@@ -1,9 +1,10 @@
 """`datasets.NAME.source`: where the frames come from. docs/guide/own-data.md shows the folder layouts."""
 
+import re
 from pathlib import Path
 from typing import Annotated, Any, Literal, get_args
 
-from pydantic import Field, PositiveFloat, model_validator
+from pydantic import AfterValidator, BeforeValidator, Field, PositiveFloat, model_validator
 
 from pipeline import paths
 from pipeline.params.edits import Edit
@@ -71,6 +72,18 @@ ALWAYS_RIGHT = ("accurate_colours", "ignore_flashes", "cut_at_gaps", "caption_ta
 """The settings that `reading: 1` turns on."""
 
 
+def checked_pattern(pattern: str) -> str:
+    if unknown := [word for word in re.findall(r"\{\w*\}", pattern) if word not in ("{name}", "{frame}")]:
+        raise ValueError(f"{unknown[0]} is unknown: a pattern may have {{name}}, {{frame}} and *")
+    return pattern
+
+
+Patterns = Annotated[
+    list[Annotated[str, AfterValidator(checked_pattern)]],
+    BeforeValidator(lambda value: [value] if isinstance(value, str) else value),
+]
+
+
 class OwnFiles(Section):
     """Settings that all sources share whose files may lie anywhere in a folder."""
 
@@ -78,6 +91,12 @@ class OwnFiles(Section):
     """The version of the rules by which files are read. `vid2vid new` writes the newest.
     1 = `accurate_colours`, `ignore_flashes`, `cut_at_gaps`, `caption_tables` and `use_numbers` are true unless you set
     them, and footage with the same hash counts once."""
+    footage: Patterns = []  # noqa: RUF012  # pydantic copies it
+    """Patterns of the files in `path` that are footage, such as `'{name}_src.mp4'` or `'{name}/rgb/{frame}.png'`.
+    One that begins with `!` leaves files out. Without any, all videos or images are footage."""
+    maps: dict[str, Patterns] = {}  # noqa: RUF012
+    """Patterns of the files of each given map, such as `{depth: '{name}_depth.npz'}`. `{name}` pairs them with their
+    footage. They are never footage themselves, also if `extra_maps` does not use them."""
 
     @model_validator(mode="before")
     @classmethod
@@ -90,6 +109,18 @@ class OwnFiles(Section):
     def newest_reading(cls) -> dict[str, Any]:
         """Returns `reading` for a new data set, and the settings that it stands for."""
         return {"reading": READING} | {name: True for name in ALWAYS_RIGHT if name in cls.model_fields}
+
+    @model_validator(mode="after")
+    def _maps_have_footage(self) -> "OwnFiles":
+        if self.maps and not self.footage:
+            raise ValueError("maps needs the pattern of the footage, too, such as footage: '{name}.mp4'")
+        return self
+
+    def as_settings(self) -> dict[str, Any]:
+        """Returns the settings for params.yaml: without defaults, and without those that `reading` stands for."""
+        implied = {name for name in ALWAYS_RIGHT if self.reading and getattr(self, name, False)}
+        settings = self.model_dump(exclude_defaults=True, exclude=implied)
+        return {name: settings[name] for name in ("kind", "path")} | settings
 
 
 class Frames(OwnFiles):
@@ -128,7 +159,7 @@ class Frames(OwnFiles):
     skip_fades: bool = False
     """Leave out empty frames, fades from and to them, and title cards."""
     skip_controls: bool = False
-    """Folders such as depth/ and normals/ beside the frames are maps, and not sequences."""
+    """Guess in each run that folders such as depth/ and normals/ are maps, and not sequences. `maps` replaces it."""
     masks: bool = False
     """Whether `labels` has a black-and-white mask for each class of a frame, in place of one label image."""
     background: Annotated[int, Field(ge=0, le=254)] | None = None
@@ -185,16 +216,13 @@ class VideoFiles(OwnFiles):
     cut_at_gaps: bool = False
     """A gap of more than half a second in the timestamps ends a shot. false = repeated frames fill it."""
     skip_controls: bool = False
-    """Leave out control videos, such as X_depth.mp4 or pose/X.mp4 beside X.mp4, and those that a table names."""
+    """Guess in each run which videos are maps, such as X_depth.mp4 or pose/X.mp4 beside X.mp4, and leave them out, with
+    those that a table names. `footage` and `maps` replace it."""
     caption_tables: bool = False
     """Also read captions from metadata.csv, .jsonl and .json, and from prompt.txt with videos.txt."""
     single_pass: bool = False
     """Find cuts, bars and fades in one pass, and let the decoder shrink the frames. It is faster,
     and gives slightly different pixels."""
-
-
-NEW_READING = dict.fromkeys(("cut_at_gaps", "skip_controls", "caption_tables"), True)
-"""What `vid2vid new` writes for all videos."""
 
 
 class Videos(VideoFiles):

@@ -1,7 +1,9 @@
 """The options of `vid2vid new --task` that say how footage is read and cut."""
 
 import re
+from collections.abc import Sequence
 from dataclasses import dataclass, field
+from pathlib import Path
 
 from pydantic import ValidationError
 
@@ -38,6 +40,10 @@ class Choices:
             raise InputError(f"--frames-per-second {self.frames_per_second:g}: it must be 0.01 to 1000")
 
     @property
+    def has_patterns(self) -> bool:
+        return bool(self.footage or self.maps)
+
+    @property
     def keeps_all(self) -> bool:
         """Whether the clips are for another trainer.
 
@@ -45,9 +51,9 @@ class Choices:
         """
         return bool(self.size or self.clip_frames or self.frames_per_second or self.for_diffusion)
 
-    def as_options(self) -> dict[str, object]:
+    def as_options(self) -> list[tuple[str, object]]:
         """Returns the options that choose these files and clips. Those that were not given are empty."""
-        return {
+        single = {
             "--size": "x".join(map(str, self.size or ())),
             "--clip-frames": self.clip_frames,
             "--fps": self.frames_per_second,
@@ -56,11 +62,36 @@ class Choices:
             "--palette": self.palette,
             "--packing": _as_text(self.packing) if self.packing else "",
         }
+        footage = [("--footage", pattern) for pattern in self.footage]
+        maps = [("--map", f"{name}={pattern}") for name, patterns in self.maps.items() for pattern in patterns]
+        return [*single.items(), *footage, *maps]
 
 
 def _as_text(packing: params.Packing) -> str:
     """The reverse of `parse_packing`."""
     return f"{packing.classes}:{packing.divisor or ','.join(packing.objects)}".removesuffix(":")
+
+
+def parse_pattern(option: str, text: str, path: Path | None) -> str:
+    """Returns a pattern relative to `path`. A shell completes it with `path` in front."""
+    sign, pattern = ("!", text[1:]) if text.startswith("!") else ("", text)
+    if path and (path.is_absolute() or not (path / path).exists()):
+        pattern = pattern.removeprefix(f"{path}/")
+    try:
+        return params.checked_pattern(sign + pattern)
+    except ValueError as problem:
+        raise InputError(f"{option} {text}: {problem}") from None
+
+
+def parse_maps(texts: Sequence[str], path: Path | None) -> dict[str, list[str]]:
+    """Takes the values of --map, such as `depth={name}_depth.npz`."""
+    maps: dict[str, list[str]] = {}
+    for text in texts:
+        match = re.fullmatch(r"([a-z][a-z0-9_]{1,33})=(.+)", text, re.IGNORECASE)
+        if not match:
+            raise InputError(f"--map {text}: write the name of the map and its pattern, as in 'depth={{name}}.npz'")
+        maps.setdefault(match[1].lower(), []).append(parse_pattern("--map", match[2], path))
+    return maps
 
 
 def parse_size(text: str) -> tuple[int, int] | None:

@@ -11,13 +11,15 @@ from pipeline.clips.sources import paired
 from pipeline.clips.sources.frames import by_sequence
 from pipeline.clips.sources.videos import footage_files
 from pipeline.errors import InputError
-from pipeline.io import palettes
+from pipeline.io import palettes, patterns
 from pipeline.io.annotations.instance_files import background_of
 from pipeline.io.annotations.street_palettes import better_palette
 from pipeline.io.images.files import by_folder
+from pipeline.io.video.files import videos_among
 from pipeline.params import yaml_file
 from pipeline.progress import notice
-from pipeline.project.raw_data import sequence_table
+from pipeline.project.choices import Choices
+from pipeline.project.raw_data import file_patterns, sequence_table
 from pipeline.project.raw_data.sequence_table import Row
 
 Changes = dict[str, dict[str, Any]]
@@ -54,6 +56,21 @@ def changes(source: params.Frames | params.Paired, palette: str) -> Changes:
         elif (background := background_of(instances, source.no_instance)) != source.no_instance:
             found["source"]["no_instance"] = background
     return found
+
+
+def patterns_for(source: params.Frames | params.VideoFiles, path: Path) -> dict[str, Any]:
+    """Returns the settings of the source that say which files in `path` are footage.
+
+    The patterns of the entry stay if they have maps, and fit these files.
+    """
+    files = raw_files.names(path)
+    fitting = [patterns.maps_among(files, own, source.footage) for own in source.maps.values()]
+    if fitting and all(fitting) and patterns.footage_among(files, source.footage, source.maps):
+        return {}
+    settings: dict[str, Any] = {"footage": [], "maps": {}} if source.footage else {}
+    if isinstance(source, params.Videos) and path.is_dir():
+        return settings | file_patterns.of_videos(path, files, videos_among(path, files), Choices())
+    return settings | ({"skip_controls": True} if isinstance(source, params.FaceForensics) and path.is_dir() else {})
 
 
 def split(name: str, source: params.Frames | params.VideoFiles, clip_frames: int) -> dict[str, Any]:

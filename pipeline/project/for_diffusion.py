@@ -49,7 +49,7 @@ def run(name: str, path: Path, task: Task, *, choices: Choices, quick: bool, wei
         options = {"--task": task, "--name": f"{name}-{other}", "--for": "diffusion", "--weights-from": weights_from}
         print(f"The {other} videos are left out: {some_names(turned)}.")
         if not name.endswith(("-upright", "-wide")):  # otherwise, this is the second data set
-            command = _command(path, options | replace(choices, size=(height, width)).as_options())
+            command = _command(path, [*options.items(), *replace(choices, size=(height, width)).as_options()])
             print(f"For a data set of them:\n  {command}")
 
 
@@ -70,6 +70,6 @@ def _keep_only_controls(sections: dict[str, dict[str, Any]]) -> None:
         sections["pose"]["skeleton"] = "dwpose"
 
 
-def _command(path: Path, options: dict[str, Any]) -> str:
-    words = [word for option, value in options.items() if value for word in (option, str(value))]
+def _command(path: Path, options: list[tuple[str, object]]) -> str:
+    words = [word for option, value in options if value for word in (option, str(value))]
     return shlex.join(["vid2vid", "new", str(path), *words])

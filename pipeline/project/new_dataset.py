@@ -62,6 +62,10 @@ def run(
         entry["clips"] = entry.get("clips") or {}
         entry["clips"].setdefault("max_left_out", MAX_LEFT_OUT)
     is_new_footage = path is not None and (in_catalog or paths.as_setting(path) != raw_path(source))
+    if path and is_new_footage and isinstance(source, params.Frames | params.VideoFiles):
+        patterns = copied_entry.patterns_for(source, paths.as_setting(path))
+        entry["source"].update(patterns)
+        source = source.model_copy(update=patterns)
     if is_new_footage and isinstance(source, params.VideoFiles):
         source = _set_video_defaults(entry, source, is_application=bool(all_params.entry(like).application))
     if path and isinstance(source, params.Frames | params.Paired):
@@ -88,8 +92,9 @@ def run(
 
 def _set_video_defaults(entry: CommentedMap, source: VideoSource, *, is_application: bool) -> VideoSource:
     """Adds the settings for new videos that `entry` lacks. Returns the source with them."""
-    missing = {setting: value for setting, value in params.NEW_READING.items() if setting not in entry["source"]}
-    entry["source"].update(missing)
+    newest = source.newest_reading()
+    missing = {setting: value for setting, value in newest.items() if setting not in entry["source"]}
+    entry["source"]["reading"] = missing["reading"] = params.READING
     if not is_application:
         entry["clips"] = entry.get("clips") or {}
         entry["clips"].setdefault("max_repeated", repeats.FOR_ANIMATION)

@@ -11,8 +11,7 @@ from typing import Any, cast
 from pipeline import applications, params, paths
 from pipeline.clips import raw_files, repeats
 from pipeline.clips.clips import plan_cuts
-from pipeline.clips.given_maps import finding
-from pipeline.clips.given_maps.files import CONTROL, files_of
+from pipeline.clips.given_maps.files import maps_in
 from pipeline.clips.sources import Footage, Item, items_of, open_item
 from pipeline.errors import BadFootage, InputError, some_names
 from pipeline.io import video
@@ -113,9 +112,7 @@ def draft_of(
         del maps["segmentation"]["options"]  # only the classes of this model
     usable = [item for item in items if item.name in footage]
     root = raw_files.root(path)
-    words = dict.fromkeys([CONTROL, *finding.words_in(files)])
-    given = {word: own for word in words if (own := files_of(word, usable, root, files))}
-    if beside := maps_beside.settings(given, usable, root, task, choices):
+    if beside := maps_beside.settings(maps_in(source, usable, root, files), usable, root, task, choices):
         maps["extra_maps"] = maps.get("extra_maps", {}) | beside
     width, height = _usual_size([*sizes.values()])
     small = frame_size(1.0 if task == "face" else width / height, min(recipe.pixels, width * height))
@@ -187,11 +184,7 @@ def add(draft: Draft) -> None:
         clips = clips.model_copy(update={"max_repeated": share})
     settings = {
         **draft.sections,
-        "source": {
-            "kind": draft.source.kind,
-            **draft.source.model_dump(exclude_defaults=True),
-            "test_frames": test_frames,
-        },
+        "source": draft.source.as_settings() | {"test_frames": test_frames},
         "clips": clips.model_dump(exclude_none=True, exclude_defaults=True) | draft.sections["clips"],
         "train": draft.recipe.train | draft.sections.get("train", {}),
     }

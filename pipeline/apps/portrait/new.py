@@ -43,7 +43,7 @@ def run(name: str, path: Path, *, quick: bool) -> None:
     clips, test_frames = fitting_clips({items[0].name: footage}, recipe, all_params.shared(params.Clips))
     side = max(32, min(footage.box.width, LARGEST))
     settings = {
-        "source": {"kind": source.kind, **source.model_dump(exclude_defaults=True), "test_frames": test_frames},
+        "source": source.as_settings() | {"test_frames": test_frames},
         "clips": {**clips.model_dump(exclude_none=True, exclude_defaults=True), "width": side, "height": side},
         "segmentation": {"backend": None, "weights_from": name},
         **{stage: {"backend": None} for stage in ("instances", "optical_flow")},

@@ -3,21 +3,68 @@
 from collections.abc import Sequence
 from pathlib import Path
 
+from pipeline import params
 from pipeline.clips.given_maps import finding
 from pipeline.clips.sources import Item
-from pipeline.io import video_tables
+from pipeline.errors import InputError
+from pipeline.io import patterns, video_tables
+from pipeline.io.file_order import in_order
+from pipeline.io.images.files import IMAGES
+from pipeline.io.video.files import VIDEOS
 
 CONTROL = "control"
 """The map of the control videos that a table names."""
+
+ARRAYS = (".npy", ".npz", ".pfm", ".exr")
+MAP_FILES = (*VIDEOS, *IMAGES, *ARRAYS)
 
 MapsOfSequences = dict[str, list[str]]
 """The name of a sequence -> the files of one of its maps."""
 
 
-def files_of(word: str, items: Sequence[Item], root: Path, files: Sequence[str]) -> MapsOfSequences:
-    """Returns the files of the map that is named `word`, for each sequence that has it."""
+def maps_in(
+    source: params.Frames | params.VideoFiles, items: Sequence[Item], root: Path, files: Sequence[str]
+) -> dict[str, MapsOfSequences]:
+    """Returns all maps that the source has."""
+    words = finding.words_in(files) if source.skip_controls else []
+    maps = {word: files_of(word, source, items, root, files) for word in dict.fromkeys([CONTROL, *source.maps, *words])}
+    return {word: own for word, own in maps.items() if own or word in source.maps}
+
+
+def files_of(
+    word: str, source: params.Source, items: Sequence[Item], root: Path, files: Sequence[str]
+) -> MapsOfSequences:
+    """Returns the files of the map `word`, for each sequence that has it.
+
+    A map without a pattern in `source.maps` is found by this word in its path.
+    """
+    if word == "depth" and (rendered := [item.name for item in items if "render" in item.parameters]):
+        return {name: [] for name in rendered}
     footage = {item.name: item.files[0] for item in items if item.files}
-    rendered: dict[str, list[str]] = {item.name: [] for item in items if "render" in item.parameters}
     listed = video_tables.read(root, files).control_of if word == CONTROL else {}
     of_tables = {name: [listed[file]] for name, file in footage.items() if file in listed}
-    return rendered if rendered and word == "depth" else finding.files_of(word, footage, files) | of_tables
+    if isinstance(source, params.OwnFiles) and word in source.maps:
+        return of_tables | _following_patterns(word, source, footage, files)
+    return finding.files_of(word, footage, files) | of_tables
+
+
+def _following_patterns(
+    word: str, source: params.OwnFiles, footage: dict[str, str], files: Sequence[str]
+) -> MapsOfSequences:
+    """`footage`: the first file of each sequence. Raises InputError if a map could belong to several."""
+    readable = (file for file in files if file.lower().endswith(MAP_FILES))
+    maps = patterns.by_name(patterns.maps_among(readable, source.maps[word], source.footage))
+    name_of = patterns.footage_among(footage.values(), source.footage)
+    for name, own in patterns.by_name(name_of).items():
+        if name in maps and (same := _clashing(own) or _clashing(maps[name])):
+            raise InputError(
+                f"{same[0]} and {same[1]} have the same {{name}}, so the {word} maps cannot be paired: "
+                "write {name} for each part of the paths that differs, in source.footage and source.maps"
+            )
+    return {sequence: in_order(maps[name_of[file]]) for sequence, file in footage.items() if name_of[file] in maps}
+
+
+def _clashing(files: list[str]) -> list[str]:
+    """Returns two files that cannot belong to one recording, or none: two videos, or images in two folders."""
+    places = {file if file.lower().endswith(VIDEOS) else file.rpartition("/")[0]: file for file in files}
+    return list(places.values())[:2] if len(places) > 1 else []

@@ -14,7 +14,7 @@ from pipeline.clips.given_maps import finding
 from pipeline.clips.sources import Footage, Item, image_files, item_name, masks, pairing, rate, shapes
 from pipeline.clips.sources.pairing import stem
 from pipeline.errors import InputError
-from pipeline.io import palettes, tables
+from pipeline.io import palettes, patterns, tables
 from pipeline.io.annotations.label_files import LabelImages
 from pipeline.io.annotations.packed_labels import PackedLabels
 from pipeline.io.file_order import gaps, in_order, two_for_one_number
@@ -66,8 +66,24 @@ def items(source: params.Frames, files: list[str]) -> list[Item]:
 
 def by_sequence(source: params.Frames, files: list[str]) -> tuple[Groups, Groups]:
     """Returns the frames and the label images of each sequence. One of their folders may lie inside the other."""
-    images, labels = _by_folder(source, finding.without_maps(files) if source.skip_controls else files)
+    if source.footage:
+        images, labels = _following_patterns(source, files)
+    else:
+        images, labels = _by_folder(source, finding.without_maps(files) if source.skip_controls else files)
     return _divided(source, files, images, labels) if source.divide_by_lists else (images, labels)
+
+
+def _following_patterns(source: params.Frames, files: list[str]) -> tuple[Groups, Groups]:
+    """Returns the same for `source.footage`. A folder whose images have several names is a sequence for each."""
+    name_of = patterns.footage_among(files, source.footage, source.maps)
+    images = Groups()
+    for folder, group in _by_folder(source, list(name_of))[0].items():
+        by_name = patterns.by_name({image: name_of[image] for image in group})
+        images |= by_name if len(by_name) > 1 else {folder: group}
+    if source.labels is None:
+        return images, {}
+    maps = patterns.maps_among(files, [pattern for own in source.maps.values() for pattern in own], source.footage)
+    return images, _by_folder(source, [file for file in files if file not in maps])[1]
 
 
 def _divided(source: params.Frames, files: list[str], images: Groups, labels: Groups) -> tuple[Groups, Groups]:

@@ -19,7 +19,7 @@ from pipeline.clips.previews import Previews
 from pipeline.clips.sources import Footage, Item, SourceFrame, first_frames, item_name
 from pipeline.clips.trimming import Trim
 from pipeline.errors import BadFootage, InputError, some_names
-from pipeline.io import folders, video, video_tables
+from pipeline.io import folders, patterns, video, video_tables
 from pipeline.io.images.pixels import Picture
 from pipeline.io.video.files import videos_among
 from pipeline.progress import notice, notice_all, track
@@ -132,19 +132,20 @@ def rate_to_use(paths: list[Path]) -> float | None:
 
 
 def footage_files(source: params.VideoFiles, files: list[str]) -> list[str]:
-    """Returns the videos of a source. Notices name its control videos, and tables that its settings pass over."""
+    """Returns the videos of a source. Without `source.footage`, notices name those that look like maps."""
     root = folders.root(paths.raw(source.path))
-    videos = video_files([file for file in files if not file.startswith("/")], root)
+    own = patterns.footage_among(files, source.footage, source.maps) if source.footage else files
+    videos = videos_among(root, [file for file in own if not file.startswith("/")])
     listed = video_tables.read(root, files)
     if source.caption_tables:
         notice_all(f"warning: {problem}" for problem in listed.problems)
     elif listed.captions:
         notice(f"{root}: the captions in {some_names(sorted(listed.tables))} are not read: see source.caption_tables")
+    if source.footage:
+        return [file for file in videos if file not in listed.controls]
     controls, doubtful = control_videos.among(videos, listed.controls, listed.captions)
     if controls and not source.skip_controls:
-        notice(
-            f"warning: {root}: control videos are taken for footage: {some_names(controls)}; see source.skip_controls"
-        )
+        notice(f"warning: {root}: control videos are taken for footage: {some_names(controls)}; see source.maps")
     if not source.skip_controls:
         return videos
     if controls:
@@ -153,11 +154,6 @@ def footage_files(source: params.VideoFiles, files: list[str]) -> list[str]:
         notice(f"{root}: these videos are named like maps, but are used as footage: {some_names(doubtful)}")
     left_out = set(controls)
     return [file for file in videos if file not in left_out]
-
-
-def video_files(files: list[str], root: Path = Path()) -> list[str]:
-    """`files` are relative to `root`."""
-    return videos_among(root, files)
 
 
 def parameters(source: params.VideoFiles, file: str, test_frames: splits.TestFrames) -> dict[str, object]:

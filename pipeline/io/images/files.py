@@ -43,6 +43,8 @@ def by_folder(
         elif suffix in OTHER_IMAGES:
             others.append(file)
     copied = {PurePosixPath(file).stem for group in folders.values() for file in group} if photos else set()
+    if folders:  # beside other images, EXR files are maps
+        others = [file for file in others if suffixes[file] != ".exr"]
     say_left_out(Path(below), others, "convert these images to PNG")
     if missing := photos.keys() - copied:
         raise InputError(f"{photos[min(missing)]}: this format cannot be read: convert the photos to JPEG or PNG")

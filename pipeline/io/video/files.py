@@ -34,23 +34,8 @@ VIDEOS = (
 )
 """If two videos have the same name, the one that comes first here is used."""
 
-LEFT_OUT = {
-    "convert this format to mp4": (".braw", ".r3d", ".ari", ".crm", ".cine", ".gif", ".apng", ".swf"),
-    "only the videos are used": (
-        ".jpg",
-        ".jpeg",
-        ".png",
-        ".bmp",
-        ".tif",
-        ".tiff",
-        ".webp",
-        ".heic",
-        ".heif",
-        ".avif",
-        ".dng",
-    ),
-}
-"""Reason -> endings of other footage."""
+OTHER_FORMATS = (".braw", ".r3d", ".ari", ".crm", ".cine", ".gif", ".apng", ".swf")
+"""Footage that cannot be read."""
 
 ALSO_TEXT = (".ts", ".mts", ".mod")
 """TypeScript, translations of Qt, and modules of Go end like these videos."""
@@ -61,7 +46,7 @@ START_OF_MPEG = re.compile(rb"\0\0\x01\xba|(?:G.{187}){4}G|(?:G.{191}){4}G", re.
 def videos_among(folder: Path, files: list[str]) -> list[str]:
     """Returns the videos in a list of files, which are relative to `folder`.
 
-    If there are any, a notice names other footage.
+    If there are any, a notice names footage that cannot be read.
     """
     starts = {file: _start(folder / file) for file in files if _ending(file) in ALSO_TEXT}
     no_mpeg = {file: start for file, start in starts.items() if start is not None and not START_OF_MPEG.search(start)}
@@ -74,8 +59,8 @@ def videos_among(folder: Path, files: list[str]) -> list[str]:
     say_left_out(
         folder, [file for file, start in no_mpeg.items() if b"\0" in start or not start], "this is no MPEG video"
     )
-    for why, endings in LEFT_OUT.items() if found else ():
-        say_left_out(folder, [file for file in files if _ending(file) in endings], why)
+    if found:
+        say_left_out(folder, [file for file in files if _ending(file) in OTHER_FORMATS], "convert this format to mp4")
     return [file for file in found if file not in copies]
 
 

@@ -24,7 +24,7 @@ from pipeline.errors import InputError
 from pipeline.io.annotations.label_files import MODES, MOST_OBJECTS, some
 from pipeline.io.images import read_exact
 from pipeline.io.images.files import IMAGES, by_folder, subfolder
-from pipeline.progress import notice, track
+from pipeline.progress import track
 
 FRAMES = ("images", "frames", "jpegimages")
 LABELS = ("labels", "segmentationclasspng", "segmentationclass", "masks")
@@ -82,7 +82,6 @@ def find(root: Path, files: list[str], chosen: Layout, *, needs_labels: bool, ha
             "name each like its frame, "
             "or name the folder of the footage with --frames"
         )
-    _say_left_out(layout, labels, footage)
     return layout
 
 
@@ -273,15 +272,6 @@ def _the_only(root: Path, layouts: list[Layout], chosen: Layout, *, needs_labels
 
 def overlap(a: str, b: str) -> bool:
     return subfolder(a, b) is not None or subfolder(b, a) is not None
-
-
-def _say_left_out(layout: Layout, labels: Folders, footage: Folders) -> None:
-    unused = [folder for folder in labels if not _is_in(folder, layout.labels) and not _is_in(folder, layout.frames)]
-    unseen = [folder for folder in footage if not _is_in(folder, layout.labels) and not _is_in(folder, layout.frames)]
-    for folders, what, option in ((unused, "label images", "--labels"), (unseen, "images", "--frames")):
-        if folders and layout.frames:
-            more = f" and {len(folders) - 1} more folders" * (len(folders) > 1)
-            notice(f"The {what} in {PurePosixPath(*folders[0])}{more} are not used; {option} chooses another folder.")
 
 
 def _is_in(folder: Parts, name: str) -> bool:

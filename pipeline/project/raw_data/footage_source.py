@@ -3,6 +3,7 @@ fades.
 """
 
 import re
+from dataclasses import replace
 from itertools import islice
 from pathlib import Path
 from typing import Any, Literal, TypeVar
@@ -15,14 +16,22 @@ from pipeline import params
 from pipeline.clips import published_splits, raw_files, trimming
 from pipeline.clips.given_maps import finding
 from pipeline.clips.sources import Item, items_of, open_item
-from pipeline.clips.sources.videos import footage_files, rate_to_use, video_files
+from pipeline.clips.sources.frames import by_sequence
+from pipeline.clips.sources.videos import footage_files, rate_to_use
 from pipeline.errors import BadFootage, InputError
 from pipeline.io.images.files import by_folder
-from pipeline.io.video.files import say_left_out
+from pipeline.io.video.files import videos_among
 from pipeline.params.file import Params
 from pipeline.progress import notice, track
 from pipeline.project.choices import Choices
-from pipeline.project.raw_data import folder_layout, frames_source, known_datasets, sequence_table, shape_source
+from pipeline.project.raw_data import (
+    file_patterns,
+    folder_layout,
+    frames_source,
+    known_datasets,
+    sequence_table,
+    shape_source,
+)
 from pipeline.project.raw_data.folder_layout import LABELS, Layout, named
 from pipeline.project.raw_data.known_datasets import Known
 from pipeline.project.raw_data.sequence_table import Row
@@ -83,10 +92,15 @@ def _trim_of(item: Item, root: Path, bar: str) -> trimming.Trim:
 def _files_of(
     name: str, path: Path, files: list[str], task: Task, all_params: Params, choices: Choices
 ) -> params.Videos | params.Frames:
-    videos = [] if choices.frames else video_files(files, raw_files.root(path))
-    known, layout = None, Layout()
-    pictures = files if choices.frames else finding.without_maps(files)
-    if task == "street" or not videos:
+    allowed = file_patterns.allowed_files(raw_files.root(path), files, choices)
+    videos = [] if choices.frames else videos_among(raw_files.root(path), allowed)
+    if choices.footage and videos:
+        return _of_videos(name, path, files, videos=videos, all_params=all_params, choices=choices)
+    pictures = _without_maps(files, choices)
+    if choices.footage:
+        choices = replace(choices, frames=choices.frames or file_patterns.folder_of_frames(choices.footage, allowed))
+    known, layout = None, Layout(choices.frames)
+    if task == "street" or not (videos or choices.footage):
         known, layout = _layout(path, pictures, choices, needs_labels=task == "street", has_videos=bool(videos))
     has_labels = bool(task == "street" and layout.frames and layout.labels)
     if (choices.palette or choices.packing) and not has_labels:
@@ -102,11 +116,12 @@ def _files_of(
             notice(
                 f"The labels in {layout.labels} are not used, because their frames are missing: put these into images/."
             )
-        return _of_videos(name, path, files, all_params, choices)
+        return _of_videos(name, path, files, videos=videos, all_params=all_params, choices=choices)
     settings = {
         "path": str(path),
         "frames": _folder_of_frames(path, pictures, layout, task),
-        "skip_controls": len(pictures) < len(files),
+        "footage": choices.footage,
+        "maps": choices.maps if choices.footage else {},
         "labels": layout.labels or None,
         "shapes": layout.shapes or None,
         "labels_cover": "some",
@@ -119,12 +134,19 @@ def _files_of(
     }
     if rate := choices.frames_per_second or (known.frames_per_second if known else None):
         settings["frames_per_second"] = rate
-    if has_labels:
-        say_left_out(path, videos, "the frames with labels are used")  # beside them, a video is mostly a preview
-    elif layout.labels:
+    if layout.labels and not has_labels:
         notice(f"The label images in {layout.labels} are not used: only --task street learns from labels.")
     source = _from_catalog(params.Frames, "camvid", all_params, **settings)
+    sequences = by_sequence(source, pictures)[0].values()
+    source = source.model_copy(update=file_patterns.of_images(files, sequences, choices))
     return frames_source.completed(name, source, files, choices=choices, known=known, uses_labels=has_labels)
+
+
+def _without_maps(files: list[str], choices: Choices) -> list[str]:
+    """Returns the files among which frames and labels are looked for."""
+    if choices.maps:
+        return file_patterns.without_maps(files, choices)
+    return files if choices.frames else finding.without_maps(files)
 
 
 def _layout(
@@ -161,10 +183,15 @@ def _folder_of_frames(path: Path, files: list[str], layout: Layout, task: Task) 
     raise InputError(f"{path}: there are no videos (mp4, mov, mkv, avi, webm, mts and others){images}")
 
 
-def _of_videos(name: str, path: Path, files: list[str], all_params: Params, choices: Choices) -> params.Videos:
-    better = params.Videos.newest_reading()
-    source = _from_catalog(params.Videos, "videos", all_params, path=str(path), **better, **params.NEW_READING)
-    root, videos = raw_files.root(path), footage_files(source, files)
+def _of_videos(
+    name: str, path: Path, files: list[str], *, videos: list[str], all_params: Params, choices: Choices
+) -> params.Videos:
+    """Returns the source of videos. `videos`: those that may be footage."""
+    root, settings = raw_files.root(path), params.Videos.newest_reading()
+    if path.is_dir():
+        settings |= file_patterns.of_videos(root, files, videos, choices)
+    source = _from_catalog(params.Videos, "videos", all_params, path=str(path), **settings)
+    videos = footage_files(source, files)
     rows = [Row(video, split) for video, split in published_splits.of_files(root, files, videos).items()]
     table = sequence_table.choose(name, rows, path, is_chosen=False, few=choices.few_sequences)
     rate = choices.frames_per_second or rate_to_use([root / row.sequence for row in rows if row.split != "none"])

@@ -2,6 +2,7 @@
 
 import shutil
 from functools import partial
+import re
 from pathlib import Path
 
 import numpy as np
@@ -71,7 +72,7 @@ def test_labels_in_two_splits_belong_to_the_frames_for_training(capsys):
         write(f"raw/truth/{split}/{sequence}/{{:06d}}.png", lambda t: in_channel(t, "cityscapes_train", 0, 2)[..., :3])
     assert new().source.palette == "cityscapes_train"
     assert_labels_fit({"0000": ALL, "0002": ALL})
-    assert "The images in testing/image_02/0000 and 1 more folders are not used" in capsys.readouterr().err
+    assert re.search(r"testing/image_02/{name}/{frame}.png +42  not used", capsys.readouterr().out)
 
 
 @pytest.mark.parametrize(("palette", "channel"), [("carla", 0), ("carla_old", 0), ("carla", 2)])

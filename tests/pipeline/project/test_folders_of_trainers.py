@@ -1,5 +1,6 @@
 """Folders of videos as people bring them: with tables, control videos, similar names and stalls."""
 
+import re
 from fractions import Fraction
 from pathlib import Path
 
@@ -28,6 +29,12 @@ def write(*names, times=range(9)):
         Path("made.mp4").rename(Path("raw", name))
 
 
+def roles(printed):
+    """Reads the table of files that `new` prints."""
+    rows = re.findall(r"^  (\S+) +([\d,]+)  (.+)$", printed.partition("The files in")[2], re.MULTILINE)
+    return {pattern: (int(count.replace(",", "")), role) for pattern, count, role in rows}
+
+
 def captions():
     clips = vid2vid.open_dataset("x").clips
     return dict(zip(clips["sequence"], clips["caption"], strict=True))
@@ -41,11 +48,11 @@ def test_a_table_gives_captions_and_controls_but_a_stored_entry_only_gets_notice
     new(OPTIONS)
     build("x", NO_FLOW)
     assert captions() == {"a": "007", "b": "corrected"}
-    printed = capsys.readouterr().err
-    assert "skip_controls says: a_depth.mp4, c.mp4" in printed and "lists are not used" not in printed
-    assert "the depth maps are not used: there are none for b" in printed
+    printed = capsys.readouterr()
+    assert roles(printed.out)["metadata.csv"] == (1, "captions")
+    assert "the depth maps are not used: there are none for b" in printed.err
 
-    build("x", {"source": {"skip_controls": False, "caption_tables": False}})
+    build("x", {"source": {"footage": [], "maps": {}, "caption_tables": False}})
     assert captions() == {"a": "", "a_depth": "", "b": "corrected", "c": ""}
     printed = capsys.readouterr().err
     assert "taken for footage: a_depth.mp4, c.mp4" in printed and "metadata.csv are not read" in printed
@@ -56,8 +63,9 @@ def test_unused_tables_are_named(capsys):
     for name, text in {"a.txt": "", "README.txt": "", "scores.tsv": "a\t1", "sets.txt": "a train\nb test"}.items():
         Path("raw", name).write_text(text)
     new(OPTIONS)
-    printed = capsys.readouterr().err
-    assert "looks like a split, but is not used: sets.txt;" in printed and "are not used: scores.tsv\n" in printed
+    printed = capsys.readouterr()
+    assert "looks like a split, but is not used: sets.txt;" in printed.err
+    assert roles(printed.out)["scores.tsv"] == (1, "not used")
 
 
 def test_a_table_decides_what_is_footage_and_its_unread_split_is_named(capsys):

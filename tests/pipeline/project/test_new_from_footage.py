@@ -99,15 +99,14 @@ def test_other_settings_of_ordinary_footage_stay_the_same(raw):
     mine = yaml_file.read(paths.PARAMS)["datasets"]["mine"]
     assert {name: section for name, section in mine.items() if section} == {
         "source": {
-            **{
-                "kind": "videos",
-                "path": "raw/mine.mp4",
-                "frames_per_second": None,
-                "scene_threshold": 3.0,
-                "splits": None,
-            },
-            **{"test_videos": [], "test_frames": 24, "accurate_colours": True, "ignore_flashes": True},
-            **{"cut_at_gaps": True, "skip_controls": True, "caption_tables": True},
+            "kind": "videos",
+            "path": "raw/mine.mp4",
+            "reading": params.READING,
+            "frames_per_second": None,
+            "scene_threshold": 3.0,
+            "splits": None,
+            "test_videos": [],
+            "test_frames": 24,
         },
         "clips": {"width": 128, "height": 72, "frames": 24, "max_repeated": 0.8},
         "tables": {"from_train": True, "seeds": [0]},

@@ -36,11 +36,6 @@ def test_videos_of_cameras_are_found_and_texts_are_not(tmp_path, capsys):
     [
         (["a.MTS", "a.mp4", "b.mts"], ["a.mp4", "b.mts"], "left out a.MTS: a video of the same name is used"),
         (["a.mp4", "b.braw"], ["a.mp4"], "left out b.braw: convert this format to mp4"),
-        (
-            ["a.mp4", *(f"{n}.jpg" for n in range(9))],
-            ["a.mp4"],
-            "left out 0.jpg, 1.jpg, 2.jpg and 6 more: only the videos are used",
-        ),
         (["a.mp4", "empty.TS"], ["a.mp4"], "left out empty.TS: this is no MPEG video"),
         (["a.mp4", "a.mov"], ["a.mp4", "a.mov"], ""),  # refused later, as two sequences of the same name
         (["0.jpg"], [], ""),

@@ -1,0 +1,142 @@
+"""Groups files by the form of their paths, and writes each form as a pattern of patterns.py. It knows no words."""
+
+import re
+from collections import Counter
+from collections.abc import Collection, Iterable, Iterator
+from functools import cache, partial
+from os.path import commonprefix
+from posixpath import splitext
+
+from pipeline.io.patterns import FRAME, NAME
+from pipeline.io.tables import comparable
+from pipeline.io.video.files import VIDEOS
+
+SEPARATOR = "[-_. ]"
+WORD = re.compile(r"[^-_. /]+")
+NUMBER = re.compile(r"\d+")
+
+KINDS = (
+    rf".+({SEPARATOR}[^-_. /]+)",
+    rf".+((?:{SEPARATOR}[^-_. /]+){{2}})",
+    r"(?:.+/)?([^/]+/)[^/]+",
+    r"([^/]+/).+",
+    rf"(?:.+/)?([^-_. /]+{SEPARATOR})[^/]+",
+    r".+(/[^/]+)",
+)
+"""Where a path may say its kind: in its last word or two, its last or first folder, its first word, or its last part.
+"""
+MOST_KINDS = 6
+"""More groups with the same names are classes or recordings whose files are numbered alike."""
+
+
+def forms(files: Iterable[str], names: Iterable[str]) -> dict[str, list[str]]:
+    """Returns the files of each form. `names` are those of the sequences."""
+    parts = {part for name in names for part in comparable(name).lower().split("/")}
+    with_name = cache(partial(_with_name, parts))
+    groups: dict[str, list[str]] = {}
+    for path, group in _with_frames(files, parts):
+        stem, ending = splitext(comparable(path))  # pathlib is too slow for a million files
+        pattern = "/".join(map(with_name, stem.split("/")))
+        groups.setdefault(re.sub(r"(\{name\}/)+(?=\{name\})", "", pattern) + ending, []).extend(group)
+    return groups
+
+
+def at_most(groups: dict[str, list[str]], count: int) -> dict[str, list[str]]:
+    """Joins the smallest groups with `*` until there are only `count`: first those with one ending, then all others."""
+    if len(groups) <= count:
+        return groups
+    by_ending: dict[str, list[str]] = {}
+    for pattern in sorted(groups, key=lambda pattern: -len(groups[pattern])):
+        by_ending.setdefault(pattern.rpartition(".")[2], []).append(pattern)
+    joined = list(by_ending.values())
+    if len(joined) > count:
+        joined[count - 1 :] = [[pattern for patterns in joined[count - 1 :] for pattern in patterns]]
+    return {_with_star(patterns): [file for pattern in patterns for file in groups[pattern]] for patterns in joined}
+
+
+def twins(paths: Collection[str]) -> dict[str, dict[str, str]]:
+    """Finds groups with the same names, such as walk_src and ride_src beside walk_vis and ride_vis.
+
+    Takes paths without endings. Returns the pattern of each group, and the name of each of its paths.
+    """
+    for n, kind in enumerate(KINDS):
+        groups = _by_kind(paths, re.compile(kind))
+        names = {name for group in groups.values() for name in group.values()}
+        is_convincing = len(names) > 1 or n < 4  # my_dog and your_dog, or two files in a folder, are chance
+        are_complete = all(2 * len(group) > len(names) for group in groups.values())
+        are_most = 2 * sum(map(len, groups.values())) > len(paths)
+        if 1 < len(groups) <= MOST_KINDS and is_convincing and are_complete and are_most:
+            return groups
+    return {}
+
+
+def without_ending(file: str) -> str:
+    return file.rpartition(".")[0]
+
+
+def _by_kind(paths: Collection[str], kind: re.Pattern[str]) -> dict[str, dict[str, str]]:
+    """Groups the paths that share their name with another, once their kind is cut out. A number is no kind."""
+    cut = {}
+    for path in paths:
+        match = kind.fullmatch(path)
+        if match and re.search(r"[^\W\d_]", match[1]):
+            before, after = path[: match.start(1)], path[match.end(1) :]
+            pattern = (NAME if before else "") + match[1] + (NAME if after else "")
+            if before.endswith("/"):
+                pattern = pattern.replace(NAME, f"{NAME}/", 1)
+            cut[path] = pattern, before + after
+    names = {name for _, name in cut.values()}
+    cut |= {path: (NAME, path) for path in paths if path in names}
+    counts = Counter(name for _, name in cut.values())
+    groups: dict[str, dict[str, str]] = {}
+    for path, (pattern, name) in cut.items():
+        if counts[name] > 1:
+            groups.setdefault(pattern, {})[path] = name
+    return groups
+
+
+def _with_frames(files: Iterable[str], names: set[str]) -> Iterator[tuple[str, list[str]]]:
+    """Yields each series of numbered files as one path with {frame}, and each other file as it is."""
+    series: dict[tuple[str, str], list[str]] = {}
+    for file in files:
+        folder, _, base = file.rpartition("/")
+        series.setdefault((folder, NUMBER.sub("0", base)), []).append(file)
+    for (folder, base), group in series.items():
+        if len(group) == 1 or base.lower().endswith(VIDEOS) or _are_named_apart(folder, group, names):
+            yield from ((file, [file]) for file in group)
+        else:
+            yield _with_wildcard(group, FRAME, r"[\d.]"), group
+
+
+def _are_named_apart(folder: str, files: list[str], names: set[str]) -> bool:
+    """Returns whether numbered files belong to different sequences, as 1.txt and 2.txt beside 1.mp4 and 2.mp4 do."""
+    if folder.rpartition("/")[2].lower() in names and len(files) > len(names):
+        return False
+    stems = [without_ending(file.rpartition("/")[2]) for file in (files[0], files[-1])]
+    first, last = (_with_name(names, stem) for stem in stems)
+    return first == last
+
+
+def _with_name(names: set[str], part: str) -> str:
+    """Replaces the longest run of words that is a name, in the name of one folder or file."""
+    words = list(WORD.finditer(part))
+    spans = [(0, len(part)), *((a.start(), b.end()) for n, a in enumerate(words) for b in words[n:])]
+    found = [(start, end) for start, end in spans if part[start:end].lower() in names]
+    if not found or not part:
+        return part
+    start, end = max(found, key=lambda span: span[1] - span[0])
+    return part[:start] + NAME + part[end:]
+
+
+def _with_star(patterns: list[str]) -> str:
+    return patterns[0] if len(patterns) == 1 else _with_wildcard(patterns, "*", "[^-_. /]")
+
+
+def _with_wildcard(paths: list[str], wildcard: str, inside: str) -> str:
+    """Replaces what differs between the paths, and the characters `inside` next to it. A shared ending stays."""
+    start = re.sub(f"{inside}+$", "", commonprefix(paths))  # noqa: RUF071  # characters, not folders
+    end = commonprefix([path[len(start) :][::-1] for path in paths])[::-1]  # noqa: RUF071
+    rest, dot, ending = end.rpartition(".")
+    if not dot:
+        return start + wildcard
+    return start + wildcard + re.sub(f"^{inside}+", "", rest) + dot + ending

@@ -1,0 +1,203 @@
+"""Chooses `source.footage` and `source.maps`: the patterns of --footage and --map, and a guess of those not given."""
+
+import re
+import shlex
+from collections.abc import Iterable, Sequence
+from itertools import chain, takewhile
+from pathlib import Path
+from typing import Any
+
+from pipeline.clips import control_videos
+from pipeline.clips.given_maps import finding
+from pipeline.clips.given_maps.files import ARRAYS, MAP_FILES
+from pipeline.clips.published_splits.names import WORD as SPLIT
+from pipeline.errors import InputError
+from pipeline.io import path_forms, patterns, video_tables
+from pipeline.io.images.files import DPX, subfolder
+from pipeline.io.path_forms import without_ending
+from pipeline.io.patterns import NAME
+from pipeline.io.video.files import VIDEOS
+from pipeline.progress import notice
+from pipeline.project.choices import Choices
+
+MOST_PATTERNS = 8
+
+Sequences = dict[str, list[str]]
+"""The first file of each sequence -> its files, or those of one of its maps."""
+
+
+def allowed_files(root: Path, files: list[str], choices: Choices) -> list[str]:
+    """Returns the files that the patterns of the user allow as footage. Raises InputError if one has no match."""
+    if not choices.has_patterns:
+        return files
+    readable = [file for file in files if file.lower().endswith((*MAP_FILES, DPX))]
+    pictures = [file for file in readable if not file.lower().endswith(ARRAYS)]
+    for pattern in choices.footage:
+        if not patterns.maps_among(pictures, [pattern.removeprefix("!")]):
+            raise _no_match(root, f"--footage {shlex.quote(pattern)}", "video or image", pictures)
+    footage = patterns.footage_among(pictures, choices.footage, choices.maps)
+    for word, own in choices.maps.items():
+        for pattern in own:
+            if not patterns.maps_among(readable, [pattern], choices.footage):
+                others = [file for file in readable if file not in footage]
+                raise _no_match(root, f"--map {shlex.quote(f'{word}={pattern}')}", "map", others, footage.values())
+    if not choices.footage:
+        return without_maps(files, choices)
+    if not footage:
+        raise InputError(f"--footage: all its files in {root} are maps, or are left out with !: change a pattern")
+    if len({file.lower().endswith(VIDEOS) for file in footage}) > 1:
+        raise InputError(f"--footage matches both videos and images in {root}: give the patterns one kind of ending")
+    return list(footage)
+
+
+def without_maps(files: list[str], choices: Choices) -> list[str]:
+    maps = patterns.maps_among(files, list(chain.from_iterable(choices.maps.values())), choices.footage)
+    return [file for file in files if file not in maps]
+
+
+def _no_match(root: Path, option: str, kind: str, files: list[str], names: Iterable[str] = ()) -> InputError:
+    places = {without_ending(file) if file.lower().endswith(VIDEOS) else file.rpartition("/")[0] for file in files}
+    of_twins = [name for group in path_forms.twins(places).values() for name in group.values()]
+    names = list(names) or of_twins or [place.rpartition("/")[2] for place in places]
+    groups = path_forms.at_most(path_forms.forms(files, names), MOST_PATTERNS)
+    there = ", ".join(f"{shlex.quote(pattern)} ({len(group)})" for pattern, group in groups.items())
+    advice = f"these patterns have files: {there}" if there else "see docs/guide/own-data.md for the formats"
+    return InputError(f"{option} matches no {kind} in {root}; {advice}")
+
+
+def folder_of_frames(footage: Sequence[str], images: list[str]) -> str:
+    """Returns `source.frames` for the patterns of these images: `*/rgb` for `{name}/rgb/{frame}.png`."""
+    folders = patterns.WILDCARD.sub("*", footage[0]).split("/")[:-1]
+    fixed = "/".join(takewhile(lambda folder: "*" not in folder, folders))
+    with_stars = re.sub(r"(^|/)\*$", "", "/".join(folders))
+    parents = {image.rpartition("/")[0] for image in images}
+    fitting = (top for top in (with_stars, fixed) if top and all(subfolder(parent, top) for parent in parents))
+    return next(fitting, ".")
+
+
+def of_videos(root: Path, files: list[str], videos: list[str], choices: Choices) -> dict[str, Any]:
+    """Returns the settings of the source. `videos`: those that may be footage."""
+    listed = video_tables.read(root, files)
+    videos = [video for video in videos if video not in listed.controls]
+    footage, twin_maps = videos, dict[str, Sequences]()
+    if not choices.footage:
+        controls = set(control_videos.among(videos, (), listed.captions)[0])
+        footage = [video for video in videos if video not in controls]
+        others, twin_maps = _other_twins([video for video in footage if video not in listed.captions])
+        footage = [video for video in footage if video not in others]
+    sequences = {video: [video] for video in footage}
+    return _settings(
+        sequences, twin_maps | _maps_beside(sequences, files), allowed=videos, files=files, choices=choices
+    )
+
+
+def of_images(files: list[str], sequences: Iterable[list[str]], choices: Choices) -> dict[str, Any]:
+    """Returns the settings of the source. Without maps, `source.frames` says all that is needed."""
+    footage = {images[0]: images for images in sequences}
+    maps = _maps_beside(footage, files)
+    if not (maps or choices.has_patterns):
+        return {"skip_controls": len(finding.without_maps(files)) < len(files)}
+    return _settings(footage, maps, allowed=list(chain.from_iterable(footage.values())), files=files, choices=choices)
+
+
+def _other_twins(videos: list[str]) -> tuple[set[str], dict[str, Sequences]]:
+    """Of groups of videos with the same names, returns those that are not the footage, and the maps among them."""
+    file_of = {without_ending(video): video for video in videos}
+    groups = path_forms.twins(file_of)
+    words = {pattern: match[0][1:] for pattern in groups if (match := control_videos.SUFFIX.search(pattern.lower()))}
+    chosen = [pattern for pattern in groups if pattern not in words]
+    if NAME not in chosen and len(chosen) > 1:
+        chosen = [pattern for pattern in chosen if control_videos.FOOTAGE_SUFFIX.search(pattern.lower())]
+    if len(chosen) != 1 or any(map(SPLIT.search, groups)):
+        return set(), {}
+    footage_of = {name: file_of[path] for path, name in groups.pop(chosen[0]).items()}
+    maps = {
+        word: {footage_of[name]: [file_of[path]] for path, name in groups[pattern].items() if name in footage_of}
+        for pattern, word in words.items()
+    }
+    return {file_of[path] for group in groups.values() for path in group}, maps
+
+
+def _maps_beside(footage: Sequences, files: list[str]) -> dict[str, Sequences]:
+    """Finds maps by their usual names. Of several kinds of depth, one with exact values is called `depth`."""
+    # Stored data sets still search in each run, and must find no further files. So all arrays go by the name of .npy.
+    arrays = {f"{without_ending(file)}.npy": file for file in files if file.lower().endswith(ARRAYS)}
+    file_of = arrays | {file: file for file in files if not file.lower().endswith(ARRAYS[1:])}
+    names, maps = list(file_of), {}
+    for word in finding.words_in(names):
+        if found := finding.files_of(word, {first: first for first in footage}, names):
+            maps[word] = {first: [file_of[name] for name in own] for first, own in found.items()}
+
+    def is_picture(word: str) -> bool:
+        return not next(iter(maps[word].values()))[0].lower().endswith(ARRAYS)
+
+    if depths := [word for word in maps if word.startswith("depth")]:
+        maps["depth"] = maps.pop(min(depths, key=is_picture))
+    return maps
+
+
+def _settings(
+    footage: Sequences, maps: dict[str, Sequences], *, allowed: list[str], files: list[str], choices: Choices
+) -> dict[str, Any]:
+    """Writes a guess as patterns. `allowed`: the files that could be footage."""
+    used = list(chain.from_iterable(footage.values()))
+    maps = {} if choices.maps else maps
+    if choices.footage:
+        names = set(patterns.footage_among(footage, choices.footage).values())
+    elif choices.maps:
+        names = set(patterns.maps_among(files, list(chain.from_iterable(choices.maps.values()))).values())
+    else:
+        names = _shared_names(maps)
+    of_maps = choices.maps or {word: _forms(chain.from_iterable(own.values()), names) for word, own in maps.items()}
+    of_footage = choices.footage or _of_footage(used, allowed, names, of_maps)
+    name_of = patterns.footage_among(allowed, of_footage, of_maps)
+    are_paired = all(_are_paired(own, of_maps[word], name_of) for word, own in maps.items())
+    if name_of.keys() == set(used) and are_paired and max(map(len, [of_footage, *of_maps.values()])) <= MOST_PATTERNS:
+        return {"footage": of_footage, "maps": of_maps}
+    if choices.footage:
+        return {"footage": of_footage, "maps": choices.maps}
+    if choices.maps:
+        raise InputError("--map: the pattern of the footage is not clear from its files: add --footage")
+    notice("warning: the files have too many forms for patterns, so each run tells maps from footage by their names")
+    return {"skip_controls": True}
+
+
+def _shared_names(maps: dict[str, Sequences]) -> set[str]:
+    """Returns the parts of the paths of the footage that its maps have, too."""
+    shared: dict[str, set[str]] = {}
+    for first, own in chain.from_iterable(found.items() for found in maps.values()):
+        words = set(path_forms.WORD.findall(_place(own[0], is_whole=len(own) == 1)))
+        shared[first] = shared.get(first, words) & words
+    names = set()
+    for first, words in shared.items():
+        place = _place(first, is_whole=first.lower().endswith(VIDEOS))
+        for word in set(path_forms.WORD.findall(place)) - words:
+            place = re.sub(rf"(^|[-_. /]){re.escape(word)}($|[-_. /])", "/", place)
+        names.add(place.strip("/"))
+    return names
+
+
+def _place(file: str, *, is_whole: bool) -> str:
+    """Returns the part of a path that is the same for all frames of a sequence."""
+    return (without_ending(file) if is_whole else file.rpartition("/")[0]).lower()
+
+
+def _of_footage(used: list[str], allowed: list[str], names: set[str], of_maps: dict[str, list[str]]) -> list[str]:
+    """Returns patterns for any ending, so that files of another format can be added later."""
+    forms = [f"{without_ending(form)}.*" for form in _forms(used, names)] if names else []
+    wanted = list(dict.fromkeys(form for form in forms if NAME in form or len(forms) == 1))
+    if len(patterns.footage_among(used, wanted)) < len(used):
+        wanted.append(f"{NAME}.*")
+    unwanted = patterns.footage_among(allowed, wanted, of_maps).keys() - set(used)
+    of_twins = path_forms.twins({without_ending(file) for file in allowed}) if unwanted else {}
+    names = names | {name for group in of_twins.values() for name in group.values()}
+    return wanted + [f"!{form}" for form in _forms(sorted(unwanted), names)]
+
+
+def _forms(files: Iterable[str], names: Iterable[str]) -> list[str]:
+    return list(path_forms.forms(files, names))
+
+
+def _are_paired(guessed: Sequences, of_map: list[str], name_of: dict[str, str]) -> bool:
+    found = patterns.by_name(patterns.maps_among(chain.from_iterable(guessed.values()), of_map))
+    return all(found.get(name_of.get(first, "?")) == own for first, own in guessed.items())
