@@ -30,7 +30,7 @@ SPLIT = re.compile(r"(?<![a-z])(split|fold|subset|partition)s?(?![a-z])", re.IGN
 OPENED = 100
 """Only so many files are searched for the words of a split. There may be one for each frame."""
 
-Source = params.Frames | params.VideoFiles
+Source = params.Frames | params.Videos | params.FaceForensics
 Roles = dict[str, list[str]]
 """Role -> its files."""
 

@@ -23,7 +23,10 @@ MapsOfSequences = dict[str, list[str]]
 
 
 def maps_in(
-    source: params.Frames | params.VideoFiles, items: Sequence[Item], root: Path, files: Sequence[str]
+    source: params.Frames | params.Videos | params.FaceForensics,
+    items: Sequence[Item],
+    root: Path,
+    files: Sequence[str],
 ) -> dict[str, MapsOfSequences]:
     """Returns all maps that the source has."""
     words = finding.words_in(files) if source.skip_controls else []

@@ -1,8 +1,8 @@
 """Data sets as they are unpacked: `vid2vid new`, then the frames and labels that the stage `clips` would store."""
 
+import re
 import shutil
 from functools import partial
-import re
 from pathlib import Path
 
 import numpy as np
