@@ -70,12 +70,13 @@ class Finished:
         if not (self.folder / "dataset" / f"{split}.parquet").is_file():
             raise self._problem(f"the data set {self.folder.name} is not finished")
         table, texts = read_index(self.folder / "dataset", split), captions.read(self.folder / "clips")
-        for row in table.to_dict("records"):
+        rows: list[Any] = table.to_dict("records")
+        for row in rows:
             stored = self.stored_clips.get(row["clip"], {})
             is_same = all(stored.get(column) == row[column] for column in ("split", "width", "height"))
             if not is_same or row["start"] + row["num_frames"] > stored["num_frames"]:
                 raise self._outdated(row["clip"])
-        return table.assign(caption=[texts.get(sequence, "") for sequence in table["sequence"]])
+        return table.assign(caption=[captions.of_clip(texts, row) for row in rows])
 
     def has(self, stage: str) -> bool:
         """Returns whether the data set uses a stage."""

@@ -8,7 +8,7 @@ from pipeline import params, paths
 from pipeline.clips import given_maps, raw_files
 from pipeline.clips.clip_count import plan_sequences
 from pipeline.clips.sources import Item, items_of
-from pipeline.engine import extra_maps, preflight, split_leaks, store_admin
+from pipeline.engine import duplicates, extra_maps, preflight, split_leaks, store_admin
 from pipeline.engine.stages import STAGES
 from pipeline.engine.trial import check_backends
 from pipeline.errors import BadFootage, InputError, named
@@ -27,11 +27,14 @@ def run(dataset: str, backends: bool = False) -> int:
     sizes = {row["path"]: row["bytes"] for row in scanned}
     all_params = load(paths.PARAMS)
     entry = all_params.entry(dataset)
-    items = items_of(entry.source, sorted(sizes))
+    hashes = {row["path"]: row["sha256"] for row in scanned}
+    with_copies = items_of(entry.source, sorted(sizes))
+    items = duplicates.find(dataset, entry.source, with_copies, hashes).used
     root = raw_files.root(params.raw_path(entry.source) or Path())
     used = {file for item in items for file in item.all_files}
+    names = {item.name for item in items}
     given = extra_maps.given(entry, list(sizes))
-    used |= {file for one in given.values() for file in one.files}
+    used |= {file for (_, sequence), one in given.items() if sequence in names for file in one.files}
     empty = {file for file in used if sizes[file] == 0}
     problems = [f"{file}: is empty" for file in sorted(empty)]
     usable, errors = plan_sequences([item for item in items if empty.isdisjoint(item.files)], root, entry)
@@ -53,7 +56,7 @@ def run(dataset: str, backends: bool = False) -> int:
     preflight.check_items(items, dataset, all_params)
     if warning := preflight.missing_split(items, dataset):
         print(warning)
-    for warning in split_leaks.warnings(dataset, entry.source, items, {row["path"]: row["sha256"] for row in scanned}):
+    for warning in split_leaks.warnings(dataset, entry.source, with_copies, hashes):
         print(warning)
     if backends and usable and check_backends.run(dataset, all_params, list(sizes), usable).show():
         return 1

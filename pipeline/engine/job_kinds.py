@@ -17,7 +17,7 @@ from pipeline.clips.given_maps import GivenMap
 from pipeline.clips.sources import Item, items_of
 from pipeline.conditions.extra import Extra
 from pipeline.conditions.maps import Maps
-from pipeline.engine import extra_maps, preflight, split_leaks
+from pipeline.engine import duplicates, extra_maps, preflight, split_leaks
 from pipeline.engine.stages import STAGES, Stage
 from pipeline.errors import InputError
 from pipeline.fingerprint import key_of
@@ -92,7 +92,11 @@ class JobKind(ABC):
         return results
 
     def add_files(self, output: Path) -> None:  # noqa: B027
-        """Writes the files of the output that are outside of all keys."""
+        """Writes the files of the output that are outside of all keys. The manifest is there already."""
+
+    def copies(self) -> dict[str, str]:
+        """Returns what gets no job because it is a copy, each with the name of its original."""
+        return {}
 
     def warnings(self) -> list[str]:
         return []
@@ -123,11 +127,19 @@ class ItemJobs(JobKind):
     reads_raw_files = True
 
     @cached_property
+    def _duplicates(self) -> duplicates.Duplicates:
+        source, hashes = self.entry.source, self.upstream.raw
+        if self.upstream.sample is not None:  # it was drawn from the sequences that are used
+            return duplicates.Duplicates(self.upstream.sample, {}, are_left_out=False)
+        return duplicates.find(self.dataset, source, items_of(source, sorted(hashes)), hashes)
+
+    @cached_property
     def items(self) -> dict[str, Item]:
-        sample = self.upstream.sample
-        items = items_of(self.entry.source, sorted(self.upstream.raw)) if sample is None else sample
-        preflight.check_items(items, self.dataset, self.all_params)
-        return {item.name: item for item in items}
+        preflight.check_items(self._duplicates.used, self.dataset, self.all_params)
+        return {item.name: item for item in self._duplicates.used}
+
+    def copies(self) -> dict[str, str]:
+        return self._duplicates.originals if self._duplicates.are_left_out else {}
 
     def inputs(self) -> dict[str, Inputs]:
         hashes = self.upstream.raw
@@ -164,12 +176,14 @@ class ItemJobs(JobKind):
         if isinstance(source := self.entry.source, params.VideoFiles):
             videos = {name: item.files[0] for name, item in self.items.items()}
             files = [*self.upstream.raw] if source.caption_tables else []
-            captions.write(output, raw_files.root(paths.raw(source.path)), videos, files)
+            root = raw_files.root(paths.raw(source.path))
+            captions.write(output, root, videos=videos, files=files, frames_per_second=source.frames_per_second)
 
     def warnings(self) -> list[str]:
         items = list(self.items.values())
-        copies = split_leaks.copies(items, self.upstream.raw) if self.entry.has_maps else ()
-        return list(filter(None, [preflight.missing_split(items, self.dataset, ["training"]), *copies]))
+        leaks = split_leaks.copies(items, self.upstream.raw) if self.entry.has_maps else ()
+        no_training = preflight.missing_split(items, self.dataset, ["training"])
+        return list(filter(None, [*self._duplicates.notices(self.dataset), no_training, *leaks]))
 
 
 class ClipJobs(JobKind):

@@ -42,6 +42,10 @@ def publish(plan: Plan, folder: Path, bad_footage: Sequence[Outcome] = ()) -> in
     rows, left_out = kind.rows(results, store), [*sequences, *clips]
     if left_out and not rows:
         raise AllLeftOut(left_out)
+    left_out += [
+        {"item_key": "", "clip": name, "split": "", "num_frames": 0, "reason": f"is a copy of {original}"}
+        for name, original in kind.copies().items()
+    ]
     with _replacing(folder) as new:
         for result in results:
             store.link(result["key"], kind.folder(new, result["clip"]))
@@ -50,8 +54,8 @@ def publish(plan: Plan, folder: Path, bad_footage: Sequence[Outcome] = ()) -> in
                 table.unlink(missing_ok=True)
         if left_out:
             manifest.write_table(paths.left_out(new), left_out, list(left_out[0]))
-        kind.add_files(new)
         manifest.write(new, rows)
+        kind.add_files(new)
     return len(clips)
 
 

@@ -7,6 +7,7 @@ from pathlib import Path
 from pipeline import params
 from pipeline.clips import published_splits, raw_files
 from pipeline.clips.sources import VIDEOS, Item
+from pipeline.engine import duplicates
 from pipeline.errors import some_names
 
 SHARED_FRAMES = 5
@@ -14,10 +15,13 @@ SHARED_FRAMES = 5
 
 
 def warnings(dataset: str, source: params.Source, items: Sequence[Item], hashes: Mapping[str, str]) -> Iterator[str]:
-    """`hashes`: the sha256 of each raw file."""
+    """Yields the warnings, and a notice of copies. Takes the items with their copies, and the sha256 of each file."""
     if not isinstance(source, params.Frames | params.VideoFiles):  # the others have a fixed split
         yield from copies(items, hashes) if isinstance(source, params.Paired) else ()
         return
+    found = duplicates.find(dataset, source, items, hashes)
+    yield from found.notices(dataset)
+    items = found.used
     root = raw_files.root(params.raw_path(source) or Path())
     published = published_splits.of_sequences(root, [*hashes], {item.name: item.all_files for item in items})
     for split in published_splits.HELD_OUT:

@@ -1,16 +1,19 @@
 """Reads the tables with which video trainers list their videos, captions and control videos.
 
-metadata.csv, .jsonl or .json    a row for each video, as for Hugging Face, DiffSynth-Studio and VideoX-Fun
+metadata.csv, .jsonl or .json    a row for each video, as for Hugging Face, DiffSynth-Studio and VideoX-Fun;
+                                 or a row for each scene, with its times or frames
 videos.txt and prompt.txt        a line for each video, as for CogVideoX and finetrainers
 """
 
+import ast
+import math
 import posixpath
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import lru_cache
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal
 
 from pipeline.errors import InputError, some_names, unreadable
 from pipeline.io import folders, tables
@@ -24,6 +27,16 @@ VIDEO_COLUMNS = ("video", "file_name", "file_path", "video_path", "media_path", 
 CAPTION_COLUMNS = ("prompt", "caption", "text", "description")
 """Of several, the first that is not empty counts."""
 
+Unit = Literal["seconds", "frames"]
+SCENE_COLUMNS: dict[tuple[str, str], Unit] = {
+    ("start_time", "end_time"): "seconds",
+    ("start_timecode", "end_timecode"): "seconds",
+    ("start_frame", "end_frame"): "frames",
+    ("start", "end"): "seconds",
+}
+"""The first pair with a value counts. Times come before frames, which PySceneDetect counts from 1."""
+POSITIONS = {"seconds": re.compile(r"(\d+:){0,2}\d+([.,]\d*)?"), "frames": re.compile(r"\d+(\.0*)?")}
+
 MAP_NAMES = (
     r"(?:control|cond|condition|conditioning|depth|disparity|normal|albedo|canny|hed|edge|lineart|scribble|"
     r"(?:open|dw|dense)?pose|skeleton|seg|segmentation|mask|flow)s?"
@@ -36,12 +49,26 @@ EXAMPLE = '{"video": "a.mp4", "prompt": "text"}'
 Row = dict[str, str]
 
 
+@dataclass(frozen=True)
+class Scene:
+    """A part of a video file, from `start` to just before `end`."""
+
+    start: float
+    end: float
+    unit: Unit
+
+
+WHOLE_VIDEO = Scene(0, math.inf, "seconds")
+
+
 @dataclass
 class Listed:
     """What all tables of a folder say. Paths are relative to it."""
 
     captions: dict[str, str] = field(default_factory=dict)
-    """Video -> its caption."""
+    """Video -> its first caption."""
+    scenes: dict[str, dict[Scene, str]] = field(default_factory=dict)
+    """Video -> the caption of each scene. A row without times or frames is for WHOLE_VIDEO."""
     controls: set[str] = field(default_factory=set)
     control_of: dict[str, str] = field(default_factory=dict)
     """Video -> its control video. Of several, the one in a column that is named `control` comes first."""
@@ -84,7 +111,8 @@ def _add(listed: Listed, rows: list[Row], names: tuple[str, ...], videos: dict[s
     folder = max(tops, key=lambda top: sum(bool(_find(entry, top, videos)) for entry in entries))
     if any(map(SPLIT_COLUMN.search, {column for row in rows for column in row})):
         listed.with_splits.add(names[0])
-    missing, repeated = list[str](), list[str]()
+    missing, repeated, unclear = list[str](), list[str](), list[str]()
+    scene_columns = _scene_columns(rows)
     for row, entry in zip(rows, entries, strict=True):
         variants = [column for column in row if column.startswith(("caption", "prompt")) and " " in row[column]]
         caption = " ".join(_first(row, [*CAPTION_COLUMNS, *variants]).split())
@@ -98,12 +126,54 @@ def _add(listed: Listed, rows: list[Row], names: tuple[str, ...], videos: dict[s
             listed.tables.update(names)
         if entry and not video:
             missing.append(entry)
-        elif video and caption and listed.captions.setdefault(video, caption) != caption:
-            repeated.append(video)
+        elif video and caption:
+            listed.captions.setdefault(video, caption)
+            try:
+                scene = _scene(row, scene_columns)
+            except ValueError as values:
+                unclear.append(f"{video} ({values})")
+                continue
+            if listed.scenes.setdefault(video, {}).setdefault(scene, caption) != caption:
+                repeated.append(video)
     if missing:
         listed.problems.append(f"{names[0]} lists files that are not there: {some_names(missing)}")
     if repeated:
-        listed.problems.append(f"{names[-1]} has a second caption for {some_names(repeated)}: the first is used")
+        listed.problems.append(
+            f"{names[-1]} has a second caption for {some_names([*dict.fromkeys(repeated)])}, and the first is used: "
+            "give each scene its own start_time and end_time, or start_frame and end_frame"
+        )
+    if unclear:
+        listed.problems.append(
+            f"{names[0]}: the caption of {some_names(unclear, most=3)} is left out: "
+            "give a start and a later end, as whole frames, or as times such as 62.5 or 0:01:02.5"
+        )
+
+
+def _scene_columns(rows: list[Row]) -> list[tuple[str, str]]:
+    """Returns the pairs of columns to look at. Whole numbers in `start` and `end` could be frames or seconds."""
+    has_times = any(re.search("[.,:]", row.get(column, "")) for row in rows for column in ("start", "end"))
+    return [pair for pair in SCENE_COLUMNS if has_times or pair != ("start", "end")]
+
+
+def _scene(row: Row, columns: list[tuple[str, str]]) -> Scene:
+    """Returns the part of the video that a row is about. Raises ValueError with values that are not understood."""
+    pair = next((pair for pair in columns if _first(row, pair)), None)
+    if pair is None:
+        return WHOLE_VIDEO
+    unit, texts = SCENE_COLUMNS[pair], [row.get(column, "") for column in pair]
+    if all(map(POSITIONS[unit].fullmatch, texts)):
+        start, end = map(_number, texts)
+        if unit == "frames":
+            end += 1  # tables differ on whether it belongs to the scene; a scene that starts there takes it
+        if start < end:
+            return Scene(start, end, unit)
+    raise ValueError(f"{pair[0]} {texts[0]!r}, {pair[1]} {texts[1]!r}")
+
+
+def _number(text: str) -> float:
+    """Converts 62.5, 62,5 and 0:01:02.5 to 62.5."""
+    parts = reversed(text.replace(",", ".").split(":"))
+    return sum(float(part) * 60**place for place, part in enumerate(parts))
 
 
 def _first(row: Row, columns: Iterable[str]) -> str:
@@ -134,7 +204,32 @@ def _rows(*files: tuple[Path, tuple[int, int]]) -> list[Row]:
         records = tables.read(path, *([column] for column in VIDEO_COLUMNS))
     else:
         records = tables.read_json(path)
-    return [{name.lower(): _text(value) for name, value in record.items()} for record in records]
+    named = ({_column(name): value for name, value in record.items()} for record in records)
+    return [_row(scene) for record in named for scene in _one_for_each_scene(record)]
+
+
+def _column(name: str) -> str:
+    """Returns the name in small letters. `Start Time` and `Start Time (seconds)` become `start_time`."""
+    return re.sub(r"^(start|end) (\w+)( \(seconds\))?$", r"\1_\2", name.lower())
+
+
+def _one_for_each_scene(record: dict[str, Any]) -> list[dict[str, Any]]:
+    """Splits a row as in Panda-70M, where `timestamp` is a list of [start, end], and `caption` a list of texts."""
+    if str(record.get("timestamp")).startswith("[["):
+        try:
+            times, texts = (ast.literal_eval(str(record[column])) for column in ("timestamp", "caption"))
+            scenes = zip(times, texts, strict=True)
+            return [record | {"start_time": start, "end_time": end, "caption": text} for (start, end), text in scenes]
+        except (KeyError, SyntaxError, TypeError, ValueError):
+            if str(record.get("caption")).startswith("["):  # `_scene` reports that the lists do not fit
+                return [record | {"start_time": record["timestamp"]}]
+    return [record]
+
+
+def _row(record: dict[str, Any]) -> Row:
+    """Converts all values to text. Numbers count only as the start or the end of a scene."""
+    positions = {name: str(record[name]) for pair in SCENE_COLUMNS for name in pair if record.get(name) is not None}
+    return {name: _text(value) for name, value in record.items()} | positions
 
 
 def _text(value: object) -> str:

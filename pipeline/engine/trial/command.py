@@ -8,14 +8,14 @@ from pipeline.clips import raw_files
 from pipeline.clips.clip_count import PlannedSequence, plan_sequences
 from pipeline.clips.sources import items_of
 from pipeline.costs import Estimate
-from pipeline.engine import preflight
+from pipeline.engine import duplicates, preflight
 from pipeline.engine.stages import Target, is_unused, with_upstream
 from pipeline.engine.trial.sample import GROWTH, samples
 from pipeline.engine.trial.trial import Trial, workspace
 from pipeline.errors import InputError, named
 from pipeline.io import manifest
 from pipeline.params.file import Params, load
-from pipeline.progress import notice
+from pipeline.progress import notice, notice_all
 from pipeline.report.trial_page import Findings, StageResult
 
 
@@ -57,7 +57,9 @@ def _sequences(dataset: str, all_params: Params, files: list[str]) -> tuple[list
     if path and not files:
         raise InputError(f"datasets.{dataset}.source.path: {path} is not a folder or file with footage")
     preflight.require(["clips"], dataset, all_params)
-    items = items_of(entry.source, files)
+    found = duplicates.find(dataset, entry.source, items_of(entry.source, files), None)
+    notice_all(found.notices(dataset))
+    items = found.used
     preflight.check_items(items, dataset, all_params)
     sequences, errors = plan_sequences(items, raw_files.root(path or Path()), entry)
     first_problem = next((named(name, str(error)) for name, error in errors.items()), "")

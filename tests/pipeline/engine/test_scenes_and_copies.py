@@ -1,0 +1,135 @@
+"""Captions for each scene, and footage that is there twice."""
+
+import json
+import shutil
+from pathlib import Path
+
+import cv2
+import numpy as np
+import pytest
+
+from flows.driver import dry_run
+from pipeline import paths
+from pipeline.clips.sources import items_of
+from pipeline.engine import check_data, duplicates, runner, store_admin
+from pipeline.engine.stages import Target
+from pipeline.io import captions, manifest, video, video_tables
+from pipeline.params.file import load
+from pipeline.project import new_from_footage
+from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
+from tests.pipeline.project.test_new_from_footage import write_video
+
+CLIPS = paths.stage("mine", "clips")
+PANDA = {"video": "a.mp4", "timestamp": [["0:00:00.0", "0:00:01.0"], ["0:00:01.0", "0:00:02.0"]], "caption": ["x", "y"]}
+
+
+def captions_of(folder, table, starts=(0, 10, 20), rate=None):
+    """Returns the captions of clips with 10 frames, at 10 frames/s."""
+    name = "metadata.csv" if isinstance(table, str) else "metadata.json"
+    (folder / name).write_text(table if isinstance(table, str) else json.dumps(table))
+    about = {"sequence": "a", "num_frames": 10, "frames_per_second": "10/1"}
+    clips = [{"clip": f"a_{first}", "first_frame": first, **about} for first in starts]
+    manifest.write(folder, clips)
+    captions.write(folder, folder, videos={"a": "a.mp4"}, files=["a.mp4", name], frames_per_second=rate)
+    return [captions.of_clip(captions.read(folder), clip) for clip in clips]
+
+
+@pytest.mark.parametrize(
+    "table",
+    [
+        "video,start,end,caption\na.mp4,1,2.0,y\na.mp4,0,1,x",
+        "video;start_time;end_time;caption\na.mp4;0;0,9;x\na.mp4;0,9;0:02;y",
+        "video,Start Frame,Start Timecode,End Frame,End Timecode,text\n"
+        "a.mp4,1,00:00:00.000,10,00:00:01.000,x\na.mp4,11,00:00:01.000,20,00:00:02.000,y",
+        f'video,timestamp,caption\na.mp4,"{PANDA["timestamp"]}","{PANDA["caption"]}"',
+        [PANDA],
+        [{"video": "a.mp4", "start_time": t, "end_time": t + 1.0, "text": text} for t, text in enumerate("xy")],
+    ],
+)
+def test_times_give_the_caption_of_the_middle_without_the_video(tmp_path, table, capsys):
+    assert captions_of(tmp_path, table) == ["x", "y", ""]
+    assert "no caption for a_20," in capsys.readouterr().err
+
+
+def test_frames_are_those_of_the_file(tmp_path):
+    video.write_mp4(tmp_path / "a.mp4", np.zeros((120, 16, 16, 3), np.uint8), "30/1", crf=18)
+    table = "video,start_frame,end_frame,text\na.mp4,0,45,x\na.mp4,45,60,y\na.mp4,90,105,z\na.mp4,,,rest"
+    # the middles are the frames 15, 42, 45, 75 and 105 of the file
+    assert captions_of(tmp_path, table, (0, 9, 10, 20, 30), rate=10) == ["x", "x", "y", "rest", "z"]
+
+
+@pytest.mark.parametrize(("times", "expected"), [("1:00,1:03", ["x", "x", "x"]), ("1,2", ["", "x", ""])])
+def test_a_video_may_be_its_only_scene(tmp_path, times, expected):
+    assert captions_of(tmp_path, f"video,start_time,end_time,text\na.mp4,{times},x") == expected
+
+
+@pytest.mark.parametrize(
+    ("table", "problem"),
+    [
+        ("video,start_time,end_time,text\na.mp4,2,1,x", "a.mp4 (start_time '2', end_time '1') is left out"),
+        ("video,start_frame,end_frame,text\na.mp4,0:01,,x", "a.mp4 (start_frame '0:01', end_frame '') is left out"),
+        ("video,start,end,text\na.mp4,0,9,x\na.mp4,9,20,y", "or start_frame and end_frame"),
+        ("video,timestamp,caption\na.mp4,\"[[0, 1], [1, 2]]\",['x']", "is left out"),
+    ],
+)
+def test_unclear_scenes_are_named(tmp_path, table, problem):
+    (tmp_path / "metadata.csv").write_text(table)
+    assert problem in video_tables.read(tmp_path, ["a.mp4", "metadata.csv"]).problems[0]
+
+
+@pytest.fixture
+def raw(project):
+    paths.PARAMS.write_text(PARAMS_TEXT)
+    change_params(paths.PARAMS, {"machine": IN_PROCESS})
+    Path("raw").mkdir()
+    return Path("raw")
+
+
+def run_clips():
+    store_admin.scan("mine")
+    assert not runner.run("clips", "mine").failed
+    return {row["sequence"] for row in manifest.read(CLIPS)}
+
+
+def change(**sections):
+    change_params(paths.PARAMS, {"datasets": {"mine": sections}})
+
+
+def test_copies_count_once_and_a_further_one_changes_no_key(raw, capsys):
+    write_video(raw / "c.mp4", 30)
+    new_from_footage.run("mine", raw, "edges", quick=True)
+    change(clips={"max_left_out": 0.0})
+    shutil.copy(raw / "c.mp4", raw / "b.mp4")
+    (raw / "c.txt").write_text("text")
+    assert run_clips() == {"c"}
+    keys = manifest.keys(CLIPS)
+
+    shutil.copy(raw / "c.mp4", raw / "a.mp4")
+    (raw / "c.txt").rename(raw / "a.txt")
+    assert not any(step.missing for step in dry_run([Target("clips", "mine")]))
+    assert run_clips() == {"c"} and manifest.keys(CLIPS) == keys
+    assert {row["clip"]: row["reason"] for row in manifest.left_out(CLIPS)} == dict.fromkeys("ab", "is a copy of c")
+    assert check_data.run("mine") == 0
+    assert "left out: a = c, b = c" in capsys.readouterr().out
+
+    change(source={"test_videos": ["b.mp4"]})
+    assert run_clips() == {"b"}
+
+    change(source={"reading": 0})
+    assert run_clips() == {"a", "b", "c"} and not manifest.left_out(CLIPS)
+    assert "are all used: a = b, c = b" in capsys.readouterr().err
+
+
+def test_a_trial_finds_folders_of_the_same_images_without_a_scan(raw):
+    (raw / "a").mkdir()
+    for t, frame in enumerate(np.random.default_rng(0).integers(0, 255, (30, 32, 64, 3), np.uint8)):
+        cv2.imwrite(f"raw/a/{t:02}.png", frame)
+    new_from_footage.run("mine", raw, "edges", quick=True)
+    for name in "bc":
+        shutil.copytree(raw / "a", raw / name)
+    shutil.copy(raw / "c/00.png", raw / "c/29.png")
+    change(source={"frames": "."})
+    source = load(paths.PARAMS).entry("mine").source
+    items = items_of(source, sorted(file.relative_to(raw).as_posix() for file in raw.glob("*/*")))
+    found = duplicates.find("mine", source, items, None)
+    assert [item.name for item in found.used] == ["a", "c"] and found.originals == {"b": "a"}
