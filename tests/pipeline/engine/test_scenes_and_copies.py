@@ -15,6 +15,7 @@ from pipeline.engine import check_data, duplicates, runner, store_admin
 from pipeline.engine.stages import Target
 from pipeline.io import captions, manifest, video, video_tables
 from pipeline.params.file import load
+from pipeline.progress import notice
 from pipeline.project import new_from_footage
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
 from tests.pipeline.project.test_new_from_footage import write_video
@@ -47,6 +48,7 @@ def captions_of(folder, table, starts=(0, 10, 20), rate=None):
     ],
 )
 def test_times_give_the_caption_of_the_middle_without_the_video(tmp_path, table, capsys):
+    notice.cache_clear()
     assert captions_of(tmp_path, table) == ["x", "y", ""]
     assert "no caption for a_20," in capsys.readouterr().err
 

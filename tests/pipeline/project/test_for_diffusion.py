@@ -72,8 +72,8 @@ def test_new_reads_a_header_and_the_stage_decodes_twice(decoded):
 def test_one_pass_finds_bars_black_frames_and_cuts_and_lists_short_shots():
     shots = [0 * pan(3), pan(9, seed=1), pan(6, seed=2), pan(9, seed=3)]
     write("a", np.pad(np.concatenate(shots), ((0, 0), (64, 64), (0, 0), (0, 0))))
-    for name in "bcd":
-        write(name, pan(6, seed=1), pan(6, seed=2))
+    for seed, name in enumerate("bcd", start=2):
+        write(name, pan(6, seed=1), pan(6, seed=seed))
     new(SMALL)
     assert cut() == ["a_000003", "a_000018"]
     assert cv2.PSNR(arrays.reading(CLIPS / "a_000018/frames.zip")["rgb"][:].ravel(), shots[3].ravel()) > 33
