@@ -45,7 +45,7 @@ def find(dataset: str, source: params.Source, items: Sequence[Item], hashes: Map
     root = raw_files.root(paths.raw(source.path))
     known = _hashes_of_equal_sizes(items, root, raw_files.names(paths.raw(source.path))) if hashes is None else hashes
     hashed = [item for item in items if item.files and NOT_COMPARED.isdisjoint(known[file] for file in item.files)]
-    originals = {}
+    originals: dict[str, str] = {}
     if groups := _alike(hashed, known.__getitem__):
         worth = _worth(dataset, root, [*known])
         for group in groups:
