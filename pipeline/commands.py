@@ -9,7 +9,7 @@ from typing import Any
 from pipeline import paths, weights
 from pipeline.clips import clip_table, raw_files
 from pipeline.clips.sources import items_of
-from pipeline.engine import file_roles, preflight, split_leaks, store_admin
+from pipeline.engine import duplicates, file_roles, preflight, split_leaks, store_admin
 from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError
 from pipeline.params.file import load, load_or_released
@@ -163,7 +163,9 @@ def _say_what_is_next(name: str, choices: Choices) -> None:
     if all_params.entry(name).has_maps:
         with suppress(InputError):  # the check below reports it
             items = items_of(source, sorted(hashes))
-            file_roles.show(all_params.entry(name), items, sorted(hashes), with_options=not choices.footage)
+            copies = duplicates.find(name, source, items, None if hashes_later else hashes)
+            file_roles.show(all_params.entry(name), copies.used, sorted(hashes), with_options=not choices.footage)
+            notice_all(copies.notices(name) if hashes_later else ())
             notice_all(split_leaks.warnings(name, source, items, hashes))
             notice_all(frame_bytes.notices(name, all_params.entry(name), items))
     try:

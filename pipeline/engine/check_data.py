@@ -8,7 +8,7 @@ from pipeline import params, paths
 from pipeline.clips import given_maps, raw_files
 from pipeline.clips.clip_count import plan_sequences
 from pipeline.clips.sources import Item, items_of
-from pipeline.engine import duplicates, extra_maps, preflight, split_leaks, store_admin
+from pipeline.engine import duplicates, extra_maps, file_roles, preflight, split_leaks, store_admin
 from pipeline.engine.stages import STAGES
 from pipeline.engine.trial import check_backends
 from pipeline.errors import BadFootage, InputError, named
@@ -30,6 +30,7 @@ def run(dataset: str, backends: bool = False) -> int:
     hashes = {row["path"]: row["sha256"] for row in scanned}
     with_copies = items_of(entry.source, sorted(sizes))
     items = duplicates.find(dataset, entry.source, with_copies, hashes).used
+    file_roles.show(entry, items, sorted(sizes))
     root = raw_files.root(params.raw_path(entry.source) or Path())
     used = {file for item in items for file in item.all_files}
     names = {item.name for item in items}

@@ -11,7 +11,8 @@ from pipeline.clips import published_splits, raw_files
 from pipeline.clips.given_maps.files import maps_in
 from pipeline.clips.published_splits.lists import LISTS
 from pipeline.clips.published_splits.names import WORD
-from pipeline.clips.sources import VIDEOS, Item, frames, items_of
+from pipeline.clips.sources import VIDEOS, Item, frames
+from pipeline.clips.sources.videos import footage_files
 from pipeline.engine import extra_maps
 from pipeline.errors import some_names
 from pipeline.io import path_forms, patterns, video_tables
@@ -108,8 +109,7 @@ def _claims(
     yield "labels", (file for item in items for file in item.all_files)
     if isinstance(source, params.Frames) and source.labels:
         yield "labels", (file for file in files if _has_classes(file, source))
-    if source.sequences or source.splits:
-        yield LEFT_OUT, _all_footage(source, files)
+    yield LEFT_OUT, _all_footage(source, files)
     if isinstance(source, params.VideoFiles):
         stems = [without_ending(item.files[0]) for item in items]
         yield "captions", (stem + ending for stem in stems for ending in (".txt", ".TXT"))
@@ -123,11 +123,10 @@ def _claims(
 
 
 def _all_footage(source: Source, files: list[str]) -> Iterator[str]:
-    """Yields the footage, also that with the split `none`."""
+    """Yields the footage, with copies and with the sequences whose split is `none`."""
     if isinstance(source, params.Frames):
         return chain.from_iterable(frames.by_sequence(source, files)[0].values())
-    whole = source.model_copy(update={"sequences": None, "splits": None, "single_pass": True})  # opens no video
-    return (item.files[0] for item in items_of(whole, files))
+    return iter(footage_files(source, files))
 
 
 def _names(source: Source, footage: list[str]) -> set[str]:

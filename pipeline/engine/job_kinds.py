@@ -17,7 +17,7 @@ from pipeline.clips.given_maps import GivenMap
 from pipeline.clips.sources import Item, items_of
 from pipeline.conditions.extra import Extra
 from pipeline.conditions.maps import Maps
-from pipeline.engine import duplicates, extra_maps, preflight, split_leaks
+from pipeline.engine import duplicates, extra_maps, file_roles, preflight, split_leaks
 from pipeline.engine.stages import STAGES, Stage
 from pipeline.errors import InputError
 from pipeline.fingerprint import key_of
@@ -183,7 +183,8 @@ class ItemJobs(JobKind):
         items = list(self.items.values())
         leaks = split_leaks.copies(items, self.upstream.raw) if self.entry.has_maps else ()
         no_training = preflight.missing_split(items, self.dataset, ["training"])
-        return list(filter(None, [*self._duplicates.notices(self.dataset), no_training, *leaks]))
+        unforeseen = file_roles.warnings(self.entry.source, items, self.upstream.raw)
+        return list(filter(None, [*self._duplicates.notices(self.dataset), no_training, *leaks, *unforeseen]))
 
 
 class ClipJobs(JobKind):

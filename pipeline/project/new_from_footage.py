@@ -13,6 +13,7 @@ from pipeline.clips import raw_files, repeats
 from pipeline.clips.clips import plan_cuts
 from pipeline.clips.given_maps.files import maps_in
 from pipeline.clips.sources import Footage, Item, items_of, open_item
+from pipeline.engine import duplicates
 from pipeline.errors import BadFootage, InputError, some_names
 from pipeline.io import video
 from pipeline.io.file_order import gaps
@@ -97,7 +98,7 @@ def draft_of(
         else None
     )
 
-    items = items_of(source, files)
+    items = duplicates.find(name, source, items_of(source, files), None).used
     footage, sizes = _opened(items, raw_files.root(path), left_out)
     tested = {item.name for item in items if item.parameters["test_frames"] == "all"}
     if not footage.keys() - tested or (tested and not footage.keys() & tested):
