@@ -26,6 +26,8 @@ def write(*names, times=range(9)):
     for name in names:
         Path("raw", name).parent.mkdir(parents=True, exist_ok=True)
         video.write_mp4(Path("made.mp4"), map(frame, times), "16/1", crf=18)
+        with Path("made.mp4").open("ab") as file:  # a box that players skip, so that no file is a copy
+            file.write((8 + len(name)).to_bytes(4, "big") + b"free" + name.encode())
         Path("made.mp4").rename(Path("raw", name))
 
 
