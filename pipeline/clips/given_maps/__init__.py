@@ -4,9 +4,10 @@ That stage does not read them, so adding a map leaves the clips as they are.
 """
 
 import pickle
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
+from itertools import chain
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -15,15 +16,21 @@ import numpy as np
 
 from pipeline import params, sample_world
 from pipeline.clips.fit import centre_crop, fit_map
+from pipeline.clips.given_maps.frame_names import numbers_of_maps
 from pipeline.clips.given_maps.reading import MapFiles, Values
-from pipeline.clips.sources import VIDEOS, Footage, Item, open_item, pairing
+from pipeline.clips.sources import VIDEOS, Footage, Item, open_item
 from pipeline.errors import InputError
 from pipeline.io import arrays, folders, images, video
 from pipeline.params.preprocessing import has_similar_shape
+from pipeline.progress import notice
 from pipeline.vision.boxes import Box
 
 SAME_LENGTH = 1.5
 """In frames of the slower video. The lengths of two videos with different rates may differ by this much."""
+SAME_SHAPE = 0.02
+"""Networks round the sides of their maps, which changes the aspect ratio by less than this share."""
+SIDE_BY_SIDE = 1.9
+"""A frame and its map, with a gap or without, are at least this many times as wide or as high as the frame."""
 
 
 @dataclass(frozen=True)
@@ -56,8 +63,8 @@ class GivenMap:
         """Returns the width and height of the footage, and the maps of these frames."""
         if street := self.item.parameters.get("render"):
             return (street["width"], street["height"]), sample_world.depth(frames, **street)
-        size, maps, numbers = paired(self.item, self.root, self.files)
-        return size, maps.read([numbers[t] for t in frames], grey=self.name in params.DEPTH_MAPS)
+        pairs = paired(self.item, self.root, self.files)
+        return pairs.size, pairs.read(frames, grey=self.name in params.DEPTH_MAPS)
 
     def _find_crop(self, frames: range) -> dict[str, Any]:
         """Clips of release 0.5 and older do not say how they were cropped."""
@@ -79,8 +86,18 @@ class Paired(NamedTuple):
     size: tuple[int, int]
     """Width and height of the footage."""
     maps: MapFiles
-    numbers: list[int]
-    """The number of the map for each frame."""
+    numbers: Sequence[int | None]
+    """The number of the map for each frame, or None if it has none."""
+
+    def read(self, frames: Sequence[int], *, grey: bool) -> Iterator[Values]:
+        """Yields the maps of these frames. Those without one get NaN, or 0 if the map has whole numbers."""
+        numbers = [self.numbers[t] for t in frames]
+        known = [n for n in numbers if n is not None] or [next(n for n in self.numbers if n is not None)]
+        maps = self.maps.read(known, grey=grey)
+        first = next(maps)  # raises the errors of its file at once
+        unknown = np.full_like(first, np.nan if first.dtype.kind == "f" else 0)
+        maps = chain([first], maps)
+        return (unknown if n is None else next(maps) for n in numbers)
 
 
 def paired(item: Item, root: Path, files: list[str]) -> Paired:
@@ -94,6 +111,7 @@ def paired(item: Item, root: Path, files: list[str]) -> Paired:
 def _paired(root: Path, frames: tuple[str, ...], files: tuple[str, ...], rate: Any, versions: object) -> Paired:
     """The clips of a sequence follow each other, so it is opened once. `versions` is only part of the cache's key."""
     maps, path = MapFiles([root / file for file in files]), root / frames[0]
+    numbers: Sequence[int | None]
     if path.name.lower().endswith(VIDEOS):
         footage = video.Video(path)
         size = footage.size
@@ -102,27 +120,37 @@ def _paired(root: Path, frames: tuple[str, ...], files: tuple[str, ...], rate: A
         numbers = [in_file[t] for t in video.numbers_in_file(path, rate)]
     else:
         size = images.read_size(path)
-        numbers = _by_name([*frames], [*files]) if len(files) > 1 else _in_order(maps, len(frames), path.parent.name)
-    height, width, _ = next(maps.read(numbers[:1], grey=False)).shape
-    if not has_similar_shape((width, height), size):
-        raise InputError(
-            f"{files[0]}: is {width}x{height}, but its footage is {size[0]}x{size[1]}: give both one shape"
-        )
-    return Paired(size, maps, numbers)
+        if len(files) > 1:
+            numbers = numbers_of_maps([*frames], [*files])
+        else:
+            numbers = _in_order(maps, len(frames), path.parent.name)
+    pairs = Paired(size, maps, numbers)
+    height, width, _ = next(pairs.read([0], grey=False)).shape
+    _check_shape(files[0], (width, height), size)
+    return pairs
+
+
+def _check_shape(file: str, own: tuple[int, int], size: tuple[int, int]) -> None:
+    """Raises InputError if a map has another shape than its footage. Only warns if the difference is small."""
+    wider = (own[0] / own[1]) / (size[0] / size[1])
+    factor = max(wider, 1 / wider)
+    sizes = f"{file}: is {own[0]}x{own[1]}, but its footage is {size[0]}x{size[1]}"
+    is_turned = has_similar_shape(own[::-1], size)
+    remedy = "crop the footage alike, or save maps of the whole frame"
+    if factor >= SIDE_BY_SIDE and not is_turned:
+        place = "side by side" if wider > 1 else "above each other"
+        raise InputError(f"{sizes}, so it seems to show the frame and the map {place}: save the map alone")
+    if not has_similar_shape(own, size):
+        cause = "turned: give both one orientation" if is_turned else f"cropped, padded or squeezed: {remedy}"
+        raise InputError(f"{sizes}, so it seems to be {cause}")
+    if factor > 1 + max(SAME_SHAPE, 1 / min(own)):
+        notice(f"warning: {sizes}, so it is stretched. If it was cropped, its outlines are now misplaced: {remedy}")
 
 
 @lru_cache(maxsize=1)
 def _reopened(item: bytes, root: Path, version: object) -> Footage:
     """Takes a pickled Item, which can be a key of the cache."""
     return open_item(pickle.loads(item), root)
-
-
-def _by_name(frames: list[str], files: list[str]) -> list[int]:
-    partner = pairing.partners(frames, files)
-    if alone := [frame for frame in frames if frame not in partner]:
-        raise InputError(f"{alone[0]} has no map such as {files[0]}: give each map the number of its frame")
-    number = {file: n for n, file in enumerate(files)}
-    return [number[partner[frame]] for frame in frames]
 
 
 def _by_time(maps: video.Video, footage: video.Video) -> list[int]:

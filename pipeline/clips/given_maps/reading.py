@@ -1,4 +1,4 @@
-"""Reads a map with all its bits: from a video, a .npy file with all frames, or an image or .npy file for each."""
+"""Reads a map with all its bits: from a video, a .npy or .npz file with all frames, or a file for each."""
 
 from collections.abc import Iterator, Sequence
 from functools import cached_property
@@ -6,11 +6,11 @@ from itertools import repeat
 from pathlib import Path
 from typing import Any
 
-import cv2
 import numpy as np
 from jaxtyping import Num
 
-from pipeline.errors import InputError, unreadable
+from pipeline.clips.given_maps import array_files
+from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.io.images.deep import in_16_bits
 from pipeline.io.video.files import VIDEOS
@@ -34,8 +34,8 @@ class MapFiles:
         self.files = files
         self.video = _ExactVideo(files[0]) if files[0].name.lower().endswith(VIDEOS) else None
         self._array = None
-        if len(files) == 1 and files[0].suffix.lower() == ".npy":
-            self._array = np.atleast_1d(_read(files[0]))
+        if len(files) == 1 and files[0].suffix.lower() in array_files.ARRAYS:
+            self._array = np.atleast_1d(array_files.read(files[0]))
 
     @cached_property
     def is_colour_video(self) -> bool:
@@ -52,7 +52,8 @@ class MapFiles:
             values = _checked(raw, file)
             if first is None:
                 first = values
-                grey = grey and _is_grey(first)
+                is_float_image = file.suffix.lower() in array_files.FLOAT_IMAGES
+                grey = grey and is_grey(np.nan_to_num(first) if is_float_image else first)
             if (values.shape, values.dtype) != (first.shape, first.dtype):
                 raise InputError(
                     f"{file}: is {values.dtype} {values.shape}, but earlier frames are {first.dtype} {first.shape}: "
@@ -65,21 +66,15 @@ class MapFiles:
             counts = np.bincount(np.subtract(frames, frames[0]))
             for values, count in zip(self.video.read(range(frames[0], frames[-1] + 1)), counts, strict=True):
                 yield from repeat(values, count)
+        elif self._array is None:
+            yield from (array_files.read(self.files[t]) for t in frames)
         else:
-            yield from (_read(self.files[t]) if self._array is None else np.asarray(self._array[t]) for t in frames)
-
-
-def _read(file: Path) -> np.ndarray:
-    with unreadable(f"{file}: is damaged, or not a map"):
-        if file.suffix.lower() == ".npy":
-            return np.load(file, mmap_mode="r")
-        image = cv2.imdecode(np.fromfile(file, np.uint8), cv2.IMREAD_ANYDEPTH | cv2.IMREAD_ANYCOLOR)
-        if image is None:
-            raise ValueError("OpenCV cannot read it")
-        return image[..., ::-1] if image.ndim == 3 else image
+            yield from (np.asarray(self._array[t]) for t in frames)
 
 
 def _checked(values: np.ndarray, file: Path) -> Values:
+    if values.ndim > 2 and len(values) == 1:  # a network's batch of one frame
+        values = values[0]
     if values.ndim not in (2, 3) or values.dtype.kind not in "biuf" or np.atleast_3d(values).shape[2] > MOST_CHANNELS:
         raise InputError(
             f"{file}: a frame is {values.dtype} {values.shape}, but must be numbers "
@@ -89,5 +84,5 @@ def _checked(values: np.ndarray, file: Path) -> Values:
     return np.ascontiguousarray(np.atleast_3d(values), dtype)
 
 
-def _is_grey(values: Values) -> bool:
+def is_grey(values: Values) -> bool:
     return values.shape[2] == 3 and bool(np.ptp(values, axis=2).mean() <= GREY * values.max())
