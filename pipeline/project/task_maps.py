@@ -43,7 +43,7 @@ def settings(
             )
             return {**no_labels, "pose": {"backend": "mediapipe"}, "train": train, "tables": tables}
         case "depth":
-            return {**no_labels, "extra_maps": {"depth": {"backend": "transformers"}}}
+            return {**no_labels, "extra_maps": {"depth": {"backend": "transformers", "options": {"smooth": True}}}}
         case "edges":
             return {**no_labels, "edges": {"backend": "canny"}}
     # Labels alone give blurred frames, so a street also has edges.

@@ -24,18 +24,27 @@ ARCHITECTURES = ("depth_anything", "dpt")
 NEAREST_METRES = 0.01
 
 
-def build(clips: Path, device: str, weights: str, bar: str = "") -> WholeClip:
-    """`weights`: OWNER/MODEL@COMMIT on the Hugging Face hub, or a folder that `save_pretrained` has written."""
+def build(clips: Path, device: str, weights: str, smooth: bool = False, bar: str = "") -> WholeClip:
+    """`weights`: OWNER/MODEL@COMMIT on the Hugging Face hub, or a folder that `save_pretrained` has written.
+
+    `smooth`: scale the maps bilinearly, as the makers of the models do. Otherwise, the nearest pixel is taken.
+    """
     network, processor = load_once(_load, path_of(weights), device)
     frames = arrays.reading(clips / "frames.zip")["rgb"]
     found = (_inverse_depth(network, processor, rgb, device) for rgb in track(frames, bar, len(frames)))
-    return _from_0_to_1(aligned(found))
+    size = frames.shape[2], frames.shape[1]
+    interpolation = cv2.INTER_LINEAR if smooth else cv2.INTER_NEAREST_EXACT
+    return _from_0_to_1(aligned(cv2.resize(one, size, interpolation=interpolation) for one in found))
 
 
 def _load(folder: Path, device: str) -> tuple[Any, Any]:
     network, processor = from_folder(folder, "AutoModelForDepthEstimation", "depth")
     if network.config.model_type not in ARCHITECTURES:
         raise InputError(f"{folder} is a {network.config.model_type}: choose a Depth Anything or a DPT")
+    if getattr(processor, "do_pad", False):
+        raise InputError(
+            f"{folder} pads its input, as the DPTs do that give distances: choose a Depth Anything, or another DPT"
+        )
     return network.to(device), processor
 
 
@@ -45,7 +54,7 @@ def _inverse_depth(network: Any, processor: Any, rgb: Picture, device: str) -> F
     found = network(pixel_values=image.to(device)).predicted_depth[0].cpu().numpy()
     if getattr(network.config, "depth_estimation_type", "") == "metric":
         found = 1 / found.clip(NEAREST_METRES)
-    return cv2.resize(found, rgb.shape[1::-1], interpolation=cv2.INTER_NEAREST_EXACT)
+    return found
 
 
 def _from_0_to_1(frames: Iterator[np.ndarray]) -> WholeClip:

@@ -6,13 +6,14 @@ import torch
 from PIL import Image
 
 from pipeline import sample_world
+from pipeline.errors import InputError
 from pipeline.extraction.backends.extra_maps import transformers as backend
 from pipeline.extraction.backends.extra_maps._alignment import aligned
 from pipeline.io import arrays
 from tests.pipeline.io.video.test_stored import pan
 
 
-def save_tiny_model(folder):
+def save_tiny_model(folder, **processing):
     """Depth Anything with random weights."""
     import transformers
 
@@ -25,7 +26,9 @@ def save_tiny_model(folder):
     model.head.conv3.weight.data.abs_()  # a ReLU follows
     model.save_pretrained(folder)
     size = {"height": 56, "width": 56}
-    transformers.DPTImageProcessor(size=size, keep_aspect_ratio=True, ensure_multiple_of=14).save_pretrained(folder)
+    transformers.DPTImageProcessor(
+        size=size, keep_aspect_ratio=True, ensure_multiple_of=14, **processing
+    ).save_pretrained(folder)
     return str(folder)
 
 
@@ -67,3 +70,14 @@ def test_the_depth_is_that_of_the_pipeline_of_transformers(tmp_path):
     assert (found.shape, found.min(), found.max()) == ((3, 56, 112, 1), 0, 1)
     expected = transformers.pipeline("depth-estimation", weights)(Image.fromarray(rgb[2]))["predicted_depth"]
     assert np.corrcoef(found[2].ravel(), expected.ravel())[0, 1] > 0.9999
+
+
+@pytest.mark.slow
+def test_smooth_depth_has_no_steps_and_a_model_that_pads_is_refused(tmp_path):
+    weights = save_tiny_model(tmp_path / "model")
+    arrays.write(tmp_path / "frames.zip", {}, rgb=pan(1, width=224, height=112))
+    for smooth in (False, True):
+        (found,) = backend.build(tmp_path, "cpu", weights, smooth=smooth)
+        assert np.array_equal(found[::2], found[1::2]) != smooth
+    with pytest.raises(InputError, match="pads its input"):
+        backend.build(tmp_path, "cpu", save_tiny_model(tmp_path / "padding", do_pad=True, size_divisor=14))
