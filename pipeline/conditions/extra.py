@@ -2,7 +2,7 @@
 
 import json
 from collections.abc import Sequence
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
 from typing import Any
@@ -13,7 +13,7 @@ import numpy as np
 from pipeline import params
 from pipeline.conditions.condition import Condition, FileFormat
 from pipeline.errors import InputError, unreadable
-from pipeline.extraction.pose_map import Dropped
+from pipeline.extraction.pose_map import NOTHING, Dropped
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 
@@ -35,7 +35,10 @@ class Extra(Condition):
     high: float = field(default=1.0, compare=False)
     inverse: bool = field(default=False, compare=False)
     input: bool = field(default=True, compare=False)
+    stretch: bool = field(default=False, compare=False)
     """See params.ExtraMap."""
+    reverse: bool = field(default=False, compare=False)
+    """Whether `low` is white and `high` black, as for a relative distance."""
 
     def __post_init__(self) -> None:
         params.checked_map_name(self.name)  # it names files, and may come from anybody's model
@@ -65,15 +68,30 @@ class Extra(Condition):
             raise InputError(f"extra_maps.{name}: all clips need the same channels and type: {found}")
         ((channels, dtype),) = forms
         is_distance = dtype != "uint8" and arrays.reading(clips[0]).attributes.get("is_distance", False)
-        inverse = is_distance if p.inverse is None else p.inverse
+        meaning = p.meaning or ("distance" if is_distance else "picture")
+        inverse = meaning == "distance" if p.inverse is None else p.inverse
         is_picture = dtype == "uint8" and not inverse
         low, high = p.range or ((0.0, 255.0) if is_picture else _found_range(training, inverse=inverse))
+        if meaning == "mask" and channels == 1 and not (p.range or inverse):
+            low, high = 0.0, _found_range(training, inverse=False, including=[0.0])[1]
         if inverse and low <= 0:
-            raise InputError(f"extra_maps.{name}.range must begin above 0 for distances; or set inverse to false")
-        return cls(name, channels, dtype, low, high, inverse, p.input)
+            raise InputError(f"extra_maps.{name}.range must begin above 0 for distances; or set meaning to disparity")
+        reverse = meaning == "relative_distance" and not inverse
+        return cls(name, channels, dtype, low, high, inverse, p.input, p.stretch and not p.range, reverse)
+
+    def stretched(self, file: Path) -> "Extra":
+        """Returns this map with the range of one clip, if `stretch` is set."""
+        if not self.stretch:
+            return self
+        low, high = _found_range([file], inverse=self.inverse)
+        return replace(self, low=low, high=high)
+
+    def as_json(self) -> dict[str, Any]:
+        """Returns the fields, without those that are off and that earlier releases do not know."""
+        return {name: value for name, value in asdict(self).items() if value or name not in ("stretch", "reverse")}
 
     def save(self, folder: Path) -> None:
-        (folder / FILE).write_text(json.dumps(asdict(self), indent=1))
+        (folder / FILE).write_text(json.dumps(self.as_json(), indent=1))
 
     @classmethod
     def load(cls, folder: Path) -> "Extra":
@@ -89,14 +107,17 @@ class Extra(Condition):
         return cls.of_clips(name, params.ExtraMap(backend="given"), [file], [file])
 
     def description(self) -> dict[str, Any]:
-        return {f"extra_maps/{self.name}": asdict(self)}
+        return {f"extra_maps/{self.name}": replace(self, stretch=False).as_json()}
 
     @classmethod
     def all_described_by(cls, description: dict[str, Any]) -> list["Extra"]:
         return [cls(**description[key]) for key in sorted(description) if key.startswith("extra_maps/")]
 
-    def read(self, file: arrays.Clip, frames: Sequence[int], dropped: Dropped) -> np.ndarray:
-        return file[self.name].take(frames).astype(np.float32, copy=False)
+    def read(self, file: arrays.Clip, frames: Sequence[int], dropped: Dropped = NOTHING) -> np.ndarray:
+        values = file[self.name].take(frames).astype(np.float32, copy=False)
+        if self.reverse:  # a frame without a map may be stored as zeros, which would be white
+            return np.where(values.any(axis=(1, 2, 3), keepdims=True), values, np.nan)
+        return values
 
     def blank(self, height: int, width: int) -> np.ndarray:
         return np.zeros((height, width, self.channels), np.float32)
@@ -106,7 +127,8 @@ class Extra(Condition):
         if self.inverse:
             values = 1 / where(values > 0, values, self.high)
         dark, bright = self._ends
-        return ((where(values > dark, values, dark) - dark) / (bright - dark)).clip(0, 1)
+        is_brighter = values < dark if self.reverse else values > dark
+        return ((where(is_brighter, values, dark) - dark) / (bright - dark)).clip(0, 1)
 
     def values(self, levels: np.ndarray) -> np.ndarray:
         """The reverse of `levels`."""
@@ -116,6 +138,8 @@ class Extra(Condition):
 
     @property
     def _ends(self) -> tuple[float, float]:
+        if self.reverse:
+            return self.high, self.low
         return (1 / self.high, 1 / self.low) if self.inverse else (self.low, self.high)
 
     def draw(self, one: np.ndarray) -> list[Picture]:
@@ -132,8 +156,9 @@ class Extra(Condition):
         return {self.name: entry.extra_maps.get(self.name, params.ExtraMap(backend="given"))}
 
 
-def _found_range(files: Sequence[Path], *, inverse: bool) -> tuple[float, float]:
+def _found_range(files: Sequence[Path], *, inverse: bool, including: Sequence[float] = ()) -> tuple[float, float]:
     """See pipeline/extraction/extra_maps.py for these attributes."""
     ends = [end for file in files for end in arrays.reading(file).attributes["distances" if inverse else "range"]]
+    ends += including
     low, high = min(ends, default=1.0), max(ends, default=1.0)
     return low, high if high > low else low + 1

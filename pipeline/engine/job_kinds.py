@@ -249,7 +249,7 @@ class MapJobs(JobKind):
 
     def result(self, name: str, key: str) -> Row:
         p = self.entry.extra_maps[name.partition("/")[0]]
-        return {"clip": name, "key": key, "use": p.model_dump_json(include={"input", "range", "inverse"})}
+        return {"clip": name, "key": key, "use": p.use()}
 
     def add_files(self, output: Path) -> None:
         """Writes the form and the range of each map."""

@@ -1,7 +1,7 @@
 """`datasets.NAME.extra_maps`: depth, and any other map that has no stage of its own."""
 
 import re
-from typing import Annotated, Any
+from typing import Annotated, Any, Literal
 
 from pydantic import AfterValidator, Field, model_validator
 
@@ -11,6 +11,8 @@ from pipeline.params.section import Count
 DEPTH_ANYTHING = "depth-anything/Depth-Anything-V2-Small-hf@5426e4f0f36572d16453bbda7a8389317b1bef99"
 DEPTH_MAPS = ("depth", "disparity")
 SYMMETRIC_MAPS = (*DEPTH_MAPS, "albedo")
+
+Meaning = Literal["distance", "disparity", "relative_distance", "mask", "picture"]
 
 TAKEN_NAMES = re.compile(
     r"rgb|frames.*|images|video|control_video|caption|prompt|picture|"  # of frames
@@ -47,9 +49,20 @@ class ExtraMap(Backend):
     range: Annotated[list[float], Field(min_length=2, max_length=2)] | None = None
     """The smallest and the largest value that the generator and control videos tell apart.
     null = 0 to 255 for a map of 8 bits; for others, it is found in the training clips."""
+    meaning: Meaning | None = None
+    """What the values mean, so that the generator and control videos get near things bright. `distance` is shown as
+    its inverse, and 0 is unknown. `disparity` is larger where things are near, at any scale. `relative_distance` is
+    larger where they are far, with any scale and shift. A `mask` is white at its largest value. A `picture` is shown
+    as it is. null = `distance` for given depth of more than 8 bits, unless it is a video in colours."""
     inverse: bool | None = None
-    """The values are distances. The generator and control videos get their inverse, so near things are bright, and 0
-    means unknown. null = true for given depth of more than 8 bits, unless it is a video in colours."""
+    """Whether the values are distances. If it is set, it overrules `meaning`."""
+    stretch: bool = False
+    """In exports for diffusion models, each clip's control video goes from black to white, unless `range` is set."""
+
+    def use(self) -> str:
+        """Returns, as JSON, the settings that change what the generator sees, but not the stored values."""
+        names = {"input", "range", "inverse"}
+        return self.model_dump_json(include=names | {"meaning"} if self.meaning else names)
 
     def counted(self) -> dict[str, Any]:
         """The other settings only say how the stored values are used."""

@@ -16,6 +16,14 @@ from pipeline.project.recipes import expected_time, is_worth_a_trial
 MUCH_LOST = 1 / 3
 """A crop that loses more than this share of the picture gets a warning."""
 
+MEANINGS = {
+    "distance": "larger values are farther, and 0 is unknown",
+    "disparity": "larger values are nearer",
+    "relative_distance": "larger values are farther, and 0 is near",
+    "mask": "a few values mark areas",
+    "picture": "the values are shown as they are",
+}
+
 Lines = Iterator[tuple[str, str]]
 """Each has a heading and a text."""
 
@@ -107,6 +115,10 @@ def _extra_maps(entry: params.Entry) -> Lines:
         origin = "the files beside the footage" if p.backend == "given" else p.options["weights"].partition("@")[0]
         unseen = "" if p.input else f"; the model sees it if you set extra_maps.{name}.input to true"
         yield "map", f"{name}, from {origin}{unseen}"
+        if p.meaning:
+            yield "", f"extra_maps.{name}.meaning is {p.meaning}: {MEANINGS[p.meaning]}"
+        if p.stretch:
+            yield "", f"extra_maps.{name}.stretch is true: each clip's control video goes from black to white"
 
 
 def _classes(palette: str) -> str:

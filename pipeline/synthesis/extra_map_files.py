@@ -9,7 +9,7 @@ from pathlib import Path
 import numpy as np
 
 from pipeline.clips.fit import fit_map
-from pipeline.clips.given_maps import finding
+from pipeline.clips.given_maps import array_files, finding
 from pipeline.clips.given_maps.reading import MapFiles, Values
 from pipeline.conditions.extra import Extra
 from pipeline.conditions.maps import Maps
@@ -17,6 +17,7 @@ from pipeline.errors import InputError
 from pipeline.extraction import extra_maps
 from pipeline.io import folders
 from pipeline.io.file_order import in_order
+from pipeline.io.images.files import IMAGES
 from pipeline.progress import notice
 from pipeline.vision.boxes import Box
 
@@ -42,7 +43,8 @@ def _find(given: Path, name: str, *, is_alone: bool) -> list[Path]:
     files = folders.files(given) if given.is_dir() else []
     found = finding.files_of(name, {"": "video.mp4"}, files).get("")
     if is_alone and not found:
-        found = in_order([file for file in files if "/" not in file and file.lower().endswith(finding.SINGLE_FRAMES)])
+        endings = (*IMAGES, *array_files.ARRAYS, *array_files.FLOAT_IMAGES)
+        found = in_order([file for file in files if "/" not in file and file.lower().endswith(endings)])
     if not found:
         raise InputError(f"{given}: has no {name} maps: put them into {name}/, {name}.npy or {name}.mp4")
     return [given / file for file in found]

@@ -8,7 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from pipeline import paths
-from pipeline.dataset.export import diffusion, exact, nvidia
+from pipeline.dataset.export import diffusion, exact, flat_controls, nvidia
 from pipeline.dataset.export.clips import Export, clips_of
 from pipeline.dataset.finished import Finished, Version
 from pipeline.errors import InputError
@@ -41,7 +41,10 @@ def run(
         finished.warn_if_other_version()
     outputs.require_new_folder("FOLDER", folder)
     version = Version(finished.folder)
-    clips = [replace(clip, skeleton=skeleton or clip.usual_skeleton) for clip in clips_of(finished, whole=not trainer)]
+    clips = [
+        replace(clip, skeleton=skeleton or clip.usual_skeleton, for_diffusion=trainer == "diffusion")
+        for clip in clips_of(finished, whole=not trainer)
+    ]
     if skeleton == "dwpose" and "keypoints" not in clips[0].views():
         raise InputError(
             f"--skeleton dwpose: {dataset} has no keypoints: set pose.backend to mediapipe, and run it again"
@@ -53,6 +56,8 @@ def run(
             lines = (nvidia if trainer == "nvidia" else diffusion).write(export, control)
         else:
             lines = exact.write(export, all_params.entry(dataset), videos=videos)
+        if trainer or videos:
+            lines += flat_controls.warnings(clips)
         version.require_same(finished.maps)
         outputs.require_new_folder("FOLDER", folder)  # it may have been made since
     print(*lines, sep="\n")

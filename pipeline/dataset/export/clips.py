@@ -14,6 +14,7 @@ import numpy as np
 
 from pipeline import applications, params, paths, visualize
 from pipeline.conditions.condition import FileFormat
+from pipeline.conditions.extra import Extra
 from pipeline.conditions.maps import Maps
 from pipeline.dataset.export import dwpose
 from pipeline.dataset.finished import SPLITS, Finished
@@ -42,6 +43,7 @@ class Clip:
     maps: Maps
     skeleton: str = "openpose"
     """How videos draw poses: openpose or dwpose."""
+    for_diffusion: bool = False
 
     @property
     def name(self) -> str:
@@ -64,6 +66,14 @@ class Clip:
     def controls(self) -> list[str]:
         """The maps that have a picture."""
         return [kind.stage for kind in self.maps.kind if kind.title]
+
+    @property
+    def extra_maps(self) -> dict[str, Extra]:
+        """By their names, with the range of their control videos."""
+        kinds = {one.name: one for one in self.maps.kind if isinstance(one, Extra)}
+        if not self.for_diffusion:
+            return kinds
+        return {name: one.stretched(self.maps.folders[name] / f"{name}.zip") for name, one in kinds.items()}
 
     def views(self) -> dict[str, arrays.ArrayView]:
         files = [arrays.reading(self.folder / "frames.zip"), *self.maps.files().values()]
@@ -108,6 +118,9 @@ class Clip:
     def pictures(self, stage: str) -> Iterator[np.ndarray]:
         if stage == "pose" and self.skeleton == "dwpose":
             return (dwpose.draw(people, self.row["height"], self.row["width"]) for people in self.read("keypoints"))
+        if kind := self.extra_maps.get(stage):
+            file = self.maps.files()[stage]
+            return (kind.draw(kind.read(file, [t])[0])[0] for t in self.times)
         return map(Maps(**{stage: self.maps.folders[stage]}).picture, self.times)
 
     def with_background(self, margin: int = 0) -> Iterator[np.ndarray]:

@@ -85,6 +85,8 @@ def _settings(entry: params.Entry, clip: Clip) -> dict[str, dict[str, Any]]:
     for one in clip.maps.kind:
         if isinstance(one, Extra):
             use = {"input": one.input, "range": [one.low, one.high], "inverse": one.inverse}
+            if one.reverse:
+                use["meaning"] = "relative_distance"
             settings.setdefault("extra_maps", {})[one.name] = {"backend": "given", **use}
     if _has_only_people(clip) and "landmarks" in clip.views():  # they are smoothed already
         settings["edges"] |= {"backend": "face_sketch_given", "options": {}, "smooth": 0.0}

@@ -5,17 +5,23 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+import numpy as np
+
 from pipeline import params
 from pipeline.clips import given_maps
 from pipeline.clips.given_maps.files import CONTROL, MapsOfSequences
+from pipeline.clips.given_maps.reading import Values
 from pipeline.clips.sources import Item
 from pipeline.engine import preflight
 from pipeline.errors import InputError, some_names
 from pipeline.progress import notice, track
 from pipeline.project.choices import Choices
+from pipeline.project.raw_data import map_meaning
 
-EXACT = re.compile(r"depth|disparity|normal|seg|mask|flow|densepose")
-"""The mean of two such values would be wrong. Other maps are drawings, whose thin lines need smooth scaling."""
+EXACT = re.compile(r"normal|seg|flow|densepose")
+"""These maps look like pictures, but the mean of two of their colours would be wrong."""
+SAMPLES = 3
+"""This many frames of this many sequences tell what the values of a map mean."""
 
 
 def settings(
@@ -26,6 +32,7 @@ def settings(
     for word, found in beside.items():
         try:
             _require_usable(items, root, found)
+            frames, is_picture = _sample_frames(items, root, found)
         except InputError as problem:
             if word in choices.maps or (word.startswith(task) and task == "depth"):
                 raise InputError(f"the {word} maps cannot be used: {problem}") from None
@@ -34,9 +41,17 @@ def settings(
         name = "depth" if word.startswith("depth") and "depth" not in maps else re.sub(r"\W", "_", word)
         name = f"given_{name}" if params.TAKEN_NAMES.fullmatch(name) else name
         options: dict[str, Any] = {} if name == word else {"named": word}
-        if not EXACT.search(found[items[0].name][0].lower() if word == CONTROL else word):
-            options["smooth"] = True
+        said = found[items[0].name][0].lower() if word == CONTROL else name
+        if any(depth in said for depth in params.DEPTH_MAPS):
+            meaning = map_meaning.of_depth(name, frames, is_picture=is_picture)
+        else:
+            meaning = map_meaning.of_other(frames)
+            if meaning == "picture" and is_picture and not EXACT.search(said):
+                options["smooth"] = True  # keeps thin lines
         maps[name] = {"backend": "given", **({"options": options} if options else {}), "input": name == task}
+        maps[name]["meaning"] = meaning
+        if choices.for_diffusion and name in params.DEPTH_MAPS and meaning != "picture":
+            maps[name]["stretch"] = True
     return maps
 
 
@@ -47,3 +62,19 @@ def _require_usable(items: Sequence[Item], root: Path, found: dict[str, list[str
     opened = [item for item in items if "single_pass" not in item.parameters]  # of the others, only headers are read
     for item in track(opened, "checking the maps" if len(opened) > 1 else "", len(opened)):
         given_maps.paired(item, root, found[item.name])
+
+
+def _sample_frames(items: Sequence[Item], root: Path, found: MapsOfSequences) -> tuple[list[Values], bool]:
+    """Returns a few maps of a few sequences, and whether all are pictures: of 8 bits, or from a video in colours."""
+    frames, is_picture = [], True
+    for n in _spread(len(items)):
+        _, maps, _ = given_maps.paired(items[n], root, found[items[n].name])
+        own = [next(maps.read([t], grey=False)) for t in _spread(len(maps))]
+        is_picture &= own[0].dtype == np.uint8 or maps.is_colour_video
+        frames += own
+    return frames, is_picture
+
+
+def _spread(count: int) -> list[int]:
+    """Returns the middles of SAMPLES equal parts of range(count)."""
+    return sorted({(2 * n + 1) * count // (2 * SAMPLES) for n in range(SAMPLES)})

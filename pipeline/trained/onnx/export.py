@@ -15,7 +15,6 @@ import json
 import shutil
 import warnings
 import zlib
-from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
@@ -83,7 +82,7 @@ def describe(
         "height": example.size[1],
         "still": example.still is not None,
         "classes": palette.as_attributes()["classes"] if palette else [],
-        "extra_maps": [asdict(one) for one in generator.kind if isinstance(one, Extra)],
+        "extra_maps": [one.as_json() for one in generator.kind if isinstance(one, Extra)],
         "void": 255,
         "frames_per_second": example.frames_per_second,
         "things": len(example.objects.get("label", ())),

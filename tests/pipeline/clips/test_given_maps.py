@@ -120,8 +120,9 @@ def test_depth_images_are_no_footage(pattern):
 
 def test_a_map_of_another_length_is_refused(capsys):
     write("a", pan(10))
-    write("a_depth", pan(9))
+    write("a_depth", pan(10))
     new(OPTIONS)
+    write("a_depth", pan(9))
     with pytest.raises(AssertionError, match="a_depth.mp4: has 9 frames, but a.mp4 has 10"):
         stored()
     with pytest.raises(SystemExit, match="1"):

@@ -112,7 +112,8 @@ function asImage(maps) {
 
 // Scales the values of an extra map, such as depth, to 0..255. ImageData clamps them, and takes NaN for 0.
 function levels(values) {
-  const { low, high, inverse } = extra;
+  const { low, high, inverse, reverse } = extra;
+  if (reverse) return values.map(value => 255 * (high - value) / (high - low));
   if (!inverse) return values.map(value => 255 * (value - low) / (high - low));
   return values.map(value => value > 0 ? 255 * (1 / value - 1 / high) / (1 / low - 1 / high) : 0);
 }

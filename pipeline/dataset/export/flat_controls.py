@@ -1,0 +1,56 @@
+"""Warns of control videos that show almost nothing."""
+
+from collections.abc import Iterator, Sequence
+
+import numpy as np
+
+from pipeline import params
+from pipeline.conditions.extra import Extra
+from pipeline.dataset.export.clips import Clip
+from pipeline.errors import some_names
+from pipeline.io.images.pixels import Picture
+
+SIMILAR_LEVELS = 16
+"""Of 255. Smaller differences can hardly be seen."""
+FLAT_DEPTH = 0.8
+"""Depth is flat if this share of its pixels is alike. Masks and drawings are mostly background, so all must be."""
+
+
+def is_nearly_one_level(pictures: Sequence[Picture], share: float = FLAT_DEPTH) -> bool:
+    """Returns whether at least this share of the pixels is about as bright as the median."""
+    levels = np.max(pictures, axis=-1)
+    return bool((np.abs(levels - np.median(levels)) < SIMILAR_LEVELS).mean() >= share)
+
+
+def warnings(clips: Sequence[Clip]) -> Iterator[str]:
+    """Yields a line for each extra map and cause. Looks at three frames of each clip."""
+    flat: dict[tuple[str, str], list[str]] = {}
+    for clip in clips:
+        times = [clip.times[0], clip.times[len(clip.times) // 2], clip.times[-1]]
+        for name, kind in clip.extra_maps.items():
+            values = kind.read(clip.maps.files()[name], times)
+            share = FLAT_DEPTH if _is_depth(kind) else 1.0
+            if is_nearly_one_level([kind.draw(one)[0] for one in values], share):
+                flat.setdefault((name, _remedy(kind, values, clip)), []).append(clip.name)
+    for (name, remedy), names in flat.items():
+        yield f"warning: the {name} control is nearly one level in {some_names(names)}: {remedy}."
+
+
+def _is_depth(kind: Extra) -> bool:
+    return kind.name in params.DEPTH_MAPS or kind.inverse or kind.reverse
+
+
+def _remedy(kind: Extra, values: np.ndarray, clip: Clip) -> str:
+    setting = f"extra_maps.{kind.name}"
+    known = values > 0 if kind.inverse else np.isfinite(values)
+    if known.mean() < 0.5:
+        return "most values are unknown, and so black. Fill the gaps in the maps, or compute dense ones"
+    if not _is_depth(kind):
+        return f"set {setting}.meaning to mask, or {setting}.range to the values that matter"
+    if kind.inverse:
+        remedy = f"its values were taken for distances. If larger ones are nearer, set {setting}.meaning to disparity"
+    else:
+        remedy = f"if its values are distances, set {setting}.meaning to distance"
+    if clip.for_diffusion and not kind.stretch:
+        return f"{remedy}; otherwise set {setting}.stretch to true, without a range"
+    return f"{remedy}; otherwise set {setting}.range to the values that matter"

@@ -1,0 +1,191 @@
+"""What the values of a given map mean, its file formats, and which map a frame gets."""
+
+import struct
+from pathlib import Path
+
+import cv2
+import numpy as np
+import pytest
+
+from pipeline import params
+from pipeline.__main__ import main
+from pipeline.clips.given_maps.frame_names import numbers_of_maps
+from pipeline.clips.given_maps.reading import MapFiles
+from pipeline.conditions.extra import Extra
+from pipeline.errors import InputError
+from pipeline.io import video
+from pipeline.project.raw_data import map_meaning
+from tests.pipeline.clips.test_given_maps import OPTIONS, as_images
+from tests.pipeline.dataset.test_export import build
+from tests.pipeline.io.video.test_stored import pan
+from tests.pipeline.project import streets
+from tests.pipeline.project.test_folder_layout import empty_project, new  # noqa: F401
+from tests.pipeline.project.test_for_diffusion import write
+
+METRES = np.tile(np.linspace(8, 2, 24, dtype=np.float32)[:, None, None], (1, 48, 1))
+"""A floor, which is nearest at the bottom."""
+
+
+def read(*files, grey=True):
+    maps = MapFiles([*map(Path, files)])
+    return np.stack(list(maps.read(range(len(maps)), grey=grey)))
+
+
+def write_exr(path, channels):
+    """Writes an uncompressed file as the specification of OpenEXR describes it."""
+    first = next(iter(channels.values()))
+    height, width = first.shape
+    box = struct.pack("<4i", 0, 0, width - 1, height - 1)
+    names = b"".join(
+        f"{name}\0".encode() + struct.pack("<4i", first.itemsize // 2, 0, 1, 1) for name in sorted(channels)
+    )
+    attributes = {"channels\0chlist": names + b"\0", "compression\0compression": b"\0", "dataWindow\0box2i": box}
+    attributes |= {"displayWindow\0box2i": box, "lineOrder\0lineOrder": b"\0"}
+    header = b"v/1\1\2\0\0\0"
+    header += b"".join(f"{name}\0".encode() + struct.pack("<i", len(one)) + one for name, one in attributes.items())
+    rows = [b"".join(channels[name][y].tobytes() for name in sorted(channels)) for y in range(height)]
+    offsets = len(header) + 1 + 8 * height + (8 + len(rows[0])) * np.arange(height, dtype="<u8")
+    lines = b"".join(struct.pack("<2i", y, len(row)) + row for y, row in enumerate(rows))
+    Path(path).write_bytes(header + b"\0" + offsets.tobytes() + lines)
+
+
+@pytest.mark.parametrize("dtype", ["float16", "float32"])
+@pytest.mark.parametrize("names", [["Y"], ["Z"], ["ViewLayer.Depth.Z"], [*"RGBA"]])
+def test_exr_keeps_its_floats(names, dtype):
+    depth = METRES[:, :45, 0].astype(dtype)
+    depth[0, 0] = np.inf
+    write_exr("0.exr", dict.fromkeys(names, depth))
+    np.testing.assert_array_equal(read("0.exr")[0], np.where(np.isinf(depth), np.nan, depth)[..., None])
+
+
+def test_exr_with_dwa_is_refused():
+    write_exr("0.exr", {"Z": METRES[..., 0]})
+    Path("0.exr").write_bytes(Path("0.exr").read_bytes().replace(b"ion\0\1\0\0\0\0", b"ion\0\1\0\0\0\x08"))
+    with pytest.raises(InputError, match="ZIP compression"):
+        read("0.exr")
+
+
+def test_exr_has_red_first():
+    write_exr("0.exr", {name: n * METRES[..., 0] for n, name in enumerate("RGB")})
+    assert read("0.exr", grey=False)[0, 0, 0].tolist() == [0, 8, 16]
+
+
+@pytest.mark.parametrize(("scale", "dtype"), [("-1.0", "<f4"), ("1.0", ">f4")])
+def test_pfm_begins_at_the_bottom(scale, dtype):
+    Path("0.pfm").write_bytes(f"Pf\n48 24\n{scale}\n".encode() + METRES[::-1].astype(dtype).tobytes())
+    np.testing.assert_array_equal(read("0.pfm"), [METRES])
+
+
+def test_npz_has_all_frames_or_one():
+    np.savez("all.npz", depths=[METRES, 2 * METRES], poses=np.zeros((9, 4, 4)), about={"unit": "m"})
+    np.savez("0.npz", METRES[..., 0])
+    np.savez("1.npz", 2 * METRES[None, ..., 0])
+    for files in (["all.npz"], ["0.npz", "1.npz"]):
+        np.testing.assert_array_equal(read(*files), [METRES, 2 * METRES])
+    np.savez("two.npz", depth=[METRES], conf=[METRES])
+    with pytest.raises(InputError, match=r"several arrays .*\(depth, conf\): save the right one alone"):
+        read("two.npz")
+
+
+def numbered(numbers, form="{:04}.png"):
+    return [form.format(n) for n in numbers]
+
+
+@pytest.mark.parametrize("form", ["{:010}.png", "shot1.{:04}.png"])
+def test_frames_may_lack_a_map(form, capsys):
+    assert numbers_of_maps(numbered(range(5), form), numbered([1, 2, 3], form)) == [None, 0, 1, 2, None]
+    assert "2 of 5 frames have no map" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("maps", [range(1, 21), range(1, 22), range(100, 120), range(10)])
+def test_another_numbering_is_refused(maps):
+    with pytest.raises(InputError, match="give each map the number of its frame"):
+        numbers_of_maps(numbered(range(20)), numbered(maps))
+
+
+@pytest.mark.parametrize(("form", "unit"), [("{:.6f}.png", 1), ("{:.0f}.png", 1e9)])
+def test_a_frame_gets_the_map_that_is_nearest_in_time(form, unit):
+    def at(*seconds):
+        return numbered(unit * np.add(1305031102, seconds), form)
+
+    frames = at(0.1, 0.2, 0.3, 0.4, 0.9)
+    assert numbers_of_maps(frames, at(0.02, 0.12, 0.22, 0.32, 0.42)) == [1, 2, 3, 4, None]
+    with pytest.raises(InputError, match="one clock"):
+        numbers_of_maps(frames, at(60.1, 60.2))
+
+
+@pytest.mark.parametrize(
+    ("depth", "meaning", "is_clear"),
+    [
+        (METRES, "distance", True),
+        ((1000 * METRES * (np.arange(48) % 5 == 0)[:, None]).astype(np.uint16), "distance", True),
+        (100 / METRES, "disparity", True),
+        ((METRES - 2) / 6, "relative_distance", True),
+        (METRES.transpose(1, 0, 2), "distance", False),
+        ((METRES.transpose(1, 0, 2) - 2) / 6, "disparity", False),
+    ],
+)
+def test_the_ground_tells_which_end_is_near(depth, meaning, is_clear, capsys):
+    assert map_meaning.of_depth("depth", [depth], is_picture=False) == meaning
+    assert ("cannot tell which end" not in capsys.readouterr().err) == is_clear
+
+
+@pytest.mark.parametrize(("thickness", "meaning"), [(-1, "mask"), (1, "picture")])
+def test_areas_are_a_mask_but_lines_are_not(thickness, meaning):
+    assert map_meaning.of_other([cv2.circle(np.zeros((48, 48, 1), np.uint8), (24, 24), 15, 1, thickness)]) == meaning
+
+
+def exported(name="depth", **settings):
+    """Returns the left column of each frame of each control video."""
+    build("x", {"extra_maps": {name: settings}})
+    out = Path(f"out{len([*Path().glob('out*')])}")
+    main(["export-dataset", "x", str(out), "--for", "diffusion"])
+    return [np.stack(list(video.frames(file)))[:, :, 0, 0] for file in sorted(out.glob(f"train/{name}/*"))]
+
+
+def test_a_street_beside_a_room_is_stretched_or_gets_a_warning(capsys):
+    for seed, (name, scale) in enumerate({"room": 1, "street": 20}.items()):
+        write(name, pan(5, seed=seed))
+        np.save(f"raw/{name}_depth.npy", [scale * METRES] * 5)
+    new(OPTIONS)
+    expected = 255 * (1 / METRES[:, 0, 0] - 1 / 8) / (1 / 2 - 1 / 8)
+    for clip in exported():
+        np.testing.assert_allclose(clip[0], expected, atol=1)
+    printed = capsys.readouterr().out
+    assert "extra_maps.depth.meaning is distance" in printed and "one level" not in printed
+    assert exported(stretch=False)[1].max() < 16
+    assert "nearly one level in street_000000: " in capsys.readouterr().out
+
+
+def test_a_relative_distance_is_reversed_and_a_frame_without_it_is_black():
+    as_images("raw/rgb", pan(5))
+    levels = np.linspace(255, 0, 24).astype(np.uint8)
+    streets.write("raw/depth/{}.png", lambda _: np.tile(levels[:, None], 48), range(1, 5))
+    assert new(OPTIONS).extra_maps["depth"].meaning == "relative_distance"
+    np.testing.assert_array_equal(exported()[0], [0 * levels, *[255 - levels] * 4])
+    assert exported(inverse=True)[0][1, -1] == 0  # a distance of 0 is unknown
+
+
+def test_a_mask_of_ones_is_white():
+    write("a", pan(5))
+    np.save("raw/a_mask.npy", [(METRES > 5).astype(np.uint8)] * 5)
+    assert new(OPTIONS.replace("depth", "edges")).extra_maps["mask"].options == {}
+    assert exported("mask")[0][0, [0, -1]].tolist() == [255, 0]
+
+
+def test_new_names_a_colour_map_a_crop_and_a_frame_beside_its_map(capsys):
+    colours = cv2.applyColorMap((255 / METRES).astype(np.uint8), cv2.COLORMAP_INFERNO)
+    write("a", pan(5))
+    np.save("raw/a_depth.npy", [np.hstack([colours, colours])] * 5)
+    with pytest.raises(SystemExit, match="side by side: save the map alone"):
+        new(OPTIONS)
+    np.save("raw/a_depth.npy", [colours[:, :45]] * 5)
+    assert new(OPTIONS).extra_maps["depth"].meaning == "picture"
+    printed = capsys.readouterr().err
+    assert "as a colour map gives them" in printed and "is 45x24, but its footage is 96x48" in printed
+
+
+def test_the_defaults_are_stored_as_in_earlier_releases():
+    assert params.ExtraMap(backend="given", stretch=True).use() == '{"input":true,"range":null,"inverse":null}'
+    stored = Extra("depth", stretch=True).description()["extra_maps/depth"]
+    assert [*stored] == ["name", "num_channels", "dtype", "low", "high", "inverse", "input"]
