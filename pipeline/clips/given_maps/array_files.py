@@ -3,6 +3,7 @@
 import re
 from contextlib import suppress
 from pathlib import Path
+from typing import Any
 
 import av
 import cv2
@@ -75,12 +76,13 @@ def _read_exr(file: Path) -> np.ndarray:
         content[only.start(1) : only.end(1)] = f"{layer}.Y"[-len(only[1]) :].encode()
         decoder.options = {"layer": layer}
     try:
-        (frame,) = decoder.decode(av.Packet(bytes(content)))
+        frame: Any = decoder.decode(av.Packet(bytes(content)))[0]
     except av.error.PatchWelcomeError:
         raise unsupported from None
     if not (floats := re.search(r"f(16|32)", frame.format.name)):
         raise InputError(f"{file}: has whole numbers, which FFmpeg would round: save the map as floats, or as .npy")
     # PyAV cannot convert floats of 16 bits.
-    planes = [np.frombuffer(plane, f"float{floats[1]}").reshape(frame.height, -1) for plane in frame.planes]
+    dtype = f"float{floats[1]}"
+    planes = [np.frombuffer(plane, dtype).reshape(frame.height, -1) for plane in frame.planes]
     values = planes[0] if len(planes) < 3 else np.dstack([planes[2], planes[0], planes[1]])  # from G, B, R
     return values[:, : frame.width]
