@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from pipeline import params
-from pipeline.clips.given_maps import finding
+from pipeline.clips.given_maps import array_files, finding
 from pipeline.clips.sources import Item
 from pipeline.errors import InputError
 from pipeline.io import patterns, video_tables
@@ -15,8 +15,8 @@ from pipeline.io.video.files import VIDEOS
 CONTROL = "control"
 """The map of the control videos that a table names."""
 
-ARRAYS = (".npy", ".npz", ".pfm", ".exr")
-MAP_FILES = (*VIDEOS, *IMAGES, *ARRAYS)
+EXACT_FILES = (*array_files.ARRAYS, *array_files.FLOAT_IMAGES)
+MAP_FILES = (*VIDEOS, *IMAGES, *EXACT_FILES)
 
 MapsOfSequences = dict[str, list[str]]
 """The name of a sequence -> the files of one of its maps."""

@@ -115,5 +115,5 @@ def _remarks(export: Export, frames: int, frozen: list[str]) -> Iterator[str]:
     if without := sorted({clip.row["sequence"] for clip in export.clips if not clip.row["caption"]}):
         yield (
             f"There is no caption for {some_names(without)}: "
-            "write VIDEO.txt beside each video, and run the stage dataset again."
+            "write VIDEO.txt beside each video, or add rows to your table, and run the stage dataset again."
         )

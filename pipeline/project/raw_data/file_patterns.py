@@ -9,7 +9,7 @@ from typing import Any
 
 from pipeline.clips import control_videos
 from pipeline.clips.given_maps import finding
-from pipeline.clips.given_maps.files import ARRAYS, MAP_FILES
+from pipeline.clips.given_maps.files import EXACT_FILES, MAP_FILES
 from pipeline.clips.published_splits.names import WORD as SPLIT
 from pipeline.errors import InputError
 from pipeline.io import path_forms, patterns, video_tables
@@ -31,7 +31,7 @@ def allowed_files(root: Path, files: list[str], choices: Choices) -> list[str]:
     if not choices.has_patterns:
         return files
     readable = [file for file in files if file.lower().endswith((*MAP_FILES, DPX))]
-    pictures = [file for file in readable if not file.lower().endswith(ARRAYS)]
+    pictures = [file for file in readable if not file.lower().endswith(EXACT_FILES)]
     for pattern in choices.footage:
         if not patterns.maps_among(pictures, [pattern.removeprefix("!")]):
             raise _no_match(root, f"--footage {shlex.quote(pattern)}", "video or image", pictures)
@@ -121,15 +121,16 @@ def _other_twins(videos: list[str]) -> tuple[set[str], dict[str, Sequences]]:
 def _maps_beside(footage: Sequences, files: list[str]) -> dict[str, Sequences]:
     """Finds maps by their usual names. Of several kinds of depth, one with exact values is called `depth`."""
     # Stored data sets still search in each run, and must find no further files. So all arrays go by the name of .npy.
-    arrays = {f"{without_ending(file)}.npy": file for file in files if file.lower().endswith(ARRAYS)}
-    file_of = arrays | {file: file for file in files if not file.lower().endswith(ARRAYS[1:])}
+    arrays = {f"{without_ending(file)}.npy": file for file in files if file.lower().endswith(EXACT_FILES)}
+    others = (file for file in files if file.lower().endswith(".npy") or not file.lower().endswith(EXACT_FILES))
+    file_of = arrays | {file: file for file in others}
     names, maps = list(file_of), {}
     for word in finding.words_in(names):
         if found := finding.files_of(word, {first: first for first in footage}, names):
             maps[word] = {first: [file_of[name] for name in own] for first, own in found.items()}
 
     def is_picture(word: str) -> bool:
-        return not next(iter(maps[word].values()))[0].lower().endswith(ARRAYS)
+        return not next(iter(maps[word].values()))[0].lower().endswith(EXACT_FILES)
 
     if depths := [word for word in maps if word.startswith("depth")]:
         maps["depth"] = maps.pop(min(depths, key=is_picture))
