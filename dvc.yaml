@@ -262,19 +262,28 @@ stages:
       deps:
       - data/${key}/clips/manifest.csv
       - data/${key}/edges/manifest.csv
+      - data/${key}/extra_maps/manifest.csv
       - data/${key}/instances/manifest.csv
       - data/${key}/optical_flow/manifest.csv
       - data/${key}/pose/manifest.csv
       - data/${key}/segmentation/manifest.csv
+      - pipeline/applications.py
+      - pipeline/clips
+      - pipeline/conditions
       - pipeline/dataset
       - pipeline/errors.py
+      - pipeline/extraction
       - pipeline/fingerprint.py
       - pipeline/frame_lists.py
       - pipeline/io
+      - pipeline/params
       - pipeline/paths.py
       - pipeline/progress.py
       - pipeline/vision
+      - pipeline/visualize.py
+      - pipeline/weights
       params:
+      - datasets.${key}
       - data/${key}.hashes.yaml:
         - quality
       outs:
@@ -284,6 +293,7 @@ stages:
     do:
       cmd: python -m flows.stage quality_page --dataset ${key}
       deps:
+      - data/${key}.files.csv
       - data/${key}/clips/manifest.csv
       - data/${key}/edges/manifest.csv
       - data/${key}/extra_maps/manifest.csv
@@ -310,7 +320,10 @@ stages:
       - pipeline/weights
       params:
       - quality_page
+      - dataset
       - datasets.${key}.quality_page
+      - datasets.${key}.source
+      - datasets.${key}.dataset
       - data/${key}.hashes.yaml:
         - quality_page
       outs:

@@ -38,6 +38,10 @@ def run(dataset: str, stage: str = "report", path: Path | None = None, dry: bool
         print(f"{target} is up to date")
     if status == 0 and (target.folder / "index.html").is_file():
         _show_result(target)
+    if status == 0 and stage == "dataset" and not is_unused("quality_page", dataset, prepared.all_params):
+        from pipeline.dataset.finished import about_page  # other runs must not wait for pandas
+
+        print(about_page(dataset))
     return status
 
 

@@ -1,6 +1,6 @@
-"""Measures how far a clip's maps can be trusted. Higher values are worse.
+"""Measures how far a clip's maps can be trusted, and makes its preview. Higher values are worse.
 
-The results are attributes of quality.zip, which has no arrays. FLAWS in pipeline/report/quality_page.py explains each.
+The results are attributes of quality.zip. FLAWS in pipeline/report/quality_page.py explains each.
 """
 
 from collections import defaultdict
@@ -8,6 +8,8 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any
 
+from pipeline.conditions.maps import Maps
+from pipeline.dataset import clip_preview
 from pipeline.dataset.quality_metrics import broken_objects, changed_labels
 from pipeline.frame_lists import format_frames, runs
 from pipeline.io import arrays
@@ -29,32 +31,25 @@ class Finding:
     """Details, such as the objects that end, or the frames without a face."""
 
 
-def run_clip(
-    clips: Path,
-    segmentation: Path | None,
-    instances: Path | None,
-    optical_flow: Path,
-    pose: Path | None,
-    edges: Path | None,
-    out: Path,
-    made_by: dict[str, Any],
-) -> None:
-    """Writes `quality.zip`, whose attribute `findings` has the value of each flaw, and where it is worst."""
-    num_frames = len(arrays.reading(clips / "frames.zip")["rgb"])
-    findings = _compare_neighbours(optical_flow, segmentation, instances)
-    for name, stage, folder in (("lost_faces", "edges", edges), ("lost_people", "pose", pose)):
-        attributes = arrays.reading(folder / f"{stage}.zip").attributes if folder else {}
+def run_clip(clips: Path, all_maps: Maps, optical_flow: Path | None, out: Path, made_by: dict[str, Any]) -> None:
+    """Writes the preview and `quality.zip`, whose attribute `findings` has each flaw, and where it is worst."""
+    num_frames, files = len(arrays.reading(clips / "frames.zip")["rgb"]), all_maps.files()
+    findings = _compare_neighbours(optical_flow, files) if optical_flow else {}
+    for name, stage in (("lost_faces", "edges"), ("lost_people", "pose")):
+        attributes = files[stage].attributes if stage in files else {}
         if "missing" in attributes or "carried" in attributes:
             findings[name] = _count_lost(attributes, num_frames)
+    preview = clip_preview.write(clips, all_maps, out)
     as_dicts = {name: asdict(finding) for name, finding in findings.items()}
-    arrays.write(out / "quality.zip", {**made_by, "findings": as_dicts})
+    attributes = {**made_by, "findings": as_dicts, "panels": preview.panels, "flat_maps": preview.flat_maps}
+    arrays.write(out / "quality.zip", attributes, thumbnails=preview.thumbnails[None])
 
 
-def _compare_neighbours(optical_flow: Path, segmentation: Path | None, instances: Path | None) -> dict[str, Finding]:
+def _compare_neighbours(optical_flow: Path, maps: dict[str, arrays.Clip]) -> dict[str, Finding]:
     """Compares each frame with the one before."""
     motion = arrays.reading(optical_flow / "optical_flow.zip")
-    label = arrays.reading(segmentation / "segmentation.zip")["label"] if segmentation else None
-    instance = arrays.reading(instances / "instances.zip")["instance"] if instances else None
+    label = maps["segmentation"]["label"] if "segmentation" in maps else None
+    instance = maps["instances"]["instance"] if "instances" in maps else None
     values: dict[str, list[tuple[float, int, str]]] = defaultdict(list)  # by flaw: (value, frame, details)
     for t in range(1, len(motion["optical_flow_1"])):
         flow, confidence = motion["optical_flow_1"][t], motion["confidence_1"][t]

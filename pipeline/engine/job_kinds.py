@@ -17,7 +17,7 @@ from pipeline.clips.given_maps import GivenMap
 from pipeline.clips.sources import Item, items_of
 from pipeline.conditions.extra import Extra
 from pipeline.conditions.maps import Maps
-from pipeline.engine import duplicates, extra_maps, file_roles, preflight, split_leaks
+from pipeline.engine import duplicates, extra_maps, file_roles, page_notes, preflight, split_leaks
 from pipeline.engine.stages import STAGES, Stage
 from pipeline.errors import InputError
 from pipeline.fingerprint import key_of
@@ -108,14 +108,19 @@ class JobKind(ABC):
         picture = None if self.entry.has_maps else folders.get("clips")
         maps = Maps(**{name: folders.get(name) for name in params.MAPS}, **extra, picture=picture)
         own_labels = paths.own_labels(self.dataset).resolve() if self.upstream.own_labels else None
-        return {**dict.fromkeys(self.stage.reads()), **folders, "maps": maps, "own_labels": own_labels}
+        all_extra = {name: folders["extra_maps"] / name for name in self.entry.extra_maps if "extra_maps" in folders}
+        all_maps = Maps(**{name: folders.get(name) for name in params.MAPS}, **all_extra)
+        others = {"maps": maps, "all_maps": all_maps, "own_labels": own_labels}
+        return {**dict.fromkeys(self.stage.reads()), **folders, **others}
 
     def _earlier_keys(self) -> dict[str, dict[str, str]]:
         """Returns the keys of each stage that is read, by the names of its results."""
         manifests = dict(self.upstream.manifests)
         of_maps = manifests.pop("extra_maps", None)
         keys = {read: {row["clip"]: row["key"] for row in rows} for read, rows in manifests.items()}
-        if of_maps is not None and self.entry.extra_inputs:
+        if of_maps is not None and self.stage.takes("all_maps"):
+            keys["extra_maps"] = MapJobs.keys_of_pictures(of_maps, self.entry)
+        elif of_maps is not None and self.entry.extra_inputs:
             keys["extra_maps"] = MapJobs.keys_of_clips(of_maps)
         return keys
 
@@ -199,7 +204,8 @@ class ClipJobs(JobKind):
 
     def arguments(self, name: str, inputs: Inputs) -> dict[str, Any]:
         of_clip = {read: folder / name for read, folder in self.upstream.folders.items() if STAGES[read].clip_by_clip}
-        return self._of_whole_data_set | of_clip | {"maps": self._of_whole_data_set["maps"].of(name)}
+        maps = {kind: self._of_whole_data_set[kind].of(name) for kind in ("maps", "all_maps")}
+        return self._of_whole_data_set | of_clip | maps
 
     @staticmethod
     def _of_clip(clip: str, read: str, keys: dict[str, str]) -> str | dict[str, str]:
@@ -268,6 +274,16 @@ class MapJobs(JobKind):
                 seen.setdefault(clip, {})[name] = row["key"], row["use"]
         return {clip: key_of(maps) for clip, maps in seen.items()}
 
+    @staticmethod
+    def keys_of_pictures(rows: list[Row], entry: params.Entry) -> dict[str, str]:
+        """Takes the manifest. Returns a key for each clip, of all its maps and the settings by which they are drawn."""
+        drawn = {name: p.model_dump(exclude={"input", "mirror"}) for name, p in entry.extra_maps.items()}
+        shown: dict[str, dict[str, Any]] = {}
+        for row in rows:
+            name, _, clip = row["clip"].partition("/")
+            shown.setdefault(clip, {})[name] = row["key"], drawn.get(name)
+        return {clip: key_of(maps) for clip, maps in shown.items()}
+
 
 class SplitJobs(JobKind):
     unit = "split"
@@ -333,6 +349,10 @@ class DatasetJob(JobKind):
     @staticmethod
     def folder(output: Path, name: str) -> Path:
         return output
+
+    def add_files(self, output: Path) -> None:
+        if self.stage.has_notes:
+            page_notes.write(output, self.upstream.folders["clips"], self.dataset, self.entry)
 
 
 KINDS: dict[str, type[JobKind]] = {

@@ -4,6 +4,7 @@ The parameters of a function say what the stage needs:
     the name of a stage      the folder with its results, or None if the data set has none (backend: null).
                              If both stages work clip by clip, it is the folder of the clip.
     maps                     the folders of all maps that a generator sees, as Maps
+    all_maps                 the same, with the extra maps that a generator does not see
     any name, type params.X  the section X of params.yaml
     item, clip or split      what this call works on
     name, given              the name of an extra map, and its raw files: see extra_maps.py
@@ -72,6 +73,8 @@ class Stage:
     """Files without which a result is incomplete, if it has several."""
     has_metrics: bool = False
     """Whether it writes metrics.json, which `dvc metrics` shows."""
+    has_notes: bool = False
+    """Whether its output gets the captions, outside of its key: see page_notes.py."""
     dvc_file: Path = paths.DVC_YAML
     """A plain `dvc repro` runs only the stages of dvc.yaml."""
 
@@ -106,7 +109,7 @@ class Stage:
 
     def reads(self) -> list[str]:
         """Returns the stages whose results this one needs."""
-        maps = [*params.MAPS, "extra_maps"] if self.takes("maps") else []
+        maps = [*params.MAPS, "extra_maps"] if self.takes("maps") or self.takes("all_maps") else []
         return [name for name in self.parameters() if name in STAGES] + maps
 
     def models(self, entry: params.Entry) -> list[str]:
@@ -158,8 +161,8 @@ STAGES = {
         Stage("pose", "pipeline.extraction.pose:run_clip", per="clip"),
         Stage("edges", "pipeline.extraction.edges:run_clip", per="clip"),
         Stage("extra_maps", "pipeline.extraction.extra_maps:run_clip", per="map"),
-        Stage("quality", "pipeline.dataset.quality:run_clip", per="clip"),
-        Stage("quality_page", "pipeline.report.quality_page:run", per="dataset", files=PAGE),
+        Stage("quality", "pipeline.dataset.quality:run_clip", per="clip", version=2),
+        Stage("quality_page", "pipeline.report.quality_page:run", per="dataset", version=2, files=PAGE, has_notes=True),
         Stage("dataset", "pipeline.dataset.dataset:run_split", per="split"),
         Stage("train", "pipeline.training.train:run", per="dataset", uses="train", distributed=True, files=VIDEO_MODEL),
         Stage(
@@ -258,9 +261,8 @@ def is_unused(stage: str, dataset: str, all_params: Params) -> bool:
         return not has_own_model(dataset, all_params)
     if stage == "segmentation_scores":  # only predicted labels have scores
         return all_params.entry(dataset).segmentation.backend in (None, "given")
-    # they compare maps along the optical flow, which edits and portraits do without
-    if stage in ("quality", "quality_page"):
-        return all_params.entry(dataset).optical_flow.backend is None
+    if stage in ("quality", "quality_page"):  # an edit has nothing to measure, and a page of its own
+        return not (all_params.entry(dataset).has_maps or all_params.entry(dataset).optical_flow.backend)
     section = getattr(all_params.entry(dataset), stage, None)
     if stage == "extra_maps":
         return not section

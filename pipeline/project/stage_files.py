@@ -78,7 +78,8 @@ def _inputs(stage: Stage) -> list[str]:
     """A manifest has the keys of all results, which change with their content. DVC need not look at these."""
     read = [name for name in stage.reads() if stage.dvc_file == paths.DVC_YAML or is_in_project(name)]
     folders = [paths.stage(MODEL_OWNER if name == "segmentation_model" else DATASET, name) for name in read]
-    raw = [paths.files_table(DATASET)] if stage.per in ("item", "map") or stage.takes("own_labels") else []
+    reads_raw_files = stage.per in ("item", "map") or stage.takes("own_labels") or stage.has_notes
+    raw = [paths.files_table(DATASET)] if reads_raw_files else []
     return [file.as_posix() for file in (*raw, *sorted(map(paths.manifest, folders)))]
 
 
@@ -110,6 +111,10 @@ def _settings(stage: Stage) -> list[str]:
     sections = [*stage.settings(), *(["segmentation"] if stage.name == "segmentation_model" else [])]
     if stage.takes("models"):  # its output cannot be a dependency
         sections.append("train_image_generator")
+    if stage.has_notes:
+        sections += ["source", "dataset"]
+    if stage.takes("all_maps"):  # an entry need not have the section extra_maps
+        return [*machine, f"datasets.{DATASET}"]
     defaults = [name for name in sections if name in params.SECTIONS]
     return [*machine, *defaults, *(f"datasets.{DATASET}.{name}" for name in sections)]
 

@@ -1,6 +1,6 @@
-"""Show the maps, and rank the clips by their quality -> reports/<dataset>.quality/index.html and quality.csv.
+"""Shows all clips beside their maps, the doubtful ones first -> reports/<dataset>.quality/index.html and quality.csv.
 
-The score of a clip is the highest ratio of a flaw to its limit.
+The score of a clip is the highest ratio of a flaw to its limit. Flaws that a clip either has or not have a fixed score.
 """
 
 import json
@@ -16,14 +16,21 @@ from jaxtyping import Bool, UInt8
 
 from pipeline import params, visualize
 from pipeline.conditions.maps import Maps
+from pipeline.dataset import clip_preview
 from pipeline.dataset.quality_metrics import changed_labels
 from pipeline.extraction.pose_map import pictures, pose_map
-from pipeline.io import arrays, manifest, palettes
+from pipeline.io import arrays, manifest, outputs, palettes
 from pipeline.io.arrays import CONFIDENT
-from pipeline.report import page
+from pipeline.io.manifest import Row
+from pipeline.progress import track
+from pipeline.report import lookalikes, page
 
-ROWS = 100
-"""Number of clips in the page's table. quality.csv has all clips."""
+FLAT_MAP, COPY, COPY_OF_TEST = 2.0, 1.5, 3.0
+"""The fixed scores. With the usual limits, a clip without anybody has 5."""
+PANEL_WIDTH = 220
+"""The least width of a wide picture on the page, in pixels."""
+MANY_CLIPS = 1000
+"""With more, reading their results shows its progress."""
 RED = (230, 40, 40)
 
 Files = dict[str, arrays.Clip]
@@ -111,15 +118,15 @@ FLAWS = (
         _draw_objects,
         "Instance ids that end or begin inside the picture, per 100 frames.",
     ),
-    Flaw("lost_faces", "Lost faces", _draw_edges, "Share of frames in which no face was found."),
-    Flaw("lost_people", "Lost people", _draw_poses, "Share of frames in which the person was not found."),
+    Flaw("lost_faces", "Frames without a face", _draw_edges, "Share of frames in which no face was found."),
+    Flaw("lost_people", "Frames without a person", _draw_poses, "Share of frames in which the person was not found."),
 )
 
 
 def run(
     clips: Path,
     maps: Maps,
-    optical_flow: Path,
+    optical_flow: Path | None,
     quality: Path,
     out: Path,
     p: params.QualityPage,
@@ -127,70 +134,100 @@ def run(
     made_by: dict[str, Any],
 ) -> None:
     """Writes `index.html` with its pictures, and `quality.csv`: the clips with their flaws, the worst first."""
-    limits = p.limits.model_dump()
-    ranked = rank(manifest.clips(clips), quality, limits)
-    ranked.to_csv(out / "quality.csv", index=False, lineterminator="\n")
-    folders = {"frames": clips, "optical_flow": optical_flow, **maps.folders}
+    limits, rows = p.limits.model_dump(), {row["clip"]: row for row in manifest.clips(clips)}
+    ranked = rank(list(rows.values()), quality, limits)
+    ranked.drop(columns=["panels", "score_of_maps"]).to_csv(out / "quality.csv", index=False, lineterminator="\n")
+    folders = {"frames": clips, **({"optical_flow": optical_flow} if optical_flow else {}), **maps.folders}
     flaws = [flaw for flaw in FLAWS if flaw.key in ranked]
-    excluded = to_exclude(ranked)
+    measured: list[Any] = ranked.to_dict("records")
+    cards = [_card(rows[row["clip"]] | row, flaws, limits) for row in measured]
+    for name in (card["name"] for card in cards if card["has_preview"]):
+        outputs.link_or_copy(quality / name / clip_preview.FILE, out / "media" / f"{name}.mp4")
+    suggested = to_exclude(ranked.assign(score=ranked["score_of_maps"]))  # a fixed camera may only look like a copy
     values = {
         "name": dataset_name,
-        "num_clips": len(ranked),
+        "clips": cards,
         "num_frames": int(ranked["num_frames"].sum()),
-        "maps": _save_maps(maps, clips, out / "media", p) if maps.folders else [],
+        "panels": max(ranked["panels"], key=len),
+        "card_width": round(max(PANEL_WIDTH, PANEL_WIDTH * cards[0]["ratio"] * 9 / 16)),
         "flaws": flaws,
         "limits": limits,
-        "exclude": json.dumps(excluded, ensure_ascii=False),
-        "num_excluded": len(excluded),
-        "num_above": int((ranked["score"] > 1).sum()),
-        "rows": ranked.head(ROWS).to_dict("records"),
+        "suggested": suggested,
+        "exclude": json.dumps(suggested, ensure_ascii=False),
         "worst": {flaw.key: _save_pictures(flaw, ranked, folders, out / "media", p) for flaw in flaws},
         "key": made_by["key"],
     }
     page.write(out, "quality_page.html.j2", values)
 
 
-def rank(clips: list[dict[str, Any]], quality: Path, limits: dict[str, float | None]) -> pd.DataFrame:
+def rank(clips: list[Row], quality: Path, limits: dict[str, float | None]) -> pd.DataFrame:
     """Returns one row for each clip, the worst first.
 
     Each flaw has the columns <key>, <key>_worst, <key>_frame and <key>_what: the fields of `Finding` in
-    pipeline/dataset/quality.py.
+    pipeline/dataset/quality.py. `flat_maps` names the maps that are nearly one level.
+    `copy_of` and `copy_of_split` are the clip of another video that shows the same.
     """
-    rows = []
-    for clip in clips:
-        found = arrays.reading(quality / clip["clip"] / "quality.zip").attributes["findings"]
-        score = max(
-            (finding["value"] / limit for name, finding in found.items() if (limit := limits[name])), default=0.0
-        )
-        rows.append(
-            {**{name: clip[name] for name in ("clip", "split", "num_frames")}, "score": round(score, 4), **found}
-        )
+    results, with_thumbnails, thumbnails = {}, [], []
+    for clip in track(clips, "reading the clips" if len(clips) > MANY_CLIPS else "", len(clips)):
+        file = arrays.reading(quality / clip["clip"] / "quality.zip")
+        results[clip["clip"]] = file.attributes
+        if "thumbnails" in file:  # a project keeps the results of an older release until it is updated
+            with_thumbnails.append(clip)
+            thumbnails.append(file["thumbnails"][0])
+    originals = lookalikes.originals(with_thumbnails, thumbnails)
+    rows = [_row(clip, results[clip["clip"]], originals.get(clip["clip"], {}), limits) for clip in clips]
     table = pd.json_normalize(rows, sep="_").rename(columns=lambda name: name.removesuffix("_value"))
     frames = [f"{flaw.key}_frame" for flaw in FLAWS if flaw.key in table]
     table = table.astype(dict.fromkeys(frames, "Int64"))  # integers, even if some clips have no value
     return table.sort_values(["score", "clip"], ascending=[False, True], ignore_index=True)
 
 
+def _row(clip: Row, result: dict[str, Any], original: Row, limits: dict[str, float | None]) -> Row:
+    """Returns a row of `rank`. `result`: the attributes of quality.zip. `original`: empty if the clip is no copy."""
+    findings, flat_maps = result["findings"], result.get("flat_maps", [])
+    scores = [finding["value"] / limit for name, finding in findings.items() if (limit := limits[name])]
+    if flat_maps:
+        scores.append(FLAT_MAP)
+    of_maps = max(scores, default=0.0)
+    if original:
+        scores.append(COPY if original["split"] == clip["split"] else COPY_OF_TEST)
+    return {
+        **{name: clip[name] for name in ("clip", "split", "num_frames")},
+        "score": round(max(scores, default=0.0), 4),
+        "score_of_maps": round(of_maps, 4),
+        **findings,
+        "flat_maps": ", ".join(flat_maps),
+        "copy_of": original.get("clip", ""),
+        "copy_of_split": original.get("split", ""),
+        "panels": result.get("panels", []),
+    }
+
+
+def _card(row: Row, flaws: list[Flaw], limits: dict[str, float | None]) -> dict[str, Any]:
+    """Returns what quality_page.js shows of a clip. `row` has the columns of both the manifest and `rank`."""
+    above = [flaw for flaw in flaws if (limit := limits[flaw.key]) and row[flaw.key] > limit]
+    problems = {flaw.name: flaw.number(row[flaw.key]) for flaw in above}
+    if row["flat_maps"]:
+        problems["Nearly one level"] = row["flat_maps"]
+    if row["copy_of"]:
+        is_leak = row["copy_of_split"] != row["split"]
+        problems["Looks like a test clip" if is_leak else "Looks like another video"] = row["copy_of"]
+    return {
+        "name": row["clip"],
+        "sequence": row["sequence"],
+        "split": row["split"],
+        "frames": f"{row['first_frame']} to {row['first_frame'] + row['num_frames'] - 1}",
+        "score": row["score"],
+        "problems": [{"kind": kind, "text": f"{kind}: {text}"} for kind, text in problems.items()],
+        "has_preview": bool(row["panels"]),
+        "ratio": round(max(1, len(row["panels"])) * row["width"] / row["height"], 3),
+    }
+
+
 def to_exclude(ranked: pd.DataFrame) -> list[str]:
     """Returns the clips with a score above 1, but none of a split if these are more than half of its clips."""
     above = ranked["score"] > 1
     return sorted(ranked[above & (above.groupby(ranked["split"]).transform("mean") <= 0.5)]["clip"])
-
-
-def _save_maps(maps: Maps, clips: Path, media: Path, p: params.QualityPage) -> list[str]:
-    """Saves a frame of some clips beside the maps that the model gets.
-
-    Returns the names of the clips, which include the last one.
-    """
-    names = [row["clip"] for row in manifest.clips(clips)]
-    chosen = [names[i] for i in np.linspace(len(names) - 1, 0, min(p.clips, len(names)), dtype=int)]
-    for clip in chosen:
-        found = maps.of(clip)
-        used = found.usable_frames(len(found)) or range(1)
-        t = used[len(used) // 2]
-        rgb = arrays.reading(clips / clip / "frames.zip")["rgb"][t]
-        visualize.save(media / f"{clip}.maps.png", visualize.side_by_side([rgb, found.picture(t)]))
-    return chosen
 
 
 def _save_pictures(
@@ -203,11 +240,7 @@ def _save_pictures(
         ranked[ranked[key] > 0].sort_values([key, "clip"], ascending=[False, True]).head(p.clips).to_dict("records")
     ):
         clip, frame = row["clip"], int(row[f"{key}_frame"])
-        files = {
-            modality: arrays.reading(folder / clip / f"{modality}.zip")
-            for modality, folder in folders.items()
-            if folder
-        }
+        files = {modality: arrays.reading(folder / clip / f"{modality}.zip") for modality, folder in folders.items()}
         pictures = flaw.draw(files, frame)
         height, width = files["frames"]["rgb"].shape[1:3]
         size = (p.picture_width, max(1, round(height * p.picture_width / width)))

@@ -10,7 +10,7 @@ from pathlib import Path
 from pipeline import paths
 from pipeline.dataset.export import diffusion, exact, flat_controls, nvidia
 from pipeline.dataset.export.clips import Export, clips_of
-from pipeline.dataset.finished import Finished, Version
+from pipeline.dataset.finished import Finished, Version, about_page
 from pipeline.errors import InputError
 from pipeline.io import outputs
 from pipeline.params.file import load
@@ -31,7 +31,8 @@ def run(
         raise InputError("--control only works with --for")
     if skeleton == "dwpose" and not (videos or trainer == "diffusion"):
         raise InputError("--skeleton only works with --for diffusion or --videos: other layouts have the keypoints")
-    if trainer and any((place / paths.ORIGIN).is_file() for place in (paths.DATA / dataset, Path(dataset))):
+    is_fetched = any((place / paths.ORIGIN).is_file() for place in (paths.DATA / dataset, Path(dataset)))
+    if trainer and is_fetched:
         finished, workers = Finished.open(dataset), None
     else:
         all_params = load(paths.PARAMS)
@@ -61,3 +62,5 @@ def run(
         version.require_same(finished.maps)
         outputs.require_new_folder("FOLDER", folder)  # it may have been made since
     print(*lines, sep="\n")
+    if not is_fetched:
+        print(about_page(dataset))

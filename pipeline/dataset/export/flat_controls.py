@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 import numpy as np
 
 from pipeline import params
+from pipeline.conditions.condition import Condition
 from pipeline.conditions.extra import Extra
 from pipeline.dataset.export.clips import Clip
 from pipeline.errors import some_names
@@ -22,6 +23,11 @@ def is_nearly_one_level(pictures: Sequence[Picture], share: float = FLAT_DEPTH) 
     return bool((np.abs(levels - np.median(levels)) < SIMILAR_LEVELS).mean() >= share)
 
 
+def is_flat(kind: Condition, pictures: Sequence[Picture]) -> bool:
+    """Returns whether these pictures of a map show almost nothing."""
+    return is_nearly_one_level(pictures, FLAT_DEPTH if isinstance(kind, Extra) and _is_depth(kind) else 1.0)
+
+
 def warnings(clips: Sequence[Clip]) -> Iterator[str]:
     """Yields a line for each extra map and cause. Looks at three frames of each clip."""
     flat: dict[tuple[str, str], list[str]] = {}
@@ -29,8 +35,7 @@ def warnings(clips: Sequence[Clip]) -> Iterator[str]:
         times = [clip.times[0], clip.times[len(clip.times) // 2], clip.times[-1]]
         for name, kind in clip.extra_maps.items():
             values = kind.read(clip.maps.files()[name], times)
-            share = FLAT_DEPTH if _is_depth(kind) else 1.0
-            if is_nearly_one_level([kind.draw(one)[0] for one in values], share):
+            if is_flat(kind, [kind.draw(one)[0] for one in values]):
                 flat.setdefault((name, _remedy(kind, values, clip)), []).append(clip.name)
     for (name, remedy), names in flat.items():
         yield f"warning: the {name} control is nearly one level in {some_names(names)}: {remedy}."

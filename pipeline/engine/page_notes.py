@@ -1,0 +1,34 @@
+"""Writes what the quality page shows outside of its key: captions, source files, and the clips that are excluded."""
+
+import json
+from contextlib import suppress
+from pathlib import Path
+
+from pipeline import params
+from pipeline.clips import raw_files
+from pipeline.clips.sources import Item, items_of
+from pipeline.errors import InputError
+from pipeline.io import captions, manifest, outputs
+
+FILE = "notes.js"
+"""A page that is opened from the disk may load scripts, but no JSON."""
+
+
+def write(page: Path, clips: Path, dataset: str, entry: params.Entry) -> None:
+    """Takes the outputs of the stages `quality_page` and `clips`."""
+    texts, files = captions.read(clips), {}
+    with suppress(InputError, OSError):  # a clone may have the clips without their footage
+        items = items_of(entry.source, sorted(row["path"] for row in raw_files.last_scan(dataset)))
+        files = {item.name: _source(item) for item in items if item.files}
+    notes = {
+        "captions": {row["clip"]: captions.of_clip(texts, row) for row in manifest.clips(clips) if texts},
+        "files": files,
+        "excluded": entry.dataset.exclude,
+    }
+    with outputs.replacing(page / FILE) as new:
+        new.write_text(f"window.notes = {json.dumps(notes)};\n")
+
+
+def _source(item: Item) -> str:
+    """Returns the video, or the folder of the images."""
+    return item.files[0] if len(item.files) == 1 else f"{item.files[0].rpartition('/')[0] or '.'}/"

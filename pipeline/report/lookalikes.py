@@ -1,0 +1,58 @@
+"""Finds clips that show the footage of another video, also if it was scaled, brightened or encoded again."""
+
+from collections.abc import Sequence
+
+import numpy as np
+from jaxtyping import Float32, UInt8
+from scipy.fft import dctn
+from scipy.spatial import KDTree
+
+from pipeline.io.manifest import Row
+
+SAME = 0.98
+"""Two frames show the same if the details of their thumbnails correlate this much."""
+LEAST_CONTRAST = 2.0
+"""In levels of 255. Frames whose details have a lower standard deviation look alike by chance."""
+COARSE = 2
+"""So many of the lowest frequencies along each axis are no details: most streets have a bright sky above a dark road.
+"""
+SEARCHED, NEIGHBOURS = 4, 16
+"""The nearest frames are searched in so many frequencies along each axis, and so many are then compared in full."""
+
+
+def originals(clips: Sequence[Row], thumbnails: Sequence[UInt8[np.ndarray, "n side side"]]) -> dict[str, Row]:
+    """Returns the clip that each copy repeats. Takes rows of the manifest, and the thumbnails of each.
+
+    Of two such clips, the copy is the one for training, or else the later one. So leaving out all copies keeps one.
+    """
+    if not clips:
+        return {}
+    owners = np.repeat(np.arange(len(clips)), [len(own) for own in thumbnails])
+    details, has_contrast = _details(np.concatenate(thumbnails))
+    owners, details = owners[has_contrast], details[has_contrast]
+    if len(details) < 2:
+        return {}
+    searched = details[:, :SEARCHED, :SEARCHED].reshape(len(details), -1)
+    reach = (2 - 2 * SAME) ** 0.5  # the distance of two unit vectors with that correlation
+    _, nearest = KDTree(searched).query(searched, min(NEIGHBOURS, len(details)), distance_upper_bound=reach, eps=1)
+    found: dict[str, Row] = {}
+    for frame, rank in np.argwhere(nearest < len(details)):
+        other = nearest[frame, rank]
+        pair = (clips[n] for n in sorted(owners[[frame, other]]))
+        original, copy = sorted(pair, key=lambda clip: clip["split"] != "test")
+        if original["sequence"] == copy["sequence"] or np.vdot(details[frame], details[other]) < SAME:
+            continue
+        if copy["clip"] not in found or original["split"] != copy["split"]:
+            found[copy["clip"]] = original
+    return found
+
+
+def _details(thumbnails: UInt8[np.ndarray, "n side side"]) -> tuple[Float32[np.ndarray, "n side side"], np.ndarray]:
+    """Returns the cosine transform of each thumbnail without its coarse part, with a norm of 1.
+
+    Also returns whether it has enough contrast.
+    """
+    frequencies = dctn(thumbnails.astype(np.float32), axes=(1, 2), norm="ortho")
+    frequencies[:, :COARSE, :COARSE] = 0
+    norms = np.linalg.norm(frequencies, axis=(1, 2))
+    return frequencies / norms.clip(1e-6)[:, None, None], norms >= LEAST_CONTRAST * thumbnails.shape[1]
