@@ -29,7 +29,7 @@ def given(entry: params.Entry, files: Sequence[str]) -> Given:
 def require_given(found: Given, name: str, sequence: str) -> GivenMap:
     if (name, sequence) not in found:
         raise InputError(
-            f"extra_maps.{name}.backend is given, but {sequence} has no such map of its own: "
+            f"extra_maps.{name}.backend is given, but {sequence} is footage and has no such map of its own: "
             "add its files, check the patterns in source.footage and source.maps, or choose another back-end"
         )
     return found[name, sequence]

@@ -22,7 +22,7 @@ from pipeline.io.path_forms import without_ending
 from pipeline.progress import notice_all
 
 FOOTAGE, LEFT_OUT, UNUSED = "footage", "footage that is left out", "not used"
-MOST_LINES = {UNUSED: 6}
+MOST_LINES = {FOOTAGE: 5, UNUSED: 6}
 """Other roles have up to three lines."""
 
 TABLES = (*LISTS, ".tsv", ".parquet", ".xlsx", ".xls", ".ods", ".list", ".seqmap")
@@ -48,7 +48,7 @@ def show(entry: params.Entry, items: Sequence[Item], files: Sequence[str], *, wi
     roles = roles_of(entry, source, items, files)
     names = _names(source, [*roles.get(FOOTAGE, ()), *roles.get(LEFT_OUT, ())])
     rows = [
-        (pattern, f"{len(group):,}", role)
+        (group[0] if len(group) == 1 and role in (LEFT_OUT, UNUSED) else pattern, f"{len(group):,}", role)
         for role, own in roles.items()
         for pattern, group in path_forms.at_most(path_forms.forms(own, names), MOST_LINES.get(role, 3)).items()
     ]
@@ -57,12 +57,13 @@ def show(entry: params.Entry, items: Sequence[Item], files: Sequence[str], *, wi
     for pattern, count, role in rows:
         print(f"  {pattern:{widths[0]}}  {count:>{widths[1]}}  {role}")
     if with_options:
-        _show_twins(roles)
+        _show_twins(source, roles)
     notice_all(_unread_splits(source, roles.get(UNUSED, []), files))
 
 
-def _show_twins(roles: Roles) -> None:
-    footage = [file for file in (*roles.get(FOOTAGE, ()), *roles.get(LEFT_OUT, ())) if file.lower().endswith(VIDEOS)]
+def _show_twins(source: Source, roles: Roles) -> None:
+    left_out = roles.get(LEFT_OUT, []) if source.sequences else []  # --quick uses only a few of each group
+    footage = [file for file in (*roles.get(FOOTAGE, ()), *left_out) if file.lower().endswith(VIDEOS)]
     unused = [file for file in roles.get(UNUSED, ()) if file.lower().endswith(VIDEOS)]
     if options := _twin_options(footage):
         print("warning: these groups of videos have the same names, and all of them are footage now.")
@@ -77,14 +78,19 @@ def warnings(source: params.Source, items: Sequence[Item], files: Iterable[str])
     """Yields warnings for a run about videos that the patterns may not have foreseen."""
     if not isinstance(source, params.VideoFiles) or not source.footage:
         return
-    if len(source.footage) == 1 and (twins := _twin_options(item.files[0] for item in items)):
+    footage = [item.files[0] for item in items]
+    if source.footage == [f"{patterns.NAME}.*"] and (twins := _twin_options(footage)):
         yield (
             f"warning: {' and '.join(twins)} have the same names, and all are footage: "
             "list the right ones in source.footage, and maps in source.maps"
         )
     videos = [file for file in files if file.lower().endswith(VIDEOS) and not file.startswith("/")]
     known = [pattern.removeprefix("!") for pattern in chain(source.footage, *source.maps.values())]
-    if others := sorted(set(videos) - patterns.maps_among(videos, known).keys()):
+    others = sorted(set(videos) - patterns.maps_among(videos, known).keys())
+    if others:  # the twins of the footage were there when it was chosen
+        groups = path_forms.twins({without_ending(file) for file in (*footage, *others)})
+        others = [file for file in others if not any(without_ending(file) in group for group in groups.values())]
+    if others:
         yield f"These videos are not used, because no pattern in source.footage has them: {some_names(others, 3)}"
 
 
@@ -131,10 +137,13 @@ def _all_footage(source: Source, files: list[str]) -> Iterator[str]:
 
 def _names(source: Source, footage: list[str]) -> set[str]:
     """Returns what {name} stands for."""
+    videos = {without_ending(file) for file in footage if file.lower().endswith(VIDEOS)}
+    if groups := path_forms.twins(videos):
+        return set(patterns.footage_among(videos, list(groups)).values())
     if source.footage:
         return set(patterns.footage_among(footage, source.footage).values())
-    if isinstance(source, params.VideoFiles):
-        return set(map(without_ending, footage))
+    if videos:
+        return videos
     return {subfolder(folder, source.frames) or "" for folder in {file.rpartition("/")[0] for file in footage}}
 
 
@@ -145,7 +154,7 @@ def _twin_options(videos: Iterable[str]) -> dict[str, str]:
     if any(map(WORD.search, groups)):  # train/ and test/ may be numbered alike
         return {}
     example = {kind: file_of[next(iter(group))] for kind, group in groups.items()}
-    file_like = {kind + PurePosixPath(file).suffix: file for kind, file in example.items()}
+    file_like = {kind + PurePosixPath(file).suffix.lower(): file for kind, file in example.items()}
     options = {}
     for pattern in file_like:
         also = [

@@ -15,14 +15,9 @@ SEPARATOR = "[-_. ]"
 WORD = re.compile(r"[^-_. /]+")
 NUMBER = re.compile(r"\d+")
 
-KINDS = (
-    rf".+({SEPARATOR}[^-_. /]+)",
-    rf".+((?:{SEPARATOR}[^-_. /]+){{2}})",
-    r"(?:.+/)?([^/]+/)[^/]+",
-    r"([^/]+/).+",
-    rf"(?:.+/)?([^-_. /]+{SEPARATOR})[^/]+",
-    r".+(/[^/]+)",
-)
+SUFFIXES = (rf".+({SEPARATOR}[^-_. /]+)", rf".+((?:{SEPARATOR}[^-_. /]+){{2}})")
+FOLDERS = (r"(?:.+/)?([^/]+/)[^/]+", r"([^/]+/).+")
+OTHER_PLACES = (rf"(?:.+/)?([^-_. /]+{SEPARATOR})[^/]+", r".+(/[^/]+)")
 """Where a path may say its kind: in its last word or two, its last or first folder, its first word, or its last part.
 """
 MOST_KINDS = 6
@@ -37,7 +32,7 @@ def forms(files: Iterable[str], names: Iterable[str]) -> dict[str, list[str]]:
     for path, group in _with_frames(files, parts):
         stem, ending = splitext(comparable(path))  # pathlib is too slow for a million files
         pattern = "/".join(map(with_name, stem.split("/")))
-        groups.setdefault(re.sub(r"(\{name\}/)+(?=\{name\})", "", pattern) + ending, []).extend(group)
+        groups.setdefault(re.sub(r"(\{name\}/)+(?=\{name\})", "", pattern) + ending.lower(), []).extend(group)
     return groups
 
 
@@ -59,15 +54,27 @@ def twins(paths: Collection[str]) -> dict[str, dict[str, str]]:
 
     Takes paths without endings. Returns the pattern of each group, and the name of each of its paths.
     """
-    for n, kind in enumerate(KINDS):
-        groups = _by_kind(paths, re.compile(kind))
-        names = {name for group in groups.values() for name in group.values()}
-        is_convincing = len(names) > 1 or n < 4  # my_dog and your_dog, or two files in a folder, are chance
-        are_complete = all(2 * len(group) > len(names) for group in groups.values())
-        are_most = 2 * sum(map(len, groups.values())) > len(paths)
-        if 1 < len(groups) <= MOST_KINDS and is_convincing and are_complete and are_most:
+    for kind in SUFFIXES:
+        if groups := _complete_groups(paths, kind, least_names=1):
             return groups
-    return {}
+    candidates = [_complete_groups(paths, kind, least_names=1) for kind in FOLDERS]
+    # With one name, my_dog and your_dog, or any two files in a folder, would be groups.
+    candidates += [_complete_groups(paths, kind, least_names=2) for kind in OTHER_PLACES]
+    return max(candidates, key=_likelihood)
+
+
+def _complete_groups(paths: Collection[str], kind: str, *, least_names: int) -> dict[str, dict[str, str]]:
+    """Returns the groups if they are few, each has most of the names, and they have a third of the paths."""
+    groups = _by_kind(paths, re.compile(kind))
+    names = {name for group in groups.values() for name in group.values()}
+    are_complete = all(2 * len(group) > len(names) >= least_names for group in groups.values())
+    are_many = 3 * sum(map(len, groups.values())) > len(paths)
+    return groups if 1 < len(groups) <= MOST_KINDS and are_complete and are_many else {}
+
+
+def _likelihood(groups: dict[str, dict[str, str]]) -> tuple[int, bool, int]:
+    """Orders the ways to read scene1/left, scene1/right, ...: kinds cover all paths, have no numbers, and are few."""
+    return sum(map(len, groups.values())), not any(map(NUMBER.search, groups)), -len(groups)
 
 
 def without_ending(file: str) -> str:

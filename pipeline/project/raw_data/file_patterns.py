@@ -38,9 +38,11 @@ def allowed_files(root: Path, files: list[str], choices: Choices) -> list[str]:
     footage = patterns.footage_among(pictures, choices.footage, choices.maps)
     for word, own in choices.maps.items():
         for pattern in own:
-            if not patterns.maps_among(readable, [pattern], choices.footage):
-                others = [file for file in readable if file not in footage]
-                raise _no_match(root, f"--map {shlex.quote(f'{word}={pattern}')}", "map", others, footage.values())
+            names = set(patterns.maps_among(readable, [pattern], choices.footage).values())
+            if not names or (footage and names.isdisjoint(footage.values())):
+                option, others = f"--map {shlex.quote(f'{word}={pattern}')}", [f for f in readable if f not in footage]
+                kind = "map with the {name} of any footage" if names else "map"
+                raise _no_match(root, option, kind, others, footage.values())
     if not choices.footage:
         return without_maps(files, choices)
     if not footage:
@@ -185,8 +187,14 @@ def _place(file: str, *, is_whole: bool) -> str:
 
 def _of_footage(used: list[str], allowed: list[str], names: set[str], of_maps: dict[str, list[str]]) -> list[str]:
     """Returns patterns for any ending, so that files of another format can be added later."""
-    forms = [f"{without_ending(form)}.*" for form in _forms(used, names)] if names else []
-    wanted = list(dict.fromkeys(form for form in forms if NAME in form or len(forms) == 1))
+    forms = path_forms.forms(used, names) if names else {}
+    wanted, taken = list[str](), set[str]()
+    for form in sorted(forms, key=lambda form: (-len(forms[form]), len(form))):
+        pattern, own = f"{without_ending(form)}.*", set(patterns.footage_among(forms[form], [form]).values())
+        # `dog copy.mp4` beside dog.mp4 needs a name of its own
+        if (NAME in form or len(forms) == 1) and taken.isdisjoint(own) and pattern not in wanted:
+            wanted.append(pattern)
+            taken |= own
     if len(patterns.footage_among(used, wanted)) < len(used):
         wanted.append(f"{NAME}.*")
     unwanted = patterns.footage_among(allowed, wanted, of_maps).keys() - set(used)

@@ -29,6 +29,8 @@ def settings(
 ) -> dict[str, dict[str, Any]]:
     """Returns `extra_maps` for the maps `beside` the footage. The generator sees only the map that is the task."""
     maps: dict[str, dict[str, Any]] = {}
+    if task == "depth" and choices.maps and "depth" not in choices.maps:
+        notice("warning: no --map is called depth, so a model computes the depth")
     for word, found in beside.items():
         try:
             _require_usable(items, root, found)
@@ -58,7 +60,9 @@ def settings(
 def _require_usable(items: Sequence[Item], root: Path, found: dict[str, list[str]]) -> None:
     preflight.require_in_project(["extra_maps"])
     if without := [item.name for item in items if item.name not in found]:
-        raise InputError(f"there are none for {some_names(without)}: add them, or move this footage away")
+        raise InputError(
+            f"there are none for {some_names(without)}: add them, or choose the footage with --footage PATTERN"
+        )
     opened = [item for item in items if "single_pass" not in item.parameters]  # of the others, only headers are read
     for item in track(opened, "checking the maps" if len(opened) > 1 else "", len(opened)):
         given_maps.paired(item, root, found[item.name])

@@ -5,6 +5,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from pipeline.conditions.maps import Maps
 from pipeline.dataset import quality
 from pipeline.io import arrays
 
@@ -38,18 +39,22 @@ class Clip:
         flow = np.zeros((FRAMES, HEIGHT, WIDTH, 2), np.float16)
         flow[..., 0] = 1
         files = {
-            "frames": ({"rgb": np.repeat(self.label[..., None] * np.uint8(20), 3, axis=3)}, {}),
+            "frames": (
+                {"rgb": np.repeat(self.label[..., None] * np.uint8(20), 3, axis=3)},
+                {"frames_per_second": "4/1"},
+            ),
             "optical_flow": ({"optical_flow_1": flow, "confidence_1": self.confidence}, {}),
             "segmentation": ({"label": self.label}, {"palette": PALETTE}),
             "instances": ({"instance": self.instance}, {}),
-            "edges": ({"edge": np.zeros((FRAMES, HEIGHT, WIDTH, 1), np.uint8)}, self.lost),
+            "edges": ({"edge": 255 * self.instance.astype(np.uint8)[..., None]}, self.lost),
         }
         folders = {stage: root / stage / name for stage in (*files, "quality")}
         for folder in folders.values():
             folder.mkdir(parents=True)
         for stage, (values, attributes) in files.items():
             arrays.write(folders[stage] / f"{stage}.zip", attributes, **values)
-        quality.run_clip(clips=folders.pop("frames"), out=folders.pop("quality"), **folders, pose=None, made_by={})
+        clips, flow, out = (folders.pop(stage) for stage in ("frames", "optical_flow", "quality"))
+        quality.run_clip(clips, Maps(**folders), flow, out, made_by={})
         return arrays.reading(root / "quality" / name / "quality.zip").attributes["findings"]
 
 

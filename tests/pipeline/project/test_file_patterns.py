@@ -111,6 +111,7 @@ def test_guessed_patterns_also_pair_files_that_are_added_later(footage, depth, s
         ("a_src b_src a_vis b_vis", ["{name}_src", "{name}_vis"]),
         ("a a_side_view", ["{name}", "{name}_side_view"]),
         ("x/left/1 x/left/2 x/right/1 x/right/2", ["{name}/left/{name}", "{name}/right/{name}"]),
+        ("s1/left s1/right s2/left s2/right", ["{name}/left", "{name}/right"]),
         ("a_1 a_2 b_3 b_4", []),
         ("cats/a cats/b dogs/c dogs/d", []),
         (" ".join(f"class{c}/{n}" for c in "abcdefg" for n in range(9)), []),
@@ -178,6 +179,13 @@ def test_names_divide_one_folder_into_sequences():
     assert paired(entry) == {f"{name}_0.png": {"depth": f"z_{name}.npy"} for name in ("walk", "ride")}
 
 
+def test_a_copy_beside_footage_with_maps_is_left_out(capsys):
+    videos("dog", "dog_depth", "cat", "cat_depth")
+    Path("raw/dog copy.mp4").write_bytes(Path("raw/dog.mp4").read_bytes())
+    assert paired(new(f"--task depth {OPTIONS}"))["dog.mp4"] == {"depth": "dog_depth.mp4"}
+    assert "dog copy.mp4      1  footage that is left out" in capsys.readouterr().out
+
+
 def test_a_map_alone_gives_the_pattern_of_the_footage():
     videos("a_camera", "a_z")
     entry = new(f"--task depth {OPTIONS} --map depth={{name}}_z.mp4")
@@ -189,6 +197,10 @@ def test_a_map_alone_gives_the_pattern_of_the_footage():
     [
         ("--footage {name}_rgb.mp4", r"matches no video or image in raw; .*'{name}_src.mp4' \(2\), '{name}_vis.mp4' "),
         ("--footage {name}_src.mp4 --map depth={name}.npz", r"matches no map in raw; .* '{name}_vis.mp4' \(2\)$"),
+        (
+            "--footage {name}_src.mp4 --map depth={name}is.mp4",
+            "no map with the {name} of any footage.*'{name}_vis.mp4'",
+        ),
         ("--footage {video}.mp4", "{video} is unknown"),
         ("--map {name}.npz", "write the name of the map and its pattern"),
         ("--footage *_src.mp4 --map depth=*_vis.mp4", "a_src.mp4 and b_src.mp4 have the same {name}"),

@@ -13,6 +13,7 @@ from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.errors import InputError
 from pipeline.io import manifest, video
+from tests.conftest import change_params
 from tests.pipeline.dataset.test_export import build
 from tests.pipeline.project.streets import frame
 from tests.pipeline.project.test_folder_layout import empty_project, new  # noqa: F401
@@ -54,6 +55,7 @@ def test_a_table_gives_captions_and_controls_but_a_stored_entry_only_gets_notice
     assert roles(printed.out)["metadata.csv"] == (1, "captions")
     assert "the depth maps are not used: there are none for b" in printed.err
 
+    change_params(paths.PARAMS, {"datasets": {"x": {"source": {"maps": None}}}})
     build("x", {"source": {"footage": [], "maps": {}, "caption_tables": False}})
     assert captions() == {"a": "", "a_depth": "", "b": "corrected", "c": ""}
     printed = capsys.readouterr().err

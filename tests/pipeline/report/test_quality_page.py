@@ -1,4 +1,5 @@
 import re
+import shlex
 from pathlib import Path
 
 import numpy as np
@@ -8,11 +9,15 @@ from PIL import Image
 from ruamel.yaml import YAML
 
 from pipeline import params, paths
+from pipeline.__main__ import main
 from pipeline.conditions.maps import Maps
-from pipeline.io import arrays
-from pipeline.report import quality_page
+from pipeline.io import arrays, video
+from pipeline.report import lookalikes, quality_page
+from tests.conftest import change_params
 from tests.pipeline.dataset.mapped_clips import HEIGHT, WIDTH, MappedClips
 from tests.pipeline.dataset.test_quality import Clip
+from tests.pipeline.io.video.test_stored import pan
+from tests.pipeline.project.test_for_diffusion import write
 from tests.pipeline.report.test_report import Page
 
 LIMITS = {"unsure_flow": 0.5, "label_flicker": 0.05, "object_breaks": 10.0, "lost_faces": 0.2, "lost_people": 0.2}
@@ -30,7 +35,8 @@ def page(tmp_path_factory) -> Path:
     clips["123_000"].lost = {"missing": [6]}
     for name, clip in clips.items():
         clip.measure(root, name)
-    rows = [{"clip": name, "key": "k", "item_key": "i", "split": "train", "num_frames": 8} for name in clips]
+    row = {"key": "k", "item_key": "i", "split": "train", "sequence": "a", "first_frame": 0, "num_frames": 8}
+    rows = [{"clip": name, **row, "width": 60, "height": 40} for name in clips]
     pd.DataFrame(rows).to_csv(paths.manifest(root / "frames"), index=False)
     (root / "page").mkdir()
     stages = {"optical_flow": root / "optical_flow", "quality": root / "quality"}
@@ -67,11 +73,65 @@ def test_the_page_lists_clips_above_a_limit_and_shows_the_worst_frames(page):
     assert marked[1, 5, :3].tolist() == list(quality_page.RED) != marked[15, 5, :3].tolist()
 
 
-def test_the_page_shows_the_maps_of_the_first_and_the_last_clip(page):
-    assert {path.name for path in (page / "media").glob("*.maps.png")} == {"flickers.maps.png", "good.maps.png"}
-    picture = np.asarray(Image.open(page / "media" / "good.maps.png"))
-    sky, road = picture[1, 64 + 5, :3], picture[-1, 64 + 5, :3]
-    assert (picture.shape, sky.tolist(), road.tolist()) == ((40, 124, 4), [0, 90, 90], [90, 90, 90])
+def test_each_clip_has_a_video_of_its_frames_beside_each_map(page):
+    assert len(list((page / "media").glob("*.mp4"))) == 4
+    frames = np.stack(list(video.frames(page / "media" / "good.mp4"))).astype(int)
+    rgb, labels, edges = np.split(frames, 3, axis=2)
+    assert rgb.shape == (8, 40, 60, 3)
+    np.testing.assert_allclose(labels[0, [2, -2], 5], [[0, 90, 90], [90, 90, 90]], atol=8)
+    np.testing.assert_allclose(edges.mean(axis=-1) > 128, Clip().instance, atol=0)
+
+
+def test_copies_are_found_although_they_are_changed_and_the_test_clip_stays():
+    chance = np.random.default_rng(0)
+    shots = chance.integers(40, 200, (40, 8, 24, 24)).astype(np.uint8)
+    shots[3] = shots[7, ::-1] * 0.8 + 20 + chance.normal(0, 2, shots[3].shape)
+    shots[11], shots[21], shots[30:32] = shots[10], shots[20], 0  # of the same video; of another; black
+    clips = [
+        {"clip": str(n), "sequence": 10 if n == 11 else n, "split": "test" if n == 7 else "train"} for n in range(40)
+    ]
+    assert {copy: row["clip"] for copy, row in lookalikes.originals(clips, list(shots)).items()} == {
+        "3": "7",
+        "21": "20",
+    }
+
+
+def run(capsys, *arguments):
+    """Returns what `vid2vid run x` prints."""
+    main(["run", "x", *arguments])
+    return "".join(capsys.readouterr())
+
+
+@pytest.mark.browser
+def test_a_data_set_without_optical_flow_is_reviewed_in_a_browser(chromium, capsys, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    for seed, name in enumerate(["a", "b", "c"]):
+        write(name, pan(5, seed=seed))
+        depth = np.tile(np.linspace(8, 2, 48, dtype=np.float32)[:, None], (5, 1, 96))
+        np.save(f"raw/{name}_depth.npy", np.full_like(depth, 3) if name == "c" else depth)
+    Path("raw/a.txt").write_text("</script><b>a")
+    main(shlex.split("new raw --name x --task edges --for diffusion --size 96x48 --clip-frames 5"))
+    assert run(capsys, "--stage", "dataset").endswith("vid2vid run x --stage quality_page\n")
+    assert "quality@x: 3 computed" in run(capsys, "--stage", "quality_page")
+    tab, address = chromium.new_page(), Path("reports/x.quality/index.html").absolute().as_uri()
+    assert address in run(capsys, "--stage", "dataset")
+
+    tab.goto(address)
+    tab.wait_for_function("() => [...document.querySelectorAll('video')].filter(v => v.videoWidth === 288).length == 3")
+    flat, uncaptioned, good = tab.locator(".clip").all_inner_texts()
+    assert "Nearly one level: depth" in flat and "c.mp4" in flat
+    assert "No caption" in uncaptioned and "</script><b>a" in good
+    tab.locator(".clip").nth(1).click()
+    assert tab.inner_text("#line") == 'exclude: ["b_000000", "c_000000"]'
+
+    Path("raw/b.txt").write_text("added")
+    change_params(paths.PARAMS, {"datasets": {"x": {"dataset": {"exclude": ["a_000000"]}}}})
+    assert "quality_page@x: 0 computed" in run(capsys, "--stage", "quality_page")
+    tab.reload()
+    assert "added" in tab.inner_text("#cards") and tab.inner_text("#line") == 'exclude: ["a_000000", "c_000000"]'
+    write("d", pan(5, seed=3))
+    np.save("raw/d_depth.npy", depth)
+    assert "quality@x: 1 computed, 3 reused" in run(capsys, "--stage", "quality_page")
 
 
 def test_pictures_of_poses_show_body_surface_and_keypoints(tmp_path):
@@ -110,5 +170,5 @@ def test_a_browser_opens_the_page_with_all_pictures(page, chromium):
     tab.goto((page / "index.html").as_uri())
     tab.evaluate("() => { for (const image of document.images) image.loading = 'eager'; }")
     tab.wait_for_function("() => [...document.images].every(image => image.complete && image.naturalWidth > 0)")
-    assert tab.locator("img").count() == 7
+    assert tab.locator("img").count() == 5
     assert tab.evaluate("document.documentElement.scrollWidth") <= 390
