@@ -62,7 +62,9 @@ def measured(videos: list[Path], many: int) -> Rows:
     ffmpeg = sum(cost(*FFMPEG, "-i", video, "-vf", SAME_FRAMES, *ENCODER, "out.mp4").seconds for video in videos)
     made += cut("mine").seconds
     yield row("CPU time of `new` and `clips`, against ffmpeg", made, ffmpeg, "s", "2")
-    command("run", "mine", "--stage", "dataset")
+    made += command("run", "mine", "--stage", "dataset").seconds
+    page = command("run", "mine", "--stage", "quality_page").seconds
+    yield row("`quality_page`, against the data set with edges", page, made, "s", "0.2")
     exported = command("export-dataset", "mine", "export", "--for", "diffusion").seconds
     yield row("`export-dataset` with edges, against ffmpeg", exported, ffmpeg, "s", "1")
     yield from against_lossless()
@@ -127,14 +129,11 @@ def tenfold(video: Path) -> Rows:
 
 
 def put(videos: list[Path], count: int, folder: str) -> None:
-    """Fills a new folder with this many of the videos. Repeated ones are hard links."""
+    """Fills a new folder with this many of the videos. Each gets its own padding, or copies would count once."""
     Path(folder).mkdir()
     for number, video in zip(range(count), cycle(videos)):
-        file = Path(folder, f"{number}.mp4")
-        if number < len(videos):
-            shutil.copyfile(video, file)
-        else:
-            file.hardlink_to(file.with_stem(str(number % len(videos))))
+        free_box = (8 + number).to_bytes(4, "big") + b"free" + bytes(number)
+        Path(folder, f"{number}.mp4").write_bytes(video.read_bytes() + free_box)
 
 
 def set_in_params(place: list[str], **settings: object) -> None:

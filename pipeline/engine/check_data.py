@@ -30,7 +30,6 @@ def run(dataset: str, backends: bool = False) -> int:
     hashes = {row["path"]: row["sha256"] for row in scanned}
     with_copies = items_of(entry.source, sorted(sizes))
     items = duplicates.find(dataset, entry.source, with_copies, hashes).used
-    file_roles.show(entry, items, sorted(sizes))
     root = raw_files.root(params.raw_path(entry.source) or Path())
     used = {file for item in items for file in item.all_files}
     names = {item.name for item in items}
@@ -48,6 +47,7 @@ def run(dataset: str, backends: bool = False) -> int:
         print(problem)
     if len(problems) > SHOWN:
         print(f"and {len(problems) - SHOWN} more")
+    file_roles.show(entry, items, sorted(sizes))
     print(
         f"{len(items)} {'sequence' if len(items) == 1 else 'sequences'}"
         + f", from {len(used)} of {len(sizes)} files" * bool(sizes)

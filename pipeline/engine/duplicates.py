@@ -36,7 +36,7 @@ class Duplicates:
 
 
 def find(dataset: str, source: params.Source, items: Sequence[Item], hashes: Mapping[str, str] | None) -> Duplicates:
-    """Finds the copies among the items.
+    """Finds the copies among the items. They stay if nothing else is for training.
 
     `hashes`: the sha256 of each raw file. With None, it reads those files that have the size of another.
     """
@@ -53,7 +53,10 @@ def find(dataset: str, source: params.Source, items: Sequence[Item], hashes: Map
             originals |= {item.name: best.name for item in group if item is not best}
     if not source.reading:
         return Duplicates([*items], originals, are_left_out=False)
-    return Duplicates([item for item in items if item.name not in originals], originals, are_left_out=True)
+    used = [item for item in items if item.name not in originals]
+    if all(item.parameters["test_frames"] == "all" for item in used):  # split_leaks.py warns of these copies
+        return Duplicates([*items], {}, are_left_out=False)
+    return Duplicates(used, originals, are_left_out=True)
 
 
 def _alike(items: Sequence[Item], of_file: Callable[[str], Hashable]) -> list[list[Item]]:

@@ -142,7 +142,7 @@ def _names(source: Source, footage: list[str]) -> set[str]:
         return set(patterns.footage_among(videos, list(groups)).values())
     if source.footage:
         return set(patterns.footage_among(footage, source.footage).values())
-    if videos:
+    if isinstance(source, params.VideoFiles):
         return videos
     return {subfolder(folder, source.frames) or "" for folder in {file.rpartition("/")[0] for file in footage}}
 

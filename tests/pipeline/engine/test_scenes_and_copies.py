@@ -115,10 +115,12 @@ def test_copies_count_once_and_a_further_one_changes_no_key(raw, capsys):
     assert "left out: a = c, b = c" in capsys.readouterr().out
 
     change(source={"test_videos": ["b.mp4"]})
-    assert run_clips() == {"b"}
+    assert run_clips() == {"a", "b", "c"}  # or nothing would be left for training
+    write_video(raw / "d.mp4", 31)
+    assert run_clips() == {"b", "d"}
 
     change(source={"reading": 0})
-    assert run_clips() == {"a", "b", "c"} and not manifest.left_out(CLIPS)
+    assert run_clips() == {"a", "b", "c", "d"} and not manifest.left_out(CLIPS)
     assert "are all used: a = b, c = b" in capsys.readouterr().err
 
 

@@ -51,6 +51,8 @@ def write(pattern: str, draw, numbers: Iterable[int] = range(20)) -> None:
         path = Path(pattern.format(t))
         path.parent.mkdir(parents=True, exist_ok=True)
         Image.fromarray(draw(t)).save(path)
+        with path.open("ab") as file:  # readers ignore it, and no sequence is a copy of another
+            file.write(path.as_posix().encode())
 
 
 def read(name: str = "x") -> dict[str, list[SourceFrame]]:

@@ -362,11 +362,8 @@ def test_folders_of_videos_give_the_split_and_copies_are_named(options, capsys):
     write_videos("Training/a.mp4", "Validation/b.mp4")
     new(options)
     assert splits() == {"Training-a": "train", "Validation-b": "test"}
-    assert "Training-a = Validation-b" in capsys.readouterr().err
-    change_params(paths.PARAMS, {"datasets": {"x": {"source": {"reading": 0}}}})
-    main(["check", "x"])
-    assert "Validation/b.mp4 is tested on, but Training/a.mp4 has the same footage" in capsys.readouterr().out
-    older = {"source": {"sequences": None, "test_frames": 10}, "clips": {"frames": 20}}
+    assert "Validation/b.mp4 is tested on, but Training/a.mp4 has the same footage" in capsys.readouterr().err
+    older = {"source": {"reading": 0, "sequences": None, "test_frames": 10}, "clips": {"frames": 20}}
     change_params(paths.PARAMS, {"datasets": {"x": older}})
     main(["check", "x"])
     assert "x trains on Validation-b of the published split val" in capsys.readouterr().out
@@ -398,7 +395,6 @@ def test_quick_neither_reads_nor_hashes_the_sequences_that_it_leaves_out(monkeyp
     for number in range(9):
         write(f"raw/{number}/{{}}.jpg", frame, range(70 if number == 4 else 20))
     Image.new("RGB", (9, 9)).save("raw/0/5.jpg")  # reading it would fail
-    Path("raw/7/0.jpg").write_bytes(Path("raw/7/1.jpg").read_bytes() + b"\0")  # or it would be a copy of 2
     new("--task edges --quick")
     assert "6 left out, because of --quick: 0, 1, 3 and 3 more" in capsys.readouterr().out
     assert {file[0] for file, sha256 in raw_files.read(paths.files_table("x")).items() if sha256} == {*"247/"}

@@ -99,7 +99,8 @@ def test_copies_are_found_although_they_are_changed_and_the_test_clip_stays():
 def run(capsys, *arguments):
     """Returns what `vid2vid run x` prints."""
     main(["run", "x", *arguments])
-    return "".join(capsys.readouterr())
+    printed = capsys.readouterr()
+    return printed.err + printed.out
 
 
 @pytest.mark.browser
@@ -110,14 +111,14 @@ def test_a_data_set_without_optical_flow_is_reviewed_in_a_browser(chromium, caps
         depth = np.tile(np.linspace(8, 2, 48, dtype=np.float32)[:, None], (5, 1, 96))
         np.save(f"raw/{name}_depth.npy", np.full_like(depth, 3) if name == "c" else depth)
     Path("raw/a.txt").write_text("</script><b>a")
-    main(shlex.split("new raw --name x --task edges --for diffusion --size 96x48 --clip-frames 5"))
+    main(shlex.split("new raw --name x --task depth --for diffusion --size 96x48 --clip-frames 5"))
     assert run(capsys, "--stage", "dataset").endswith("vid2vid run x --stage quality_page\n")
     assert "quality@x: 3 computed" in run(capsys, "--stage", "quality_page")
     tab, address = chromium.new_page(), Path("reports/x.quality/index.html").absolute().as_uri()
     assert address in run(capsys, "--stage", "dataset")
 
     tab.goto(address)
-    tab.wait_for_function("() => [...document.querySelectorAll('video')].filter(v => v.videoWidth === 288).length == 3")
+    tab.wait_for_function("() => [...document.querySelectorAll('video')].filter(v => v.videoWidth === 192).length == 3")
     flat, uncaptioned, good = tab.locator(".clip").all_inner_texts()
     assert "Nearly one level: depth" in flat and "c.mp4" in flat
     assert "No caption" in uncaptioned and "</script><b>a" in good
