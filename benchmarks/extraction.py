@@ -2,10 +2,12 @@
 
 edges          68 landmarks found by `face_sketch`, compared with those that people marked in COCO-WholeBody
 optical_flow   mean end-point error in pixels, compared with assuming no motion
+pose           people whom the pose back-ends find, in footage that also shows animals and things
 segmentation   mean IoU of the default segmentation model, trained on CamVid and on the built-in street
 
 FOLDER holds photos and videos with their true landmarks, optical flow and labels (`frames`, `flow_gt`, `seg_gt`), and
-the weights of small networks (`weights`).
+the weights of small networks (`weights`). For poses, it has shots of DAVIS (`things`) and of people (`clips/person`).
+The default is the folder `data` in SHARED_DIR.
 """
 
 import argparse
@@ -25,6 +27,7 @@ import numpy as np
 from jaxtyping import Bool, Float32, UInt8
 from ruamel.yaml import YAML
 
+from benchmarks import poses
 from benchmarks.measure import PARAMS, print_table
 from pipeline import paths
 from pipeline.clips import face_mesh, face_tracking, raw_files
@@ -42,11 +45,16 @@ FRAMES = 12
 
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.extraction", description=__doc__)
-    parser.add_argument("modality", choices=["edges", "optical_flow", "segmentation"])
-    parser.add_argument("--data", metavar="FOLDER", type=Path, required=True)
+    parser.add_argument("modality", choices=["edges", "optical_flow", "pose", "segmentation"])
+    shared = os.environ.get("SHARED_DIR")
+    parser.add_argument(
+        "--data", metavar="FOLDER", type=Path, default=shared and Path(shared, "data"), required=not shared
+    )
     arguments = parser.parse_args()
     if arguments.modality == "edges":
         print_table(["photo", "distance of the eyes", "mean error / distance of the eyes"], edges(arguments.data))
+    elif arguments.modality == "pose":
+        print_table(["", *poses.BACKENDS], poses.rows(arguments.data))
     elif arguments.modality == "segmentation":
         print_table(["data set", "mean IoU"], segmentation(arguments.data))
     else:

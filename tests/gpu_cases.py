@@ -308,6 +308,16 @@ CASES = {
         },
         prepare=untrained("masks.pth", maskrcnn),
     ),
+    "people": Case(
+        ["pose"],
+        {
+            **FOOTAGE,
+            "source": {**FOOTAGE["source"], "path": "walk.mp4"},
+            **{stage: {"backend": None} for stage in ("segmentation", "instances")},
+            "pose": {"backend": "detr_mediapipe"},
+        },
+        prepare=walk_video,
+    ),
     "keypoints": Case(
         ["pose"],
         {

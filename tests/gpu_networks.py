@@ -23,6 +23,8 @@ from pipeline.conditions.maps import MapKind
 from pipeline.conditions.pose import Pose
 from pipeline.evaluation import perceptual_distance, video_fid
 from pipeline.extraction.backends.optical_flow import ptlflow
+from pipeline.extraction.backends.pose import detr_mediapipe
+from pipeline.extraction.segmenter import outlines
 from pipeline.extraction.segmenter.network import Segmenter
 from pipeline.io import palettes
 from pipeline.tables.methods import METHODS
@@ -47,6 +49,8 @@ def parts(entry: params.Entry, phases: list[int]) -> Iterator[tuple[str, Callabl
     if entry.optical_flow.backend == "ptlflow":
         ptlflow.import_ptlflow()  # not on FakeGpu, because its modules compute values
         yield "optical_flow", partial(_measure_flow, entry)
+    if entry.pose.backend:
+        yield "pose", partial(_find_people, entry)
     for phase in phases or demanding_phases(entry.train):
         yield f"train {phase}", partial(train, entry, entry.train, phase)
     if (image := entry.train_image_generator).enabled:
@@ -125,6 +129,14 @@ def _measure_flow(entry: params.Entry) -> None:
     with mock.patch.multiple(ptlflow, **WITHOUT_FILE), mock.patch("torchmetrics.metric.deepcopy", lambda value: value):
         measure = ptlflow.build(device="cuda", **entry.optical_flow.options)
     measure(_frames(entry, 2), _frames(entry, 2))
+
+
+def _find_people(entry: params.Entry) -> None:
+    """Runs the detector of `detr_mediapipe`, whatever the back-end of the entry is."""
+    with mock.patch.object(outlines, "_trained", lambda network, config, _, device: network(config).to(device).eval()):
+        detr = outlines.load_detr("cuda")
+    with mock.patch.object(detr_mediapipe, "_detr", lambda device: detr):
+        detr_mediapipe.person_boxes(_frames(entry, 1)[0], "cuda")
 
 
 def _synthesize(entry: params.Entry) -> None:

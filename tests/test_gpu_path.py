@@ -97,7 +97,7 @@ def test_no_small_step_waits_for_the_gpu_or_breaks_a_limit():
     [
         ("cityscapes", ["segmentation_model", "segmentation", "optical_flow", "synthesize", "evaluate"], 19),
         ("cityscapes", ["-1", "train_image_generator"], 23),
-        ("dance", ["0", "-1", "synthesize"], 22),
+        ("dance", ["0", "-1", "pose", "synthesize"], 22),
     ],
 )
 def test_the_networks_of_the_paper_fit_a_gpu_at_their_true_sizes(entry, parts, largest):

@@ -66,7 +66,7 @@ class People:
         found = [network("person_points").points(rgb, region, values=5) for region in _regions(rgb, self._last)]
         found = [(points, score) for points, score in found if score >= MIN_SCORE]
         self._last = [Square.between(points[HIPS, :2], points[CIRCLE, :2], BODY_MARGIN) for points, _ in found]
-        return [(_keypoints(rgb, points, self._outside), score) for points, score in found]
+        return [(all_keypoints(rgb, points, self._outside), score) for points, score in found]
 
 
 def _regions(rgb: UInt8[np.ndarray, "h w 3"], last: list[Square]) -> list[Square]:
@@ -91,11 +91,12 @@ def _regions(rgb: UInt8[np.ndarray, "h w 3"], last: list[Square]) -> list[Square
     return regions
 
 
-def _keypoints(
+def all_keypoints(
     rgb: UInt8[np.ndarray, "h w 3"], points: Float32[np.ndarray, "39 5"], outside: float
 ) -> Float32[np.ndarray, "137 3"]:
-    """`points` have x, y, depth, and logits of being visible and of being inside the frame.
+    """Converts the points of a body to our order, and adds those of hands and face.
 
+    `points` have x, y, depth, and logits of being visible and of being inside the frame.
     `outside`: the score if they are not.
     """
     inside = 1 / (1 + np.exp(-points[:, 4].clip(-50, 50)))

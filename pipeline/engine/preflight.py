@@ -55,6 +55,7 @@ def check_stages(stages: set[str], dataset: str, all_params: Params, *, knows_ta
                 notice("\n  ".join([f"later stages of {dataset} will need:", *lines]))
     if "clips" in stages:
         _say_what_is_slow(dataset, all_params, trains="train" in stages or not knows_targets)
+    _suggest_detector(stages, dataset, all_params.entry(dataset))
 
 
 def require(stages: Collection[str], dataset: str, all_params: Params) -> None:
@@ -78,6 +79,19 @@ def _say_what_is_slow(dataset: str, all_params: Params, *, trains: bool) -> None
         notice(f"the frames of {dataset} need a GPU, but machine.device in {paths.PARAMS} is cpu: set it to cuda")
     if trains:
         training_processes("train", dataset, all_params)
+
+
+def _suggest_detector(stages: set[str], dataset: str, entry: params.Entry) -> None:
+    """Names the settings with which MediaPipe searches whole frames on its own."""
+    used = {"pose.backend": entry.pose.backend} if "pose" in stages else {}
+    if "evaluate" in stages and "pck" in entry.evaluate.metrics and entry.task == "maps":
+        used["evaluate.pck_backend"] = entry.evaluate.pck_backend
+    for setting, backend in used.items():
+        if backend == "mediapipe":
+            notice(
+                f"datasets.{dataset}.{setting} is mediapipe, which also takes animals and things for people: "
+                "detr_mediapipe finds only people. If you change it, this stage and all later ones run again"
+            )
 
 
 def needs(stages: set[str], dataset: str, all_params: Params) -> list[str]:
@@ -157,6 +171,8 @@ def _unnamed_weights(dataset: str, all_params: Params, stages: set[str]) -> Iter
         patterns += constant(module, "WEIGHTS", ())
     if stages & {"evaluate", "tables"}:
         patterns += [metric.weights for metric in entry.evaluate.asked()]
+        if "pck" in entry.evaluate.metrics:
+            patterns += constant(backends.built_in()[f"pose_{entry.evaluate.pck_backend}"], "WEIGHTS", ())
     for pattern in patterns:
         yield from fnmatch.filter(weights.table(), pattern)
 

@@ -1,5 +1,7 @@
 """Does a video follow its maps? Labels, edges and poses are found again in its frames."""
 
+from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -9,13 +11,13 @@ from jaxtyping import Float32
 from scipy.optimize import linear_sum_assignment
 
 from pipeline.errors import InputError
-from pipeline.evaluation.real_clips import Comparison, Samples, Scores, TrueLabels
+from pipeline.evaluation.real_clips import Comparison, ReadFrame, Samples, Scores, TrueLabels
 from pipeline.extraction.backends.edges import canny
 from pipeline.extraction.segmenter.iou import confusion, mean_iou
 from pipeline.extraction.segmenter.network import Segmenter
 from pipeline.io import arrays
 from pipeline.io.images.pixels import resized
-from pipeline.io.keypoints import COCO_BODY
+from pipeline.io.keypoints import COCO_BODY, POINTS
 from pipeline.io.palettes import Palette
 from pipeline.params.metrics import BY_KEY, REAL
 from pipeline.weights import load_once
@@ -49,18 +51,24 @@ def _f1(right: int, drawn: int, found: int, wanted: int) -> float | None:
 
 def pck(c: Comparison) -> Samples:
     """A sample is a person in a real frame."""
-    from pipeline.clips.body_tracking import People  # slow to import
-
-    trackers = {method: People() for method in c.videos}
+    found = {method: _keypoints(c, video) for method, video in c.videos.items()}
     samples: Samples = {method: [] for method in c.videos}
-    for t in c.times("poses"):
-        bodies = {}
-        for method, video in c.videos.items():
-            found = [points[list(COCO_BODY)] for points, _ in trackers[method].find(video(t))]
-            bodies[method] = np.array(found, np.float32).reshape(-1, len(COCO_BODY), 3)
+    for _ in c.times("poses"):
+        bodies = {method: next(of_video) for method, of_video in found.items()}
         for method, own in bodies.items():
             samples[method] += correct_keypoints(bodies[REAL], own)
     return samples
+
+
+def _keypoints(c: Comparison, video: ReadFrame) -> Iterator[Bodies]:
+    """Yields the people in each frame, as `evaluate.pck_backend` finds them."""
+    from pipeline.extraction.backends.pose import detr_mediapipe, mediapipe  # slow to import
+
+    frames = map(video, range(len(c.clip.times)))
+    in_shot = mediapipe.in_shot if c.p.pck_backend == "mediapipe" else partial(detr_mediapipe.in_shot, device=c.device)
+    for people in in_shot(frames):
+        keypoints = np.array([person.keypoints for person in people], np.float32).reshape(-1, POINTS, 3)
+        yield keypoints[:, list(COCO_BODY)]
 
 
 def correct_keypoints(real: Bodies, fake: Bodies) -> list[list[int]]:

@@ -135,6 +135,8 @@ def _record(metric: Metric, samples: int, clips: list[RealClip], p: params.Evalu
         return {}
     sizes = sorted({"{1}x{0}".format(*clip.rgb(0).shape) for clip in clips})
     record = {**metric.recorded, "size": some_names(sizes), "samples": samples}
+    if metric.key == "pck" and p.pck_backend == "detr_mediapipe":
+        record["network"] = f"DETR and {record['network']}"
     if samples < metric.enough:
         record["warning"] = (
             f"{metric.key} has only {samples} samples, but needs {metric.enough} to be reliable: use more footage"

@@ -41,7 +41,8 @@ def settings(
                 {"generator": {"foreground": True, "warping": False}},
                 {"methods": ["vid2vid", "pix2pix_hd", "covst"]},
             )
-            return {**no_labels, "pose": {"backend": "mediapipe"}, "train": train, "tables": tables}
+            poses = {"pose": {"backend": "detr_mediapipe"}, "evaluate": {"pck_backend": "detr_mediapipe"}}
+            return {**no_labels, **poses, "train": train, "tables": tables}
         case "depth":
             return {**no_labels, "extra_maps": {"depth": {"backend": "transformers", "options": {"smooth": True}}}}
         case "edges":

@@ -35,6 +35,7 @@ def run(name: str, path: Path, *, mask: Path | None = None, **options: Any) -> N
             notice(
                 f"A cut-out person takes no given maps, so {', '.join(maps)} is not used: --size keeps whole frames."
             )
+        del draft.sections["evaluate"]  # MediaPipe alone finds the poses of a cut-out person, and so scores them
         draft.sections |= {
             "clips": {"width": width, "height": height},
             # a frame without the person is an empty screen, so it must get no pose

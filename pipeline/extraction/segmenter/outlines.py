@@ -20,6 +20,9 @@ from torch.nn import functional as F
 from pipeline import weights
 from pipeline.extraction.segmenter.network import normalised
 
+NAMES = torchvision.models.detection.FasterRCNN_ResNet50_FPN_Weights.COCO_V1.meta["categories"]
+"""The classes of DETR, by their number."""
+
 DETR_SIDE = 480
 """The shorter side of the frames that DETR sees."""
 
@@ -58,14 +61,13 @@ class Outlines:
 
 class OutlineFinder:
     def __init__(self, device: str) -> None:
-        from transformers import DetrConfig, DetrForObjectDetection, Sam2Config, Sam2Model  # takes seconds
+        from transformers import Sam2Config, Sam2Model  # takes seconds
 
         self.device = device
-        self.names = torchvision.models.detection.FasterRCNN_ResNet50_FPN_Weights.COCO_V1.meta["categories"]
-        detr, sam = DetrConfig(num_labels=len(self.names), use_pretrained_backbone=False), Sam2Config()
+        sam = Sam2Config()
         sam.prompt_encoder_config.image_size = SAM_SIDE
         sam.vision_config.backbone_feature_sizes = [[SAM_SIDE // stride] * 2 for stride in (4, 8, 16)]
-        self.detr = _trained(DetrForObjectDetection, detr, "detr-resnet-50", device)
+        self.detr = load_detr(device)
         self.sam = _trained(Sam2Model, sam, "sam2.1-hiera-tiny", device)
 
     @torch.inference_mode()
@@ -85,9 +87,7 @@ class OutlineFinder:
             return []
         boxes = torchvision.ops.box_convert(detected.pred_boxes[:, kept], "cxcywh", "xyxy") * SAM_SIDE
         found = self.sam(image_embeddings=embeddings, input_boxes=boxes, multimask_output=False)
-        return list(
-            map(Segment, [self.names[n] for n in kind[kept]], score[kept].tolist(), _masks(found.pred_masks, size))
-        )
+        return list(map(Segment, [NAMES[n] for n in kind[kept]], score[kept].tolist(), _masks(found.pred_masks, size)))
 
     def _regions(self, embeddings: list[Tensor], size: Sequence[int]) -> list[Bool[np.ndarray, "h w"]]:
         places = (torch.arange(POINTS, device=self.device) + 0.5) * SAM_SIDE / POINTS
@@ -98,6 +98,14 @@ class OutlineFinder:
             if mask.any() and all((mask & better).sum() < OVERLAP * (mask | better).sum() for better in regions):
                 regions.append(mask)
         return regions
+
+
+def load_detr(device: str) -> Any:
+    """Loads DETR with its trained weights."""
+    from transformers import DetrConfig, DetrForObjectDetection  # takes seconds
+
+    config = DetrConfig(num_labels=len(NAMES), use_pretrained_backbone=False)
+    return _trained(DetrForObjectDetection, config, "detr-resnet-50", device)
 
 
 def _trained(network: Any, config: Any, name: str, device: str) -> Any:

@@ -20,6 +20,17 @@ def refusal(dataset: str, changes: dict, stage: str = "clips") -> str:
     return str(refused.value)
 
 
+@pytest.mark.parametrize("backend", ["mediapipe", "detr_mediapipe"])
+@pytest.mark.parametrize(("stage", "setting"), [("pose", "backend"), ("evaluate", "pck_backend")])
+def test_poses_need_detr_or_get_a_notice(stage, setting, backend, capsys, monkeypatch):
+    monkeypatch.setattr(preflight.weights, "path_of", lambda name: None)
+    all_params = changed({"datasets.smoke.evaluate.metrics": ["pck"], f"datasets.smoke.{stage}.{setting}": backend})
+    preflight.check_stages({stage}, "smoke", all_params)
+    has_notice = f"datasets.smoke.{stage}.{setting} is mediapipe" in capsys.readouterr().err
+    needs_detr = "detr-resnet-50" in preflight.names_of_weights("smoke", all_params, [stage])
+    assert (has_notice, needs_detr) == (backend == "mediapipe", backend == "detr_mediapipe")
+
+
 @pytest.mark.parametrize("dataset", ["sample-street", "smoke"])
 def test_built_in_data_sets_can_run(dataset):
     preflight.check(STAGES["clips"], dataset, changed({}))

@@ -88,6 +88,7 @@ def test_the_size_follows_most_footage_and_only_poses_are_made():
     entry = load(paths.PARAMS).entry("x")
     assert (entry.clips.width, entry.clips.height, entry.clips.frames) == (480, 832, 81)
     assert (entry.source.frames_per_second, entry.optical_flow.backend, entry.pose.skeleton) == (16, None, "dwpose")
+    assert entry.pose.backend == entry.evaluate.pck_backend == "detr_mediapipe"
 
 
 def test_the_printed_command_makes_a_data_set_of_the_other_videos(capsys):

@@ -1,5 +1,10 @@
 """Keypoints of body, hands and face by MediaPipe's networks."""
 
+from collections.abc import Iterable, Iterator
+
+import numpy as np
+from jaxtyping import UInt8
+
 from pipeline.clips.body_tracking import People
 from pipeline.extraction.backends.pose import Person, Poses
 
@@ -13,3 +18,10 @@ def build() -> Poses:
         True,
         surface=False,
     )
+
+
+def in_shot(frames: Iterable[UInt8[np.ndarray, "h w 3"]]) -> Iterator[list[Person]]:
+    """Yields the people in each frame of a shot."""
+    poses = build()
+    for rgb in frames:
+        yield from poses.find(rgb[None])

@@ -144,7 +144,7 @@ def test_optical_flow(backend, clip, raft_weights):
 @pytest.mark.slow
 @pytest.mark.parametrize("backend", of("pose"))
 def test_pose(backend, clip, weights, monkeypatch):
-    """The frames do not show a real person, so `mediapipe` finds none."""
+    """The frames do not show a real person, so MediaPipe finds none."""
     options: dict[str, dict[str, Any]] = {
         "openpose": {"folder_weights": str(weights / "openpose")},
         "torchvision_keypoints": {"weights": str(weights / "keypoints.pth"), "min_score": 0.0, "shortest_side": 16},
@@ -164,7 +164,7 @@ def test_pose(backend, clip, weights, monkeypatch):
     if "keypoints" in result:
         keypoints = result["keypoints"][:]
         assert (keypoints.shape, keypoints.dtype) == ((LENGTH, 2, 137, 3), np.float32)
-        assert keypoints[0, 0].any() == (backend != "mediapipe") and not keypoints[keypoints[..., 2] == 0].any()
+        assert keypoints[0, 0].any() == ("mediapipe" not in backend) and not keypoints[keypoints[..., 2] == 0].any()
     if "iuv" in result:
         iuv, person = result["iuv"][:], result["person"][:]
         assert (iuv.shape, iuv.dtype, person.dtype) == ((LENGTH, *SIZE, 3), np.uint8, np.uint8)
