@@ -2,7 +2,7 @@
 
 import json
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import partial
 from itertools import islice
@@ -12,13 +12,16 @@ import numpy as np
 from jaxtyping import Bool, Float32, UInt8
 
 from pipeline.evaluation.map_scores import correct_keypoints
-from pipeline.extraction.backends.pose import detr_mediapipe, mediapipe
+from pipeline.extraction.backends.pose import Person, detr_mediapipe, mediapipe
 from pipeline.io import video
 from pipeline.io.images import read_frames
 from pipeline.io.keypoints import BODY, COCO_BODY, NECK, POINTS
 from pipeline.progress import track
 
-BACKENDS = {"mediapipe": mediapipe.in_shot, "detr_mediapipe": partial(detr_mediapipe.in_shot, device="cpu")}
+BACKENDS: dict[str, Callable[..., Iterator[list[Person]]]] = {
+    "mediapipe": mediapipe.in_shot,
+    "detr_mediapipe": partial(detr_mediapipe.in_shot, device="cpu"),
+}
 
 WITHOUT_PEOPLE = "blackswan", "camel", "car-shadow", "dog", "drift-straight", "libby"
 RIDERS = "horsejump-high", "scooter-black"

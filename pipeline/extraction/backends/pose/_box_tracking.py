@@ -184,7 +184,7 @@ def _first_regions(rgb: Frame, box: Corners) -> Iterator[Square]:
         yield Square(x, y, BODY_MARGIN * _side(box), roll)
     left, top, right, bottom = np.ceil(box).astype(int).clip(0)
     crop = rgb[top:bottom, left:right]
-    offset = np.float32([left, top])
+    offset = np.array([left, top], np.float32)
     for _, _, hips, circle, *_ in DETECTOR.detect(crop)[:1] if crop.size else []:
         yield Square.between(hips + offset, circle + offset, BODY_MARGIN)
 

@@ -52,4 +52,4 @@ def person_boxes(rgb: UInt8[np.ndarray, "h w 3"], device: str) -> Float32[np.nda
     detected = _detr(device)(F.interpolate(normalised(rgb[None], device), size, mode="bicubic", antialias=True))
     corners = box_convert(detected.pred_boxes[0], "cxcywh", "xyxy").cpu().numpy()
     scores = detected.logits[0].softmax(dim=-1)[:, outlines.NAMES.index("person")].cpu().numpy()
-    return np.column_stack([corners * np.float32([width, height, width, height]), scores])
+    return np.column_stack([corners * np.array([width, height] * 2, np.float32), scores])
