@@ -180,6 +180,7 @@ stages:
       cmd: python -m flows.stage pose --dataset ${key}
       deps:
       - data/${key}/clips/manifest.csv
+      - models
       - pipeline/applications.py
       - pipeline/clips
       - pipeline/errors.py

@@ -132,7 +132,8 @@ class MapModel(Model):
         """Writes `frames.zip` and `video.mp4`, of the longest run of frames without a missing face or person."""
         require_suitable(clip.maps, self.generator, str(clip.folder))
         frames = clip.maps.usable_frames(len(clip.maps))
-        if not frames:
+        if not frames:  # the data set leaves the clip out, but a result without this file counts as incomplete
+            arrays.write(out / "frames.zip", made_by)
             return
         first = frames[: self.generator.network.past_frames]
         made = self._generate_clip(clip, frames, self._first_frames(clip, first, p))
