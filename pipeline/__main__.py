@@ -359,10 +359,8 @@ def _add_videos(commands: Any) -> None:
     predict.add_argument("--out", type=Path, required=True, help="mp4 file to write")
 
     score = _add(commands, "score", "pipeline.report.score_videos:run", "compare videos with the real ones")
-    score.add_argument("real", type=Path, help="a video, a folder of videos, or a folder with the images of a video")
-    score.add_argument(
-        "fake", type=Path, help="the same with generated frames; in folders, files with the same name are compared"
-    )
+    score.add_argument("real", type=Path, help="a video, an animation or a folder of images, or a folder of these")
+    score.add_argument("fake", type=Path, help="the same with generated frames; videos are paired by their names")
     score.add_argument(
         "--out", type=Path, metavar="FOLDER", help="also write metrics.json and a web page with the videos"
     )
@@ -371,6 +369,22 @@ def _add_videos(commands: Any) -> None:
     )
     score.add_argument(
         "--metrics", default="", metavar="NAMES", help="further scores, such as ssim,lpips,fvd,edge_f1,pck"
+    )
+    score.add_argument(
+        "--only", default="", metavar="NAMES", help="compute just these scores, such as ssim,psnr or fvd"
+    )
+    score.add_argument(
+        "--unpaired", action="store_true", help="compare two sets, whatever their names; for fvd and --fid"
+    )
+    pairing = score.add_argument_group("pairing", "`score` stops if frames fit clearly better in another way.")
+    pairing.add_argument(
+        "--pair-by", metavar="RULE", help="number, time, length, name, or a step: 2 = every second real frame"
+    )
+    pairing.add_argument(
+        "--offset", type=float, metavar="N", help="the real frame that the first fake frame belongs to"
+    )
+    pairing.add_argument(
+        "--fit", choices=["crop", "squeeze", "middle", "corner"], help="how the fake frames got their shape"
     )
 
     grid = _add(commands, "grid", "pipeline.report.grid:run", "show videos side by side, in one video or GIF")

@@ -80,7 +80,7 @@ def of_frames(c: Comparison) -> Scores:
         for method, frames in recent.items():
             values[method, "squared_error"].append(squared_error(real, frames[-1].rgb))
             values[method, "energy"].append(frames[-1].energy)
-            if t > 0:
+            if t > 0 and c.needs("own_flicker"):
                 values[method, "own_flicker"].append(own_flicker(frames[-1].small, frames[-2].small))
         if clip.optical_flow and t >= stride:
             pairs = [(frames[-1].rgb, frames[0].rgb) for frames in recent.values()]

@@ -3,6 +3,7 @@
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
+from math import prod
 from pathlib import Path
 from typing import Any, ClassVar, NamedTuple, TypeVar
 
@@ -13,6 +14,7 @@ from pipeline import params
 from pipeline.errors import InputError
 from pipeline.io import arrays
 from pipeline.io.split_table import read_index
+from pipeline.params.metrics import REAL
 from pipeline.progress import track
 
 T = TypeVar("T")
@@ -49,6 +51,12 @@ class RealClip:
         """Opens the file only when it is needed, because the number of open files is limited."""
         return arrays.reading(self.folder / "frames.zip")
 
+    @property
+    def size(self) -> tuple[int, int]:
+        """Width and height."""
+        height, width, _ = self.rgb(0).shape
+        return width, height
+
     def rgb(self, t: int) -> UInt8[np.ndarray, "h w 3"]:
         """Returns a real frame. 0 is the first scored frame."""
         return self.frames["rgb"][self.times[t]]
@@ -83,6 +91,11 @@ class Comparison:
     p: params.Evaluate
     device: str
     labels: TrueLabels | None = None
+    only: Sequence[str] = ()
+    """If it has keys, functions may skip all other scores, and those of the real video against itself."""
+
+    def needs(self, key: str) -> bool:
+        return not self.only or key in self.only
 
     @cached_property
     def videos(self) -> Mapping[str, ReadFrame]:
@@ -90,7 +103,7 @@ class Comparison:
 
     def track(self, items: Sequence[T], title: str) -> Iterator[T]:
         """Shows the progress if the clip is large."""
-        is_slow = self.clip.rgb(0).size * len(self.clip.times) > SLOW_CLIP
+        is_slow = 3 * prod(self.clip.size) * len(self.clip.times) > SLOW_CLIP
         return track(items, f"{title} of {self.clip.name}" if is_slow else "", len(items))
 
     def times(self, title: str) -> Iterator[int]:
@@ -98,11 +111,12 @@ class Comparison:
 
     def mean_of_frames(self, key: str, compare: Callable[[np.ndarray, np.ndarray], Any]) -> Scores:
         """`compare` takes a real frame and a generated one."""
+        videos = {method: video for method, video in self.videos.items() if method != REAL or not self.only}
         values = []
         for t in self.times(key):
             real = self.clip.rgb(t)
-            values.append([compare(real, video(t)) for video in self.videos.values()])
-        return {method: {key: float(mean)} for method, mean in zip(self.videos, np.mean(values, axis=0), strict=True)}
+            values.append([compare(real, video(t)) for video in videos.values()])
+        return {method: {key: float(mean)} for method, mean in zip(videos, np.mean(values, axis=0), strict=True)}
 
 
 def real_clips(clips: Path, optical_flow: Path | None, dataset: Path, synthesize: Path) -> list[RealClip]:

@@ -1,8 +1,10 @@
 """Computes the scores of pipeline/params/metrics.py, for the stages evaluate and tables, and for `vid2vid score`."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
+from itertools import chain, product
+from math import prod
 from pkgutil import resolve_name
 from typing import Any
 
@@ -30,7 +32,7 @@ def one_by_one(title: str, calls: Mapping[str, Callable[[], Any]], pixels: int) 
 
 
 def pixels_of(clips: list[RealClip]) -> int:
-    return clips[0].rgb(0).size // 3 * sum(len(clip.times) for clip in clips)
+    return prod(clips[0].size) * sum(len(clip.times) for clip in clips)
 
 
 def score(
@@ -42,17 +44,21 @@ def score(
     with_fid: bool = False,
     labels: TrueLabels | None = None,
     for_clips: ForClips = one_by_one,
+    only: Sequence[str] = (),
 ) -> dict[str, Any]:
     """Returns the content of metrics.json: the mean scores of each method, and the scores of each clip.
     Undefined scores are None.
 
     The video FID is computed if `with_fid` is true or the settings name a network for it.
+    With `only`, just the scores with these keys are computed.
     """
     is_on = {"always": True, "with labels": labels, "with a video network": with_fid or p.video_network}
     chosen = [metric for metric in METRICS if metric.key in p.metrics or is_on.get(metric.when)]
+    if only:
+        chosen = [metric for metric in METRICS if metric.key in only]
     for metric in chosen:
         _require_suitable(metric, clips, p)
-    comparisons = {clip.name: Comparison(clip, videos, p, device, labels) for clip in clips}
+    comparisons = {clip.name: Comparison(clip, videos, p, device, labels, only) for clip in clips}
 
     def of_each_clip(title: str, function: Callable[[Comparison], Any]) -> list[Any]:
         calls = {name: partial(_call, function, one, device=device) for name, one in comparisons.items()}
@@ -79,6 +85,33 @@ def score(
     return {**scores, "test": test, "clips": rows}
 
 
+def score_sets(
+    sets: Mapping[str, list[RealClip]], keys: Sequence[str], p: params.Evaluate, device: str
+) -> dict[str, Any]:
+    """Like `score` for videos without partners. `sets`: the videos of each method, one of which is REAL."""
+    chosen = [BY_KEY[key] for key in keys]
+    for metric, clips in product(chosen, sets.values()):
+        _require_suitable(metric, clips, p)
+    scores: dict[str, dict[str, Any]] = {method: {} for method in sets}
+    test: dict[str, Any] = {f"{method}_videos": len(clips) for method, clips in sets.items()}
+    for metric in chosen:
+        samples = {method: _samples_of(metric, clips, p, device) for method, clips in sets.items()}
+        for method in sets:
+            scores[method] |= rounded({metric.key: _imported(metric.pool)(samples[method], samples[REAL])})
+        record = _record(metric, min(map(len, samples.values())), list(chain.from_iterable(sets.values())), p)
+        record |= {f"{method}_samples": len(own) for method, own in samples.items()}
+        test |= {f"{metric.key}_{name}": value for name, value in record.items()}
+    return {**scores, "test": test, "clips": []}
+
+
+def _samples_of(metric: Metric, clips: list[RealClip], p: params.Evaluate, device: str) -> np.ndarray:
+    """Returns the samples of the clips themselves."""
+    function, samples = _imported(metric.function), list[np.ndarray]()
+    for clip in progress.track(clips, metric.key, len(clips)):
+        samples += map(np.array, function(Comparison(clip, lambda own: {REAL: own.rgb}, p, device))[REAL])
+    return np.array(samples)
+
+
 def require_weights(p: params.Evaluate) -> None:
     """Raises InputError with the names of all missing weights, except those that are downloaded on first use."""
     names = [*(metric.weights for metric in p.asked()), p.video_network.weights if p.video_network else ""]
@@ -102,7 +135,7 @@ def _require_suitable(metric: Metric, clips: list[RealClip], p: params.Evaluate)
     if metric.check:
         _imported(metric.check)(clips, p)
     for clip in clips if metric.min_side else ():
-        if min(clip.rgb(0).shape[:2]) < metric.min_side:
+        if min(clip.size) < metric.min_side:
             raise InputError(f"{clip.name}: {metric.key} needs frames of {metric.min_side} pixels a side or more")
 
 
@@ -123,7 +156,7 @@ def _rows(functions: list[str], c: Comparison) -> dict[str, Any]:
     for function in functions:
         for method, values in _imported(function)(c).items():
             assert values.keys() <= BY_KEY.keys(), f"{function} returns a score that is not in METRICS"
-            rows[method] |= rounded(values)
+            rows[method] |= rounded({key: value for key, value in values.items() if c.needs(key)})
     return {"rows": list(rows.values())}
 
 
@@ -133,7 +166,7 @@ def _record(metric: Metric, samples: int, clips: list[RealClip], p: params.Evalu
         return {"network": p.video_network.name if p.video_network else "ResNet-50", "windows": samples}
     if metric.when != "if asked":
         return {}
-    sizes = sorted({"{1}x{0}".format(*clip.rgb(0).shape) for clip in clips})
+    sizes = sorted({"{}x{}".format(*clip.size) for clip in clips})
     record = {**metric.recorded, "size": some_names(sizes), "samples": samples}
     if metric.key == "pck" and p.pck_backend == "detr_mediapipe":
         record["network"] = f"DETR and {record['network']}"

@@ -28,6 +28,8 @@ class Metric:
     pool: str = ""
     """For a score of all clips together. `function` then returns `Samples`, and this one takes all those of a method,
     and the real ones."""
+    of_sets: bool = False
+    """Whether it also compares two sets of videos that have no partners."""
     check: str = ""
     """Takes all clips and the settings before any work, and raises InputError if they do not suit the score."""
     weights: str = ""
@@ -138,6 +140,7 @@ METRICS = (  # the most important first
         "video_scores:video_fid",
         "with a video network",
         pool="video_scores:frechet",
+        of_sets=True,
         check="video_scores:check_video_fid",
     ),
     Metric(
@@ -177,6 +180,7 @@ METRICS = (  # the most important first
         "It needs hundreds. The real video has that of one half against the other.",
         "video_scores:fvd",
         pool="video_scores:frechet",
+        of_sets=True,
         check="video_scores:check_fvd",
         weights="i3d-kinetics400",
         enough=256,

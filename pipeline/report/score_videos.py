@@ -3,79 +3,181 @@
 import json
 import shlex
 import sys
-from collections.abc import Iterator
-from dataclasses import dataclass
+from collections import Counter
+from collections.abc import Callable
+from dataclasses import asdict
 from fractions import Fraction
-from itertools import zip_longest
+from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-import numpy as np
-from jaxtyping import UInt8
-from PIL import Image
-
 from pipeline import params
-from pipeline.clips.fit import scaled
-from pipeline.clips.sources import VIDEOS, short_name
-from pipeline.clips.sources.image_files import sequence
-from pipeline.errors import InputError
+from pipeline.clips.sources import short_name
+from pipeline.errors import InputError, did_you_mean, some_names
 from pipeline.evaluation.real_clips import RealClip
-from pipeline.evaluation.scoring import require_weights, score
+from pipeline.evaluation.scoring import require_weights, score, score_sets
+from pipeline.evaluation.streamed_clips import StreamedClip, reader
 from pipeline.extraction import optical_flow
-from pipeline.io import arrays, outputs, video
-from pipeline.io.images.files import IMAGES
+from pipeline.io import arrays, outputs
 from pipeline.params.file import load_or_released
-from pipeline.params.metrics import FAKE, METHOD_LABELS, METRICS, OPTIONAL, REAL
+from pipeline.params.metrics import BY_KEY, FAKE, METHOD_LABELS, METRICS, OPTIONAL, REAL
 from pipeline.progress import notice, track
-from pipeline.report import page
+from pipeline.report import page, scored_files
+from pipeline.report.frame_pairing import Fit, Pair, Pairing
+from pipeline.report.pairing_check import Chosen, checked_pairing, described
 from pipeline.report.players import Video, write_videos
-from pipeline.synthesis.map_files import sorted_files
+from pipeline.report.scored_files import ScoredVideo
 from pipeline.synthesis.standalone import prepare_torch
 
-IMAGES_PER_SECOND = "15/1"
+IMAGES_PER_SECOND = Fraction(15)
 """The page plays folders of images at this rate."""
+FOR_ONLY = [
+    *OPTIONAL,
+    "video_fid",
+    *(one.key for one in METRICS if one.when == "always" and one.key != "frechet_distance"),
+]
+"""The scores that --only may name. Only places have the Fréchet distance of single clips."""
+MANY_VIDEOS = 20
+"""With more, opening them shows its progress."""
 
-OTHER_SHAPE = 1.1
-"""Videos whose aspect ratios differ by a larger factor show different views, and nothing says which."""
-
-Frames = Iterator[UInt8[np.ndarray, "h w 3"]]
-
-
-@dataclass(frozen=True)
-class Pair:
-    """A real video, and one to compare with it."""
-
-    name: str
-    frames_per_second: str
-    real: Frames
-    fake: Frames
+Files = dict[str, list[Path]]
+"""The files of each video, by its name."""
+Paired = list[tuple[Pair, Pairing]]
 
 
 @outputs.cleaning_up()
-def run(*, real: Path, fake: Path, out: Path | None, fid: bool = False, metrics: str = "") -> None:
-    """Prints the scores. Also writes them, and a page with the videos, into the new folder `out`."""
-    all_params = load_or_released()
-    device = prepare_torch(all_params.machine, None)
-    p, report = all_params.shared(params.Evaluate), all_params.shared(params.Report)
-    p = p.model_copy(update={"metrics": params.checked_metrics([*p.metrics, *metrics.replace(",", " ").split()])})
+def run(
+    *,
+    real: Path,
+    fake: Path,
+    out: Path | None,
+    fid: bool = False,
+    metrics: str = "",
+    only: str = "",
+    unpaired: bool = False,
+    pair_by: str | None = None,
+    offset: float | None = None,
+    fit: Fit | None = None,
+) -> None:
+    """Prints the scores. Also writes them into the new folder `out`, with a page unless `only` names scores."""
+    all_params, chosen = load_or_released(), Chosen(pair_by, offset, fit)
+    p = all_params.shared(params.Evaluate)
+    asked = params.checked_metrics([*([] if only else p.metrics), *metrics.replace(",", " ").split()])
+    named = list(dict.fromkeys([*_checked_only(only), *asked, *(["video_fid"] if fid else [])]))
+    p = p.model_copy(update={"metrics": [key for key in named if key in OPTIONAL]})
     require_weights(p)
-    motion = all_params.shared(params.OpticalFlow).model_copy(update={"strides": [p.stride], "coarse_strides": []})
     if out:
         outputs.require_new_folder("--out", out)
-    pairs = open_pairs(real, fake)
+    reals, fakes = scored_files.find(real), scored_files.find(fake)
+    partners = {} if unpaired else _partners(real, fake, reals, fakes)
+    device = prepare_torch(all_params.machine, None)
     with TemporaryDirectory() as temporary:
-        folder = Path(temporary)
-        clips = [_store(pair, folder, motion, device) for pair in track(pairs, "optical flow", len(pairs))]
-        scores = score(
-            lambda clip: {FAKE: clip.synthesized(folder / FAKE), REAL: clip.rgb}, clips, p, device, with_fid=fid
-        )
+        folder, clips = Path(temporary), list[RealClip]()
+        if not partners:
+            _require_set_scores(named, real, fake, is_asked=unpaired)
+            scores = score_sets({FAKE: _as_set(fakes), REAL: _as_set(reals)}, named, p, device)
+        else:
+            paired = _paired({name: (reals[name], fakes[other]) for name, other in partners.items()}, chosen)
+            if only and "warping_error" not in named:  # it needs stored optical flow
+                scores = _score_streamed(paired, named, p, device)
+            else:
+                motion = all_params.shared(params.OpticalFlow)
+                motion = motion.model_copy(update={"strides": [p.stride], "coarse_strides": []})
+                clips = [_store(*one, folder, motion, device) for one in track(paired, "optical flow", len(paired))]
+                videos = partial(_stored_videos, folder / FAKE)
+                scores = score(videos, clips, p, device, with_fid=fid, only=named if only else ())
+            scores["pairing"] = _record_of(paired)
         if out:
             with outputs.replacing(out) as new:
-                _write_page(new, clips, folder / FAKE, scores, report, real, fake)
+                new.mkdir()
+                (new / "metrics.json").write_text(json.dumps(scores, indent=1) + "\n")
+                if clips and not only:
+                    _write_page(new, clips, folder / FAKE, scores, all_params.shared(params.Report), real, fake)
     if not sys.stdout.isatty():  # for programs
         print(json.dumps({key: values for key, values in scores.items() if key != "clips"}, indent=1))
     print(_table(scores), file=sys.stdout if sys.stdout.isatty() else sys.stderr)
+
+
+def _checked_only(text: str) -> list[str]:
+    names = text.replace(",", " ").split()
+    if unknown := [name for name in names if name not in FOR_ONLY]:
+        raise InputError(f"--only {unknown[0]}: choose from {', '.join(FOR_ONLY)}{did_you_mean(unknown[0], FOR_ONLY)}")
+    return names
+
+
+def _partners(real: Path, fake: Path, reals: Files, fakes: Files) -> dict[str, str]:
+    """Returns the name of the fake video of each real one that has a partner."""
+    if len(reals) == len(fakes) == 1:
+        return dict(zip(reals, fakes, strict=True))
+    if real.is_dir() != fake.is_dir():
+        raise InputError(f"{real} and {fake} must be two videos or two folders")
+    partners = scored_files.partners(reals, fakes)
+    if renamed := [f"{name} with {other}" for name, other in partners.items() if name != other]:
+        notice(f"the names differ by a prefix or suffix, so these are compared: {some_names(renamed, most=3)}")
+    alone = sorted((reals.keys() - partners) | (fakes.keys() - set(partners.values())))
+    if partners and alone:
+        notice(f"only one folder has {some_names(alone)}: {len(alone)} videos are not compared")
+    return partners
+
+
+def _require_set_scores(named: list[str], real: Path, fake: Path, *, is_asked: bool) -> None:
+    """Raises InputError unless some scores are named, and none needs partners."""
+    cause = (
+        "with --unpaired, videos have no partners"
+        if is_asked
+        else f"{real} and {fake} have no videos with the same name"
+    )
+    if others := [key for key in named if not BY_KEY[key].of_sets]:
+        raise InputError(f"{cause}, but {others[0]} compares each video with its own: leave it out, or name both alike")
+    if not named:
+        raise InputError(f"{cause}: name them alike, or compare the two sets with --only fvd or --fid")
+    notice(f"{cause}, so they are compared as two sets. All other scores need partners")
+
+
+def _as_set(files: Files) -> list[RealClip]:
+    clips: list[RealClip] = []
+    for name in track(files, "opening the videos" if len(files) > MANY_VIDEOS else "", len(files)):
+        video = ScoredVideo.open(files[name])
+        clips.append(StreamedClip(name, range(video.num_frames), decode=video.frames, frame_size=video.size))
+    return clips
+
+
+def _paired(files: dict[str, tuple[list[Path], list[Path]]], chosen: Chosen) -> Paired:
+    """Opens the real and the fake video of each name, and prints how their frames are paired."""
+    paired = []
+    for name in track(files, "pairing the frames", len(files)):
+        pair = Pair(name, *map(ScoredVideo.open, files[name]))
+        paired.append((pair, checked_pairing(pair, chosen)))
+    for record in _record_of(paired):
+        others = f" and {record['videos'] - 1} more" if record["videos"] > 1 else ""
+        by = record["by"] if record["by"].isalpha() else f"steps of {record['by']}"
+        notice(f"paired by {by}: {record['example']}{others}: {record['frames']}")
+    return paired
+
+
+def _record_of(paired: Paired) -> list[dict[str, Any]]:
+    """Returns an entry for each pairing, with the number of its videos, and the frames of the first of them."""
+    counts, first = Counter(pairing for _, pairing in paired), {pairing: pair for pair, pairing in reversed(paired)}
+    return [
+        asdict(pairing)
+        | {"videos": count, "example": first[pairing].name, "frames": described(first[pairing], pairing)}
+        for pairing, count in counts.items()
+    ]
+
+
+def _score_streamed(paired: Paired, only: list[str], p: params.Evaluate, device: str) -> dict[str, Any]:
+    clips: list[RealClip] = []
+    fakes = {}
+    for pair, pairing in paired:
+        times, size = range(len(pair.numbers(pairing)[0])), pair.real_size(pairing.fit)
+        clips.append(StreamedClip(pair.name, times, decode=partial(pair.real_frames, pairing), frame_size=size))
+        fakes[pair.name] = partial(pair.fake_frames, pairing)
+    return score(lambda clip: {FAKE: reader(fakes[clip.name]), REAL: clip.rgb}, clips, p, device, only=only)
+
+
+def _stored_videos(fakes: Path, clip: RealClip) -> dict[str, Callable[[int], Any]]:
+    return {FAKE: clip.synthesized(fakes), REAL: clip.rgb}
 
 
 def _table(scores: dict[str, Any]) -> str:
@@ -93,86 +195,22 @@ def _number(value: float) -> str:
     return f"{value:.0f}" if value >= 100 else f"{value:.3g}"
 
 
-def open_pairs(real: Path, fake: Path) -> list[Pair]:
-    """Opens two videos or folders. A folder has videos, or the images of one video.
-
-    Files with the same name are compared.
-    """
-    if real.is_dir() != fake.is_dir():
-        raise InputError(f"{real} and {fake} must be two videos or two folders")
-    if not real.is_dir():
-        return [_open_videos(real.stem, real, fake)]
-    reals, fakes = (video.find_videos(folder, VIDEOS) for folder in (real, fake))
-    are_videos = bool(reals or fakes)
-    if not are_videos:
-        reals, fakes = ({path.stem: path for path in sorted_files(folder, IMAGES)} for folder in (real, fake))
-    names = [name for name in reals if name in fakes]
-    if not names:
-        raise InputError(f"{real} and {fake} have no files with the same name")
-    if left_out := reals.keys() ^ fakes.keys():
-        notice(f"only one folder has {', '.join(sorted(left_out)[:5])}: {len(left_out)} files are not compared")
-    if are_videos:
-        return [_open_videos(name, reals[name], fakes[name]) for name in names]
-    return [
-        Pair(
-            real.name,
-            IMAGES_PER_SECOND,
-            *(sequence(Path(), [str(files[name]) for name in names]) for files in (reals, fakes)),
-        )
-    ]
-
-
-def _open_videos(name: str, real: Path, fake: Path) -> Pair:
-    properties, of_fake = video.properties(real), video.properties(fake)
-    if of_fake.is_as_fast_as(properties):
-        return Pair(name, properties.frames_per_second, video.frames(real), video.frames(fake))
-    difference = f"{name}: the fake video has {of_fake}, the real one {properties}"
-    if of_fake.num_frames == properties.num_frames:  # some programs write any frame rate
-        notice(f"{difference}; each frame is compared with that of the same number")
-        return Pair(name, properties.frames_per_second, video.frames(real), video.frames(fake))
-    notice(f"{difference}; both are compared at the lower frame rate")
-    slower = min(properties.frames_per_second, of_fake.frames_per_second, key=Fraction)
-    return Pair(name, slower, *(video.frames(path, float(Fraction(slower))) for path in (real, fake)))
-
-
-def _store(pair: Pair, folder: Path, motion: params.OpticalFlow, device: str) -> RealClip:
+def _store(pair: Pair, pairing: Pairing, folder: Path, motion: params.OpticalFlow, device: str) -> RealClip:
     """Saves both videos and the optical flow of the real one, in the format of the stages."""
     name = short_name(pair.name)
     real, fake = folder / REAL / name, folder / FAKE / name
+    rate = (pair.real.frames_per_second or IMAGES_PER_SECOND) / Fraction(max(1, pair.step(pairing.by)))
     real.mkdir(parents=True)
     fake.mkdir(parents=True)
     with (
-        arrays.writing(real / "frames.zip", {"frames_per_second": pair.frames_per_second}) as real_writer,
+        arrays.writing(real / "frames.zip", {"frames_per_second": str(rate.limit_denominator(1001))}) as real_writer,
         arrays.writing(fake / "frames.zip", {}) as fake_writer,
     ):
-        for real_frame, fake_frame in _aligned(pair):
+        for real_frame, fake_frame in zip(pair.real_frames(pairing), pair.fake_frames(pairing), strict=True):
             real_writer.append("rgb", real_frame)
             fake_writer.append("rgb", fake_frame)
     optical_flow.run_clip(real, real, motion, {}, device)
     return RealClip(name, range(len(arrays.reading(real / "frames.zip")["rgb"])), 0, real, real)
-
-
-def _aligned(pair: Pair) -> Iterator[tuple[np.ndarray, np.ndarray]]:
-    """Yields frames of equal size, up to the end of the shorter video."""
-    for t, (real, fake) in enumerate(zip_longest(pair.real, pair.fake)):
-        if real is None or fake is None:
-            notice(
-                f"{pair.name}: the {REAL if fake is None else FAKE} video is longer; "
-                f"only the first {t} frames are compared"
-            )
-            return
-        height, width, _ = real.shape
-        sizes, wider = f"{fake.shape[1]}x{fake.shape[0]}", fake.shape[1] / fake.shape[0] / (width / height)
-        if max(wider, 1 / wider) > OTHER_SHAPE:
-            raise InputError(
-                f"{pair.name}: the fake video is {sizes}, the real one {width}x{height}: crop both to the same view"
-            )
-        # only cuts off, as the stage clips does
-        real = scaled(real, round(width * min(wider, 1)), round(height / max(wider, 1)))
-        if t == 0 and fake.shape[:2] != (height, width):
-            middle = "" if real.shape[:2] == (height, width) else ", the middle of the real one"
-            notice(f"{pair.name}: the fake video is scaled from {sizes} to {real.shape[1]}x{real.shape[0]}{middle}")
-        yield real, np.asarray(Image.fromarray(fake).resize(real.shape[1::-1]))  # does nothing if the size is the same
 
 
 def _write_page(
@@ -188,8 +226,9 @@ def _write_page(
 
     asked = [key for key in OPTIONAL if key in scores[FAKE]]
     options = ["--metrics", ",".join(asked)] if asked else []
-    out.mkdir()
-    (out / "metrics.json").write_text(json.dumps(scores, indent=1) + "\n")
+    if len(pairings := scores["pairing"]) == 1:
+        pairing = Pairing(pairings[0]["by"], pairings[0]["offset"], pairings[0]["fit"])
+        options += [word for option in pairing.options().items() for word in option]
     values = {
         "name": fake.name,
         "real": real.name,

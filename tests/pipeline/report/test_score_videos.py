@@ -11,9 +11,8 @@ import pytest
 from PIL import Image
 
 from pipeline import __main__, paths
-from pipeline.errors import InputError
 from pipeline.io import video
-from pipeline.report.score_videos import Pair, _aligned
+from pipeline.progress import notice
 from tests.conftest import PARAMS_TEXT
 from tests.pipeline.report.test_report import Page
 
@@ -27,6 +26,7 @@ MOVING = [np.ascontiguousarray(TEXTURE[:, 2 * t : 2 * t + 80]) for t in range(FR
 
 @pytest.fixture(autouse=True)
 def videos(project: Path) -> None:
+    notice.cache_clear()
     Path("params.yaml").write_text(PARAMS_TEXT.replace("  pairs: 5 ", "  pairs: 2 "))
     noise = np.random.default_rng(1)
     kinds = {
@@ -78,7 +78,7 @@ def test_scores_need_no_project(monkeypatch, capsys):
 def test_videos_of_other_sizes_and_lengths_are_compared_with_a_notice(monkeypatch, capsys):
     run(monkeypatch, "real.mp4", "small.mp4", "--out", "page")
     output = capsys.readouterr()
-    assert "scaled from 40x32 to 80x64" in output.err and "real video is longer; only the first 4 frames" in output.err
+    assert "0 to 3 of 4 with real frames 0 to 3 of 6; 40x32 is compared at 80x64" in output.err
     scores = json.loads((Path("page") / "metrics.json").read_text())
     assert json.loads(output.out) == {key: values for key, values in scores.items() if key != "clips"}
     page = Page((Path("page") / "index.html").read_text())
@@ -86,13 +86,13 @@ def test_videos_of_other_sizes_and_lengths_are_compared_with_a_notice(monkeypatc
     assert "How different the frames look to a trained network" in page.words()
 
 
-@pytest.mark.parametrize(("copies", "notice"), [(2, "at the lower frame rate"), (1, "of the same number")])
-def test_videos_of_other_frame_rates(monkeypatch, capsys, copies, notice):
+@pytest.mark.parametrize(("copies", "line"), [(2, "paired by time"), (1, "paired by number")])
+def test_videos_of_other_frame_rates(monkeypatch, capsys, copies, line):
     """At twice the rate, a video with each frame twice shows the same. With as many frames, only the rate is wrong."""
     video.write_mp4(Path("fast.mp4"), [frame for frame in MOVING for _ in range(copies)], "30/1", crf=10)
     run(monkeypatch, "real.mp4", "fast.mp4")
     output = capsys.readouterr()
-    assert notice in output.err
+    assert line in output.err
     assert json.loads(output.out)["fake"]["psnr"] is None or json.loads(output.out)["fake"]["psnr"] > 40
 
 
@@ -113,7 +113,7 @@ def test_images_with_the_same_name_are_compared(monkeypatch, capsys):
     output = capsys.readouterr()
     scores = json.loads(output.out)
     assert (scores["test"]["frames"], scores["fake"]["resnet_distance"]) == (FRAMES - 2, 0)
-    assert "only one folder has 0, 1: 2 files are not compared" in output.err
+    assert "paired by name: images: fake frames 0 to 3 of 4 with real frames 2 to 5 of 6" in output.err
 
 
 def test_folders_of_clips_are_compared_by_name(monkeypatch, capsys):
@@ -155,10 +155,3 @@ def test_bad_input_raises_one_sentence_and_leaves_no_files(arguments, problem, m
     with pytest.raises(SystemExit, match=f"^error: {problem}.*$"):
         run(monkeypatch, *arguments)
     assert sorted(Path().rglob("*")) == before
-
-
-def test_a_video_of_another_shape_is_never_stretched():
-    ((real, fake),) = _aligned(Pair("a", "25/1", iter([MOVING[0]]), iter([MOVING[0][:, 2:-2]])))
-    np.testing.assert_array_equal(real, fake)
-    with pytest.raises(InputError, match="the fake video is 64x64, the real one 80x64: crop both"):
-        list(_aligned(Pair("a", "25/1", iter([MOVING[0]]), iter([MOVING[0][:, :64]]))))

@@ -1,0 +1,178 @@
+"""Stops `vid2vid score` if a fake video fits its real one clearly better when their frames are paired in another way.
+
+It never takes the better pairing by itself: a search over many would flatter a model.
+"""
+
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from typing import Any, NamedTuple
+
+import cv2
+import numpy as np
+from jaxtyping import Float, Float32
+
+from pipeline.errors import InputError
+from pipeline.io.images.pixels import Picture
+from pipeline.report.frame_pairing import FITS, RULES, Fit, Numbers, Pair, Pairing, frames_at
+
+SIDE = 64
+RUNS, RUN_FRAMES = 4, 16
+"""So many runs of successive fake frames are compared, in grey, at SIDE x SIDE pixels."""
+STEPS = ("2", "3", "4", "0.5")
+"""Models skip frames, or double the rate, without saying so in their files."""
+FEWEST_FRAMES = 3
+
+CLEARLY_BETTER = 0.5
+"""Another pairing is clearly better if it has less than this share of the squared error."""
+NOISE = 1e-6
+"""As a share of the variance of a frame. Smaller errors all count as this one."""
+FOLLOWS = 1.5
+"""A pairing must have at most this many times the error of the nearest real frames.
+A frozen or shuffled video is near some real frames, but no pairing leads to them."""
+OTHER_SHAPE = 1.1
+"""If the aspect ratios differ by a larger factor, only the user can say what a fake frame shows."""
+
+Errors = Float32[np.ndarray, "sample real_frame"]
+
+
+@dataclass(frozen=True)
+class Chosen:
+    """The options of the user. What they have chosen is not questioned."""
+
+    by: str | None = None
+    offset: float | None = None
+    fit: Fit | None = None
+
+    def __post_init__(self) -> None:
+        is_step = self.by and self.by.replace(".", "", 1).isdecimal() and float(self.by) > 0
+        if self.by is not None and self.by not in RULES and not is_step:
+            raise InputError(f"--pair-by {self.by}: choose {', '.join(RULES)}, or a step such as 2")
+        if not np.isfinite(self.offset or 0):
+            raise InputError(f"--offset {self.offset}: give a number of frames, such as 1 or -1")
+
+
+class Candidate(NamedTuple):
+    pairing: Pairing
+    excess: float
+    """Its mean error, less that of the nearest real frames."""
+
+
+def checked_pairing(pair: Pair, chosen: Chosen) -> Pairing:
+    """Returns the usual pairing, with what the user has chosen. Raises InputError if another is clearly better."""
+    pairing = Pairing(chosen.by or pair.usual_rule, chosen.offset or 0.0, chosen.fit or "crop")
+    if min(np.subtract(pair.real.size, pair.real_size(pairing.fit))) < 0:
+        raise InputError(f"--fit {pairing.fit}: the fake video {pair.name} is larger than the real one: choose another")
+    pair.numbers(pairing)
+    samples = _sampled_frames(pair.fake.num_frames)
+    errors = _errors(pair, samples, [chosen.fit] if chosen.fit else pair.fits)
+    candidates = [
+        one for fit in errors for one in _candidates(pair, chosen, samples, errors, replace(pairing, fit=fit))
+    ]
+    best = _simplest_of_best(candidates) or pairing
+    if _is_clearly_better(pair, samples, errors, best, pairing):
+        differing = [option for option, value in best.options().items() if value != pairing.options()[option]]
+        better, usual = (" ".join(f"{name} {one.options()[name]}" for name in differing) for one in (best, pairing))
+        raise InputError(
+            f"{pair.name}: the fake frames fit the real ones clearly better with {better} ({described(pair, best)}). "
+            f"Add that if the video was made so, or else {usual}"
+        )
+    kept = np.prod(pair.real_size("crop")) / np.prod(pair.real.size)
+    if not chosen.fit and kept < 1 / OTHER_SHAPE:
+        raise InputError(
+            f"{pair.name}: the fake video is {_size(pair.fake.size)}, the real one {_size(pair.real.size)}: "
+            "crop both to the same view, or say with --fit crop or --fit squeeze how it was made"
+        )
+    return pairing
+
+
+def described(pair: Pair, pairing: Pairing) -> str:
+    """Says which frames are compared, such as `fake frames 0 to 32 of 33 with real frames 3 to 35 of 36`."""
+    real, fake = pair.numbers(pairing)
+    text = (
+        f"fake frames {fake[0]} to {fake[-1]} of {pair.fake.num_frames} "
+        f"with real frames {real[0]} to {real[-1]} of {pair.real.num_frames}"
+    )
+    if pair.fake.size == pair.real.size:
+        return text
+    size = pair.real_size(pairing.fit)
+    part = "" if size == pair.real.size else f", {FITS[pairing.fit]}"
+    return f"{text}; {_size(pair.fake.size)} is compared at {_size(size)}{part}"
+
+
+def _sampled_frames(count: int) -> Numbers:
+    starts = np.linspace(0, max(0, count - RUN_FRAMES), RUNS, dtype=int)
+    return np.unique(starts[:, None] + np.arange(min(count, RUN_FRAMES)))
+
+
+def _errors(pair: Pair, samples: Numbers, fits: list[Fit]) -> dict[Fit, Errors]:
+    """Returns the mean squared error between each sampled fake frame and each real frame, for each fit."""
+    fakes = np.stack([_thumbnail(rgb) for rgb in frames_at(pair.fake, samples)])
+    columns: dict[Fit, list[np.ndarray]] = {fit: [] for fit in fits}
+    for rgb in pair.real.frames():
+        for fit, own in columns.items():
+            own.append(np.square(fakes - _thumbnail(pair.real_part(rgb, fit))).mean(axis=1))
+    return {fit: np.stack(own, axis=1).clip(NOISE) for fit, own in columns.items()}
+
+
+def _thumbnail(rgb: Picture) -> Float32[np.ndarray, " pixels"]:
+    """Returns the frame with a mean of 0 and a deviation of about 1, so that a model's other colours do not count."""
+    grey = cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY).astype(np.float32)
+    small = cv2.resize(grey, (SIDE, SIDE), interpolation=cv2.INTER_AREA).ravel()
+    return (small - small.mean()) / max(small.std(), np.float32(1))
+
+
+def _candidates(
+    pair: Pair, chosen: Chosen, samples: Numbers, errors: dict[Fit, Errors], usual: Pairing
+) -> Iterator[Candidate]:
+    """Yields the best offset for each rule, with the fit of `usual`. The usual rule comes first."""
+    nearest = np.min([own.min(axis=1) for own in errors.values()], axis=0)
+    has_rates = pair.real.frames_per_second and pair.fake.frames_per_second
+    others = ["number", "time", *STEPS, "length"] if has_rates else ["number", *STEPS, "length"]
+    for by in [chosen.by] if chosen.by else dict.fromkeys([usual.by, *others]):
+        step = pair.step(by)
+        overlap = min(pair.fake.num_frames, pair.real.num_frames / step) * min(1, step) / pair.fake.num_frames
+        least = max(FEWEST_FRAMES, overlap * len(samples) / 2)
+
+        def best_of(offsets: Any, by: str = by, least: float = least) -> Candidate:
+            offsets = np.array(sorted(offsets, key=lambda offset: (offset % 1 != 0, abs(offset))), float)
+            real = pair.real_numbers(by, offsets[:, None], samples)
+            excess = _mean_of_paired(errors[usual.fit] - nearest[:, None], real, least)
+            return Candidate(Pairing(by, float(offsets[excess.argmin()]), usual.fit), float(excess.min()))
+
+        if chosen.offset is not None:
+            yield best_of([chosen.offset])
+            continue
+        best = best_of(range(-round(step * pair.fake.num_frames), pair.real.num_frames))
+        yield best
+        if step % 1 and by != "length":  # programs round the times of the frames in different ways
+            yield best_of(np.round(best.pairing.offset + np.arange(-20, 21) / 20, 2))
+
+
+def _mean_of_paired(errors: Errors, real: Numbers, least: float) -> Float[np.ndarray, " pairing"]:
+    """Takes the real frame of each sample for several pairings. Those with fewer than `least` get infinity."""
+    counts = (real >= 0).sum(axis=1)
+    sums = np.where(real >= 0, errors[np.arange(len(errors)), real], 0).sum(axis=1)
+    return np.where(counts >= least, sums / counts.clip(1), np.inf)
+
+
+def _simplest_of_best(candidates: list[Candidate]) -> Pairing | None:
+    """Returns the first of those that are as good as the best one."""
+    least = min(candidate.excess for candidate in candidates)
+    return next((one.pairing for one in candidates if one.excess <= 1.05 * least and np.isfinite(least)), None)
+
+
+def _is_clearly_better(pair: Pair, samples: Numbers, errors: dict[Fit, Errors], best: Pairing, usual: Pairing) -> bool:
+    """Compares both on the samples to which `best` gives a real frame."""
+    of_best, of_usual = (pair.real_numbers(one.by, np.array(one.offset), samples) for one in (best, usual))
+    paired, both = np.flatnonzero(of_best >= 0), np.flatnonzero((of_best >= 0) & (of_usual >= 0))
+    if not len(paired):
+        return False
+    error = errors[best.fit][paired, of_best[paired]].mean()
+    compared = both if len(both) else np.flatnonzero(of_usual >= 0)
+    if not len(compared) or error > FOLLOWS * errors[best.fit][paired].min(axis=1).mean():
+        return False
+    return bool(error < CLEARLY_BETTER * errors[usual.fit][compared, of_usual[compared]].mean())
+
+
+def _size(size: tuple[int, int]) -> str:
+    return f"{size[0]}x{size[1]}"

@@ -1,0 +1,168 @@
+"""How `vid2vid score` finds videos, and pairs their frames."""
+
+import json
+import re
+from dataclasses import dataclass
+from fractions import Fraction
+from pathlib import Path
+
+import cv2
+import numpy as np
+import pytest
+from PIL import Image
+from skimage import data
+from skimage.metrics import structural_similarity
+
+from benchmarks.damaged_videos import DAMAGES
+from pipeline.__main__ import main
+from pipeline.errors import InputError
+from pipeline.evaluation.image_scores import AS_WANG_ET_AL
+from pipeline.evaluation.video_fid import frechet_distance
+from pipeline.io import video
+from pipeline.report import scored_files
+from pipeline.report.frame_pairing import Pair, Pairing
+from pipeline.report.pairing_check import Chosen, checked_pairing
+from pipeline.report.scored_files import ScoredVideo
+
+PHOTO = cv2.resize(data.astronaut(), (192, 192), interpolation=cv2.INTER_AREA)
+
+
+def shot(count, start=0):
+    """The camera moves down, and a ball to the right."""
+    views = (PHOTO[t : t + 64, 40:136].copy() for t in range(start, start + count))
+    return np.stack([cv2.circle(view, (10 + t, 40), 8, (250, 240, 40), -1) for t, view in enumerate(views)])
+
+
+@dataclass(frozen=True)
+class InMemory(ScoredVideo):
+    rgb: object = None
+
+    def frames(self):
+        return iter(self.rgb)
+
+
+def pair_of(real, fake, rates=(30, 30)):
+    sides = zip((real, fake), rates, strict=True)
+    return Pair("a", *(InMemory((), len(rgb), rgb.shape[2:0:-1], Fraction(rate), rgb=rgb) for rgb, rate in sides))
+
+
+def following_the_advice(pair):
+    """Returns the pairing that `score` uses, after the user has added the options that it names."""
+    try:
+        return checked_pairing(pair, Chosen())
+    except InputError as stop:
+        options = dict(re.findall(r"--([a-z-]+) (\S+)", str(stop).partition(" (")[0]))
+    offset = float(options["offset"]) if "offset" in options else None
+    return checked_pairing(pair, Chosen(options.get("pair-by"), offset, options.get("fit")))
+
+
+@pytest.mark.parametrize("seed", range(40))
+def test_a_changed_copy_is_paired_rightly_or_after_a_stop(seed):
+    chance, real = np.random.default_rng(seed), shot(60)
+    step, rate = [(1, 30), (1, 16), (2, 15), (2, 30), (30 / 16, 16), (30 / 24, 24)][chance.integers(6)]
+    rounding, start = chance.choice([0, 0.5]), chance.choice([0, 0, 1, 7])
+    sources = np.floor(start + np.arange(0, 50, step) + rounding + 1e-6).astype(int)[: chance.integers(16, 50)]
+    changes = [
+        ("crop", lambda rgb: rgb),
+        ("crop", lambda rgb: cv2.resize(rgb[:, 3:-3], (135, 96))),
+        ("squeeze", lambda rgb: cv2.resize(rgb, (88, 64))),
+        ("corner", lambda rgb: rgb[:60, :88]),
+        ("middle", lambda rgb: rgb[4:-4, 6:-6]),
+    ]
+    fit, change = changes[chance.integers(len(changes))]
+    fake = np.stack([change(rgb) for rgb in real[sources]])
+    pair = pair_of(real, np.uint8(np.clip(fake + chance.normal(0, 3, fake.shape), 0, 255)), (30, rate))
+    pairing = following_the_advice(pair)
+    real_numbers, fake_numbers = pair.numbers(pairing)
+    assert (pairing.fit, real_numbers.tolist()) == (fit, sources[fake_numbers].tolist())
+    assert len(fake_numbers) == len(fake)
+
+
+@pytest.mark.parametrize("damage", DAMAGES)
+def test_a_poor_likeness_is_scored_as_it_is(damage):
+    real = shot(40)
+    fake = np.uint8(np.clip(DAMAGES[damage](real.astype(np.float32), np.random.default_rng(0)), 0, 255))
+    assert checked_pairing(pair_of(real, fake), Chosen()) == Pairing("number")
+
+
+def test_a_choice_is_not_questioned_and_another_shape_needs_one():
+    late = pair_of(shot(20), shot(20)[2:])
+    with pytest.raises(InputError, match=r"better with --offset 2 \(fake frames 0 to 17 of 18 .* or else --offset 0$"):
+        checked_pairing(late, Chosen())
+    assert checked_pairing(late, Chosen(offset=0)) == Pairing("number")
+    square = pair_of(shot(5), np.ascontiguousarray(shot(5)[:, :, 16:80]))
+    with pytest.raises(InputError, match="is 64x64, the real one 96x64: .* --fit crop"):
+        checked_pairing(square, Chosen())
+    pairing = checked_pairing(square, Chosen(fit="crop"))
+    np.testing.assert_array_equal(list(square.real_frames(pairing)), list(square.fake_frames(pairing)))
+
+
+@pytest.mark.parametrize(("rate", "slower"), [(30, 16), (25, 10), (30, 15), (30, 24)])
+def test_by_time_takes_the_frames_of_a_conversion_to_the_lower_rate(tmp_path, rate, slower):
+    video.write_mp4(tmp_path / "a.mp4", shot(40), f"{rate}/1", crf=30)
+    converted = video.numbers_in_file(tmp_path / "a.mp4", slower).tolist()
+    fast, slow = shot(40), shot(len(converted))
+    assert pair_of(fast, slow, (rate, slower)).numbers(Pairing("time"))[0].tolist() == converted
+    assert pair_of(slow, fast, (slower, rate)).numbers(Pairing("time"))[1].tolist() == converted
+
+
+@pytest.mark.parametrize(
+    ("real", "fake", "expected"),
+    [
+        ("a b c", "b c d", "b=b c=c"),
+        ("walk_gt ride_gt", "gen_ride gen_walk", "walk_gt=gen_walk ride_gt=gen_ride"),
+        ("a_1 a_2 b_1", "a_1_out a_2_out", "a_1=a_1_out a_2=a_2_out"),
+        ("real10 real11", "fake10 fake11 fake12", "real10=fake10 real11=fake11"),
+        ("v_g00_c01 v_g01_c01", "0000 0001", ""),
+    ],
+)
+def test_partners_have_the_same_name_but_for_a_prefix_or_suffix(real, fake, expected):
+    assert scored_files.partners(real.split(), fake.split()) == dict(pair.split("=") for pair in expected.split())
+
+
+def save(path, frames):
+    """A path without an ending becomes a folder of images."""
+    path = Path(path)
+    (path.parent if path.suffix else path).mkdir(parents=True, exist_ok=True)
+    pictures = list(map(Image.fromarray, frames))
+    if path.suffix == ".mp4":
+        video.write_mp4(path, frames, "16/1", crf=10)
+    elif path.suffix:
+        pictures[0].save(path, save_all=True, append_images=pictures[1:], duration=62, lossless=True)
+    else:
+        for t, picture in enumerate(pictures):
+            picture.save(path / f"{t}.png")
+
+
+@pytest.mark.parametrize("ending", ["", ".webp", ".gif", ".png"])
+def test_only_computes_the_named_scores_of_any_layout(project, capsys, ending):
+    expected = []
+    for name, frames in {"a": shot(4), "b": shot(4, start=90)}.items():
+        save(f"real/{name}", frames)
+        save(f"fake/{name}_out{ending}", frames // 64 * 64)  # a GIF has these colours exactly
+        options = {"data_range": 255, "channel_axis": -1, **AS_WANG_ET_AL}
+        expected += [structural_similarity(rgb, rgb // 64 * 64, **options) for rgb in frames]
+    main(["score", "real", "fake", "--only", "ssim", "--out", "out"])
+    scores = json.loads(capsys.readouterr().out)
+    assert scores["fake"] == {"ssim": pytest.approx(np.mean(expected), abs=1e-4)}
+    assert scores["pairing"][0]["videos"] == 2 and [file.name for file in Path("out").iterdir()] == ["metrics.json"]
+
+
+def test_sets_without_partners_get_fvd_and_no_other_score(project, capsys, monkeypatch):
+    def mean_colour(video):
+        return video.mean(dim=(2, 3, 4))
+
+    monkeypatch.setattr("pipeline.evaluation.video_scores.load_once", lambda *_: mean_colour)
+    monkeypatch.setattr("pipeline.evaluation.video_scores.path_of", Path)
+    monkeypatch.setattr("pipeline.report.score_videos.require_weights", lambda p: None)
+    sets = {"real": {"walk": 0, "ride": 40, "run": 80}, "fake": {"0": 20, "1": 110}}
+    for folder, starts in sets.items():
+        for name, start in starts.items():
+            save(f"{folder}/{name}", shot(16, start))
+    main(["score", "real", "fake", "--metrics", "fvd"])
+    scores = json.loads(capsys.readouterr().out)
+    colours = ([shot(16, start).mean(axis=(0, 1, 2)) / 127.5 for start in starts.values()] for starts in sets.values())
+    assert scores["fake"] == {"fvd": pytest.approx(frechet_distance(*map(np.array, colours)), rel=0.05)}
+    assert (scores["test"]["fvd_real_samples"], scores["test"]["fvd_fake_samples"]) == (3, 2)
+    with pytest.raises(SystemExit, match="no videos with the same name, but ssim compares each video with its own"):
+        main(["score", "real", "fake", "--only", "fvd,ssim"])
