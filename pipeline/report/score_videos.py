@@ -63,6 +63,8 @@ def run(
     """Prints the scores. Also writes them into the new folder `out`, with a page unless `only` names scores."""
     all_params, chosen = load_or_released(), Chosen(pair_by, offset, fit)
     p = all_params.shared(params.Evaluate)
+    if "pck_backend" not in p.model_fields_set:  # the default is that of stored data sets
+        p = p.model_copy(update={"pck_backend": "detr_mediapipe"})
     asked = params.checked_metrics([*([] if only else p.metrics), *metrics.replace(",", " ").split()])
     named = list(dict.fromkeys([*_checked_only(only), *asked, *(["video_fid"] if fid else [])]))
     p = p.model_copy(update={"metrics": [key for key in named if key in OPTIONAL]})
