@@ -1,7 +1,7 @@
 """Says which frame of a fake video belongs to which real frame, and to which part of it."""
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Literal
 
@@ -53,6 +53,14 @@ class Pair:
     name: str
     real: ScoredVideo
     fake: ScoredVideo
+
+    def in_real_order(self) -> "Pair":
+        """Returns the pair with the fake images in the order of their real namesakes, which a suffix may change."""
+        order = sorted(self._named, key=self._named.__getitem__)
+        if order == sorted(order):
+            return self
+        files = tuple(self.fake.files[t] for t in order)
+        return replace(self, fake=replace(self.fake, files=files, num_frames=len(files)))
 
     @property
     def usual_rule(self) -> str:

@@ -80,7 +80,7 @@ def checked_pairing(pair: Pair, chosen: Chosen) -> Pairing:
     if not chosen.fit and kept < 1 / OTHER_SHAPE:
         raise InputError(
             f"{pair.name}: the fake video is {_size(pair.fake.size)}, the real one {_size(pair.real.size)}: "
-            "crop both to the same view, or say with --fit crop or --fit squeeze how it was made"
+            "crop both to the same view, say with --fit crop or --fit squeeze how it was made, or add --unpaired"
         )
     return pairing
 
@@ -156,7 +156,8 @@ def _mean_of_paired(errors: Errors, real: Numbers, least: float) -> Float[np.nda
 
 
 def _simplest_of_best(candidates: list[Candidate]) -> Pairing | None:
-    """Returns the first of those that are as good as the best one."""
+    """Returns the first of those that are as good as the best one. One without an offset loses no frames."""
+    candidates = sorted(candidates, key=lambda candidate: candidate.pairing.offset != 0)
     least = min(candidate.excess for candidate in candidates)
     return next((one.pairing for one in candidates if one.excess <= 1.05 * least and np.isfinite(least)), None)
 

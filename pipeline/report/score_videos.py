@@ -72,6 +72,9 @@ def run(
     if out:
         outputs.require_new_folder("--out", out)
     reals, fakes = scored_files.find(real), scored_files.find(fake)
+    if only and all(BY_KEY[key].of_sets for key in named):  # numbered samples may have some partners by chance
+        most = max(len(reals), len(fakes))
+        unpaired |= most > 1 and len(scored_files.partners(reals, fakes)) < most
     partners = {} if unpaired else _partners(real, fake, reals, fakes)
     device = prepare_torch(all_params.machine, None)
     with TemporaryDirectory() as temporary:
@@ -119,16 +122,14 @@ def _partners(real: Path, fake: Path, reals: Files, fakes: Files) -> dict[str, s
         notice(f"the names differ by a prefix or suffix, so these are compared: {some_names(renamed, most=3)}")
     alone = sorted((reals.keys() - partners) | (fakes.keys() - set(partners.values())))
     if partners and alone:
-        notice(f"only one folder has {some_names(alone)}: {len(alone)} videos are not compared")
+        notice(f"only one folder has {some_names(alone)}: {len(alone)} videos are not compared; see also --unpaired")
     return partners
 
 
 def _require_set_scores(named: list[str], real: Path, fake: Path, *, is_asked: bool) -> None:
     """Raises InputError unless some scores are named, and none needs partners."""
     cause = (
-        "with --unpaired, videos have no partners"
-        if is_asked
-        else f"{real} and {fake} have no videos with the same name"
+        "the videos are taken without partners" if is_asked else f"{real} and {fake} have no videos with the same name"
     )
     if others := [key for key in named if not BY_KEY[key].of_sets]:
         raise InputError(f"{cause}, but {others[0]} compares each video with its own: leave it out, or name both alike")
@@ -149,7 +150,7 @@ def _paired(files: dict[str, tuple[list[Path], list[Path]]], chosen: Chosen) -> 
     """Opens the real and the fake video of each name, and prints how their frames are paired."""
     paired = []
     for name in track(files, "pairing the frames", len(files)):
-        pair = Pair(name, *map(ScoredVideo.open, files[name]))
+        pair = Pair(name, *map(ScoredVideo.open, files[name])).in_real_order()
         paired.append((pair, checked_pairing(pair, chosen)))
     for record in _record_of(paired):
         others = f" and {record['videos'] - 1} more" if record["videos"] > 1 else ""

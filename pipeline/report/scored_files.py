@@ -5,19 +5,26 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from fractions import Fraction
 from itertools import product, takewhile
-from pathlib import Path, PurePosixPath
+from pathlib import Path
+
+import numpy as np
 
 from pipeline.clips.sources.image_files import sequence
-from pipeline.errors import InputError
+from pipeline.errors import InputError, some_names
 from pipeline.io import folders, images, video
 from pipeline.io.file_order import in_order
-from pipeline.io.images.files import by_folder
+from pipeline.io.images.files import IMAGES, by_folder
 from pipeline.io.images.pixels import Picture
 from pipeline.io.video.files import VIDEOS
+from pipeline.progress import notice
 
 ANIMATIONS = (".webp", ".png", ".apng")
 """Pillow reads these if they have several frames. FFmpeg reads GIF."""
+MOST_COPIES = 1000
+ROUNDED_RATE = 0.02
+"""Durations are whole milliseconds: 62 stands for 16 frames per second. That changes a rate by less than this share."""
 TOKEN = re.compile(r"\d+|[^\W\d_]+|.")
+LEADING_ZEROS = re.compile(r"(?<!\d)0+(?=\d)")
 
 
 @dataclass(frozen=True)
@@ -29,17 +36,18 @@ class ScoredVideo:
     size: tuple[int, int]
     """Width and height."""
     frames_per_second: Fraction | None = None
-    """Only videos have one."""
+    """Images have none."""
     pages: tuple[int, ...] = ()
     """The frames of an animation."""
 
     @classmethod
     def open(cls, files: list[Path]) -> "ScoredVideo":
         """Takes one file, or the images of a folder in their order."""
-        if files[0].suffix.lower() in ANIMATIONS and len(files) == 1:
-            pages = tuple(images.page_numbers(files[0]))
-            return cls(tuple(files), len(pages), images.read_size(files[0]), pages=pages)
-        if len(files) > 1 or by_folder([files[0].name], "."):
+        ending = files[0].suffix.lower()
+        if ending in ANIMATIONS and len(files) == 1 and _is_animated(files[0]):
+            pages, rate = _evenly_timed_pages(files[0])
+            return cls(tuple(files), len(pages), images.read_size(files[0]), rate, pages)
+        if len(files) > 1 or ending in (*IMAGES, *ANIMATIONS):
             return cls(tuple(files), len(files), images.read_size(files[0]))
         found = video.properties(files[0])
         return cls(tuple(files), found.num_frames, (found.width, found.height), Fraction(found.frames_per_second))
@@ -47,37 +55,64 @@ class ScoredVideo:
     @property
     def frame_names(self) -> list[str]:
         """The names of the images, or none if it is one file."""
-        return [file.stem for file in self.files] if len(self.files) > 1 else []
+        return [file.stem for file in self.files] if not (self.frames_per_second or self.pages) else []
 
     def frames(self) -> Iterator[Picture]:
-        if self.frames_per_second:
+        if self.frames_per_second and not self.pages:
             return video.frames(self.files[0])
         files = self.files * len(self.pages) if self.pages else self.files
         return sequence(Path(), list(map(str, files)), self.pages)
 
 
 def find(path: Path) -> dict[str, list[Path]]:
-    """Returns the files of each video by its name. Folders of images count only if there is no video or animation."""
+    """Returns the files of each video by its name.
+
+    A folder has one kind of them: video files, or else animations or images, whichever are more.
+    The others are mostly previews, and a notice names them.
+    """
     if not path.is_dir():
         return {path.stem: [path]}
     files = folders.files(path)
-    first_of_ending = {PurePosixPath(file).suffix.lower(): file for file in reversed(files)}
-    animated = [end for end in ANIMATIONS if end in first_of_ending and _is_animated(path / first_of_ending[end])]
-    if videos := video.find_videos(path, (*VIDEOS, ".gif", *animated)):
-        return {name: [file] for name, file in videos.items()}
-    groups = by_folder(files, ".")
-    if "." in groups and (len(groups) == 1 or len(groups["."]) >= max(map(len, groups.values()))):
-        groups = {path.resolve().name: groups["."]}
-    groups.pop(".", None)  # a few pictures beside the folders, such as plots
-    if not groups:
+    endings = [".gif", *(ending for ending in ANIMATIONS if _are_animated(path, files, ending))]
+    animations = {file.rpartition(".")[0]: [path / file] for file in files if file.lower().endswith(tuple(endings))}
+    others = [file for file in files if not file.lower().endswith(tuple(endings))]
+    of_images, num_images = _folders_of_images(path, others)
+    videos = {name: [file] for name, file in video.find_videos(path, VIDEOS, others).items()}
+    found = videos or (animations if len(animations) > num_images else of_images)
+    if not found:
         raise InputError(f"{path}: has no videos, GIF or WebP animations, or images")
-    return {name: [path / file for file in in_order(group)] for name, group in groups.items()}
+    if left_out := sorted((animations.keys() | of_images.keys()) - found.keys()):
+        notice(f"{path}: these are not scored, because the folder has videos of another kind: {some_names(left_out)}")
+    return found
+
+
+def _folders_of_images(path: Path, files: list[str]) -> tuple[dict[str, list[Path]], int]:
+    """Returns each subfolder of images, or else the images in `path` itself, and the number of either."""
+    groups = by_folder(files, ".")
+    own = groups.pop(".", [])
+    if own and sum(len(group) > len(own) for group in groups.values()) < 2:  # otherwise they are plots, or the like
+        return {path.resolve().name: [path / file for file in in_order(own)]}, len(own)
+    return {name: [path / file for file in in_order(group)] for name, group in groups.items()}, len(groups)
+
+
+def _evenly_timed_pages(file: Path) -> tuple[tuple[int, ...], Fraction | None]:
+    """Returns the page of each frame of an animation, and its rate. Writers join equal frames into a longer page."""
+    pages = images.page_numbers(file)
+    durations = np.array(images.page_durations(file, pages))
+    if not durations.all():
+        return tuple(pages), None
+    copies = np.rint(durations / durations.min()).astype(int).clip(max=MOST_COPIES)
+    rate = 1000 * copies.sum() / durations.sum()
+    if abs(rate - round(rate)) < ROUNDED_RATE * rate:
+        rate = round(rate)
+    return tuple(np.repeat(pages, copies).tolist()), Fraction(rate).limit_denominator(1001)
 
 
 def partners(real: Collection[str], fake: Collection[str]) -> dict[str, str]:
     """Returns the fake name of each real one that has a partner.
 
     They are equal, or differ only by a prefix or suffix that all names of a side have: walk_gt and gen_walk.
+    Or they differ only in leading zeros.
     """
     ways = product(_without_affixes(real), _without_affixes(fake))
     reals, fakes = max(ways, key=lambda way: len(way[0].keys() & way[1].keys()))
@@ -93,7 +128,8 @@ def _without_affixes(names: Collection[str]) -> list[dict[str, str]]:
     before, after = _shared_lengths(tokens), _shared_lengths([own[::-1] for own in tokens])
     shortest = min(map(len, names))
     cuts = sorted((cut for cut in product(before, after) if sum(cut) < shortest), key=sum) or [(0, 0)]
-    return [{name[start : len(name) - end]: name for name in names} for start, end in cuts]
+    ways = [{name[start : len(name) - end]: name for name in names} for start, end in cuts]
+    return [*ways, {LEADING_ZEROS.sub("", name): name for name in names}]
 
 
 def _shared_lengths(tokens: list[list[str]]) -> list[int]:
@@ -102,6 +138,13 @@ def _shared_lengths(tokens: list[list[str]]) -> list[int]:
     for same in takewhile(lambda column: len(set(column)) == 1, zip(*tokens, strict=False)):
         lengths.append(lengths[-1] + len(same[0]))
     return lengths
+
+
+def _are_animated(folder: Path, files: list[str], ending: str) -> bool:
+    """Returns whether most files with this ending are animations. Looks at a few."""
+    own = [file for file in files if file.lower().endswith(ending)]
+    sample = own[:: 1 + len(own) // 8]
+    return bool(sample) and 2 * sum(_is_animated(folder / file) for file in sample) >= len(sample)
 
 
 def _is_animated(file: Path) -> bool:

@@ -164,6 +164,17 @@ def page_numbers(path: Path) -> list[int]:
     return [0]
 
 
+def page_durations(path: Path, pages: Sequence[int]) -> list[float]:
+    """Returns how long an animation shows each of these pages, in milliseconds. 0 = the file does not say."""
+    durations = []
+    with _open(path) as image:
+        for page in pages:
+            image.seek(page)
+            image.load()  # WebP tells it only then
+            durations.append(float(image.info.get("duration", 0)))
+    return durations
+
+
 def _require_one_page(path: Path) -> None:
     if (count := len(page_numbers(path))) > 1:
         raise InputError(

@@ -26,7 +26,7 @@ from pipeline.io.images.stored import StoredImage
 from pipeline.io.video import timing
 from pipeline.io.video.display import SUPPORTED, Display, opacity
 from pipeline.io.video.encoding import write_mp4 as write_mp4
-from pipeline.io.video.files import VIDEOS, videos_among
+from pipeline.io.video.files import videos_among
 from pipeline.io.video.interlaced import deinterlaced
 from pipeline.io.video.planes import Format, as_image
 from pipeline.progress import notice, with_heartbeats
@@ -48,13 +48,13 @@ MOST_PAUSED = 3
 """The number of decoders that wait for the next piece of a video that allows no jumps."""
 
 
-def find_videos(folder: Path, endings: tuple[str, ...]) -> dict[str, Path]:
-    """Returns the videos in a folder by the name of their clip: CLIP.mp4, or CLIP/video.mp4 as the stages write it."""
+def find_videos(folder: Path, endings: tuple[str, ...], files: list[str] | None = None) -> dict[str, Path]:
+    """Returns the videos in a folder by the name of their clip: CLIP.mp4, or CLIP/video.mp4 as the stages write it.
+
+    `files`: those to look at; None = all.
+    """
     found: dict[str, Path] = {}
-    files = folders.files(folder)
-    animations = {file for file in files if PurePath(file).suffix.lower() in {*endings} - {*VIDEOS}}
-    videos = videos_among(folder, [file for file in files if file not in animations])
-    for file in videos or sorted(animations):  # beside videos, they are previews
+    for file in videos_among(folder, folders.files(folder) if files is None else files):
         if PurePath(file).suffix.lower() in endings:
             clip = PurePath(file).with_suffix("").as_posix().removesuffix("/video")
             if clip in found:

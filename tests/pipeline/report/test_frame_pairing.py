@@ -113,6 +113,7 @@ def test_by_time_takes_the_frames_of_a_conversion_to_the_lower_rate(tmp_path, ra
         ("walk_gt ride_gt", "gen_ride gen_walk", "walk_gt=gen_walk ride_gt=gen_ride"),
         ("a_1 a_2 b_1", "a_1_out a_2_out", "a_1=a_1_out a_2=a_2_out"),
         ("real10 real11", "fake10 fake11 fake12", "real10=fake10 real11=fake11"),
+        ("0 1 10", "00 01 10", "0=00 1=01 10=10"),
         ("v_g00_c01 v_g01_c01", "0000 0001", ""),
     ],
 )
@@ -146,6 +147,30 @@ def test_only_computes_the_named_scores_of_any_layout(project, capsys, ending):
     scores = json.loads(capsys.readouterr().out)
     assert scores["fake"] == {"ssim": pytest.approx(np.mean(expected), abs=1e-4)}
     assert scores["pairing"][0]["videos"] == 2 and [file.name for file in Path("out").iterdir()] == ["metrics.json"]
+
+
+def psnr_and_frames(capsys):
+    main(["score", "real", "fake", "--only", "psnr"])
+    scores = json.loads(capsys.readouterr().out)
+    return scores["fake"]["psnr"], scores["test"]["frames"]
+
+
+def test_equal_frames_that_an_animation_has_joined_count_each(project, capsys):
+    frames = shot(6)[[0, 1, 1, 1, 2, 3, 4, 4, 5]]
+    save("real/a", frames)
+    save("fake/a.webp", frames)
+    assert psnr_and_frames(capsys) == (None, 9)
+
+
+@pytest.mark.parametrize("names", [["w", "w-2", "w-3"], ["w-3"]])
+def test_images_find_their_namesakes_beside_previews(project, capsys, names):
+    save("fake/preview.gif", shot(3, start=50))
+    save("real/all", shot(5, start=50))
+    for name, rgb in zip(["w", "w-2", "w-3"], shot(3), strict=True):
+        Image.fromarray(rgb).save(f"real/{name}.png")
+        if name in names:
+            Image.fromarray(rgb).save(f"fake/{name}_out.png")
+    assert psnr_and_frames(capsys) == (None, len(names))
 
 
 def test_sets_without_partners_get_fvd_and_no_other_score(project, capsys, monkeypatch):
