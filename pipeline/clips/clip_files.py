@@ -22,9 +22,18 @@ FILES = {"label": "segmentation", "instance": "instances", "landmarks": "edges",
 
 
 def write(
-    frames: Iterable[SourceFrame], folder: Path, footage: Footage, made_by: dict[str, Any], *, as_video: bool = False
+    frames: Iterable[SourceFrame],
+    folder: Path,
+    footage: Footage,
+    made_by: dict[str, Any],
+    *,
+    as_video: bool = False,
+    portable: bool = True,
 ) -> int:
-    """Writes all files to the new folder `folder`. Returns the number of frames with labels."""
+    """Writes all files to the new folder `folder`. Returns the number of frames with labels.
+
+    `portable`: for frames as video, see `stored.encoding_frames`.
+    """
     folder.mkdir()
     known: dict[str, list[int]] = {name: [] for name in FILES}  # numbers of the frames that have this ground truth
     blank: list[int] = []  # numbers of the frames whose label images have no class
@@ -43,7 +52,8 @@ def write(
             name: stack.enter_context(arrays.writing(folder / f"{name}.zip", {**made_by, **own.get(name, {})}))
             for name in files
         }
-        append_rgb = stack.enter_context(_writing_frames(folder, footage, dict(made_by), as_video=as_video))
+        frames_writer = _writing_frames(folder, footage, dict(made_by), as_video=as_video, portable=portable)
+        append_rgb = stack.enter_context(frames_writer)
         for t, frame in enumerate(frames):
             append_rgb(frame.rgb)
             for name in (name for name in FILES if name in footage.truth):
@@ -76,11 +86,11 @@ def write(
 
 @contextmanager
 def _writing_frames(
-    folder: Path, footage: Footage, attributes: dict[str, Any], *, as_video: bool
+    folder: Path, footage: Footage, attributes: dict[str, Any], *, as_video: bool, portable: bool
 ) -> Iterator[Callable[[np.ndarray], None]]:
     with arrays.writing(folder / "frames.zip", attributes) as writer:
         if as_video:
-            with stored.writing(folder / VIDEO, Fraction(footage.frames_per_second)) as append:
+            with stored.writing(folder / VIDEO, Fraction(footage.frames_per_second), portable=portable) as append:
                 yield append
             attributes["video"] = stored.index_of(folder / VIDEO)
         else:

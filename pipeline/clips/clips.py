@@ -70,6 +70,8 @@ def write_clips(
     rows: list[Row] = []
     left_out = list(_short_shots(item, footage, planned, p)) if p.skip_short else []
     starts = [*(frames.start for _, frames in planned), footage.num_frames]
+    as_video = p.storage == "video"
+    portable = item.parameters.get("portable_video", False)
     with SpooledTemporaryFile(overlaps.IN_MEMORY, dir=str(out)) as temporary:
         reader = overlaps.ClipReader(footage.frames, temporary)
         for number, (split, frames) in enumerate(planned):
@@ -91,7 +93,7 @@ def write_clips(
             attributes = {**made_by, **about, "source_kind": item.kind}
             if footage.picture or boxes:
                 attributes["crop"] = {"picture": footage.picture, "boxes": boxes}
-            labelled = clip_files.write(fitted, folder, footage, attributes, as_video=p.storage == "video")
+            labelled = clip_files.write(fitted, folder, footage, attributes, as_video=as_video, portable=portable)
             if frozen := _why_frozen(shown, about["clip"], p):
                 shutil.rmtree(folder)
                 left_out.append({**about, "reason": frozen})
@@ -101,7 +103,7 @@ def write_clips(
                 arrays.write(folder / "whole.zip", about | bars, rgb=[whole.rgb])
             if footage.write_more:
                 footage.write_more(folder, frames, split == "test")
-            if p.storage == "video":  # another encoder gives other frames, which need maps of their own
+            if as_video:  # another encoder gives other frames, which need maps of their own
                 video = file_sha256(folder / clip_files.VIDEO)
                 about["key"] = key_of({"item": made_by["key"], "clip": about["clip"], "video": video})
             rows.append({**about, "labelled": labelled, "height": p.height, "width": p.width})

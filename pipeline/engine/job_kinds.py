@@ -5,7 +5,7 @@ A kind says which jobs a stage has, what each one reads and is called with, and 
 
 import json
 from abc import ABC, abstractmethod
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from itertools import product
 from pathlib import Path
@@ -141,7 +141,8 @@ class ItemJobs(JobKind):
     @cached_property
     def items(self) -> dict[str, Item]:
         preflight.check_items(self._duplicates.used, self.dataset, self.all_params)
-        return {item.name: item for item in self._duplicates.used}
+        video = {"portable_video": True} if self.entry.has_portable_video else {}  # other clips keep their keys
+        return {item.name: replace(item, parameters=item.parameters | video) for item in self._duplicates.used}
 
     def copies(self) -> dict[str, str]:
         return self._duplicates.originals if self._duplicates.are_left_out else {}

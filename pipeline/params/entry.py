@@ -14,6 +14,7 @@ from pipeline.params.single_frames import TrainImageGenerator
 from pipeline.params.sources import (
     Cityscapes,
     FaceForensics,
+    OwnFiles,
     Paired,
     SampleStreet,
     Source,
@@ -64,6 +65,11 @@ class Entry(Section):
     def has_maps(self) -> bool:
         """Without any, the model sees the frames themselves."""
         return bool(self.extra_inputs) or any(getattr(self, name).backend for name in MAPS)
+
+    @property
+    def has_portable_video(self) -> bool:
+        """Whether frames are stored as video whose colours older readers get right, too."""
+        return self.clips.storage == "video" and isinstance(self.source, OwnFiles) and self.source.reading >= 1
 
     @property
     def extra_inputs(self) -> list[str]:

@@ -90,7 +90,8 @@ class OwnFiles(Section):
     reading: Annotated[int, Field(ge=0, le=READING)] = 0
     """The version of the rules by which files are read. `vid2vid new` writes the newest.
     1 = `accurate_colours`, `ignore_flashes`, `cut_at_gaps`, `caption_tables` and `use_numbers` are true unless you set
-    them, and footage with the same hash counts once."""
+    them, and footage with the same hash counts once.
+    With `clips.storage: video`, the files say where colour is sampled, and older readers get their colours right."""
     footage: Patterns = []  # noqa: RUF012  # pydantic copies it
     """Patterns of the files in `path` that are footage, such as `'{name}_src.mp4'` or `'{name}/rgb/{frame}.png'`.
     One that begins with `!` leaves files out. Without any, all videos or images are footage."""

@@ -21,13 +21,17 @@ from pipeline.dataset.finished import SPLITS, Finished
 from pipeline.errors import InputError
 from pipeline.io import arrays
 from pipeline.io.video import lossless
-from pipeline.io.video.writing import writing_video
+from pipeline.io.video.stored import StoredVideo, encoding_frames
+from pipeline.io.video.writing import notice_odd_size
 from pipeline.progress import track
 
 T = TypeVar("T")
 
 CRF = 10
 """The quality of the videos of frames. Their loss cannot be seen."""
+
+KINDS_WITH_READING = ("frames", "videos", "faceforensics")
+"""The sources that have the setting `source.reading`."""
 
 FRAMES = FileFormat("B", ".png", visualize.save)
 
@@ -105,14 +109,19 @@ class Clip:
             lossless.write(out / files[stage], self.pictures(stage), self.rate)
         return files
 
-    def _write_frames(self, path: Path, frames: Iterable[np.ndarray]) -> None:
+    def video_to_copy(self) -> StoredVideo | None:
+        """Returns the stored video, if there is one and all of its frames are exported."""
         stored = arrays.reading(self.folder / "frames.zip").video
-        if stored and len(self.times) == stored.shape[0]:
+        return stored if stored and len(self.times) == stored.shape[0] else None
+
+    def _write_frames(self, path: Path, frames: Iterable[np.ndarray]) -> None:
+        if stored := self.video_to_copy():
             stored.require_whole()
             shutil.copyfile(stored.path, path)
             return
-        with writing_video(path, frames_per_second=self.rate, crf=CRF, generated=False) as append:
+        with encoding_frames(path, self.rate, CRF, portable=True) as append:
             for rgb in frames:
+                notice_odd_size(path, rgb.shape)
                 append(rgb)
 
     def pictures(self, stage: str) -> Iterator[np.ndarray]:
@@ -181,6 +190,18 @@ class Export:
             setting = f"{chosen}.backend" if chosen in params.MAPS else f"extra_maps.{chosen}"
             raise InputError(f"{self.dataset} has no {chosen}: set {setting}, or choose {' or '.join(there)}")
         return chosen or there[0]
+
+    def colour_warnings(self) -> Iterator[str]:
+        """Yields a line if stored videos are copied whose colours older readers get wrong."""
+        stored = next(filter(None, map(Clip.video_to_copy, self.clips)), None)  # all were written in the same way
+        if stored is None or stored.is_portable():
+            return
+        kind = arrays.reading(self.clips[0].folder / "frames.zip").attributes["source_kind"]
+        remedy = "source.reading to 1" if kind in KINDS_WITH_READING else "clips.storage to lossless"
+        yield (
+            "warning: the videos keep their stored frames, whose colours musubi-tuner and other older readers "
+            f"get wrong: set {remedy} and run {self.dataset} again, which repeats its clips, maps and trainings."
+        )
 
     def summary(self) -> str:
         return f"{self.folder} has {len(self.clips)} clips with {sum(len(clip.times) for clip in self.clips)} frames"

@@ -83,7 +83,8 @@ def _write_clip(trial: Trial, item: Item) -> None:
     fitted = (fit_to_clip(frame, entry.clips, item.name, box) for frame, box in zip(read, boxes, strict=True))
     about = {"sequence": item.name, "first_frame": footage.numbers[frames.start] if footage.numbers else frames.start}
     folder.mkdir()
-    labelled = clip_files.write(fitted, folder / CLIP, footage, about, as_video=entry.clips.storage == "video")
+    storage = {"as_video": entry.clips.storage == "video", "portable": entry.has_portable_video}
+    labelled = clip_files.write(fitted, folder / CLIP, footage, about, **storage)
     if footage.write_more:
         footage.write_more(folder / CLIP, frames, False)
     size = {"num_frames": len(frames), "height": entry.clips.height, "width": entry.clips.width}

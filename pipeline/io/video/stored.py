@@ -7,7 +7,7 @@ although the decoder would hide it.
 import threading
 import zlib
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from fractions import Fraction
 from functools import lru_cache
 from pathlib import Path
@@ -20,8 +20,9 @@ from jaxtyping import UInt8
 
 from pipeline.errors import InputError, unreadable
 from pipeline.fingerprint import file_sha256
-from pipeline.io.video.display import ACCURATE
+from pipeline.io.video.display import ACCURATE, BT709
 from pipeline.io.video.encoding import encoding
+from pipeline.io.video.planes import BT601, Format, with_even_size
 from pipeline.io.video.reformatting import reformatted
 from pipeline.progress import heartbeat
 
@@ -36,15 +37,32 @@ TO_YUV = Interpolation.LANCZOS | EXACT
 TO_RGB = Interpolation.BICUBIC | EXACT
 """A part of the format: other flags would give stored clips other pixels."""
 
+AppendFrame = Callable[[UInt8[np.ndarray, "h w 3"]], None]
+
+
+def writing(path: Path, rate: Fraction, *, portable: bool) -> AbstractContextManager[AppendFrame]:
+    """Opens the file of a clip: see `encoding_frames`."""
+    return encoding_frames(path, rate, CRF, portable=portable, x264={"preset": PRESET, "g": str(GROUP)})
+
 
 @contextmanager
-def writing(path: Path, rate: Fraction) -> Iterator[Callable[[UInt8[np.ndarray, "h w 3"]], None]]:
-    """Yields a function that appends a frame. Width and height must be even."""
-    with encoding(path, rate, CRF, generated=False, x264={"preset": PRESET, "g": str(GROUP)}) as encode:
+def encoding_frames(
+    path: Path, rate: Fraction, crf: int, *, portable: bool, x264: dict[str, str] | None = None
+) -> Iterator[AppendFrame]:
+    """Yields a function that appends a frame of a data set. An odd width or height repeats the last column or row.
+
+    `portable`: use BT.601, because older readers assume it whatever the file says.
+    Also say that swscale samples chroma in the centre, because H.264's default is half a pixel to the left.
+    False gives the files of data sets without `source.reading`.
+    """
+    format = Format(matrix=BT601 if portable else BT709)
+    colorspace = Colorspace.ITU601 if portable else Colorspace.ITU709
+    location = {"chroma_sample_location": "center"} if portable else {}
+    with encoding(path, rate, crf, generated=False, format=format, x264=location | (x264 or {})) as encode:
 
         def append(rgb: UInt8[np.ndarray, "h w 3"]) -> None:
-            frame = av.VideoFrame.from_ndarray(rgb, format="rgb24")
-            encode(reformatted(frame, "yuv420p", dst_colorspace=Colorspace.ITU709, interpolation=TO_YUV))
+            frame = av.VideoFrame.from_ndarray(with_even_size(rgb), format="rgb24")
+            encode(reformatted(frame, "yuv420p", dst_colorspace=colorspace, interpolation=TO_YUV))
             heartbeat()
 
         yield append
@@ -79,6 +97,11 @@ class StoredVideo:
         with unreadable(self._problem):
             frame = _RECENT.group(self, number)[place]
         rgb[:] = reformatted(frame, "rgb24", interpolation=TO_RGB).to_ndarray()
+
+    def is_portable(self) -> bool:
+        """Returns whether older readers get the right colours: see `encoding_frames`."""
+        with unreadable(self._problem):
+            return bool(self.decode_group(0)[0].colorspace == BT601)
 
     def require_whole(self) -> None:
         """Raises InputError if any byte of the file has changed."""

@@ -128,8 +128,7 @@ def _conversion(
     if shape[2] == 4:
         return _conversion_with_alpha(path, original, size)
     plain = PRORES if is_prores else H264
-    if size[0] % 2 or size[1] % 2:
-        notice(f"{path.name} repeats the last row or column of {size[1]}x{size[0]}, because video needs even sizes")
+    notice_odd_size(path, size)
     if original is None:
         return plain, as_levels
     source = original.format
@@ -142,6 +141,12 @@ def _conversion(
         return result, _adding_changes(original, result)
     primaries, transfer = (BT709 if tag == UNSPECIFIED else tag for tag in (source.primaries, source.transfer))
     return replace(plain, primaries=primaries, transfer=transfer), as_levels
+
+
+def notice_odd_size(path: Path, size: tuple[int, ...]) -> None:
+    """Says so if frames of this height and width are padded."""
+    if size[0] % 2 or size[1] % 2:
+        notice(f"{path.name} repeats the last row or column of {size[1]}x{size[0]}, because video needs even sizes")
 
 
 def _conversion_with_alpha(

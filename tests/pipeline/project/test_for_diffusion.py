@@ -24,7 +24,7 @@ from pipeline.params.file import load
 from pipeline.project import frame_bytes
 from tests.conftest import IN_PROCESS, change_params
 from tests.pipeline.dataset.test_export import build
-from tests.pipeline.io.video.test_stored import pan
+from tests.pipeline.io.video.test_stored import as_older_readers, pan
 from tests.pipeline.project.test_folder_layout import empty_project, new  # noqa: F401
 from tests.test_new_datasets import TINY_TRAINING
 
@@ -100,12 +100,38 @@ def test_the_printed_command_makes_a_data_set_of_the_other_videos(capsys):
     assert "--size 48x96" in manifest.left_out(CLIPS)[0]["reason"]
 
 
-def test_the_export_has_the_stored_file():
+@pytest.mark.parametrize("reading", [0, 1])
+def test_the_export_has_the_stored_file_and_warns_of_older_colours(capsys, reading):
     write("a", pan(9))
     new(SMALL)
-    build("x", {})
+    build("x", {"source": {"reading": reading}})
     main(["export-dataset", "x", "out", "--for", "diffusion"])
     assert Path("out/train/video/a_000000.mp4").read_bytes() == (CLIPS / "a_000000/frames.mp4").read_bytes()
+    assert ("set source.reading to 1" in capsys.readouterr().out) == (reading == 0)
+
+
+@pytest.mark.parametrize(("storage", "reading"), [("video", 1), ("lossless", 0)])
+def test_older_readers_get_the_colours_of_an_export(storage, reading):
+    write("a", np.full((9, 48, 96, 3), (40, 160, 60), np.uint8))
+    new(SMALL)
+    clips = {"storage": storage, "max_repeated": None}
+    build("x", {"source": {"reading": reading, "skip_fades": False}, "clips": clips})
+    main(["export-dataset", "x", "out", "--for", "diffusion"])
+    colour = as_older_readers("out/train/video/a_000000.mp4").mean((0, 1, 2))
+    np.testing.assert_allclose(colour, (40, 160, 60), atol=4)
+
+
+@pytest.mark.parametrize("storage", ["video", "lossless"])
+def test_reading_changes_only_the_keys_of_stored_video(storage):
+    write("a", pan(9))
+    new(SMALL)
+    keys = set()
+    for reading in (0, 1):
+        source = dict.fromkeys(("accurate_colours", "ignore_flashes", "cut_at_gaps"), True) | {"reading": reading}
+        change_params(paths.PARAMS, {"datasets": {"x": {"source": source, "clips": {"storage": storage}}}})
+        cut()
+        keys.add(manifest.read(CLIPS)[0]["item_key"])
+    assert len(keys) == (2 if storage == "video" else 1)
 
 
 def test_the_frames_of_another_encoder_get_new_maps(monkeypatch):

@@ -5,6 +5,7 @@ import shutil
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import av
 import cv2
 import numpy as np
 import pytest
@@ -15,7 +16,8 @@ from pipeline.errors import InputError
 from pipeline.io import arrays, video
 
 KEPT = Path(__file__).with_name("stored_clip")
-"""`write(KEPT, pan(10, width=48, height=32))` has made it."""
+"""`write(KEPT, pan(10, width=48, height=32), portable=False)` has made it."""
+COLOURS = [(255, 0, 0), (0, 255, 0), (0, 0, 255), (40, 160, 60)]
 
 
 def pan(num_frames, seed=0, width=96, height=48):
@@ -27,8 +29,15 @@ def pan(num_frames, seed=0, width=96, height=48):
     return np.stack([wide[:, t : t + width] for t in range(num_frames)])
 
 
-def write(folder, rgb):
-    clip_files.write(map(SourceFrame, rgb), folder, Footage(iter(()), len(rgb), "16/1"), {"a": 1}, as_video=True)
+def as_older_readers(path):
+    """Decodes with OpenCV's BT.601, whatever the file says."""
+    with av.open(str(path)) as file:
+        return np.stack([cv2.cvtColor(one.to_ndarray(), cv2.COLOR_YUV2RGB_I420) for one in file.decode(video=0)])
+
+
+def write(folder, rgb, portable=True):
+    footage = Footage(iter(()), len(rgb), "16/1")
+    clip_files.write(map(SourceFrame, rgb), folder, footage, {"a": 1}, as_video=True, portable=portable)
     return arrays.reading(folder / "frames.zip")
 
 
@@ -42,6 +51,20 @@ def test_frames_are_close_to_the_original_and_those_of_any_player(tmp_path):
     assert (clip.names(), clip["rgb"].shape, clip.attributes) == (["rgb"], (19, 48, 96, 3), {"a": 1})
     assert cv2.PSNR(clip["rgb"][:].ravel(), pan(19).ravel()) > 38
     np.testing.assert_allclose(clip["rgb"][:].astype(int), list(video.frames(tmp_path / "a/frames.mp4")), atol=1)
+
+
+def test_old_and_new_readers_get_pure_colours(tmp_path):
+    rgb = np.uint8([np.full((16, 16, 3), colour) for colour in COLOURS])
+    clip = write(tmp_path / "a", rgb)
+    for read in (clip["rgb"][:], as_older_readers(clip.video.path)):
+        np.testing.assert_allclose(read.astype(int), rgb, atol=2)
+
+
+def test_colour_stays_in_its_place(tmp_path):
+    rgb = np.full((1, 16, 32, 3), 128, np.uint8)
+    rgb[:, :, 12:20] = (180, 100, 128)
+    red = write(tmp_path / "a", rgb)["rgb"][0][8, :, 0] - 128.0
+    assert np.average(range(32), weights=red) == pytest.approx(15.5, abs=0.1)
 
 
 def test_any_order_and_any_thread_give_the_same_frames(tmp_path):
