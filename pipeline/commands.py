@@ -171,6 +171,8 @@ def _say_what_is_next(name: str, choices: Choices) -> None:
     try:
         preflight.check(STAGES["clips"], name, all_params, ["dataset"] if only_dataset else STAGES)
         print(f"Next: {command}")
+        if choices.for_diffusion:
+            print(f"Then: vid2vid export-dataset {name} FOLDER --for diffusion")
     except InputError as missing:
         print(f"Before it can run: {missing}\nThen: {command}")
 

@@ -353,7 +353,7 @@ class DatasetJob(JobKind):
 
     def add_files(self, output: Path) -> None:
         if self.stage.has_notes:
-            page_notes.write(output, self.upstream.folders["clips"], self.dataset, self.entry)
+            page_notes.write(output, self.upstream.folders["clips"], self.dataset, self.all_params)
 
 
 KINDS: dict[str, type[JobKind]] = {

@@ -9,13 +9,16 @@ from pipeline.clips import raw_files
 from pipeline.clips.sources import Item, items_of
 from pipeline.errors import InputError
 from pipeline.io import captions, manifest, outputs
+from pipeline.params.file import Params
 
 FILE = "notes.js"
 """A page that is opened from the disk may load scripts, but no JSON."""
 
 
-def write(page: Path, clips: Path, dataset: str, entry: params.Entry) -> None:
+def write(page: Path, clips: Path, dataset: str, all_params: Params) -> None:
     """Takes the outputs of the stages `quality_page` and `clips`."""
+    entry, shared = all_params.entry(dataset), all_params.shared(params.Dataset)
+    own = {name: value for name, value in entry.dataset if name != "exclude" and value != getattr(shared, name)}
     texts, files = captions.read(clips), {}
     with suppress(InputError, OSError):  # a clone may have the clips without their footage
         items = items_of(entry.source, sorted(row["path"] for row in raw_files.last_scan(dataset)))
@@ -24,6 +27,7 @@ def write(page: Path, clips: Path, dataset: str, entry: params.Entry) -> None:
         "captions": {row["clip"]: captions.of_clip(texts, row) for row in manifest.clips(clips) if texts},
         "files": files,
         "excluded": entry.dataset.exclude,
+        "other_settings": "".join(f"{name}: {json.dumps(value)}, " for name, value in own.items()),
     }
     with outputs.replacing(page / FILE) as new:
         new.write_text(f"window.notes = {json.dumps(notes)};\n")

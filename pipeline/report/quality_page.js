@@ -1,5 +1,5 @@
 // Shows the clips of quality_page.html.j2. `page` is written by quality_page.py, and `notes` by engine/page_notes.py.
-const { captions = {}, files = {}, excluded = [] } = window.notes ?? {};
+const { captions = {}, files = {}, excluded = [], other_settings: otherSettings = "" } = window.notes ?? {};
 const $ = id => document.getElementById(id);
 const noteOf = (notes, name) => (Object.hasOwn(notes, name) ? notes[name] : "");
 const NO_CAPTION = "No caption";
@@ -15,6 +15,7 @@ if (Object.keys(captions).length) {
 
 // Marks survive a reload, until the page or dataset.exclude changes.
 const storageKey = `${page.key} ${excluded}`;
+const isExcluded = new Set(excluded);
 const marked = new Set(storedMarks() ?? [...excluded, ...page.suggested]);
 
 function storedMarks() {
@@ -40,7 +41,7 @@ function mark(clips, isMarked) {
 function showMarks() {
   const names = page.clips.map(clip => clip.name).filter(name => marked.has(name)).sort();
   $("count").textContent = names.length;
-  $("line").textContent = `exclude: [${names.map(name => JSON.stringify(name)).join(", ")}]`;
+  $("line").textContent = `dataset: {${otherSettings}exclude: [${names.map(name => JSON.stringify(name)).join(", ")}]}`;
   $("copy").textContent = "Copy the line";
   const kept = new Set(page.clips.filter(clip => !marked.has(clip.name)).map(clip => clip.split));
   const emptied = page.clips.find(clip => !kept.has(clip.split));
@@ -74,6 +75,7 @@ function cardOf(clip) {
   card.append(preview, element("b", "", clip.name));
   card.append(...clip.problems.map(problem => element("span", "problem", problem.text)));
   card.append(element("small", "", origin), element("span", "caption", noteOf(captions, clip.name)));
+  card.classList.toggle("excluded", isExcluded.has(clip.name));
   card.setAttribute("aria-pressed", marked.has(clip.name));
   card.onclick = () => mark([clip], !marked.has(clip.name));
   if (clip.has_preview) onScreen.observe(card);

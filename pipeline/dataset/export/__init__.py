@@ -11,7 +11,7 @@ from pipeline import paths
 from pipeline.dataset.export import diffusion, exact, flat_controls, nvidia
 from pipeline.dataset.export.clips import Export, clips_of
 from pipeline.dataset.finished import Finished, Version, about_page
-from pipeline.errors import InputError
+from pipeline.errors import InputError, some_names
 from pipeline.io import outputs
 from pipeline.params.file import load
 from pipeline.params.tasks import require_ability
@@ -65,4 +65,8 @@ def run(
         outputs.require_new_folder("FOLDER", folder)  # it may have been made since
     print(*lines, sep="\n")
     if not is_fetched:
+        excluded = set(all_params.entry(dataset).dataset.exclude)
+        if stale := [clip.name for clip in clips if clip.name in excluded]:
+            command = f"vid2vid run {dataset} --stage dataset"
+            print(f"warning: dataset.exclude has {some_names(stale)}, but they were exported: run `{command}` first.")
         print(about_page(dataset))

@@ -123,13 +123,16 @@ def test_a_data_set_without_optical_flow_is_reviewed_in_a_browser(chromium, caps
     assert "Nearly one level: depth" in flat and "c.mp4" in flat
     assert "No caption" in uncaptioned and "</script><b>a" in good
     tab.locator(".clip").nth(1).click()
-    assert tab.inner_text("#line") == 'exclude: ["b_000000", "c_000000"]'
+    assert tab.inner_text("#line") == 'dataset: {exclude: ["b_000000", "c_000000"]}'
 
     Path("raw/b.txt").write_text("added")
-    change_params(paths.PARAMS, {"datasets": {"x": {"dataset": {"exclude": ["a_000000"]}}}})
+    change_params(paths.PARAMS, {"datasets": {"x": {"dataset": {"exclude": ["a_000000"], "min_frames": 3}}}})
+    main(["export-dataset", "x", "out", "--for", "diffusion"])
+    assert "dataset.exclude has a_000000, but they were exported" in capsys.readouterr().out
     assert "quality_page@x: 0 computed" in run(capsys, "--stage", "quality_page")
     tab.reload()
-    assert "added" in tab.inner_text("#cards") and tab.inner_text("#line") == 'exclude: ["a_000000", "c_000000"]'
+    assert "added" in tab.inner_text("#cards")
+    assert tab.inner_text("#line") == 'dataset: {min_frames: 3, exclude: ["a_000000", "c_000000"]}'
     write("d", pan(5, seed=3))
     np.save("raw/d_depth.npy", depth)
     assert "quality@x: 1 computed, 3 reused" in run(capsys, "--stage", "quality_page")
