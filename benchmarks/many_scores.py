@@ -89,7 +89,7 @@ def with_one_thread() -> str:
 
 def write_videos(folder: Path, count: int) -> list[str]:
     """Writes pieces of a demo video, and blurred copies. Returns the real and the fake folder."""
-    frames = np.stack(list(islice(video.frames(weights.path_of("demo-street")), 64)))
+    frames = np.stack(list(islice(video.frames(weights.path_of("demo-person")), 64)))
     chance = np.random.default_rng(0)
     for side in ("real", "fake"):
         (folder / side).mkdir(parents=True)
