@@ -62,12 +62,7 @@ def run(
 ) -> None:
     """Prints the scores. Also writes them into the new folder `out`, with a page unless `only` names scores."""
     all_params, chosen = load_or_released(), Chosen(pair_by, offset, fit)
-    p = all_params.shared(params.Evaluate)
-    if "pck_backend" not in p.model_fields_set:  # the default is that of stored data sets
-        p = p.model_copy(update={"pck_backend": "detr_mediapipe"})
-    asked = params.checked_metrics([*([] if only else p.metrics), *metrics.replace(",", " ").split()])
-    named = list(dict.fromkeys([*_checked_only(only), *asked, *(["video_fid"] if fid else [])]))
-    p = p.model_copy(update={"metrics": [key for key in named if key in OPTIONAL]})
+    named, p = _named_scores(all_params.shared(params.Evaluate), metrics, only, fid=fid)
     require_weights(p)
     if out:
         outputs.require_new_folder("--out", out)
@@ -102,6 +97,15 @@ def run(
     if not sys.stdout.isatty():  # for programs
         print(json.dumps({key: values for key, values in scores.items() if key != "clips"}, indent=1))
     print(_table(scores), file=sys.stdout if sys.stdout.isatty() else sys.stderr)
+
+
+def _named_scores(p: params.Evaluate, metrics: str, only: str, *, fid: bool) -> tuple[list[str], params.Evaluate]:
+    """Returns the keys of the scores that options and settings name, and the settings for them."""
+    if "pck_backend" not in p.model_fields_set:  # the default is that of stored data sets
+        p = p.model_copy(update={"pck_backend": "detr_mediapipe"})
+    asked = params.checked_metrics([*([] if only else p.metrics), *metrics.replace(",", " ").split()])
+    named = list(dict.fromkeys([*_checked_only(only), *asked, *(["video_fid"] if fid else [])]))
+    return named, p.model_copy(update={"metrics": [key for key in named if key in OPTIONAL]})
 
 
 def _checked_only(text: str) -> list[str]:
