@@ -89,7 +89,7 @@ def assert_result_fits_video() -> None:
 
 def test_the_python_example_in_the_readme(project):
     save_model_of_edges_and_video("mine")
-    _, code = examples("README.md", "python")
+    code, _ = examples("README.md", "python")
     exec(code, {})
     assert_result_fits_video()
 
