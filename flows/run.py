@@ -5,6 +5,7 @@ from pathlib import Path
 
 from flows import driver, environment
 from pipeline import paths, progress
+from pipeline.dataset.page_address import about_page
 from pipeline.engine.dry_run import table
 from pipeline.engine.runner import Summary
 from pipeline.engine.stages import STAGES, Target, is_unused, require_stage
@@ -39,8 +40,6 @@ def run(dataset: str, stage: str = "report", path: Path | None = None, dry: bool
     if status == 0 and (target.folder / "index.html").is_file():
         _show_result(target)
     if status == 0 and stage == "dataset" and not is_unused("quality_page", dataset, prepared.all_params):
-        from pipeline.dataset.finished import about_page  # other runs must not wait for pandas
-
         print(about_page(dataset))
     return status
 

@@ -23,17 +23,6 @@ STAGES = (*REQUIRED, "extra_maps")
 """Their outputs are the data set. Those of release 0.5 and older have only the required ones."""
 
 
-def about_page(dataset: str) -> str:
-    """Returns a line with the address of the quality page. If that is missing or out of date, it has the command."""
-    page = paths.stage(dataset, "quality_page") / "index.html"
-    locked = [
-        dvc_lock.entry(paths.DVC_YAML.with_suffix(".lock"), stage, dataset) for stage in ("quality", "quality_page")
-    ]
-    if page.is_file() and all(entry and not dvc_lock.has_other_inputs(entry) for entry in locked):
-        return f"This page shows every clip beside its maps: {page.absolute().as_uri()}"
-    return f"To see every clip beside its maps: vid2vid run {dataset} --stage quality_page"
-
-
 @dataclass(frozen=True)
 class Finished:
     folder: Path

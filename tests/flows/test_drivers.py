@@ -109,7 +109,9 @@ def check(request, folders):
             server = request.getfixturevalue("server")
             printed = folders.python("-c", DEPLOYMENT, dataset, **server.project.variables)
             ran, unchanged = re.search(r"^(\d+) stages? ran, (\d+) w\w+ up to date$", printed, re.MULTILINE).groups()
-            assert int(ran) >= len(stages) and int(ran) + int(unchanged) == 3, "unused stages do not count"
+            assert int(ran) >= len(stages) and int(ran) + int(unchanged) == 5, "unused stages do not count"
+            assert (folders.project / f"reports/{dataset}.quality/index.html").is_file()
+            printed = re.sub(rf"quality(_page)?@{dataset}.*", "", printed)  # only a deployment makes the page, too
         else:
             printed = folders.run(dataset)
         assert re.findall(rf"(\w+)@{dataset}: [1-9]\d* computed", printed) == stages
@@ -172,7 +174,10 @@ def test_dvc_is_skipped_until_something_changes_that_it_does_not_see(folders):
     """The tests above begin with a copy, whose files are all new."""
     folders.run("own")
     (folders.code / "flows/dvc_records.py").write_text("print('DVC has started'); raise SystemExit")
-    assert folders.run("own") == "dataset@own is up to date\n"
+    assert folders.run("own").splitlines() == [
+        "dataset@own is up to date",
+        "To see every clip beside its maps: vid2vid run own --stage quality_page",
+    ]
     with (folders.code / CANNY).open("a") as file:
         file.write("EDITED = True\n")
     assert "DVC has started" in folders.run("own")

@@ -10,7 +10,8 @@ from pathlib import Path
 from pipeline import paths
 from pipeline.dataset.export import diffusion, exact, flat_controls, nvidia
 from pipeline.dataset.export.clips import Export, clips_of
-from pipeline.dataset.finished import Finished, Version, about_page
+from pipeline.dataset.finished import Finished, Version
+from pipeline.dataset.page_address import about_page
 from pipeline.errors import InputError, some_names
 from pipeline.io import outputs
 from pipeline.params.file import load

@@ -195,8 +195,8 @@ def test_the_examples_of_the_readme_and_the_guide(make):
     make(person)
     Path("data/x").rename("data/mine")
     names = {}
-    for document in ("README.md", "docs/guide/export.md"):
-        exec(examples(document, "python")[0], names)
+    for document, number in (("README.md", 1), ("docs/guide/export.md", 0)):
+        exec(examples(document, "python")[number], names)
     assert next(iter(names["loader"]))["keypoints"].shape == (3, 8, 1, 137, 3)
     assert names["video"].shape == (3, 8, 3, 48, 96)
 
