@@ -1,0 +1,79 @@
+"""No entry of the catalog gets other keys, which would compute all its results again.
+
+A key also has the names of the stage function's parameters, and `Item.parameters` with its omissions.
+catalog_keys.csv has a key for each entry and stage. Add rows, but change one only with the version of its stage.
+"""
+
+import csv
+from pathlib import Path
+
+import numpy as np
+import pytest
+from PIL import Image
+
+from pipeline import fingerprint, weights
+from pipeline.engine.job_kinds import ItemJobs, Upstream
+from pipeline.engine.keys import Keys
+from pipeline.engine.stages import STAGES, is_unused
+from pipeline.io.store import Store
+from pipeline.io.video import write_mp4
+from tests.pipeline.params.settings import changed
+
+TABLE = Path(__file__).with_name("catalog_keys.csv")
+CATALOG = changed({})
+ENTRIES = sorted({*CATALOG.catalog(), *CATALOG.datasets()})
+BLACK = np.zeros((16, 16, 3), np.uint8)
+
+
+def raw_files(source) -> list[str]:
+    """Returns the names of a few files in the layout of the source."""
+    if source.kind == "frames":
+        return [f"{folder}/a/{t:06d}.png" for folder in (source.frames, source.labels) if folder for t in range(3)]
+    if source.kind == "faceforensics":
+        return [f"{folder}/{number:03d}.mp4" for folder in source.folders for number in range(2)]
+    return {
+        "sample_street": [],
+        "videos": ["a.mp4", "test/b.mp4"],
+        "paired": [
+            f"{split}_{side}/a/{t}.png" for split in ("train", "test") for side in ("A", "B", "inst") for t in (0, 1)
+        ],
+        "cityscapes": [f"leftImg8bit_sequence/train/ulm/ulm_000000_{t:06d}_leftImg8bit.png" for t in range(30)],
+        "apolloscape": [f"road01_ins/ColorImage/Record001/Camera 5/170908_06150{t}408_Camera_5.jpg" for t in range(3)],
+    }[source.kind]
+
+
+def write(file: Path) -> None:
+    file.parent.mkdir(parents=True, exist_ok=True)
+    if file.suffix == ".mp4":
+        write_mp4(file, [BLACK] * 3, frames_per_second="30/1", crf=20)
+    else:
+        Image.fromarray(BLACK[..., 0]).save(file)
+
+
+def keys_of_stages(name: str, project: Path) -> dict[str, str]:
+    """The jobs of `clips` have their true inputs. For the others, the names of the stages that they read stand in."""
+    source = CATALOG.entry(name).source
+    files, group = sorted(raw_files(source)), "datasets" if name in CATALOG.datasets() else "catalog"
+    all_params = changed({f"{group}.{name}.source.path": "raw"} if files else {})
+    for file in files:
+        write(project / "raw" / file)
+    upstream = Upstream({}, {}, raw={file: f"hash of {file}" for file in files})
+    item_inputs = ItemJobs(STAGES["clips"], name, all_params, upstream).inputs()
+    assert item_inputs
+    keys = {}
+    for stage in STAGES.values():
+        if not is_unused(stage.name, name, all_params):
+            inputs = item_inputs if stage.name == "clips" else dict.fromkeys(stage.reads())
+            stage_keys = Keys(stage, name, all_params, Store(project / "store"))
+            keys[stage.name] = fingerprint.key_of(stage_keys.parts(inputs))[:16]
+    return keys
+
+
+@pytest.mark.parametrize("name", ENTRIES)
+def test_an_entry_keeps_its_keys(name, project, monkeypatch):
+    monkeypatch.setattr(fingerprint, "edited", lambda modules: {})  # test_release_hashes.py covers edited code
+    monkeypatch.setattr(weights, "sha256_of", lambda value: f"hash of {Path(value).name}")  # nothing is downloaded
+    monkeypatch.setattr("pipeline.params.file.Params.require", lambda self, name: None)
+    with TABLE.open() as file:
+        recorded = {row["stage"]: row["key"] for row in csv.DictReader(file) if row["entry"] == name}
+    assert keys_of_stages(name, project) == recorded
