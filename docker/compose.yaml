@@ -4,7 +4,7 @@ services:
   vid2vid:
     build:
       context: ..
-      dockerfile: docker/cpu.Dockerfile
+      dockerfile: docker/Dockerfile
       args: {USER_ID: "${UID:-1000}"}  # the owner of the project
     image: vid2vid
     command: vid2vid server --host 0.0.0.0
@@ -17,7 +17,7 @@ services:
     extends: vid2vid
     build:
       context: ..
-      dockerfile: docker/cpu.Dockerfile
+      dockerfile: docker/Dockerfile
       args: {GPU: "1"}
     image: vid2vid-gpu
     profiles: [gpu]

@@ -20,7 +20,7 @@ from tests.conftest import REPOSITORY
 def command_with(word: str) -> str:
     [line] = [
         line
-        for line in (REPOSITORY / "docker/cpu.Dockerfile").read_text().splitlines()
+        for line in (REPOSITORY / "docker/Dockerfile").read_text().splitlines()
         if line.startswith("RUN ") and word in line
     ]
     return line.removeprefix("RUN ")
@@ -76,3 +76,9 @@ def test_only_the_image_for_gpus_keeps_triton(service, keeps_triton):
         f'pip() {{ echo "$@"; }}; {command_with("triton")}', shell=True, env=arguments, text=True
     )
     assert ("uninstall" not in printed) == keeps_triton
+
+
+def test_compose_and_the_old_path_lead_to_the_one_dockerfile():
+    services = YAML(typ="safe").load(REPOSITORY / "docker/compose.yaml")["services"].values()
+    assert {service["build"]["dockerfile"] for service in services} == {"docker/Dockerfile"}
+    assert (REPOSITORY / "docker/cpu.Dockerfile").samefile(REPOSITORY / "docker/Dockerfile")
