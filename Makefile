@@ -13,14 +13,41 @@ unexport PYTHONDONTWRITEBYTECODE  # without compiled files, each stage would com
 help:  ## list the targets
 	@grep -E '^[a-z0-9-]+:.*##' Makefile | sed -E 's/:.*## /\t/' | expand -t 18
 
-install: .venv/installed  ## install Python 3.11 and all packages into .venv
+# Without TORCH, the builds of PyTorch that are in .venv stay.
+INSTALLED_TORCH := $(if $(wildcard .venv/lib/*/site-packages/torch-*+cpu.dist-info),cpu,cuda)
+TORCH ?= $(INSTALLED_TORCH)
+TORCH_INDEX ?= https://download.pytorch.org/whl/cpu
+ifneq ($(TORCH),cpu)
+ifneq ($(TORCH),cuda)
+$(error TORCH must be cpu or cuda, not "$(TORCH)")
+endif
+endif
+# On macOS, the ordinary builds are those for the CPU.
+WANTED_TORCH := $(if $(filter Darwin,$(shell uname)),cuda,$(TORCH))
+ifneq ($(WANTED_TORCH),$(INSTALLED_TORCH))
+.PHONY: .venv/installed
+REINSTALL := --reinstall-package torch --reinstall-package torchvision  # uv would accept 2.0+cpu for ==2.0
+endif
 
+install: .venv/installed  ## install Python 3.11 and all packages into .venv; TORCH=cpu leaves out those for GPUs, TORCH=cuda adds them again
+
+# uv downloads all packages before it changes any, and checks each hash that the list has.
 .venv/installed: requirements.txt pyproject.toml
-	@echo "installing Python 3.11 and the packages of requirements.txt into .venv (once, about 3 GB to download, 7 GB on disk)"
+	@echo "installing Python 3.11 and the packages of requirements.txt into .venv (once; sizes: docs/guide/install.md)"
 	@test -x .venv/uv/bin/uv || { "$(PYTHON)" -m venv .venv/uv && .venv/uv/bin/python -m pip install --quiet uv==0.13.9; }
 	@test -x .venv/bin/python || .venv/uv/bin/uv venv --quiet --allow-existing --python 3.11 .venv
-	@.venv/uv/bin/uv pip sync --python .venv/bin/python --require-hashes requirements.txt
+ifeq ($(WANTED_TORCH),cpu)
+	@awk '/^[a-z]/ { skip = /^(nvidia-|cuda-|triton==)/ } \
+		/^torch(vision)?==/ { skip = 1; $$1 = $$1 "+cpu"; sub(/\\$$/, ""); print } \
+		!skip; END { print "--editable ." }' requirements.txt > .venv/requirements-cpu.txt
+	@.venv/uv/bin/uv pip sync --python .venv/bin/python .venv/requirements-cpu.txt \
+		--find-links "$(TORCH_INDEX)/torch/" --find-links "$(TORCH_INDEX)/torchvision/"
+	@rm -f $@  # if a later step fails, the next make tries again
+else
+	@.venv/uv/bin/uv pip sync --python .venv/bin/python --require-hashes requirements.txt $(REINSTALL)
+	@rm -f $@
 	@.venv/uv/bin/uv pip install --quiet --python .venv/bin/python --no-deps --editable .
+endif
 	@vid2vid weights fetch --for sample-street
 	@touch $@
 
