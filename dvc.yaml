@@ -130,6 +130,7 @@ stages:
       cmd: python -m flows.stage optical_flow --dataset ${key}
       deps:
       - data/${key}/clips/manifest.csv
+      - pipeline/apps
       - pipeline/errors.py
       - pipeline/extraction
       - pipeline/fingerprint.py
@@ -156,6 +157,7 @@ stages:
       - data/${key}/clips/manifest.csv
       - data/${key}/optical_flow/manifest.csv
       - data/${key}/segmentation/manifest.csv
+      - pipeline/apps
       - pipeline/errors.py
       - pipeline/extraction
       - pipeline/fingerprint.py
@@ -182,6 +184,7 @@ stages:
       - data/${key}/clips/manifest.csv
       - models
       - pipeline/applications.py
+      - pipeline/apps
       - pipeline/clips
       - pipeline/errors.py
       - pipeline/extraction
@@ -209,6 +212,7 @@ stages:
       deps:
       - data/${key}/clips/manifest.csv
       - pipeline/applications.py
+      - pipeline/apps
       - pipeline/clips
       - pipeline/errors.py
       - pipeline/extraction
@@ -269,6 +273,7 @@ stages:
       - data/${key}/pose/manifest.csv
       - data/${key}/segmentation/manifest.csv
       - pipeline/applications.py
+      - pipeline/apps
       - pipeline/clips
       - pipeline/conditions
       - pipeline/dataset
@@ -304,6 +309,7 @@ stages:
       - data/${key}/quality/manifest.csv
       - data/${key}/segmentation/manifest.csv
       - pipeline/applications.py
+      - pipeline/apps
       - pipeline/clips
       - pipeline/conditions
       - pipeline/dataset

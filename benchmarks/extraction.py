@@ -31,7 +31,7 @@ from benchmarks import poses
 from benchmarks.measure import PARAMS, print_table
 from pipeline import paths
 from pipeline.clips import face_mesh, face_tracking, raw_files
-from pipeline.clips.face_tracking import Face
+from pipeline.clips.face_tracking import FaceBox
 from pipeline.engine import runner
 from pipeline.extraction.backends.optical_flow import Measure, opencv_dis, torchvision_raft
 from pipeline.extraction.optical_flow import at_scale
@@ -75,7 +75,9 @@ def edges(data: Path) -> Iterator[list[str]]:
             (faces,) = face_tracking.detect_faces([rgb], 1).values()
             detected = [face for face in faces if face.left < x < face.right and face.top < y < face.bottom]
             left, top, width, height = person["face_box"]
-            points = face_mesh.landmarks(rgb, detected[0] if detected else Face(left, top, left + width, top + height))
+            points = face_mesh.landmarks(
+                rgb, detected[0] if detected else FaceBox(left, top, left + width, top + height)
+            )
             eyes = np.linalg.norm(truth[36] - truth[45])  # between the outer corners, in pixels
             error = "no face" if points is None else f"{np.linalg.norm(points - truth, axis=1).mean() / eyes:.3f}"
             yield [photo.name, f"{eyes:.0f} px", error]

@@ -16,7 +16,7 @@ from jaxtyping import Float
 from benchmarks.measure import print_table
 from pipeline import params, paths
 from pipeline.apps.person.figure import boxes
-from pipeline.apps.person.figure.screen import Scene
+from pipeline.apps.person.figure.screen import Backdrop
 from pipeline.conditions.body_fit import body_points
 from pipeline.conditions.maps import Maps
 from pipeline.io import arrays, manifest
@@ -57,7 +57,7 @@ def errors(dataset: str, clip: str, entry: params.Entry) -> tuple[float, float]:
 
 def write_frames(generated: Path, clip: Path, out: Path) -> None:
     """Of a cut-out person, the box is cut out of the finished frames."""
-    made, scene = arrays.reading(generated / "frames.zip"), Scene.of(clip)
+    made, scene = arrays.reading(generated / "frames.zip"), Backdrop.of(clip)
     if not scene:
         return out.symlink_to((generated / "frames.zip").resolve())
     first = made.attributes["first_frame"] - arrays.reading(clip / "frames.zip").attributes["first_frame"]

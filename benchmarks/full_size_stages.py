@@ -55,7 +55,7 @@ class Stopwatch:
         return process_time() - self._in_networks - start
 
 
-def write_inputs(clip: arrays.Clip) -> pd.DataFrame:
+def write_inputs(clip: arrays.ArrayFile) -> pd.DataFrame:
     """The clip is both splits, and its generated video is a blurred copy. Returns the table of a split."""
     for folder in FOLDERS:
         (folder / "clip").mkdir(parents=True)

@@ -18,8 +18,8 @@ from benchmarks.measure import PARAMS, median_seconds, print_table
 from benchmarks.training_step import training_step
 from models.video_generator import VideoGenerator
 from pipeline import launch, params
-from pipeline.conditions.instances import Instances
-from pipeline.conditions.labels import Labels
+from pipeline.conditions.instances import InstanceCondition
+from pipeline.conditions.labels import LabelCondition
 from pipeline.conditions.maps import MapKind
 from pipeline.conditions.tensors import tensor_to_frames
 from pipeline.errors import InputError, is_out_of_memory
@@ -27,7 +27,7 @@ from pipeline.io import palettes
 from pipeline.params import yaml_file
 from pipeline.params.file import CATALOG, Params
 
-MAPS = MapKind(Labels(palettes.load("cityscapes")), Instances())
+MAPS = MapKind(LabelCondition(palettes.load("cityscapes")), InstanceCondition())
 
 
 def main() -> None:

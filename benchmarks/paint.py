@@ -24,15 +24,15 @@ import numpy as np
 
 from benchmarks.edits import no_network, trained
 from benchmarks.measure import print_table
-from pipeline.apps.edit.edit import Edit
+from pipeline.apps.edit.edit import ShotEdit
 from pipeline.apps.edit.keyframes.keyframe import Keyframe
 from pipeline.apps.edit.layers import Drawn, render
 from pipeline.apps.edit.look.layer import Look
 from pipeline.apps.edit.paint.decal import Decal, Region
 from pipeline.apps.edit.paint.tracks import follow_regions
+from pipeline.apps.vision.shots import LOST, Shot
 from pipeline.io.store import Store
 from pipeline.io.video import Video
-from pipeline.vision.shots import LOST, Shot
 from pipeline.vision.warping import pixel_grid
 
 FRAMES = 40
@@ -224,7 +224,7 @@ def painted_result(case: Case) -> list[Drawn]:
     """Takes the keyframes apart, as a run does."""
     with TemporaryDirectory() as folder:
         shot = shot_of(case, Store(Path(folder)))
-        return list(Edit.of(keyframes_of(case), shot).render(no_network, shot.frames))
+        return list(ShotEdit.of(keyframes_of(case), shot).render(no_network, shot.frames))
 
 
 def look_alone(case: Case) -> list[str]:

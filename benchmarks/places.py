@@ -23,7 +23,7 @@ from pipeline.apps.place import large_frames
 from pipeline.apps.place import training as place_references
 from pipeline.apps.place.detail.film import film
 from pipeline.apps.place.detail.guides import SmallFrame, enlarged
-from pipeline.apps.place.detail.references import References
+from pipeline.apps.place.detail.references import PlaceReferences
 from pipeline.conditions.maps import Maps
 from pipeline.evaluation import motion_distance
 from pipeline.evaluation.frame_metrics import gradient_energy, own_flicker
@@ -35,7 +35,7 @@ from pipeline.trained.loading import load
 from pipeline.vision import warping
 
 Video = Sequence[np.ndarray]
-Case = tuple[References, dict[str, list[SmallFrame]], Video]
+Case = tuple[PlaceReferences, dict[str, list[SmallFrame]], Video]
 """References, the small frames by what they were made from, and the real video."""
 
 LARGEST = 960

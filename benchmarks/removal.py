@@ -18,10 +18,10 @@ import numpy as np
 
 from benchmarks.measure import print_table
 from pipeline.apps.edit.removal.background import Background, Hole
+from pipeline.apps.vision.shots import Shot
+from pipeline.apps.vision.tracking.mask_track import MaskTrack
 from pipeline.io.images.pixels import as_levels
 from pipeline.io.video import Video
-from pipeline.vision.shots import Shot
-from pipeline.vision.tracking.mask_track import MaskTrack
 from pipeline.vision.warping import warped
 
 FRAMES = 40

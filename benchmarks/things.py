@@ -21,11 +21,11 @@ from safetensors.torch import load_file
 
 from benchmarks.measure import print_table
 from pipeline import weights
+from pipeline.apps.vision.sam2.model import MEAN, STD
+from pipeline.apps.vision.shots import LOST, Shot
+from pipeline.apps.vision.tracking import memory_bank
+from pipeline.apps.vision.tracking.mask_track import MaskTrack
 from pipeline.io.video import Video
-from pipeline.vision.sam2.model import MEAN, STD
-from pipeline.vision.shots import LOST, Shot
-from pipeline.vision.tracking import memory_bank
-from pipeline.vision.tracking.mask_track import MaskTrack
 
 TOLERANCE = 0.008
 """Boundaries match within this share of the frame's diagonal, as in DAVIS."""

@@ -23,8 +23,8 @@ from benchmarks.measure import PARAMS, median_seconds, print_table
 from models.losses import GAN_LOSSES, discriminator_terms, generator_terms, perceptual_term, shrink, total
 from models.video_generator import Generated
 from pipeline import launch, params
-from pipeline.conditions.instances import Instances
-from pipeline.conditions.labels import Labels
+from pipeline.conditions.instances import InstanceCondition
+from pipeline.conditions.labels import LabelCondition
 from pipeline.conditions.maps import MapKind
 from pipeline.io import palettes
 from pipeline.params.file import load
@@ -53,7 +53,10 @@ def main() -> None:
     arguments = parser.parse_args()
     launch.make_reproducible("cpu", torch.get_num_threads())  # as in a stage
     width, height = map(int, arguments.size.split("x"))
-    maps, p = MapKind(Labels(palettes.load("sample_street")), Instances()), load(PARAMS).shared(params.Train)
+    maps, p = (
+        MapKind(LabelCondition(palettes.load("sample_street")), InstanceCondition()),
+        load(PARAMS).shared(params.Train),
+    )
     steps = {
         name: training_step(p.model_copy(update=changes), maps, (width, height), "cpu")
         for name, changes in CASES.items()

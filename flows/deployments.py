@@ -33,9 +33,9 @@ from flows.artifacts import PAGES, Artifacts
 from flows.dvc_records import FilesInUse
 from flows.stage_flow import OPEN_DISPLAYS
 from pipeline import paths
-from pipeline.engine.dry_run import Step, table
+from pipeline.engine.dry_run import StageForecast, table
 from pipeline.engine.plan import job_maker
-from pipeline.engine.runner import Summary
+from pipeline.engine.runner import StageSummary
 from pipeline.engine.stages import STAGES, Target, has_own_model, is_unused, with_upstream
 from pipeline.errors import InputError
 from pipeline.fingerprint import reached
@@ -70,7 +70,7 @@ class Ending:
     errors: str = ""
 
     @classmethod
-    def of(cls, summary: Summary | None) -> "Ending":
+    def of(cls, summary: StageSummary | None) -> "Ending":
         if summary is None:
             return cls("unchanged")
         errors = "\n".join(summary.errors().splitlines()[-MAX_ERROR_LINES:])
@@ -164,7 +164,7 @@ def _end_at_once(*_: object) -> None:
     os._exit(0)
 
 
-def _run_all(prepared: driver.Run) -> dict[Target, Ending]:
+def _run_all(prepared: driver.PipelineRun) -> dict[Target, Ending]:
     """Runs each stage as a task, after the stages that it reads."""
     signal.signal(signal.SIGTERM, _end_at_once)
     futures: dict[_StageTask, PrefectFuture[Any]] = {}
@@ -182,14 +182,14 @@ def _run_all(prepared: driver.Run) -> dict[Target, Ending]:
 @dataclass(eq=False)
 class _StageTask:
     name: str
-    steps: list[Step]
+    steps: list[StageForecast]
     waits_for: list["_StageTask"]
 
     def all_before(self) -> set["_StageTask"]:
         return reached(self.waits_for, lambda one: one.waits_for)
 
 
-def _tasks(prepared: driver.Run) -> list[_StageTask]:
+def _tasks(prepared: driver.PipelineRun) -> list[_StageTask]:
     """Returns a task for each stage with work to do, in an order in which they can run.
 
     The stages that are up to date share the first task. One that is not used joins the task that it waits for.
@@ -272,7 +272,7 @@ def _uses_gpus(stage: str, dataset: str) -> bool:
     return False
 
 
-def _rows(prepared: driver.Run, ended: dict[Target, Ending]) -> dict[Target, Row]:
+def _rows(prepared: driver.PipelineRun, ended: dict[Target, Ending]) -> dict[Target, Row]:
     """Returns the table in the UI, with a row for each stage that is used or has failed."""
     causes = {step.target: table.why(step) for step in prepared.steps}
     rows = {}

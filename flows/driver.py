@@ -17,8 +17,8 @@ from flows import stage as stage_command
 from flows.last_run import LastRun
 from pipeline import paths
 from pipeline.engine import file_hashes, pool, preflight, stage_outputs, store_admin
-from pipeline.engine.dry_run import DryRun, Step, table
-from pipeline.engine.runner import Summary
+from pipeline.engine.dry_run import DryRun, StageForecast, table
+from pipeline.engine.runner import StageSummary
 from pipeline.engine.stages import SCAN, STAGES, Target, is_in_project, skip_if_unused, with_upstream
 from pipeline.errors import InputError
 from pipeline.extraction import backends
@@ -51,11 +51,11 @@ def require_added(dataset: str, path: Path | None, option: str) -> None:
 
 
 @dataclass(frozen=True)
-class Run:
+class PipelineRun:
     targets: list[Target]
     all_params: Params
     last_run: LastRun
-    steps: list[Step] = field(default_factory=list)
+    steps: list[StageForecast] = field(default_factory=list)
     """In an order in which they can run. Empty if nothing has changed since the same run."""
 
     def repetitions(self) -> list[str]:
@@ -84,7 +84,7 @@ class Run:
             finally:
                 recorder.write()
 
-    def run_stage(self, step: Step, server: str = "", flow_run: UUID | None = None) -> Summary | None:
+    def run_stage(self, step: StageForecast, server: str = "", flow_run: UUID | None = None) -> StageSummary | None:
         """Runs a stage and records it, unless it fails. Returns None if it is up to date, or not used.
 
         `server`: the address of a Prefect server that shows it, as a part of `flow_run`.
@@ -115,7 +115,7 @@ class _StageFailed(Exception):
     """Keeps a stage from being recorded."""
 
 
-def prepare(targets: list[Target]) -> Run:
+def prepare(targets: list[Target]) -> PipelineRun:
     """Scans the raw files, and finds what is out of date."""
     all_params = load(paths.PARAMS)
     stages = with_upstream(targets, all_params)
@@ -126,7 +126,7 @@ def prepare(targets: list[Target]) -> Run:
     files = {dataset: store_admin.list_raw_files(dataset) for dataset in datasets}
     last_run = LastRun("+".join(map(str, targets)), datasets)
     if last_run.is_current():
-        return Run(targets, all_params, last_run)
+        return PipelineRun(targets, all_params, last_run)
 
     for dataset in datasets:
         stage_outputs.adopt_outputs(dataset)
@@ -138,11 +138,11 @@ def prepare(targets: list[Target]) -> Run:
     for step in steps:
         if step.record:  # results from `dvc pull` have none yet
             step.record.save(STAGES[step.target.stage], step.target.dataset, Store(paths.store()))
-    return Run(targets, all_params, last_run, steps)
+    return PipelineRun(targets, all_params, last_run, steps)
 
 
 @contextmanager
-def _preflight_in_worker(steps: list[Step], all_params: Params) -> Iterator[None]:
+def _preflight_in_worker(steps: list[StageForecast], all_params: Params) -> Iterator[None]:
     """Looks for missing weights, libraries and options during the block, and raises InputError after it.
 
     That imports back-ends, which the worker needs anyway, and the driver does not.
@@ -158,7 +158,7 @@ def _preflight_in_worker(steps: list[Step], all_params: Params) -> Iterator[None
             check.result()
 
 
-def require_runnable(steps: list[Step], all_params: Params) -> None:
+def require_runnable(steps: list[StageForecast], all_params: Params) -> None:
     """Raises InputError if one of the stages that are out of date would stop. It imports their back-ends."""
     outdated = [step for step in steps if step.is_used and step.is_outdated]
     for dataset in sorted({step.target.dataset for step in outdated}):
@@ -168,7 +168,7 @@ def require_runnable(steps: list[Step], all_params: Params) -> None:
         raise InputError(problem)
 
 
-def dry_run(targets: list[Target], *, count_clips: bool = False) -> list[Step]:
+def dry_run(targets: list[Target], *, count_clips: bool = False) -> list[StageForecast]:
     """Returns the steps that `prepare` would find. Changes no result and no setting."""
     all_params = load(paths.PARAMS)
     stages = with_upstream(targets, all_params)

@@ -36,7 +36,7 @@ def run(dataset: str, port: int | None, browser: bool) -> int:
     shown = pictures.saved(own) if own.is_dir() else pictures.found(clips, model)
     entry, frames = all_params.entry(dataset), None
     if isinstance(entry.source, params.Videos | params.Frames) and Path(entry.source.path).expanduser().exists():
-        frames = footage.Frames(entry.source, entry.clips)
+        frames = footage.FootageFrames(entry.source, entry.clips)
     page = server.application(dataset, shown, _after(dataset, all_params), save, frames)
     local_page.serve(page, listener, f"shows the labels of {dataset}", browser)
     return 0

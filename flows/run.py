@@ -7,7 +7,7 @@ from flows import driver, environment
 from pipeline import paths, progress
 from pipeline.dataset.page_address import about_page
 from pipeline.engine.dry_run import table
-from pipeline.engine.runner import Summary
+from pipeline.engine.runner import StageSummary
 from pipeline.engine.stages import STAGES, Target, is_unused, require_stage
 from pipeline.io import outputs
 from pipeline.older_releases.projects import warn_of_older_blur
@@ -59,7 +59,7 @@ def _show_dry_run(target: Target) -> int:
     return 0
 
 
-def _run_stages(prepared: driver.Run) -> list[Summary]:
+def _run_stages(prepared: driver.PipelineRun) -> list[StageSummary]:
     """Runs one stage after the other, until one fails. Returns the summaries of those that were not up to date.
 
     After Ctrl-C or SIGTERM, a training first saves its state.

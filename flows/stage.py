@@ -20,7 +20,7 @@ from pipeline.errors import InputError, one_line
 from pipeline.params.file import load
 
 if TYPE_CHECKING:
-    from pipeline.engine.runner import Summary
+    from pipeline.engine.runner import StageSummary
 
 
 def run_command(stage: str, dataset: str) -> int:
@@ -64,7 +64,7 @@ def run_and_report(
     flow_run: UUID | None = None,
     is_checked: bool = False,
     abandoned: Callable[[], bool] | None = None,
-) -> "Summary":
+) -> "StageSummary":
     """Runs a stage, and prints its summary and its errors. `server`: the address of a Prefect server that shows it.
 
     With `abandoned`, this process belongs to the stage, and ends when that is true or the stage is cancelled.

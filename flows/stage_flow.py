@@ -30,7 +30,7 @@ from pipeline import progress
 from pipeline.engine import runner, worker
 from pipeline.engine.dispatch import Observer
 from pipeline.engine.plan import Job
-from pipeline.engine.runner import Summary
+from pipeline.engine.runner import StageSummary
 from pipeline.engine.stages import Target
 from pipeline.engine.worker import Outcome
 from pipeline.errors import InputError, one_line
@@ -46,14 +46,14 @@ LAST_UPDATES_SECONDS = 60.0
 """Longest time that a finished stage waits for a slow server."""
 
 
-OPEN_DISPLAYS: "set[Display]" = set()
+OPEN_DISPLAYS: "set[PrefectDisplay]" = set()
 """Those of the stages that run now."""
 
 
 @contextmanager
-def displayed(target: Target, url: str, parent: UUID | None) -> Iterator["Display"]:
+def displayed(target: Target, url: str, parent: UUID | None) -> Iterator["PrefectDisplay"]:
     """Shows the block as a flow run on this server. The block sets `summary`. `parent`: the run of a deployment."""
-    display = Display(*target, url, parent)
+    display = PrefectDisplay(*target, url, parent)
     OPEN_DISPLAYS.add(display)
     try:
         yield display
@@ -69,7 +69,7 @@ def displayed(target: Target, url: str, parent: UUID | None) -> Iterator["Displa
 
 
 @dataclass
-class Batch:
+class JobGroup:
     """The jobs of a task run."""
 
     names: list[str]
@@ -79,7 +79,7 @@ class Batch:
     outcomes: dict[str, Outcome] = field(default_factory=dict)
 
 
-class Display(Observer):
+class PrefectDisplay(Observer):
     """Public methods queue updates. All others run in the thread, which repeats an update that has failed."""
 
     _client: SyncPrefectClient
@@ -90,8 +90,8 @@ class Display(Observer):
         self._stage, self._dataset, self._url = stage, dataset, url
         self._name = f"{stage}@{dataset}"
         self._parent = parent
-        self.summary: Summary | None = None
-        self._batch_of: dict[str, Batch] = {}
+        self.summary: StageSummary | None = None
+        self._batch_of: dict[str, JobGroup] = {}
         self._training: Job | None = None
         self._next_poll = self._next_heartbeat = 0.0
         self._updates: deque[Callable[[], None]] = deque([self._create, partial(self._set_state, Running())])
@@ -107,7 +107,7 @@ class Display(Observer):
             return
         size = ceil(len(jobs) / MAX_TASKS)
         for start in range(0, len(jobs), size):
-            batch = Batch([job.name for job in jobs[start : start + size]])
+            batch = JobGroup([job.name for job in jobs[start : start + size]])
             self._batch_of |= dict.fromkeys(batch.names, batch)
         if len(jobs) == 1 and jobs[0].stage.takes("work"):
             self._training = jobs[0]
@@ -192,7 +192,7 @@ class Display(Observer):
         if self._training:
             self._artifacts.show_preview(self._name, self._training.store.work_path(self._training.key))
 
-    def _task_run(self, batch: Batch) -> UUID:
+    def _task_run(self, batch: JobGroup) -> UUID:
         """Creates the task run at the first call.
 
         It is named after its clip, or after the first and the last of several.
@@ -203,13 +203,13 @@ class Display(Observer):
             batch.task_run = self._client.create_task_run(task, self._id, batch.key, name=name, state=Running()).id
         return batch.task_run
 
-    def _show_start(self, batch: Batch, name: str) -> None:
+    def _show_start(self, batch: JobGroup, name: str) -> None:
         task_run = self._task_run(batch)
         if name in batch.begun and name not in batch.outcomes:  # Dask may report a start after the end
             self._client.set_task_run_state(task_run, Retrying(), force=True)
         batch.begun.add(name)
 
-    def _show_end(self, batch: Batch, outcome: Outcome) -> None:
+    def _show_end(self, batch: JobGroup, outcome: Outcome) -> None:
         task_run = self._task_run(batch)
         batch.outcomes[outcome.name] = outcome
         if outcome.state == "failed":
@@ -226,7 +226,7 @@ class Display(Observer):
         )
         self._client.create_logs([log])
 
-    def _show_summary(self, summary: Summary) -> None:
+    def _show_summary(self, summary: StageSummary) -> None:
         self._log(logging.INFO, str(summary))
         self._artifacts.show_table(self._stage, self._dataset, rows=_rows(summary), description=str(summary))
         if self._training:
@@ -235,7 +235,7 @@ class Display(Observer):
             self._artifacts.show_page(self._stage, self._dataset)
 
 
-def _rows(summary: Summary) -> list[dict[str, object]]:
+def _rows(summary: StageSummary) -> list[dict[str, object]]:
     """The table in the UI: first the number of clips with each result, then those that failed or were left out."""
     left_out = summary.left_out + len(summary.bad_footage)
     counts = {

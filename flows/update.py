@@ -4,7 +4,7 @@ from flows.dvc_records import Recorder
 from pipeline import paths
 from pipeline.clips import raw_files
 from pipeline.engine import file_hashes
-from pipeline.engine.dry_run import DryRun, Step, table
+from pipeline.engine.dry_run import DryRun, StageForecast, table
 from pipeline.engine.stages import SCAN, STAGES, Target, skip_if_unused, with_upstream
 from pipeline.extraction import backends
 from pipeline.params.file import Params, load
@@ -47,7 +47,7 @@ def run() -> int:
     return 0
 
 
-def _finished_stages(all_params: Params) -> list[Step]:
+def _finished_stages(all_params: Params) -> list[StageForecast]:
     """Returns a dry run of all stages that have an output. It takes the raw files from the last scan, as DVC does."""
     everything = [Target(stage, dataset) for dataset in all_params.datasets() for stage in STAGES]
     finished = [target for target in everything if paths.manifest(target.folder).is_file()]

@@ -49,7 +49,7 @@ class PatchDiscriminator(nn.Module):
         return features
 
 
-class Discriminator(nn.Module):
+class MultiScaleDiscriminator(nn.Module):
     """One PatchGAN for each scale.
 
     The finest starts with `width` channels, each coarser one with twice as many, up to 64.

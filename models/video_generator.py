@@ -12,7 +12,7 @@ from torch import Tensor, nn
 
 from models.blocks import Architecture, Norm, checkpointed
 from models.feature_encoder import FEATURES, FeatureEncoder
-from models.generator import Blend, Frame, GeneratorScale, MaskKind
+from models.generator import Blend, GeneratedFrame, GeneratorScale, MaskKind
 from models.maps import padded, pyramid
 
 
@@ -31,7 +31,7 @@ class State:
 
 @dataclass(frozen=True)
 class Generated:
-    """Several generated frames. `Frame` explains the parts."""
+    """Several generated frames. `GeneratedFrame` explains the parts."""
 
     image: Float[Tensor, "b t 3 h w"]
     raw: Float[Tensor, "b t 3 h w"]
@@ -43,7 +43,7 @@ class Generated:
     """Predicted maps, from a network that sees only those of the past."""
 
     @classmethod
-    def of(cls, frames: Sequence[Frame], state: State) -> "Generated":
+    def of(cls, frames: Sequence[GeneratedFrame], state: State) -> "Generated":
         parts = {name: torch.stack([getattr(frame, name) for frame in frames], dim=1) for name in vars(frames[0])}
         return cls(**parts, state=state)
 
@@ -159,7 +159,7 @@ class VideoGenerator(nn.Module):
             )
         state = past if isinstance(past, State) else self.start(past, scales)
         map_levels, foreground_levels = self._levels(maps, scales), self._levels(foreground, scales)
-        frames: list[Frame] = []
+        frames: list[GeneratedFrame] = []
         for first in range(maps.shape[1] - self.past_frames):
             if first % gradient_frames == 0:
                 state = state.detached()
@@ -187,7 +187,7 @@ class VideoGenerator(nn.Module):
         state: State,
         *,
         scales: int | None = None,
-    ) -> tuple[Frame, State]:
+    ) -> tuple[GeneratedFrame, State]:
         """Generates only the next frame. Returns it with the new state. `scales`: see `forward`."""
         self._check_foreground(foreground)
         scales = scales or len(self.scales)
@@ -208,7 +208,7 @@ class VideoGenerator(nn.Module):
 
     def _next(
         self, maps: list[Tensor], foreground: list[Tensor], *, state: State, only_finest: bool = False
-    ) -> tuple[Frame, State]:
+    ) -> tuple[GeneratedFrame, State]:
         """Generates one frame, from coarse to fine.
 
         `maps` (b window c h w) and `foreground` (b 1 h w) are lists, see `_levels`.
@@ -240,7 +240,7 @@ class VideoGenerator(nn.Module):
         return [] if x is None else pyramid(padded(x, self.multiple // 2 ** (len(self.scales) - scales)), scales)
 
 
-def _cropped(frame: Frame, size: Sequence[int]) -> Frame:
+def _cropped(frame: GeneratedFrame, size: Sequence[int]) -> GeneratedFrame:
     """Removes the padding of `_levels`."""
     height, width = size
-    return Frame(*(part[..., :height, :width] for part in vars(frame).values()))
+    return GeneratedFrame(*(part[..., :height, :width] for part in vars(frame).values()))

@@ -8,7 +8,7 @@ from typing import Any
 
 from pipeline import paths, weights
 from pipeline.clips import clip_table, raw_files
-from pipeline.clips.sources import items_of
+from pipeline.clips.sources import find_sequences
 from pipeline.engine import duplicates, file_roles, preflight, split_leaks, store_admin
 from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError
@@ -162,12 +162,12 @@ def _say_what_is_next(name: str, choices: Choices) -> None:
     source, hashes = all_params.entry(name).source, raw_files.read(paths.files_table(name))
     if all_params.entry(name).has_maps:
         with suppress(InputError):  # the check below reports it
-            items = items_of(source, sorted(hashes))
-            copies = duplicates.find(name, source, items, None if hashes_later else hashes)
+            sequences = find_sequences(source, sorted(hashes))
+            copies = duplicates.find(name, source, sequences, None if hashes_later else hashes)
             file_roles.show(all_params.entry(name), copies.used, sorted(hashes), with_options=not choices.footage)
             notice_all(copies.notices(name) if hashes_later else ())
-            notice_all(split_leaks.warnings(name, source, items, hashes))
-            notice_all(frame_bytes.notices(name, all_params.entry(name), items))
+            notice_all(split_leaks.warnings(name, source, sequences, hashes))
+            notice_all(frame_bytes.notices(name, all_params.entry(name), sequences))
     try:
         preflight.check(STAGES["clips"], name, all_params, ["dataset"] if only_dataset else STAGES)
         print(f"Next: {command}")

@@ -37,7 +37,7 @@ def reset_peak_memory() -> None:
 
 
 @dataclass
-class Estimate:
+class CostEstimate:
     """What a trial has found for a stage, or for a part of one, such as a phase of a training."""
 
     name: str
@@ -56,7 +56,7 @@ class Estimate:
 
 
 @contextmanager
-def logging_part(log: Path | None, name: str, settings: str = "") -> Iterator[Estimate]:
+def logging_part(log: Path | None, name: str, settings: str = "") -> Iterator[CostEstimate]:
     """Adds a part of a job to the log of a trial. The block may fill in the estimate; by default, it is timed.
 
     The part is also written before the block, so that the log names it if the process is killed.
@@ -67,7 +67,7 @@ def logging_part(log: Path | None, name: str, settings: str = "") -> Iterator[Es
             with log.open("a") as file:
                 print(json.dumps(asdict(part)), file=file)
 
-    part, start = Estimate(name, settings=settings), time.perf_counter()
+    part, start = CostEstimate(name, settings=settings), time.perf_counter()
     write()
     yield part
     part.cost = part.cost or cost_since(start)
@@ -75,8 +75,8 @@ def logging_part(log: Path | None, name: str, settings: str = "") -> Iterator[Es
     write()
 
 
-def read_parts(log: Path) -> list[Estimate]:
+def read_parts(log: Path) -> list[CostEstimate]:
     """Returns the parts in a log. One that has begun but not ended has no cost."""
     rows = map(json.loads, log.read_text().splitlines() if log.is_file() else [])
-    parts = {row["name"]: Estimate(**{**row, "cost": Cost(**row["cost"]) if row["cost"] else None}) for row in rows}
+    parts = {row["name"]: CostEstimate(**{**row, "cost": Cost(**row["cost"]) if row["cost"] else None}) for row in rows}
     return list(parts.values())

@@ -103,13 +103,13 @@ def module_hash(module: str) -> str:
 
 
 @dataclass(frozen=True)
-class _Summary:
+class _ModuleSummary:
     hash: str
     imports: list[str]
 
 
 @cache
-def _summary(module: str) -> _Summary:
+def _summary(module: str) -> _ModuleSummary:
     """Parsing a hundred modules would take a second in each stage, so the summary is kept in __pycache__, if that can
     be written.
     """
@@ -117,9 +117,9 @@ def _summary(module: str) -> _Summary:
     key = key_of({"source": _source(module), "data": data, "context": _context()})
     kept = Path(cache_from_source(str(module_file(module)))).with_suffix(".json")
     with suppress(OSError, ValueError, KeyError):  # missing, half written, or out of date
-        return _Summary(**json.loads(kept.read_text())[key])
+        return _ModuleSummary(**json.loads(kept.read_text())[key])
     code = _without_comments(syntax_tree(module))
-    summary = _Summary(hash=key_of({"code": code, "data": data})[:16], imports=sorted(_imports(module)))
+    summary = _ModuleSummary(hash=key_of({"code": code, "data": data})[:16], imports=sorted(_imports(module)))
     with suppress(OSError):
         kept.parent.mkdir(exist_ok=True)
         kept.write_text(json.dumps({key: asdict(summary)}))

@@ -147,18 +147,18 @@ def manifest(stage_folder: Path) -> Path:
     return stage_folder / "manifest.csv"
 
 
-def clips_table(item_folder: Path) -> Path:
-    """Clips of one source item."""
-    return item_folder / "clips.csv"
+def clips_table(sequence_folder: Path) -> Path:
+    """Clips of one sequence."""
+    return sequence_folder / "clips.csv"
 
 
 def clips_left_out(part_folder: Path) -> Path:
-    """Clips of one source item or split that cannot be used, with the reasons."""
+    """Clips of one sequence or split that cannot be used, with the reasons."""
     return part_folder / "clips_left_out.csv"
 
 
 def left_out(stage_folder: Path) -> Path:
-    """Clips of all items or splits that cannot be used."""
+    """Clips of all sequences or splits that cannot be used."""
     return stage_folder / "left_out.csv"
 
 

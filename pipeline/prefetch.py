@@ -7,20 +7,20 @@ from contextlib import contextmanager
 from itertools import repeat, takewhile
 from typing import Any, TypeVar
 
-Item = TypeVar("Item")
+SourceSequence = TypeVar("SourceSequence")
 T = TypeVar("T")
 
 MAX_WAITING = 2
 """How many values of each thread may wait in memory until they are used or written."""
 
 
-def map_ahead(do: Callable[[Item], T], items: Iterable[Item], threads: int) -> Iterator[T]:
+def map_ahead(do: Callable[[SourceSequence], T], sequences: Iterable[SourceSequence], threads: int) -> Iterator[T]:
     """Yields `do(item)` for each item, in order. Threads compute the next ones while the caller works."""
     waiting: deque[Future[T]] = deque()
     pool = ThreadPoolExecutor(threads)
     try:
-        for item in items:
-            waiting.append(pool.submit(do, item))
+        for sequence in sequences:
+            waiting.append(pool.submit(do, sequence))
             if len(waiting) > MAX_WAITING * threads:
                 yield waiting.popleft().result()
         while waiting:

@@ -152,7 +152,7 @@ def track(items: Iterable[T], name: str, total: int | None, step: int = 1) -> It
 
 
 @dataclass(frozen=True)
-class Tracked(Generic[T]):
+class RereadableProgress(Generic[T]):
     """Like `track`, for items that are read several times."""
 
     items: Iterable[T]

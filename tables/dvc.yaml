@@ -79,6 +79,7 @@ stages:
       - data/${key}/segmentation/manifest.csv
       - models
       - pipeline/applications.py
+      - pipeline/apps
       - pipeline/clips
       - pipeline/conditions
       - pipeline/costs.py

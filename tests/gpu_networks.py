@@ -15,12 +15,12 @@ import torch.nn.functional as F
 
 from benchmarks.training_step import training_step
 from pipeline import params
-from pipeline.conditions.edges import Edges
-from pipeline.conditions.face import Face
-from pipeline.conditions.instances import Instances
-from pipeline.conditions.labels import Labels
+from pipeline.conditions.edges import EdgeCondition
+from pipeline.conditions.face import FaceCondition
+from pipeline.conditions.instances import InstanceCondition
+from pipeline.conditions.labels import LabelCondition
 from pipeline.conditions.maps import MapKind
-from pipeline.conditions.pose import Pose
+from pipeline.conditions.pose import PoseCondition
 from pipeline.evaluation import perceptual_distance, video_fid
 from pipeline.extraction.backends.optical_flow import ptlflow
 from pipeline.extraction.backends.pose import detr_mediapipe
@@ -75,10 +75,10 @@ def kind_of(entry: params.Entry) -> MapKind:
     """The maps that the stages of this entry would make."""
     faces = str(entry.edges.backend).startswith("face_sketch")
     return MapKind(
-        Labels(palettes.load("cityscapes")) if entry.segmentation.backend else None,
-        Instances() if entry.segmentation.backend and entry.instances.backend else None,
-        (Face() if faces else Edges()) if entry.edges.backend else None,
-        Pose(layers=2) if entry.pose.backend else None,
+        LabelCondition(palettes.load("cityscapes")) if entry.segmentation.backend else None,
+        InstanceCondition() if entry.segmentation.backend and entry.instances.backend else None,
+        (FaceCondition() if faces else EdgeCondition()) if entry.edges.backend else None,
+        PoseCondition(layers=2) if entry.pose.backend else None,
     )
 
 
@@ -158,4 +158,4 @@ def _score(entry: params.Entry) -> None:
         perceptual_distance.FrameFeatures("cuda").of_window(_frames(entry, 2))
     if p := entry.evaluate.video_network:
         with mock.patch.multiple(video_fid, **WITHOUT_FILE):
-            video_fid.VideoNetwork(p, "cuda").of_window(_frames(entry, p.window_frames))
+            video_fid.KineticsNetwork(p, "cuda").of_window(_frames(entry, p.window_frames))

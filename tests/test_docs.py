@@ -14,9 +14,9 @@ import vid2vid
 from docs import settings_table
 from pipeline import params
 from pipeline.__main__ import _parser
-from pipeline.conditions.edges import Edges
-from pipeline.conditions.instances import Instances
-from pipeline.conditions.labels import Labels
+from pipeline.conditions.edges import EdgeCondition
+from pipeline.conditions.instances import InstanceCondition
+from pipeline.conditions.labels import LabelCondition
 from pipeline.conditions.maps import MapKind
 from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.engine.stages import STAGES
@@ -75,7 +75,7 @@ def test_the_table_of_settings_is_current():
 
 def save_model_of_edges_and_video(name: str) -> None:
     """Writes an exported model with random weights, and in.mp4."""
-    save_untrained(Path(name), MapKind(Edges()))
+    save_untrained(Path(name), MapKind(EdgeCondition()))
     edges = params.Edges(backend="canny", options={}, carry=0, missing="cut", smooth=0.0)
     preprocessing = Preprocessing(width=32, height=32, face_crop=None, stages={"edges": edges.model_dump()})
     Path(name, "networks/finding.json").write_text(preprocessing.model_dump_json())
@@ -97,7 +97,9 @@ def test_the_python_example_in_the_readme(project):
 def test_python_examples(project):
     """With a smaller street."""
     save_model_of_edges_and_video("anna")
-    save_untrained(Path("data/mine/train"), MapKind(Labels(palettes.load("sample_street")), Instances()))
+    save_untrained(
+        Path("data/mine/train"), MapKind(LabelCondition(palettes.load("sample_street")), InstanceCondition())
+    )
     clip, rgb = Path("data/mine/clips/CLIP"), np.random.default_rng(0).integers(0, 256, (12, 4, 6, 3)).astype(np.uint8)
     clip.mkdir(parents=True)
     arrays.write(clip / "frames.zip", {}, rgb=rgb)

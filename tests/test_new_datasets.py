@@ -63,7 +63,7 @@ def write_video(name: str, frames_per_second: str) -> None:
     video.write_mp4(Path("videos", name), [rgb for rgb, _ in landscape(20, 1, 96, 54)], frames_per_second, crf=10)
 
 
-def read(stage: str, dataset: str, clip: str) -> arrays.Clip:
+def read(stage: str, dataset: str, clip: str) -> arrays.ArrayFile:
     return arrays.reading(paths.stage(dataset, stage) / clip / f"{'frames' if stage == 'clips' else stage}.zip")
 
 

@@ -12,7 +12,7 @@ from jaxtyping import Float
 from torch import Tensor, nn
 
 from models.blocks import Architecture, Norm, generator_decoder, generator_encoder, head, initialize
-from models.generator import Frame
+from models.generator import GeneratedFrame
 from models.maps import padded
 from models.video_generator import Generated, State
 from models.warp import warp
@@ -71,7 +71,7 @@ class Covst(nn.Module):
 
     def step(
         self, maps: Float[Tensor, "b 1 c h w"], foreground: None, state: State, optical_flow: Float[Tensor, "b 2 h w"]
-    ) -> tuple[Frame, State]:
+    ) -> tuple[GeneratedFrame, State]:
         """Generates the next frame. `optical_flow` leads to the previous one, in pixels."""
         height, width = maps.shape[-2:]
         deep, skips = self.encoder(padded(maps, self.multiple)[:, 0])
@@ -79,7 +79,7 @@ class Covst(nn.Module):
         if state.past:
             features = self._blend(features, state.past, padded(optical_flow[:, None], self.multiple)[:, 0])
         image = self.head(self.decoder(features[0], features[1:])).float()[..., :height, :width]
-        return Frame(image, image, torch.zeros_like(image[:, :2]), torch.ones_like(image[:, :1])), State(
+        return GeneratedFrame(image, image, torch.zeros_like(image[:, :2]), torch.ones_like(image[:, :1])), State(
             tuple(features)
         )
 

@@ -7,7 +7,7 @@ import numpy as np
 from jaxtyping import Float32, UInt8
 
 from pipeline.clips import face_mesh
-from pipeline.clips.face_tracking import Face
+from pipeline.clips.face_tracking import FaceBox
 from pipeline.io.keypoints import FACE, LEFT_HAND, RIGHT_HAND, person
 from pipeline.weights.mediapipe import Detector, Square, network
 
@@ -108,7 +108,7 @@ def all_keypoints(
     x, y = (body[EYES[1], :2] - body[EYES[0], :2]).tolist()
     left, top = body[HEAD, :2].min(axis=0).tolist()
     right, bottom = body[HEAD, :2].max(axis=0).tolist()
-    face = face_mesh.landmarks(rgb, Face(left, top, right, bottom, atan2(y, x)))
+    face = face_mesh.landmarks(rgb, FaceBox(left, top, right, bottom, atan2(y, x)))
     if face is not None:
         # the middle of each eye, because the mesh has no pupils
         pupils = face[36:42].mean(axis=0), face[42:48].mean(axis=0)

@@ -8,7 +8,7 @@ from pipeline import params
 from pipeline.clips import trimming
 from pipeline.clips.clips import plan_cuts
 from pipeline.clips.fit import centre_crop
-from pipeline.clips.sources import VIDEOS, Footage, Item, open_item
+from pipeline.clips.sources import VIDEOS, Footage, SourceSequence, open_sequence
 from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.io.images import read_size
@@ -22,7 +22,7 @@ MANY_ITEMS = 50
 class PlannedSequence:
     """A sequence with the clips that it has if it has no cuts."""
 
-    item: Item
+    sequence: SourceSequence
     num_frames: int
     clips: list[tuple[str, range]]
     """The split and the frames of each."""
@@ -33,48 +33,50 @@ class PlannedSequence:
 
 
 def plan_sequences(
-    items: list[Item], root: Path, entry: params.Entry
+    sequences: list[SourceSequence], root: Path, entry: params.Entry
 ) -> tuple[list[PlannedSequence], dict[str, InputError]]:
     """Returns the usable sequences, and why `clips` would refuse the others, by name. Opens one file of each."""
     usable, errors = [], {}
-    for item in track(items, "counting frames" if len(items) > MANY_ITEMS else "", len(items)):
+    for sequence in track(sequences, "counting frames" if len(sequences) > MANY_ITEMS else "", len(sequences)):
         try:
-            usable.append(_plan_sequence(item, root, entry))
+            usable.append(_plan_sequence(sequence, root, entry))
         except InputError as error:
-            errors[item.name] = error
+            errors[sequence.name] = error
     return usable, errors
 
 
-def _plan_sequence(item: Item, root: Path, entry: params.Entry) -> PlannedSequence:
-    if item.problem:
-        raise InputError(item.problem)
+def _plan_sequence(sequence: SourceSequence, root: Path, entry: params.Entry) -> PlannedSequence:
+    if sequence.problem:
+        raise InputError(sequence.problem)
     if not entry.has_maps:  # its clips have no fixed length
-        return PlannedSequence(item, 0, [])
-    if not item.files:  # it is rendered
-        num_frames, width, height = open_item(item, root).num_frames, 0, 0
-    elif item.files[0].lower().endswith(VIDEOS):
-        properties = video.properties(root / item.files[0], item.parameters["frames_per_second"])
+        return PlannedSequence(sequence, 0, [])
+    if not sequence.files:  # it is rendered
+        num_frames, width, height = open_sequence(sequence, root).num_frames, 0, 0
+    elif sequence.files[0].lower().endswith(VIDEOS):
+        properties = video.properties(root / sequence.files[0], sequence.parameters["frames_per_second"])
         num_frames, width, height = properties.num_frames, properties.width, properties.height
     else:
-        num_frames, (width, height) = len(item.files), read_size(root / item.files[0])
-    if item.files:
-        centre_crop(width, height, entry.clips.crop, item.name)
-    footage = Footage(iter(()), num_frames, "", shots=tuple(item.parameters.get("shots", ())))
-    footage = trimming.within(footage, item.parameters.get("frame_range"))
-    return PlannedSequence(item, num_frames, plan_cuts(footage, item.parameters["test_frames"], entry.clips, item.name))
+        num_frames, (width, height) = len(sequence.files), read_size(root / sequence.files[0])
+    if sequence.files:
+        centre_crop(width, height, entry.clips.crop, sequence.name)
+    footage = Footage(iter(()), num_frames, "", shots=tuple(sequence.parameters.get("shots", ())))
+    footage = trimming.within(footage, sequence.parameters.get("frame_range"))
+    return PlannedSequence(
+        sequence, num_frames, plan_cuts(footage, sequence.parameters["test_frames"], entry.clips, sequence.name)
+    )
 
 
-def most_clips(item: Item, root: Path, p: params.Clips, *, look: bool = True) -> dict[str, int]:
+def most_clips(sequence: SourceSequence, root: Path, p: params.Clips, *, look: bool = True) -> dict[str, int]:
     """Returns an upper limit of what `plan_cuts` gives for each split, wherever the cuts are.
 
     Without `look`, and for edits, no file is opened: each split that may have clips gets one.
     """
-    test_frames = item.parameters.get("test_frames")
+    test_frames = sequence.parameters.get("test_frames")
     if not look or test_frames is None:
         return {"train": int(test_frames != "all"), "test": int(test_frames != 0)}
-    frames = _num_frames(item, root)
+    frames = _num_frames(sequence, root)
     test = frames if test_frames == "all" else min(test_frames, frames)
-    return limits(frames - test, test, p, may_have_cuts=bool(item.files))
+    return limits(frames - test, test, p, may_have_cuts=bool(sequence.files))
 
 
 def limits(train: int, test: int, p: params.Clips, *, may_have_cuts: bool) -> dict[str, int]:
@@ -84,12 +86,12 @@ def limits(train: int, test: int, p: params.Clips, *, may_have_cuts: bool) -> di
     return {"train": train // p.frames + ends, "test": shots if test else 0}
 
 
-def _num_frames(item: Item, root: Path) -> int:
+def _num_frames(sequence: SourceSequence, root: Path) -> int:
     """Returns 0 if the footage cannot be read."""
     with suppress(InputError):
-        if not item.files:
-            return open_item(item, root).num_frames
-        if len(item.files) == 1 and item.files[0].lower().endswith(VIDEOS):
-            return video.properties(root / item.files[0], item.parameters["frames_per_second"]).num_frames
-        return len(item.files)
+        if not sequence.files:
+            return open_sequence(sequence, root).num_frames
+        if len(sequence.files) == 1 and sequence.files[0].lower().endswith(VIDEOS):
+            return video.properties(root / sequence.files[0], sequence.parameters["frames_per_second"]).num_frames
+        return len(sequence.files)
     return 0

@@ -11,7 +11,7 @@ from typing import Any
 from pipeline import params, paths
 from pipeline.clips import clip_files, overlaps, repeats
 from pipeline.clips.fit import centre_crop, fit
-from pipeline.clips.sources import Footage, Item, SourceFrame, open_item
+from pipeline.clips.sources import Footage, SourceFrame, SourceSequence, open_sequence
 from pipeline.clips.splits import TestFrames
 from pipeline.errors import BadFootage, InputError
 from pipeline.fingerprint import file_sha256, key_of
@@ -22,7 +22,7 @@ from pipeline.progress import notice
 from pipeline.vision.boxes import Box
 
 COLUMNS = ["clip", "split", "sequence", "first_frame", "frames_per_second", "num_frames", "labelled", "height", "width"]
-"""`sequence` is the name of the source item, and `first_frame` the number of the clip's first frame in it.
+"""`sequence` is the name of the sequence, and `first_frame` the number of the clip's first frame in it.
 `labelled` is the number of frames with labels."""
 
 MOST_ENLARGED = 1.25
@@ -32,17 +32,17 @@ Tap = Callable[[int, Iterator[SourceFrame], Path], Iterator[SourceFrame]]
 """Lets an application store frames before they are scaled. Takes the number, the frames and the folder of a clip."""
 
 
-def run_item(item: Item, root: Path, out: Path, p: params.Clips, made_by: dict[str, Any]) -> None:
-    """Writes the clips of a source item."""
-    footage = open_item(item, root)
-    test_frames = item.parameters["test_frames"]
+def run_sequence(sequence: SourceSequence, root: Path, out: Path, p: params.Clips, made_by: dict[str, Any]) -> None:
+    """Writes the clips of a sequence."""
+    footage = open_sequence(sequence, root)
+    test_frames = sequence.parameters["test_frames"]
     if problem := _other_orientation(footage, p):
         split = "test" if test_frames == "all" else "train"
-        _write_tables(out, [], [_about(item, footage, split, range(footage.num_frames)) | {"reason": problem}])
+        _write_tables(out, [], [_about(sequence, footage, split, range(footage.num_frames)) | {"reason": problem}])
         return
     if footage.covering and not (footage.crop or p.crop):
         footage = replace(footage, frames=footage.covering(p.width, p.height))
-    write_clips(item, footage, plan_cuts(footage, test_frames, p, item.name), out=out, p=p, made_by=made_by)
+    write_clips(sequence, footage, plan_cuts(footage, test_frames, p, sequence.name), out=out, p=p, made_by=made_by)
 
 
 def _other_orientation(footage: Footage, p: params.Clips) -> str:
@@ -57,7 +57,7 @@ def _other_orientation(footage: Footage, p: params.Clips) -> str:
 
 
 def write_clips(
-    item: Item,
+    sequence: SourceSequence,
     footage: Footage,
     planned: list[tuple[str, range]],
     *,
@@ -68,14 +68,14 @@ def write_clips(
 ) -> None:
     """Frozen clips, and those that the source cannot crop, such as those without a face, are left out and listed."""
     rows: list[Row] = []
-    left_out = list(_short_shots(item, footage, planned, p)) if p.skip_short else []
+    left_out = list(_short_shots(sequence, footage, planned, p)) if p.skip_short else []
     starts = [*(frames.start for _, frames in planned), footage.num_frames]
     as_video = p.storage == "video"
-    portable = item.parameters.get("portable_video", False)
+    portable = sequence.parameters.get("portable_video", False)
     with SpooledTemporaryFile(overlaps.IN_MEMORY, dir=str(out)) as temporary:
         reader = overlaps.ClipReader(footage.frames, temporary)
         for number, (split, frames) in enumerate(planned):
-            about = _about(item, footage, split, frames)
+            about = _about(sequence, footage, split, frames)
             folder = out / about["clip"]
             try:
                 boxes = footage.crop(frames) if footage.crop else None
@@ -89,8 +89,8 @@ def write_clips(
                 clip = chain([whole], clip)
             if tap:
                 clip = tap(number, clip, folder)
-            fitted = (fit_to_clip(frame, p, item.name, boxes[t] if boxes else None) for t, frame in enumerate(clip))
-            attributes = {**made_by, **about, "source_kind": item.kind}
+            fitted = (fit_to_clip(frame, p, sequence.name, boxes[t] if boxes else None) for t, frame in enumerate(clip))
+            attributes = {**made_by, **about, "source_kind": sequence.kind}
             if footage.picture or boxes:
                 attributes["crop"] = {"picture": footage.picture, "boxes": boxes}
             labelled = clip_files.write(fitted, folder, footage, attributes, as_video=as_video, portable=portable)
@@ -110,26 +110,28 @@ def write_clips(
     _write_tables(out, rows, left_out)
 
 
-def _about(item: Item, footage: Footage, split: str, frames: range) -> Row:
+def _about(sequence: SourceSequence, footage: Footage, split: str, frames: range) -> Row:
     first = footage.numbers[frames.start] if footage.numbers else frames.start
     return {
-        "clip": f"{item.name}_{first:06d}",
+        "clip": f"{sequence.name}_{first:06d}",
         "split": split,
         "num_frames": len(frames),
-        "sequence": item.name,
+        "sequence": sequence.name,
         "first_frame": first,
         "frames_per_second": footage.frames_per_second,
         **({"box": tuple(footage.box)} if footage.box else {}),
     }
 
 
-def _short_shots(item: Item, footage: Footage, planned: list[tuple[str, range]], p: params.Clips) -> Iterator[Row]:
+def _short_shots(
+    sequence: SourceSequence, footage: Footage, planned: list[tuple[str, range]], p: params.Clips
+) -> Iterator[Row]:
     used = {frames.start for _, frames in planned}
-    for split, shots in _shots_by_split(footage, item.parameters["test_frames"]).items():
+    for split, shots in _shots_by_split(footage, sequence.parameters["test_frames"]).items():
         for shot in shots:
             if len(shot) < p.frames and shot.start not in used:
                 reason = f"the shot is shorter than clips.frames, which is {p.frames}"
-                yield _about(item, footage, split, shot) | {"reason": reason}
+                yield _about(sequence, footage, split, shot) | {"reason": reason}
 
 
 def _why_frozen(shown: repeats.Repeats, clip: str, p: params.Clips) -> str:

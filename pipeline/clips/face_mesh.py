@@ -5,7 +5,7 @@ from math import atan2, cos, sin
 import numpy as np
 from jaxtyping import Float32, UInt8
 
-from pipeline.clips.face_tracking import Face
+from pipeline.clips.face_tracking import FaceBox
 from pipeline.weights.mediapipe import Square, network
 
 LANDMARKS = [
@@ -27,7 +27,7 @@ EYES = (33, 263)
 """Points of the mesh: the outer corners of the left and the right eye in the image."""
 
 
-def landmarks(rgb: UInt8[np.ndarray, "h w 3"], face: Face) -> Float32[np.ndarray, "68 2"] | None:
+def landmarks(rgb: UInt8[np.ndarray, "h w 3"], face: FaceBox) -> Float32[np.ndarray, "68 2"] | None:
     """Returns (x, y) in pixels, or None if the network sees no face. Points can lie outside the frame.
 
     The network runs several times, each time on a square around the points of the run before.

@@ -21,7 +21,7 @@ STEADY = 0.85
 
 
 @dataclass(frozen=True)
-class Face:
+class FaceBox:
     """The box around a face, in pixels."""
 
     left: float
@@ -37,10 +37,10 @@ class Face:
         return np.array([(self.left, self.top), (self.right, self.bottom)])
 
 
-Faces = dict[int, list[Face]]
+Faces = dict[int, list[FaceBox]]
 """Frame number -> all faces in this frame. Has only the frames in which the detector searched."""
 
-Track = dict[int, Face]
+Track = dict[int, FaceBox]
 """Frame number -> face of one person. Has only the frames in which the face was found."""
 
 
@@ -51,12 +51,12 @@ def detect_faces(frames: Iterable[UInt8[np.ndarray, "h w 3"]], every: int) -> Fa
     }
 
 
-def _face(points: Float32[np.ndarray, "n 2"]) -> Face:
+def _face(points: Float32[np.ndarray, "n 2"]) -> FaceBox:
     """The detector's box is a square from the brows to the chin. This one is narrower, and includes the forehead."""
     low, high, left_eye, right_eye = points[:4]
     (left, top), (right, bottom), side = low.tolist(), high.tolist(), float(high[0] - low[0])
     x, y = (right_eye - left_eye).tolist()
-    return Face(left + 0.1 * side, top - 0.15 * side, right - 0.1 * side, bottom, atan2(y, x))
+    return FaceBox(left + 0.1 * side, top - 0.15 * side, right - 0.1 * side, bottom, atan2(y, x))
 
 
 def track_in_clip(faces: Faces, clip: range, max_missing: int) -> Track:
@@ -90,7 +90,7 @@ def smooth_track(track: Track, frames: range, max_gap: int, deviation: float) ->
     for (t, face), roll in zip(track.items(), rolls, strict=True):
         boxes[t - frames.start, 0] = face.left, face.top, face.right, face.bottom, roll
     boxes = smoothed(fill_gaps(boxes, max_gap), deviation)
-    return {frames[n]: Face(*boxes[n, 0].tolist()) for n in np.flatnonzero(present(boxes)).tolist()}
+    return {frames[n]: FaceBox(*boxes[n, 0].tolist()) for n in np.flatnonzero(present(boxes)).tolist()}
 
 
 def follower(enlarge: float) -> Callable[[UInt8[np.ndarray, "h w 3"]], tuple[Float[np.ndarray, "2 2"], Box]]:

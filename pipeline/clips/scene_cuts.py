@@ -9,7 +9,7 @@ import numpy as np
 from jaxtyping import UInt8
 
 from pipeline.clips.changes import SuddenChanges
-from pipeline.clips.sources import Footage, Item
+from pipeline.clips.sources import Footage, SourceSequence
 from pipeline.io import arrays
 from pipeline.progress import track
 
@@ -47,15 +47,15 @@ def shots(
     return tuple(sorted(changes.cuts(found, threshold) if ignore_flashes else found))
 
 
-def with_cuts(footage: Footage, item: Item, previews: Iterator[np.ndarray] | None = None) -> Footage:
-    """Adds the cuts that its pictures or their previews show, as the parameters of the item say."""
-    threshold = item.parameters["scene_threshold"]
+def with_cuts(footage: Footage, sequence: SourceSequence, previews: Iterator[np.ndarray] | None = None) -> Footage:
+    """Adds the cuts that its pictures or their previews show, as the parameters of the sequence say."""
+    threshold = sequence.parameters["scene_threshold"]
     if not threshold:
         return footage
     pictures = track(
         previews or footage.pictures(), "finding cuts" if footage.num_frames > LONG else "", footage.num_frames
     )
-    found = shots(pictures, threshold, ignore_flashes=item.parameters.get("ignore_flashes", False))
+    found = shots(pictures, threshold, ignore_flashes=sequence.parameters.get("ignore_flashes", False))
     return replace(footage, shots=tuple(sorted({*footage.shots, *found})))
 
 
@@ -64,7 +64,7 @@ def between(cuts: Iterable[int], num_frames: int) -> list[range]:
     return [range(start, stop) for start, stop in pairwise([0, *cuts, num_frames])]
 
 
-def of_clip(frames: arrays.Clip) -> list[range]:
+def of_clip(frames: arrays.ArrayFile) -> list[range]:
     """Returns the shots in a frames.zip. Only that of a video which drives a model can have several."""
     return between(frames.attributes.get("cuts", []), len(frames["rgb"]))
 

@@ -24,7 +24,7 @@ MAX_EXTRAPOLATION = 5
 
 
 @runtime_checkable
-class Detection(Protocol):
+class DetectedPoints(Protocol):
     @property
     def points(self) -> Float[np.ndarray, "n 2"]:
         """(x, y) in pixels: the upper left and lower right corner of the bounding box, then any other points; NaN = not
@@ -33,7 +33,7 @@ class Detection(Protocol):
         ...
 
 
-D = TypeVar("D", bound=Detection)
+D = TypeVar("D", bound=DetectedPoints)
 
 
 def track(frames: Mapping[int, Sequence[D]]) -> list[dict[int, D]]:
@@ -41,7 +41,7 @@ def track(frames: Mapping[int, Sequence[D]]) -> list[dict[int, D]]:
 
     Returns the tracks, the one with the largest total area first.
     """
-    tracks: list[_Track[D]] = []
+    tracks: list[_DetectionTrack[D]] = []
     for t, detections in frames.items():
         remaining = list(detections)
         # with time, a lost track would fit any detection
@@ -57,12 +57,12 @@ def track(frames: Mapping[int, Sequence[D]]) -> list[dict[int, D]]:
                     candidates[row].add(t, remaining[column])
                     assigned.add(column)
             remaining = [detection for column, detection in enumerate(remaining) if column not in assigned]
-        tracks += [_Track({t: detection}) for detection in remaining]
+        tracks += [_DetectionTrack({t: detection}) for detection in remaining]
     return sorted((one.detections for one in tracks), key=lambda found: -sum(map(_area, found.values())))
 
 
 @dataclass
-class _Track(Generic[D]):
+class _DetectionTrack(Generic[D]):
     detections: dict[int, D]
     """By frame number."""
     speed: Float[np.ndarray, " 2"] = field(default_factory=lambda: np.zeros(2))
@@ -85,5 +85,5 @@ class _Track(Generic[D]):
         self.detections[t] = detection
 
 
-def _area(detection: Detection) -> float:
+def _area(detection: DetectedPoints) -> float:
     return float(np.prod(detection.points[1] - detection.points[0]))

@@ -10,7 +10,7 @@ from jaxtyping import Bool, Float, Integer, UInt8
 
 from pipeline import params
 from pipeline.clips.fit import fit
-from pipeline.clips.sources import Bars, Footage, Item
+from pipeline.clips.sources import Bars, Footage, SourceSequence
 from pipeline.errors import BadFootage, InputError
 from pipeline.frame_lists import format_frames
 from pipeline.io.images.pixels import Picture
@@ -226,7 +226,7 @@ def _end_of_rise(contrast: Float[np.ndarray, " t"], start: int) -> int:
 
 
 def parameters(source: params.VideoFiles | params.Frames) -> dict[str, bool]:
-    """Returns those of an Item. Settings that are off are left out, so that they do not change the keys of results."""
+    """Returns the parameters for trimming. Settings that are off are left out, so that they change no keys."""
     names = {
         "accurate_colours",
         "ignore_flashes",
@@ -239,22 +239,24 @@ def parameters(source: params.VideoFiles | params.Frames) -> dict[str, bool]:
     return source.model_dump(include=names, exclude_defaults=True)
 
 
-def trimmed(footage: Footage, item: Item, trim: Trim | None = None) -> Footage:
-    """Crops the frames and leaves some out, as the parameters of the item say."""
-    if not item.parameters.keys() & {"cut_bars", "skip_fades"}:
+def trimmed(footage: Footage, sequence: SourceSequence, trim: Trim | None = None) -> Footage:
+    """Crops the frames and leaves some out, as the parameters of the sequence say."""
+    if not sequence.parameters.keys() & {"cut_bars", "skip_fades"}:
         return footage
     trim = trim or find(track(footage.pictures(), "finding bars and fades", footage.num_frames))
-    box = trim.picture if "cut_bars" in item.parameters else trim.whole
-    kept = trim.kept | ("skip_fades" not in item.parameters)
+    box = trim.picture if "cut_bars" in sequence.parameters else trim.whole
+    kept = trim.kept | ("skip_fades" not in sequence.parameters)
     if not kept.any():
-        raise BadFootage(f"{item.name}: all frames are empty: remove it from the footage")
+        raise BadFootage(f"{sequence.name}: all frames are empty: remove it from the footage")
     if box != trim.whole:
         sizes = f"{box.width}x{box.height} of {trim.whole.width}x{trim.whole.height}"
-        notice(f"{item.name}: black bars are cut off, which leaves {sizes} pixels; source.cut_bars: false keeps them")
+        notice(
+            f"{sequence.name}: black bars are cut off, which leaves {sizes} pixels; source.cut_bars: false keeps them"
+        )
     if not kept.all():
         frames = format_frames(np.flatnonzero(~kept).tolist(), most=10)
         notice(
-            f"{item.name}: frames {frames} are empty, fade or show a title, and are left out; source.skip_fades: "
+            f"{sequence.name}: frames {frames} are empty, fade or show a title, and are left out; source.skip_fades: "
             "false keeps them"
         )
     whole = selected(footage, kept)
@@ -264,16 +266,16 @@ def trimmed(footage: Footage, item: Item, trim: Trim | None = None) -> Footage:
         pictures=lambda: cropped(whole.pictures(), box),
         pictures_at=lambda numbers: cropped(whole.pictures_at(numbers), box),
         picture=box,
-        bars=trim.bars if box != trim.whole and "restore_bars" in item.parameters else (),
+        bars=trim.bars if box != trim.whole and "restore_bars" in sequence.parameters else (),
     )
 
 
-def without_gaps(footage: Footage, item: Item, in_gaps: Sequence[int]) -> Footage:
-    """Leaves out the frames that only fill a gap in the timestamps, if the parameters of the item say so."""
+def without_gaps(footage: Footage, sequence: SourceSequence, in_gaps: Sequence[int]) -> Footage:
+    """Leaves out the frames that only fill a gap in the timestamps, if the parameters of the sequence say so."""
     if not in_gaps:
         return footage
-    where = f"{item.name}: nothing was recorded for frames {format_frames([*in_gaps], most=10)}"
-    if "cut_at_gaps" not in item.parameters:
+    where = f"{sequence.name}: nothing was recorded for frames {format_frames([*in_gaps], most=10)}"
+    if "cut_at_gaps" not in sequence.parameters:
         notice(f"warning: {where}, so they repeat others; source.cut_at_gaps: true ends the shot there")
         return footage
     notice(f"{where}, so the shot ends there; source.cut_at_gaps: false fills the gap")

@@ -5,13 +5,21 @@ Only tensors.py imports torch, which takes seconds.
 """
 
 from pipeline.conditions.condition import Condition
-from pipeline.conditions.edges import Edges
-from pipeline.conditions.face import Face
-from pipeline.conditions.instances import Instances
-from pipeline.conditions.labels import Labels
+from pipeline.conditions.edges import EdgeCondition
+from pipeline.conditions.face import FaceCondition
+from pipeline.conditions.instances import InstanceCondition
+from pipeline.conditions.labels import LabelCondition
 from pipeline.conditions.landmarks import Landmarks
 from pipeline.conditions.picture import InputVideo
-from pipeline.conditions.pose import Pose
+from pipeline.conditions.pose import PoseCondition
 
-KINDS: tuple[type[Condition], ...] = (Labels, Instances, Edges, Face, Landmarks, Pose, InputVideo)
+KINDS: tuple[type[Condition], ...] = (
+    LabelCondition,
+    InstanceCondition,
+    EdgeCondition,
+    FaceCondition,
+    Landmarks,
+    PoseCondition,
+    InputVideo,
+)
 """In the order of their channels in the networks' input. Those of extra.py follow, sorted by their names."""

@@ -20,7 +20,7 @@ LOWER_BODY = (1, 8), (8, 9), (9, 10), (10, 11), (11, 22), (11, 24), (8, 12), (12
 
 
 @dataclass(frozen=True)
-class Fit:
+class BodyFit:
     """x and y become scale * (x, y) + (right, down)."""
 
     scale: float
@@ -45,7 +45,7 @@ def body_points(keypoints: Float32[np.ndarray, "*t 137 3"]) -> Float[np.ndarray,
     return np.where(body[..., 2:] > 0, body[..., :2], np.nan).astype(np.float64)
 
 
-def find_fit(person: Float[np.ndarray, "t1 25 2"], trained: Float[np.ndarray, "t2 25 2"]) -> Fit | None:
+def find_fit(person: Float[np.ndarray, "t1 25 2"], trained: Float[np.ndarray, "t2 25 2"]) -> BodyFit | None:
     person, trained = _with_somebody(person), _with_somebody(trained)
     if not (len(person) and len(trained)):
         return None
@@ -57,7 +57,7 @@ def find_fit(person: Float[np.ndarray, "t1 25 2"], trained: Float[np.ndarray, "t
         return None
     (height, x, feet), (trained_height, trained_x, trained_feet) = map(_measures, whole)
     scale = trained_height / max(height, 1.0)
-    return Fit(scale, trained_x - scale * x, trained_feet - scale * feet)
+    return BodyFit(scale, trained_x - scale * x, trained_feet - scale * feet)
 
 
 def _with_somebody(points: Float[np.ndarray, "t 25 2"]) -> Float[np.ndarray, "fewer 25 2"]:
@@ -72,7 +72,7 @@ def _measures(points: Float[np.ndarray, "t n 2"]) -> tuple[float, float, float]:
 
 def fit_shots(
     person: Float[np.ndarray, "t1 25 2"], cuts: list[int], trained: Float[np.ndarray, "t2 25 2"], width: int
-) -> list[Fit] | None:
+) -> list[BodyFit] | None:
     """Returns a fit for each frame. A shot without enough points has that of another one."""
     shots = np.split(person, cuts)
     found = [find_fit(shot, trained) for shot in shots]
@@ -81,7 +81,7 @@ def fit_shots(
     return [one for shot, fit in zip(shots, found, strict=True) for one in _kept_inside(shot, fit or some, width)]
 
 
-def _kept_inside(person: Float[np.ndarray, "t 25 2"], fit: Fit, width: int) -> list[Fit]:
+def _kept_inside(person: Float[np.ndarray, "t 25 2"], fit: BodyFit, width: int) -> list[BodyFit]:
     """Shortens the way of somebody who would walk out of the picture."""
     seen = np.flatnonzero(np.isfinite(person).any(axis=(1, 2)))
     x = person[seen, :, 0] * fit.scale + fit.right

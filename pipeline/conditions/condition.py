@@ -60,11 +60,11 @@ class Condition:
     # Stored maps and models
 
     @classmethod
-    def stored_in(cls, file: arrays.Clip) -> "Condition | None":
+    def stored_in(cls, file: arrays.ArrayFile) -> "Condition | None":
         """Returns None if the file of the stage has another kind of maps."""
         return cls()
 
-    def read(self, file: arrays.Clip, frames: Sequence[int], dropped: Dropped) -> np.ndarray:
+    def read(self, file: arrays.ArrayFile, frames: Sequence[int], dropped: Dropped) -> np.ndarray:
         return file[self.name].take(frames)
 
     def description(self) -> dict[str, Any]:
@@ -112,7 +112,7 @@ class Condition:
         return {}
 
     def fit(
-        self, found: arrays.Clip, preprocessing: Preprocessing, statistics: TrainingStatistics, out: Path
+        self, found: arrays.ArrayFile, preprocessing: Preprocessing, statistics: TrainingStatistics, out: Path
     ) -> str | None:
         """May write the maps of a new video to the file `out`, adapted to the training.
         Then returns a sentence that says how.

@@ -14,11 +14,11 @@ from pipeline.io.images.pixels import Picture
 
 
 @dataclass(frozen=True)
-class Edges(Condition):
+class EdgeCondition(Condition):
     stage, name, title, finder = "edges", "edge", "edges", "canny"
 
     @classmethod
-    def stored_in(cls, file: arrays.Clip) -> Condition | None:
+    def stored_in(cls, file: arrays.ArrayFile) -> Condition | None:
         return None if "landmarks" in file else cls()
 
     def in_picture(

@@ -18,11 +18,11 @@ from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 
 FILE = "map.json"
-"""Beside the clips of a map: the fields of `Extra`."""
+"""Beside the clips of a map: the fields of `ExtraMapCondition`."""
 
 
 @dataclass(frozen=True)
-class Extra(Condition):
+class ExtraMapCondition(Condition):
     """A model keeps the range of its training, so it takes any map with the same name and number of channels."""
 
     encoding = "values"
@@ -59,7 +59,9 @@ class Extra(Condition):
         return f"{self.title} with {self.channels} channel{'s' * (self.channels > 1)}"
 
     @classmethod
-    def of_clips(cls, name: str, p: params.ExtraMap, clips: Sequence[Path], training: Sequence[Path]) -> "Extra":
+    def of_clips(
+        cls, name: str, p: params.ExtraMap, clips: Sequence[Path], training: Sequence[Path]
+    ) -> "ExtraMapCondition":
         """Takes the files of all clips, and of those for training. Raises InputError if they differ in their form."""
         views = ((file.parent.name, arrays.reading(file)[name]) for file in clips)
         forms = {(view.shape[-1], view.dtype.name): clip for clip, view in views}
@@ -79,7 +81,7 @@ class Extra(Condition):
         reverse = meaning == "relative_distance" and not inverse
         return cls(name, channels, dtype, low, high, inverse, p.input, p.stretch and not p.range, reverse)
 
-    def stretched(self, file: Path) -> "Extra":
+    def stretched(self, file: Path) -> "ExtraMapCondition":
         """Returns this map with the range of one clip, if `stretch` is set."""
         if not self.stretch:
             return self
@@ -94,12 +96,12 @@ class Extra(Condition):
         (folder / FILE).write_text(json.dumps(self.as_json(), indent=1))
 
     @classmethod
-    def load(cls, folder: Path) -> "Extra":
+    def load(cls, folder: Path) -> "ExtraMapCondition":
         with unreadable(f"{folder / FILE} is damaged or missing: run the stage extra_maps again"):
             return cls(**json.loads((folder / FILE).read_bytes()))
 
     @classmethod
-    def of_clip(cls, name: str, folder: Path) -> "Extra":
+    def of_clip(cls, name: str, folder: Path) -> "ExtraMapCondition":
         """Outside a data set, a map has the range of its own values."""
         if folder.parent.parts[-2:] == ("extra_maps", name):
             return cls.load(folder.parent)
@@ -110,10 +112,10 @@ class Extra(Condition):
         return {f"extra_maps/{self.name}": replace(self, stretch=False).as_json()}
 
     @classmethod
-    def all_described_by(cls, description: dict[str, Any]) -> list["Extra"]:
+    def all_described_by(cls, description: dict[str, Any]) -> list["ExtraMapCondition"]:
         return [cls(**description[key]) for key in sorted(description) if key.startswith("extra_maps/")]
 
-    def read(self, file: arrays.Clip, frames: Sequence[int], dropped: Dropped = NOTHING) -> np.ndarray:
+    def read(self, file: arrays.ArrayFile, frames: Sequence[int], dropped: Dropped = NOTHING) -> np.ndarray:
         values = file[self.name].take(frames).astype(np.float32, copy=False)
         if self.reverse:  # a frame without a map may be stored as zeros, which would be white
             return np.where(values.any(axis=(1, 2, 3), keepdims=True), values, np.nan)

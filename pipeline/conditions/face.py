@@ -43,7 +43,7 @@ With less than 1, they follow each movement, but do not jump to and fro."""
 
 
 @dataclass(frozen=True)
-class Face(Condition):
+class FaceCondition(Condition):
     stage, name, title, finder = "edges", "edge", "face sketches", "face_sketch"
     shows_person = True
 
@@ -52,7 +52,7 @@ class Face(Condition):
         return face_sketch.CHANNELS
 
     @classmethod
-    def stored_in(cls, file: arrays.Clip) -> Condition | None:
+    def stored_in(cls, file: arrays.ArrayFile) -> Condition | None:
         return cls() if "landmarks" in file and "edge" in file else None
 
     def augmented(self, maps: np.ndarray, transform: Transform) -> np.ndarray:
@@ -87,7 +87,7 @@ class Face(Condition):
         return {"face_landmarks": np.stack([landmarks[clip][t] for clip, t in frames]), "face_edges": np.stack(edges)}
 
     def fit(
-        self, found: arrays.Clip, preprocessing: Preprocessing, statistics: TrainingStatistics, out: Path
+        self, found: arrays.ArrayFile, preprocessing: Preprocessing, statistics: TrainingStatistics, out: Path
     ) -> str | None:
         if not statistics:
             return None
@@ -120,7 +120,7 @@ class Face(Condition):
                 preprocessing.width / box.width,
                 preprocessing.height / box.height,
             )
-            points = face_mesh.landmarks(cropped, face_tracking.Face(*face.ravel().tolist()))
+            points = face_mesh.landmarks(cropped, face_tracking.FaceBox(*face.ravel().tolist()))
             if points is None:
                 raise InputError("The face cannot be seen well enough.")
             return face_sketch.draw(cropped, points)

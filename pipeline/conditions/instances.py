@@ -16,7 +16,7 @@ from pipeline.io.images.pixels import Picture
 
 
 @dataclass(frozen=True)
-class Instances(Condition):
+class InstanceCondition(Condition):
     stage, name, title, finder = "instances", "instance", "", "components"
     encoding = "borders"
 

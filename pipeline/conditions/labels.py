@@ -13,7 +13,7 @@ from pipeline.io.palettes import Palette
 
 
 @dataclass(frozen=True)
-class Labels(Condition):
+class LabelCondition(Condition):
     palette: Palette
 
     stage, name, title, finder = "segmentation", "label", "label maps", "trained"
@@ -27,7 +27,7 @@ class Labels(Condition):
         return f"labels of palette {self.palette.name}"
 
     @classmethod
-    def stored_in(cls, file: arrays.Clip) -> Condition | None:
+    def stored_in(cls, file: arrays.ArrayFile) -> Condition | None:
         return cls.described_by(file.attributes)
 
     def description(self) -> dict[str, Any]:

@@ -36,10 +36,10 @@ class Landmarks(Condition):
         return face_shape.MASKS
 
     @classmethod
-    def stored_in(cls, file: arrays.Clip) -> Condition | None:
+    def stored_in(cls, file: arrays.ArrayFile) -> Condition | None:
         return None if "edge" in file else cls()
 
-    def read(self, file: arrays.Clip, frames: Sequence[int], dropped: Dropped) -> np.ndarray:
+    def read(self, file: arrays.ArrayFile, frames: Sequence[int], dropped: Dropped) -> np.ndarray:
         side = file.attributes["width"]
         return np.stack(
             [face_shape.masks(face_shape.from_pixels(points, side), side) for points in file[self.name].take(frames)]

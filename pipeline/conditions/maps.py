@@ -11,8 +11,8 @@ import numpy as np
 from pipeline import paths
 from pipeline.conditions import KINDS
 from pipeline.conditions.condition import Condition
-from pipeline.conditions.extra import Extra
-from pipeline.conditions.labels import Labels
+from pipeline.conditions.extra import ExtraMapCondition
+from pipeline.conditions.labels import LabelCondition
 from pipeline.extraction.pose_map import NOTHING, Dropped
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
@@ -33,7 +33,7 @@ class MapKind:
 
     @classmethod
     def from_attributes(cls, attributes: dict[str, Any]) -> "MapKind":
-        return cls(*(kind.described_by(attributes) for kind in KINDS), *Extra.all_described_by(attributes))
+        return cls(*(kind.described_by(attributes) for kind in KINDS), *ExtraMapCondition.all_described_by(attributes))
 
     def as_attributes(self) -> dict[str, Any]:
         """Returns JSON values, which `from_attributes` reads."""
@@ -52,7 +52,7 @@ class MapKind:
 
     @property
     def palette(self) -> Palette | None:
-        return next((one.palette for one in self if isinstance(one, Labels)), None)
+        return next((one.palette for one in self if isinstance(one, LabelCondition)), None)
 
     @property
     def num_labels(self) -> int:
@@ -65,7 +65,7 @@ class MapKind:
     @property
     def body_channels(self) -> int:
         """Number of channels that show people, if the maps are only poses and extra maps. Otherwise 0."""
-        built_in = [one for one in self if not isinstance(one, Extra)]
+        built_in = [one for one in self if not isinstance(one, ExtraMapCondition)]
         return built_in[0].body_channels if len(built_in) == 1 else 0
 
     @property
@@ -119,13 +119,13 @@ class Maps:
         """The maps that the stages of a data set have made for its generator."""
         folders = {kind.stage: paths.stage(dataset, kind.stage) / clip for kind in KINDS}
         extra = paths.stage(dataset, "extra_maps").glob("[a-z]*/")
-        folders |= {folder.name: folder / clip for folder in extra if Extra.load(folder).input}
+        folders |= {folder.name: folder / clip for folder in extra if ExtraMapCondition.load(folder).input}
         return cls(**{stage: folder for stage, folder in folders.items() if (folder / f"{stage}.zip").is_file()})
 
     def of(self, clip: str) -> "Maps":
         return Maps(**{stage: folder / clip for stage, folder in self.folders.items()})
 
-    def files(self) -> dict[str, arrays.Clip]:
+    def files(self) -> dict[str, arrays.ArrayFile]:
         """The files of a clip, by stage."""
         return {stage: arrays.reading(folder / f"{stage}.zip") for stage, folder in self.folders.items()}
 
@@ -135,7 +135,7 @@ class Maps:
         files = self.files()
         built_in = [kind.stored_in(files[kind.stage]) for kind in KINDS if kind.stage in files]
         extra = sorted(files.keys() - {kind.stage for kind in KINDS})
-        return MapKind(*built_in, *(Extra.of_clip(name, self.folders[name]) for name in extra))
+        return MapKind(*built_in, *(ExtraMapCondition.of_clip(name, self.folders[name]) for name in extra))
 
     def __len__(self) -> int:
         """The number of frames of a clip."""

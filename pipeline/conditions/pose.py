@@ -13,7 +13,7 @@ import numpy as np
 
 from pipeline import params, paths, visualize
 from pipeline.clips.fit import scaled
-from pipeline.conditions.body_fit import Fit, body_points, find_fit, fit_shots, with_legs
+from pipeline.conditions.body_fit import BodyFit, body_points, find_fit, fit_shots, with_legs
 from pipeline.conditions.condition import Condition, FileFormat, TrainingStatistics
 from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.errors import InputError
@@ -27,7 +27,7 @@ REMEMBERED = 60
 
 
 @dataclass(frozen=True)
-class Pose(Condition):
+class PoseCondition(Condition):
     layers: int
     """1 for a surface or keypoints, 2 for both."""
 
@@ -46,10 +46,10 @@ class Pose(Condition):
         return f"poses of {self.channels} channels"
 
     @classmethod
-    def stored_in(cls, file: arrays.Clip) -> Condition:
+    def stored_in(cls, file: arrays.ArrayFile) -> Condition:
         return cls(("iuv" in file) + ("keypoints" in file))
 
-    def read(self, file: arrays.Clip, frames: Sequence[int], dropped: pose_map.Dropped) -> np.ndarray:
+    def read(self, file: arrays.ArrayFile, frames: Sequence[int], dropped: pose_map.Dropped) -> np.ndarray:
         # a repeated frame is drawn only once
         drawn = {t: pose_map.pose_map(file, t, dropped) for t in sorted(set(frames))}
         return np.stack([drawn[t] for t in frames])
@@ -84,7 +84,9 @@ class Pose(Condition):
         points = [body_points(file["keypoints"][:][:, 0]) for file in files if "keypoints" in file]
         return {"body_points": np.concatenate(points)} if points else {}
 
-    def fit(self, found: arrays.Clip, preprocessing: Preprocessing, statistics: TrainingStatistics, out: Path) -> str:
+    def fit(
+        self, found: arrays.ArrayFile, preprocessing: Preprocessing, statistics: TrainingStatistics, out: Path
+    ) -> str:
         trained = statistics.get("body_points")
         cuts = [] if trained is None else arrays.reading(out.with_name("frames.zip")).attributes["cuts"]
         fitted = fit_poses(
@@ -127,7 +129,7 @@ class FittedPoses:
 
 
 def fit_poses(
-    found: arrays.Clip, trained: np.ndarray | None, *, cuts: list[int], size: tuple[int, int], width: int
+    found: arrays.ArrayFile, trained: np.ndarray | None, *, cuts: list[int], size: tuple[int, int], width: int
 ) -> FittedPoses:
     """Scales and moves the poses of each shot to the body points of the training, `trained`.
     Without these, only centres them.
@@ -139,7 +141,7 @@ def fit_poses(
     if people is not None and trained is not None:
         fits = fit_shots(body_points(people[:, 0]), cuts, trained, width)
     how = _described(fits) if fits else "not scaled"
-    centred = Fit(1.0, (width - found.attributes["width"]) // 2, 0.0)
+    centred = BodyFit(1.0, (width - found.attributes["width"]) // 2, 0.0)
     fits = fits or [centred] * len(found[found.names()[0]])
     fitted: dict[str, Iterable[np.ndarray]] = {
         name: map(lambda one, fit: cv2.warpAffine(one, fit.matrix, size, flags=cv2.INTER_NEAREST), found[name], fits)
@@ -153,7 +155,7 @@ def fit_poses(
     return FittedPoses(fitted, {**found.attributes, "width": size[0], "height": size[1]}, f"the person is {how}")
 
 
-def _described(fits: list[Fit]) -> str:
+def _described(fits: list[BodyFit]) -> str:
     scales = " and ".join(dict.fromkeys(f"{fit.scale:.2f}" for fit in fits))
     is_held = len(set(fits)) > len({fit.scale for fit in fits})
     return (

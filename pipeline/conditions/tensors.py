@@ -8,7 +8,7 @@ from jaxtyping import Bool, Float, UInt8
 from torch import Tensor
 
 from models.maps import dilate, foreground_mask, instance_edges, one_hot
-from pipeline.conditions.extra import Extra
+from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.conditions.maps import MapKind, Maps
 from pipeline.io.palettes import VOID
 
@@ -61,7 +61,7 @@ def window_input(maps: Mapping[str, Tensor], kind: MapKind) -> Float[Tensor, "b 
 
     The generator can then join frames without transposing them.
     """
-    if kind.has(Extra):  # bytes cannot hold them
+    if kind.has(ExtraMapCondition):  # bytes cannot hold them
         channels = network_input(maps, kind)
         reordered = channels.flatten(1, 2).to(torch.get_default_dtype(), memory_format=torch.channels_last)
         return reordered.view(channels.shape)
@@ -87,7 +87,9 @@ def _channels(
 
 def _scaled(maps: Mapping[str, Tensor], kind: MapKind) -> list[Float[Tensor, "*t _ h w"]]:
     """Returns the channels of the extra maps."""
-    return [one.levels(maps[one.name], torch.where).movedim(-1, -3) for one in kind if isinstance(one, Extra)]
+    return [
+        one.levels(maps[one.name], torch.where).movedim(-1, -3) for one in kind if isinstance(one, ExtraMapCondition)
+    ]
 
 
 def maps_to_tensor(maps: Maps, frames: Sequence[int], kind: MapKind | None = None) -> Float[Tensor, "t c h w"]:
@@ -117,6 +119,6 @@ def maps_to_picture(maps: Float[Tensor, "c h w"], kind: MapKind) -> UInt8[np.nda
             parts[one.name] = np.where(part.max(axis=0) > 0, part.argmax(axis=0), VOID).astype(np.uint8)
         elif one.encoding == "levels":
             parts[one.name] = np.round(part * 255).astype(np.uint8).transpose(1, 2, 0)
-        elif isinstance(one, Extra):
+        elif isinstance(one, ExtraMapCondition):
             parts[one.name] = one.values(part.transpose(1, 2, 0))
     return kind.draw(parts)

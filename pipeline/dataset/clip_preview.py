@@ -11,7 +11,7 @@ from jaxtyping import UInt8
 
 from pipeline.conditions.maps import Maps
 from pipeline.dataset.export import flat_controls
-from pipeline.dataset.export.clips import Clip
+from pipeline.dataset.export.clips import ExportClip
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 from pipeline.io.video.writing import writing_video
@@ -27,7 +27,7 @@ THUMBNAIL_SIDE, NUM_THUMBNAILS = 24, 8
 
 
 @dataclass(frozen=True)
-class Preview:
+class ClipPreview:
     panels: list[str]
     """The names of the pictures in the video, from left to right."""
     flat_maps: list[str]
@@ -36,7 +36,7 @@ class Preview:
     """Some frames in grey, by which copies are found."""
 
 
-def write(clips: Path, maps: Maps, out: Path) -> Preview:
+def write(clips: Path, maps: Maps, out: Path) -> ClipPreview:
     """Writes FILE into `out`. `clips` is the folder of the clip's frames."""
     clip = _sampled_clip(clips, maps)
     scale = min(1, LONG_SIDE / max(clip.row["width"], clip.row["height"]))
@@ -50,17 +50,19 @@ def write(clips: Path, maps: Maps, out: Path) -> Preview:
     # People and faces that are missing have findings of their own.
     judged = [kind for kind in maps.kind if kind.title and not kind.shows_person]
     flat = [kind.stage for kind in judged if flat_controls.is_flat(kind, _spread(panels[kind.stage], 3))]
-    return Preview(list(panels), flat, np.stack([_thumbnail(rgb) for rgb in _spread(panels["video"], NUM_THUMBNAILS)]))
+    return ClipPreview(
+        list(panels), flat, np.stack([_thumbnail(rgb) for rgb in _spread(panels["video"], NUM_THUMBNAILS)])
+    )
 
 
-def _sampled_clip(clips: Path, maps: Maps) -> Clip:
+def _sampled_clip(clips: Path, maps: Maps) -> ExportClip:
     """Returns the clip with only the frames of the preview."""
     frames = arrays.reading(clips / "frames.zip")
     num_frames, height, width, _ = frames["rgb"].shape
     rate = Fraction(frames.attributes["frames_per_second"])
     step = max(round(rate / FRAMES_PER_SECOND), ceil(num_frames / MOST_FRAMES))
     row = {"clip": clips.name, "frames_per_second": rate, "width": width, "height": height}
-    clip = Clip(row, range(0, num_frames, step), clips, maps, for_diffusion=True)
+    clip = ExportClip(row, range(0, num_frames, step), clips, maps, for_diffusion=True)
     return replace(clip, skeleton=clip.usual_skeleton)
 
 

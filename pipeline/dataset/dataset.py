@@ -87,7 +87,7 @@ def _select_frames(
     return rows, left_out
 
 
-def _check_shapes(clip: str, shape: tuple[int, ...], files: dict[str, arrays.Clip]) -> None:
+def _check_shapes(clip: str, shape: tuple[int, ...], files: dict[str, arrays.ArrayFile]) -> None:
     """Raises InputError if a map has another size or length than the frames.
 
     `shape`: number, height and width of the frames.

@@ -92,7 +92,7 @@ class Finished:
         built_in = {stage: self.folder / stage for stage in params.MAPS if self.has(stage)}
         return built_in | {name: self.folder / "extra_maps" / params.checked_map_name(name) for name in extra}
 
-    def file(self, stage: str, clip: str) -> arrays.Clip:
+    def file(self, stage: str, clip: str) -> arrays.ArrayFile:
         """Raises InputError if a map is missing, or was made from other frames."""
         path = self.maps.get(stage, self.folder / stage) / clip / ("frames.zip" if stage == "clips" else f"{stage}.zip")
         if not path.is_file():
@@ -123,7 +123,7 @@ class Finished:
         )
 
 
-class Version:
+class DatasetVersion:
     """Notices if a data set is no longer the one that was opened. Its manifests have the keys of all results."""
 
     def __init__(self, folder: Path) -> None:

@@ -45,7 +45,7 @@ def run_clip(clips: Path, all_maps: Maps, optical_flow: Path | None, out: Path, 
     arrays.write(out / "quality.zip", attributes, thumbnails=preview.thumbnails[None])
 
 
-def _compare_neighbours(optical_flow: Path, maps: dict[str, arrays.Clip]) -> dict[str, Finding]:
+def _compare_neighbours(optical_flow: Path, maps: dict[str, arrays.ArrayFile]) -> dict[str, Finding]:
     """Compares each frame with the one before."""
     motion = arrays.reading(optical_flow / "optical_flow.zip")
     label = maps["segmentation"]["label"] if "segmentation" in maps else None

@@ -12,7 +12,7 @@ import pandas as pd
 import torch
 from torch.utils.data import Dataset
 
-from pipeline.dataset.finished import Finished, Version
+from pipeline.dataset.finished import DatasetVersion, Finished
 from pipeline.errors import InputError
 from pipeline.io.palettes import Palette
 from pipeline.progress import notice
@@ -51,7 +51,7 @@ class WindowDataset(Dataset[dict[str, Any]]):
 
     def __init__(self, finished: Finished, split: str, *, frames: int, maps: Sequence[str] | None, step: int) -> None:
         self._finished, self._frames, self._step = finished, frames, step
-        self._version = Version(finished.folder)
+        self._version = DatasetVersion(finished.folder)
         self.clips = finished.clips(split)
         if self.clips.empty:
             raise InputError(f"{finished.folder} has no clips of the split {split}")

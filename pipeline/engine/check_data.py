@@ -7,7 +7,7 @@ from pathlib import Path
 from pipeline import params, paths
 from pipeline.clips import given_maps, raw_files
 from pipeline.clips.clip_count import plan_sequences
-from pipeline.clips.sources import Item, items_of
+from pipeline.clips.sources import SourceSequence, find_sequences
 from pipeline.engine import duplicates, extra_maps, file_roles, preflight, split_leaks, store_admin
 from pipeline.engine.stages import STAGES
 from pipeline.engine.trial import check_backends
@@ -28,34 +28,36 @@ def run(dataset: str, backends: bool = False) -> int:
     all_params = load(paths.PARAMS)
     entry = all_params.entry(dataset)
     hashes = {row["path"]: row["sha256"] for row in scanned}
-    with_copies = items_of(entry.source, sorted(sizes))
-    items = duplicates.find(dataset, entry.source, with_copies, hashes).used
+    with_copies = find_sequences(entry.source, sorted(sizes))
+    sequences = duplicates.find(dataset, entry.source, with_copies, hashes).used
     root = raw_files.root(params.raw_path(entry.source) or Path())
-    used = {file for item in items for file in item.all_files}
-    names = {item.name for item in items}
+    used = {file for sequence in sequences for file in sequence.all_files}
+    names = {sequence.name for sequence in sequences}
     given = extra_maps.given(entry, list(sizes))
-    used |= {file for (_, sequence), one in given.items() if sequence in names for file in one.files}
+    used |= {file for (_, sequence_name), one in given.items() if sequence_name in names for file in one.files}
     empty = {file for file in used if sizes[file] == 0}
     problems = [f"{file}: is empty" for file in sorted(empty)]
-    usable, errors = plan_sequences([item for item in items if empty.isdisjoint(item.files)], root, entry)
+    usable, errors = plan_sequences(
+        [sequence for sequence in sequences if empty.isdisjoint(sequence.files)], root, entry
+    )
     problems += [named(name, str(error)) for name, error in errors.items()]
     only_bad_footage = all(isinstance(error, BadFootage) for error in errors.values())
-    if of_maps := list(_problems_of_maps([sequence.item for sequence in usable], entry, given)):
+    if of_maps := list(_problems_of_maps([plan.sequence for plan in usable], entry, given)):
         problems += of_maps
         only_bad_footage = False
     for problem in problems[:SHOWN]:
         print(problem)
     if len(problems) > SHOWN:
         print(f"and {len(problems) - SHOWN} more")
-    file_roles.show(entry, items, sorted(sizes))
+    file_roles.show(entry, sequences, sorted(sizes))
     print(
-        f"{len(items)} {'sequence' if len(items) == 1 else 'sequences'}"
+        f"{len(sequences)} {'sequence' if len(sequences) == 1 else 'sequences'}"
         + f", from {len(used)} of {len(sizes)} files" * bool(sizes)
     )
-    if problems and only_bad_footage and entry.clips.may_leave_out(len(items) - len(usable), len(items)):
+    if problems and only_bad_footage and entry.clips.may_leave_out(len(sequences) - len(usable), len(sequences)):
         print("A run goes on without the sequences with these problems: see clips.max_left_out")
-    preflight.check_items(items, dataset, all_params)
-    if warning := preflight.missing_split(items, dataset):
+    preflight.check_sequences(sequences, dataset, all_params)
+    if warning := preflight.missing_split(sequences, dataset):
         print(warning)
     for warning in split_leaks.warnings(dataset, entry.source, with_copies, hashes):
         print(warning)
@@ -66,12 +68,12 @@ def run(dataset: str, backends: bool = False) -> int:
     return 1 if problems else 0
 
 
-def _problems_of_maps(items: list[Item], entry: params.Entry, given: extra_maps.Given) -> Iterator[str]:
+def _problems_of_maps(sequences: list[SourceSequence], entry: params.Entry, given: extra_maps.Given) -> Iterator[str]:
     names = [name for name, p in entry.extra_maps.items() if p.backend == "given"]
-    for item, name in product(items, names):
+    for sequence, name in product(sequences, names):
         try:
-            one = extra_maps.require_given(given, name, item.name)
+            one = extra_maps.require_given(given, name, sequence.name)
             if one.files:
-                given_maps.paired(item, one.root, one.files)
+                given_maps.paired(sequence, one.root, one.files)
         except InputError as error:
-            yield named(item.name, str(error))
+            yield named(sequence.name, str(error))

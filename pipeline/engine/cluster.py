@@ -36,7 +36,7 @@ IDLE_SECONDS = 10.0
 
 
 @dataclass(frozen=True)
-class Run:
+class ClusterRun:
     """What the workers must know of the stage that sends them jobs."""
 
     machine: params.Machine
@@ -62,7 +62,7 @@ def compute_all(
     folder.mkdir(exist_ok=True)
     variables = {name: value for name, value in os.environ.items() if name.startswith("V2V_") or name == "DVC_ROOT"}
     with NamedTemporaryFile(dir=folder) as marker, _client(pool.num_workers(jobs, machine)) as client:
-        run = Run(machine, Path.cwd(), Path(marker.name), variables, _code())
+        run = ClusterRun(machine, Path.cwd(), Path(marker.name), variables, _code())
         client.subscribe_topic(run.marker.name, lambda event: on_start(event[1]))
         client.subscribe_topic(run.notices, lambda event: notice(event[1]))
         job_of = {
@@ -123,12 +123,12 @@ class _Slot(local):
 
     def __init__(self) -> None:
         self.claim = ExitStack()
-        self.run: Run | None = None
+        self.run: ClusterRun | None = None
         self.key = ""
         self.closing: Timer | None = None
         self.worker: Worker
 
-    def compute(self, job: Job, run: Run) -> Outcome:
+    def compute(self, job: Job, run: ClusterRun) -> Outcome:
         dask_worker = distributed.get_worker()
         self.key = dask_worker.get_current_task()
         if self.closing:
@@ -178,12 +178,12 @@ def _crowded(index: int, devices: int) -> str:
     return f"Dask workers on {socket.gethostname()} share GPUs: if it has more than {devices}, raise machine.devices"
 
 
-def _compute(job: Job, run: Run) -> Outcome:
+def _compute(job: Job, run: ClusterRun) -> Outcome:
     multiprocessing.current_process().daemon = False  # Dask's workers are daemons, which may not start processes
     return _slot.compute(job, run)
 
 
-def _require_project(job: Job, run: Run) -> None:
+def _require_project(job: Job, run: ClusterRun) -> None:
     """Raises InputError unless this machine has the same folders and the same code as the one that runs the stage."""
     worker = f"the Dask worker on {socket.gethostname()}"
     signs = {run.project: run.project / paths.PARAMS, job.store.root: run.marker}

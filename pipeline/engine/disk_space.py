@@ -44,7 +44,7 @@ class Forecast:
         )
         # The size of a video says little about that of its frames.
         has_videos = any(
-            len(job.arguments["item"].files) == 1 for job in self._waiting.values() if "item" in job.arguments
+            len(job.arguments["sequence"].files) == 1 for job in self._waiting.values() if "sequence" in job.arguments
         )
         if least > free and not has_videos:
             raise InputError(f"{problem}: free some, or see Disk space in docs/guide/paper.md; finished work is kept")
@@ -53,8 +53,8 @@ class Forecast:
 
 
 def _input_bytes(job: Job) -> int:
-    if "item" in job.arguments:
-        files = [job.arguments["root"] / file for file in job.arguments["item"].files]
+    if "sequence" in job.arguments:
+        files = [job.arguments["root"] / file for file in job.arguments["sequence"].files]
     else:
         files = [*job.arguments["clips"].glob("frames.*")] if "clips" in job.arguments else []
     return max(1, sum(file.stat().st_size for file in files if file.is_file()))

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from pipeline import params, paths
 from pipeline.clips import raw_files
-from pipeline.clips.sources import Item
+from pipeline.clips.sources import SourceSequence
 from pipeline.errors import InputError, some_names
 from pipeline.fingerprint import file_sha256
 from pipeline.io import manifest, video_tables
@@ -19,7 +19,7 @@ NOT_COMPARED = {"", hashlib.sha256().hexdigest()}
 
 @dataclass(frozen=True)
 class Duplicates:
-    used: list[Item]
+    used: list[SourceSequence]
     """The sequences of the data set."""
     originals: dict[str, str]
     """The name of each copy -> that of the sequence with the same footage."""
@@ -35,48 +35,56 @@ class Duplicates:
             yield f"warning: copies of the same footage are all used: {pairs}; remove them, or set source.reading to 1"
 
 
-def find(dataset: str, source: params.Source, items: Sequence[Item], hashes: Mapping[str, str] | None) -> Duplicates:
-    """Finds the copies among the items. They stay if nothing else is for training.
+def find(
+    dataset: str, source: params.Source, sequences: Sequence[SourceSequence], hashes: Mapping[str, str] | None
+) -> Duplicates:
+    """Finds the copies among the sequences. They stay if nothing else is for training.
 
     `hashes`: the sha256 of each raw file. With None, it reads those files that have the size of another.
     """
     if not isinstance(source, params.Frames | params.VideoFiles):  # the others have a fixed layout
-        return Duplicates([*items], {}, are_left_out=False)
+        return Duplicates([*sequences], {}, are_left_out=False)
     root = raw_files.root(paths.raw(source.path))
-    known = _hashes_of_equal_sizes(items, root, raw_files.names(paths.raw(source.path))) if hashes is None else hashes
-    hashed = [item for item in items if item.files and NOT_COMPARED.isdisjoint(known[file] for file in item.files)]
+    known = (
+        _hashes_of_equal_sizes(sequences, root, raw_files.names(paths.raw(source.path))) if hashes is None else hashes
+    )
+    hashed = [
+        sequence
+        for sequence in sequences
+        if sequence.files and NOT_COMPARED.isdisjoint(known[file] for file in sequence.files)
+    ]
     originals: dict[str, str] = {}
     if groups := _alike(hashed, known.__getitem__):
         worth = _worth(dataset, root, [*known])
         for group in groups:
             best = max(group, key=worth)
-            originals |= {item.name: best.name for item in group if item is not best}
+            originals |= {sequence.name: best.name for sequence in group if sequence is not best}
     if not source.reading:
-        return Duplicates([*items], originals, are_left_out=False)
-    used = [item for item in items if item.name not in originals]
-    if all(item.parameters["test_frames"] == "all" for item in used):  # split_leaks.py warns of these copies
-        return Duplicates([*items], {}, are_left_out=False)
+        return Duplicates([*sequences], originals, are_left_out=False)
+    used = [sequence for sequence in sequences if sequence.name not in originals]
+    if all(sequence.parameters["test_frames"] == "all" for sequence in used):  # split_leaks.py warns of these copies
+        return Duplicates([*sequences], {}, are_left_out=False)
     return Duplicates(used, originals, are_left_out=True)
 
 
-def _alike(items: Sequence[Item], of_file: Callable[[str], Hashable]) -> list[list[Item]]:
-    """Returns the groups of several items whose files have the same values, in the same order."""
-    groups: dict[tuple[Hashable, ...], list[Item]] = {}
-    for item in items:
-        groups.setdefault(tuple(map(of_file, item.files)), []).append(item)
+def _alike(sequences: Sequence[SourceSequence], of_file: Callable[[str], Hashable]) -> list[list[SourceSequence]]:
+    """Returns the groups of several sequences whose files have the same values, in the same order."""
+    groups: dict[tuple[Hashable, ...], list[SourceSequence]] = {}
+    for sequence in sequences:
+        groups.setdefault(tuple(map(of_file, sequence.files)), []).append(sequence)
     return [group for group in groups.values() if len(group) > 1]
 
 
-def _hashes_of_equal_sizes(items: Sequence[Item], root: Path, files: list[str]) -> dict[str, str]:
+def _hashes_of_equal_sizes(sequences: Sequence[SourceSequence], root: Path, files: list[str]) -> dict[str, str]:
     """Returns a hash for each file. It is empty if the sizes show that the file belongs to no copy."""
     hashes = dict.fromkeys(files, "")
     with suppress(OSError):  # whatever opens the footage reports it
-        for group in _alike(items, lambda file: (root / file).stat().st_size):
-            hashes |= {file: file_sha256(root / file) for item in group for file in item.files}
+        for group in _alike(sequences, lambda file: (root / file).stat().st_size):
+            hashes |= {file: file_sha256(root / file) for sequence in group for file in sequence.files}
     return hashes
 
 
-def _worth(dataset: str, root: Path, files: list[str]) -> Callable[[Item], tuple[int, ...]]:
+def _worth(dataset: str, root: Path, files: list[str]) -> Callable[[SourceSequence], tuple[int, ...]]:
     """Returns a function whose value is highest for the copy that stays.
 
     A sequence that has clips already goes before one with a caption, so a new copy or caption changes no key.
@@ -86,10 +94,10 @@ def _worth(dataset: str, root: Path, files: list[str]) -> Callable[[Item], tuple
     with suppress(InputError):  # before the first run
         has_clips = {row["sequence"] for row in manifest.table(paths.clip_list(dataset))}
 
-    def worth(item: Item) -> tuple[int, ...]:
-        is_for_testing = item.parameters["test_frames"] == "all"
-        num_labels = sum(map(len, item.truth.values()))
-        has_caption = item.files[0] in in_tables or paths.caption(root / item.files[0]) is not None
-        return is_for_testing, num_labels, item.name in has_clips, has_caption, -len(item.name)
+    def worth(sequence: SourceSequence) -> tuple[int, ...]:
+        is_for_testing = sequence.parameters["test_frames"] == "all"
+        num_labels = sum(map(len, sequence.truth.values()))
+        has_caption = sequence.files[0] in in_tables or paths.caption(root / sequence.files[0]) is not None
+        return is_for_testing, num_labels, sequence.name in has_clips, has_caption, -len(sequence.name)
 
     return worth

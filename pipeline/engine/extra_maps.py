@@ -7,7 +7,7 @@ from pipeline import params
 from pipeline.clips import raw_files
 from pipeline.clips.given_maps import GivenMap
 from pipeline.clips.given_maps.files import files_of
-from pipeline.clips.sources import items_of
+from pipeline.clips.sources import find_sequences
 from pipeline.errors import InputError
 
 Given = dict[tuple[str, str], GivenMap]
@@ -17,12 +17,12 @@ Given = dict[tuple[str, str], GivenMap]
 def given(entry: params.Entry, files: Sequence[str]) -> Given:
     """Finds the maps with the back-end `given` among the raw files."""
     words = {name: p.options.get("named") or name for name, p in entry.extra_maps.items() if p.backend == "given"}
-    items = {item.name: item for item in items_of(entry.source, sorted(files))} if words else {}
+    sequences = {sequence.name: sequence for sequence in find_sequences(entry.source, sorted(files))} if words else {}
     root = raw_files.root(params.raw_path(entry.source) or Path()).resolve()
     return {
-        (name, sequence): GivenMap(name, items[sequence], root, own, entry.clips)
+        (name, sequence_name): GivenMap(name, sequences[sequence_name], root, own, entry.clips)
         for name, word in words.items()
-        for sequence, own in files_of(str(word), entry.source, [*items.values()], root, files).items()
+        for sequence_name, own in files_of(str(word), entry.source, [*sequences.values()], root, files).items()
     }
 
 

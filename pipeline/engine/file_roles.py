@@ -11,7 +11,7 @@ from pipeline.clips import published_splits, raw_files
 from pipeline.clips.given_maps.files import maps_in
 from pipeline.clips.published_splits.lists import LISTS
 from pipeline.clips.published_splits.names import WORD
-from pipeline.clips.sources import VIDEOS, Item, frames
+from pipeline.clips.sources import VIDEOS, SourceSequence, frames
 from pipeline.clips.sources.videos import footage_files
 from pipeline.engine import extra_maps
 from pipeline.errors import some_names
@@ -36,7 +36,9 @@ Roles = dict[str, list[str]]
 """Role -> its files."""
 
 
-def show(entry: params.Entry, items: Sequence[Item], files: Sequence[str], *, with_options: bool = False) -> None:
+def show(
+    entry: params.Entry, sequences: Sequence[SourceSequence], files: Sequence[str], *, with_options: bool = False
+) -> None:
     """Prints the table and its warnings, unless the source is a single file or has a fixed layout.
 
     `with_options`: also print the options of `new` that choose one of several groups of videos with the same names.
@@ -45,7 +47,7 @@ def show(entry: params.Entry, items: Sequence[Item], files: Sequence[str], *, wi
     if not isinstance(source, Source) or not paths.raw(source.path).is_dir():
         return
     files = [file for file in files if not file.startswith("/")]
-    roles = roles_of(entry, source, items, files)
+    roles = roles_of(entry, source, sequences, files)
     names = _names(source, [*roles.get(FOOTAGE, ()), *roles.get(LEFT_OUT, ())])
     rows = [
         (group[0] if len(group) == 1 and role in (LEFT_OUT, UNUSED) else pattern, f"{len(group):,}", role)
@@ -74,11 +76,11 @@ def _show_twins(source: Source, roles: Roles) -> None:
         print(*(f"  {option}" for option in options.values()), sep="\n")
 
 
-def warnings(source: params.Source, items: Sequence[Item], files: Iterable[str]) -> Iterator[str]:
+def warnings(source: params.Source, sequences: Sequence[SourceSequence], files: Iterable[str]) -> Iterator[str]:
     """Yields warnings for a run about videos that the patterns may not have foreseen."""
     if not isinstance(source, params.VideoFiles) or not source.footage:
         return
-    footage = [item.files[0] for item in items]
+    footage = [sequence.files[0] for sequence in sequences]
     if source.footage == [f"{patterns.NAME}.*"] and (twins := _twin_options(footage)):
         yield (
             f"warning: {' and '.join(twins)} have the same names, and all are footage: "
@@ -94,10 +96,10 @@ def warnings(source: params.Source, items: Sequence[Item], files: Iterable[str])
         yield f"These videos are not used, because no pattern in source.footage has them: {some_names(others, 3)}"
 
 
-def roles_of(entry: params.Entry, source: Source, items: Sequence[Item], files: list[str]) -> Roles:
+def roles_of(entry: params.Entry, source: Source, sequences: Sequence[SourceSequence], files: list[str]) -> Roles:
     """Gives each file its first role."""
     remaining, roles = dict.fromkeys(files), Roles()
-    for role, own in chain(_claims(entry, source, items, files), [(UNUSED, files)]):
+    for role, own in chain(_claims(entry, source, sequences, files), [(UNUSED, files)]):
         for file in own:
             if file in remaining:
                 del remaining[file]
@@ -106,25 +108,25 @@ def roles_of(entry: params.Entry, source: Source, items: Sequence[Item], files: 
 
 
 def _claims(
-    entry: params.Entry, source: Source, items: Sequence[Item], files: list[str]
+    entry: params.Entry, source: Source, sequences: Sequence[SourceSequence], files: list[str]
 ) -> Iterator[tuple[str, Iterable[str]]]:
     root = raw_files.root(paths.raw(source.path))
-    yield FOOTAGE, (file for item in items for file in item.files)
+    yield FOOTAGE, (file for sequence in sequences for file in sequence.files)
     for (name, _), given in extra_maps.given(entry, files).items():
         yield f"the map {name}", given.files
-    yield "labels", (file for item in items for file in item.all_files)
+    yield "labels", (file for sequence in sequences for file in sequence.all_files)
     if isinstance(source, params.Frames) and source.labels:
         yield "labels", (file for file in files if _has_classes(file, source))
     yield LEFT_OUT, _all_footage(source, files)
     if isinstance(source, params.VideoFiles):
-        stems = [without_ending(item.files[0]) for item in items]
+        stems = [without_ending(sequence.files[0]) for sequence in sequences]
         yield "captions", (stem + ending for stem in stems for ending in (".txt", ".TXT"))
         yield "captions", sorted(video_tables.read(root, files).tables) if source.caption_tables else ()
     yield "the split", [source.splits or ""]
     if source.sequences:
         media = [file for file in files if file.lower().endswith((*VIDEOS, *IMAGES))]
         yield "the split", sorted(published_splits.used_lists(root, files, media))
-    for word, own in maps_in(source, items, root, files).items():
+    for word, own in maps_in(source, sequences, root, files).items():
         yield f"{word} maps, which are not used", chain.from_iterable(own.values())
 
 

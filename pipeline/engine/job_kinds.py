@@ -14,8 +14,8 @@ from typing import Any, ClassVar
 from pipeline import params, paths
 from pipeline.clips import raw_files
 from pipeline.clips.given_maps import GivenMap
-from pipeline.clips.sources import Item, items_of
-from pipeline.conditions.extra import Extra
+from pipeline.clips.sources import SourceSequence, find_sequences
+from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.conditions.maps import Maps
 from pipeline.engine import duplicates, extra_maps, file_roles, page_notes, preflight, split_leaks
 from pipeline.engine.stages import STAGES, Stage
@@ -40,8 +40,8 @@ class Upstream:
     raw: dict[str, str] = field(default_factory=dict)
     own_labels: dict[str, str] = field(default_factory=dict)
     """The sha256 of each raw file, and of each file in data/NAME.labels."""
-    sample: list[Item] | None = None
-    """The items of a trial. None = all that the raw files have."""
+    sample: list[SourceSequence] | None = None
+    """The sequences of a trial. None = all that the raw files have."""
 
     @classmethod
     def read(cls, stage: Stage, dataset: str, folders: dict[str, Path]) -> "Upstream":
@@ -125,7 +125,7 @@ class JobKind(ABC):
         return keys
 
 
-class ItemJobs(JobKind):
+class SequenceJobs(JobKind):
     """One for each video or folder of images. Its result has a folder for each clip, and the manifest lists these."""
 
     unit = "sequence"
@@ -136,41 +136,48 @@ class ItemJobs(JobKind):
         source, hashes = self.entry.source, self.upstream.raw
         if self.upstream.sample is not None:  # it was drawn from the sequences that are used
             return duplicates.Duplicates(self.upstream.sample, {}, are_left_out=False)
-        return duplicates.find(self.dataset, source, items_of(source, sorted(hashes)), hashes)
+        return duplicates.find(self.dataset, source, find_sequences(source, sorted(hashes)), hashes)
 
     @cached_property
-    def items(self) -> dict[str, Item]:
-        preflight.check_items(self._duplicates.used, self.dataset, self.all_params)
+    def sequences(self) -> dict[str, SourceSequence]:
+        preflight.check_sequences(self._duplicates.used, self.dataset, self.all_params)
         video = {"portable_video": True} if self.entry.has_portable_video else {}  # other clips keep their keys
-        return {item.name: replace(item, parameters=item.parameters | video) for item in self._duplicates.used}
+        return {
+            sequence.name: replace(sequence, parameters=sequence.parameters | video)
+            for sequence in self._duplicates.used
+        }
 
     def copies(self) -> dict[str, str]:
         return self._duplicates.originals if self._duplicates.are_left_out else {}
 
     def inputs(self) -> dict[str, Inputs]:
         hashes = self.upstream.raw
-        if unhashed := [file for item in self.items.values() for file in item.all_files if not hashes[file]]:
+        if unhashed := [
+            file for sequence in self.sequences.values() for file in sequence.all_files if not hashes[file]
+        ]:
             raise InputError(f"{unhashed[0]} was left out at the last scan: run `vid2vid scan {self.dataset}`")
         return {
             name: {
                 "name": name,
-                "files": [hashes[file] for file in item.files],
-                "truth": {kind: {t: hashes[file] for t, file in found.items()} for kind, found in item.truth.items()},
-                "parameters": item.parameters,
-                "problem": item.problem,
+                "files": [hashes[file] for file in sequence.files],
+                "truth": {
+                    kind: {t: hashes[file] for t, file in found.items()} for kind, found in sequence.truth.items()
+                },
+                "parameters": sequence.parameters,
+                "problem": sequence.problem,
             }
-            for name, item in self.items.items()
+            for name, sequence in self.sequences.items()
         }
 
     def arguments(self, name: str, inputs: Inputs) -> dict[str, Any]:
-        return {"item": self.items[name]}
+        return {"sequence": self.sequences[name]}
 
     @staticmethod
     def folder(output: Path, name: str) -> Path:
         return output
 
     def rows(self, results: list[Row], store: Store) -> list[Row]:
-        """The key of a clip is derived from that of its item, unless it has its own."""
+        """The key of a clip is derived from that of its sequence, unless it has its own."""
         rows = []
         for item_key in (result["key"] for result in results):
             for row in manifest.table(paths.clips_table(store.path(item_key))):
@@ -180,16 +187,16 @@ class ItemJobs(JobKind):
 
     def add_files(self, output: Path) -> None:
         if isinstance(source := self.entry.source, params.VideoFiles):
-            videos = {name: item.files[0] for name, item in self.items.items()}
+            videos = {name: sequence.files[0] for name, sequence in self.sequences.items()}
             files = [*self.upstream.raw] if source.caption_tables else []
             root = raw_files.root(paths.raw(source.path))
             captions.write(output, root, videos=videos, files=files, frames_per_second=source.frames_per_second)
 
     def warnings(self) -> list[str]:
-        items = list(self.items.values())
-        leaks = split_leaks.copies(items, self.upstream.raw) if self.entry.has_maps else ()
-        no_training = preflight.missing_split(items, self.dataset, ["training"])
-        unforeseen = file_roles.warnings(self.entry.source, items, self.upstream.raw)
+        sequences = list(self.sequences.values())
+        leaks = split_leaks.copies(sequences, self.upstream.raw) if self.entry.has_maps else ()
+        no_training = preflight.missing_split(sequences, self.dataset, ["training"])
+        unforeseen = file_roles.warnings(self.entry.source, sequences, self.upstream.raw)
         return list(filter(None, [*self._duplicates.notices(self.dataset), no_training, *leaks, *unforeseen]))
 
 
@@ -245,7 +252,7 @@ class MapJobs(JobKind):
         }
         of_files: dict[tuple[str, str], str] = {}  # all clips of a sequence have the same, and it may have thousands
         for job, given in self._given.items():
-            if (sequence := (given.name, given.item.name)) not in of_files:
+            if (sequence := (given.name, given.sequence.name)) not in of_files:
                 of_files[sequence] = key_of({file: self.upstream.raw[file] for file in given.files})
             inputs[job]["given"] = of_files[sequence]
         return inputs
@@ -263,7 +270,7 @@ class MapJobs(JobKind):
         for name, p in self.entry.extra_maps.items():
             splits = {output / name / row["clip"] / f"{name}.zip": row["split"] for row in self.upstream.clips}
             training = [file for file, split in splits.items() if split == "train"]
-            Extra.of_clips(name, p, list(splits), training).save(output / name)
+            ExtraMapCondition.of_clips(name, p, list(splits), training).save(output / name)
 
     @staticmethod
     def keys_of_clips(rows: list[Row]) -> dict[str, str]:
@@ -357,7 +364,7 @@ class DatasetJob(JobKind):
 
 
 KINDS: dict[str, type[JobKind]] = {
-    "item": ItemJobs,
+    "sequence": SequenceJobs,
     "clip": ClipJobs,
     "map": MapJobs,
     "split": SplitJobs,

@@ -30,12 +30,12 @@ from pipeline.params.tasks import Application
 DEVICES = ("cpu", "cuda")
 
 
-class Version(NamedTuple):
+class CodeVersion(NamedTuple):
     stage: int
     backend: int
 
 
-class Keys:
+class StageKeys:
     """Makes the keys of a stage for a data set."""
 
     def __init__(self, stage: Stage, dataset: str, all_params: Params, store: Store, extra_map: str = "") -> None:
@@ -43,7 +43,7 @@ class Keys:
         self.stage, self.dataset, self.store = stage, dataset, store
         self.all_params, self.entry = all_params, entry
         names = entry.extra_maps if stage.per == "map" and not extra_map else ()
-        self.of_maps = {name: Keys(stage, dataset, all_params, store, name) for name in names}
+        self.of_maps = {name: StageKeys(stage, dataset, all_params, store, name) for name in names}
         """Each extra map has its own back-end, and so its own keys."""
         self.sections = {"p": entry.section(extra_map)} if extra_map else sections_of(stage, entry)
         chosen = _chosen_modules(stage, entry, self.sections)
@@ -78,7 +78,7 @@ class Keys:
         }
         """The parts that all jobs have in common, except the version."""
 
-    def of_job(self, inputs: Inputs) -> "Keys":
+    def of_job(self, inputs: Inputs) -> "StageKeys":
         return self.of_maps[inputs["map"]] if self.of_maps else self
 
     def weights(self) -> dict[str, str]:
@@ -86,7 +86,7 @@ class Keys:
         named = {params.section_name(type(section)): section.counted() for section in self.sections.values()}
         return dict(found for name, values in named.items() for found in preflight.weights_in(name, values))
 
-    def parts(self, inputs: Inputs, version: Version | None = None) -> dict[str, Any]:
+    def parts(self, inputs: Inputs, version: CodeVersion | None = None) -> dict[str, Any]:
         """Returns what a key on this machine is a hash of. By default, it has the installed version."""
         return {**self.shared, **self._of_version(version or self.versions[-1]), "inputs": inputs}
 
@@ -105,7 +105,7 @@ class Keys:
                 stored.append(key)
         return stored[0] if stored else key_of(candidates[-1])
 
-    def version_in_use(self, inputs: Inputs) -> Version | None:
+    def version_in_use(self, inputs: Inputs) -> CodeVersion | None:
         """Returns the version that has made the output, if it was made from these inputs and the present settings."""
         for version in reversed(self.versions):
             parts = self.parts(inputs, version)
@@ -128,7 +128,7 @@ class Keys:
         left_out = {"parameters": sections, "device": None, "threads": None}
         return self.store.phases / key_of(parts | left_out)
 
-    def _of_version(self, version: Version) -> dict[str, Any]:
+    def _of_version(self, version: CodeVersion) -> dict[str, Any]:
         of_backend = {"backend_version": version.backend} if version.backend > 1 else {}
         return version_in_key(self.stage.name, self.backend, version.stage) | of_backend
 
@@ -149,14 +149,14 @@ class Keys:
 
 def _versions(
     stage: Stage, application: Application | None, chosen: dict[str, str], all_params: Params
-) -> tuple[list[Version], list[Version]]:
+) -> tuple[list[CodeVersion], list[CodeVersion]]:
     """Returns the versions from the first to the installed one, and those from the project's to the installed one."""
     name = next(iter(chosen), "")
     of_backend = fingerprint.constant(chosen[name], "VERSION", 1) if name else 1
 
-    def since(first: int, first_of_backend: int) -> list[Version]:
+    def since(first: int, first_of_backend: int) -> list[CodeVersion]:
         of_stage = {stage.version_for(application, number) for number in range(first, stage.version + 1)}
-        return [Version(*pair) for pair in product(sorted(of_stage), range(first_of_backend, of_backend + 1))]
+        return [CodeVersion(*pair) for pair in product(sorted(of_stage), range(first_of_backend, of_backend + 1))]
 
     in_project = all_params.version(stage.name, stage.version)
     return since(1, 1), since(in_project, all_params.version(f"{stage.name}_{name}", of_backend, unlisted=1))
@@ -180,7 +180,7 @@ def code_of(stage: Stage, application: str | None) -> list[str]:
 
 def _chosen_modules(stage: Stage, entry: params.Entry, sections: dict[str, params.Section]) -> dict[str, str]:
     """Returns the name and the module of the source or back-end, which the stage imports by name."""
-    if stage.per == "item":
+    if stage.per == "sequence":
         return {entry.source.kind: sources.module_name(entry.source.kind)}
     chosen = (one for one in sections.values() if isinstance(one, params.Backend))
     return {one.backend: backends.module_of(one) for one in chosen if one.backend}

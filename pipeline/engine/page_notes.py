@@ -6,7 +6,7 @@ from pathlib import Path
 
 from pipeline import params
 from pipeline.clips import raw_files
-from pipeline.clips.sources import Item, items_of
+from pipeline.clips.sources import SourceSequence, find_sequences
 from pipeline.errors import InputError
 from pipeline.io import captions, manifest, outputs
 from pipeline.params.file import Params
@@ -21,8 +21,8 @@ def write(page: Path, clips: Path, dataset: str, all_params: Params) -> None:
     own = {name: value for name, value in entry.dataset if name != "exclude" and value != getattr(shared, name)}
     texts, files = captions.read(clips), {}
     with suppress(InputError, OSError):  # a clone may have the clips without their footage
-        items = items_of(entry.source, sorted(row["path"] for row in raw_files.last_scan(dataset)))
-        files = {item.name: _source(item) for item in items if item.files}
+        sequences = find_sequences(entry.source, sorted(row["path"] for row in raw_files.last_scan(dataset)))
+        files = {sequence.name: _source(sequence) for sequence in sequences if sequence.files}
     notes = {
         "captions": {row["clip"]: captions.of_clip(texts, row) for row in manifest.clips(clips) if texts},
         "files": files,
@@ -33,6 +33,6 @@ def write(page: Path, clips: Path, dataset: str, all_params: Params) -> None:
         new.write_text(f"window.notes = {json.dumps(notes)};\n")
 
 
-def _source(item: Item) -> str:
+def _source(sequence: SourceSequence) -> str:
     """Returns the video, or the folder of the images."""
-    return item.files[0] if len(item.files) == 1 else f"{item.files[0].rpartition('/')[0] or '.'}/"
+    return sequence.files[0] if len(sequence.files) == 1 else f"{sequence.files[0].rpartition('/')[0] or '.'}/"

@@ -10,7 +10,7 @@ from pipeline import launch, params, paths
 from pipeline.clips import raw_files
 from pipeline.engine import preflight, store_admin
 from pipeline.engine.job_kinds import Inputs, Upstream, kind_of
-from pipeline.engine.keys import Keys
+from pipeline.engine.keys import StageKeys
 from pipeline.engine.stages import STAGES, Stage, input_folders
 from pipeline.errors import InputError
 from pipeline.io import manifest
@@ -27,7 +27,7 @@ class Job:
 
     stage: Stage
     name: str
-    """The source item, clip, split, or method and seed; `*` for the whole data set."""
+    """The sequence, clip, split, or method and seed; `*` for the whole data set."""
     key: str
     """The name of the result in the store."""
     store: Store
@@ -56,8 +56,8 @@ class Job:
         return self.arguments.get("device") == "cuda" and not GPU_LIBRARIES.isdisjoint(self.libraries)
 
 
-class Plan:
-    def __init__(self, keys: Keys, upstream: Upstream) -> None:
+class StagePlan:
+    def __init__(self, keys: StageKeys, upstream: Upstream) -> None:
         """Raises InputError if the stage cannot run."""
         stage, dataset = keys.stage, keys.dataset
         if stage.dvc_file == paths.TABLES_DVC_YAML:
@@ -80,7 +80,7 @@ class Plan:
         ]
 
 
-def plan(stage: Stage, dataset: str, all_params: Params, store: Store) -> Plan:
+def plan(stage: Stage, dataset: str, all_params: Params, store: Store) -> StagePlan:
     """Plans a stage from the outputs of earlier ones, and from the last scan. Raises InputError if it cannot run."""
     all_params.require(dataset)
     for name in stage.models(all_params.entry(dataset)):  # plain `dvc repro` does not know that it needs them
@@ -95,7 +95,7 @@ def plan(stage: Stage, dataset: str, all_params: Params, store: Store) -> Plan:
     upstream = Upstream.read(stage, dataset, input_folders(stage, dataset, all_params))
     if kind_of(stage).reads_raw_files and params.raw_path(all_params.entry(dataset).source):
         upstream = replace(upstream, raw=_raw_hashes(dataset))
-    return Plan(Keys(stage, dataset, all_params, store), upstream)
+    return StagePlan(StageKeys(stage, dataset, all_params, store), upstream)
 
 
 def _check_test_clips(stage: Stage, dataset: str, clips: list[manifest.Row]) -> None:
@@ -114,12 +114,12 @@ def job_maker(
     stage: Stage, dataset: str, all_params: Params, store: Store
 ) -> Callable[[str, Inputs, dict[str, Any]], Job]:
     """Returns a function that makes a job outside of any plan, from its name, its inputs and its arguments."""
-    keys = Keys(stage, dataset, all_params, store)
+    keys = StageKeys(stage, dataset, all_params, store)
     make_job = _job_maker(keys)
     return lambda name, inputs, arguments: make_job(name, keys.of_job(inputs).choose(inputs), inputs, arguments)
 
 
-def _job_maker(keys: Keys) -> Callable[[str, str, Inputs, dict[str, Any]], Job]:
+def _job_maker(keys: StageKeys) -> Callable[[str, str, Inputs, dict[str, Any]], Job]:
     """Computes what all jobs of a stage share."""
     if keys.of_maps:
         makers = {name: _job_maker(own) for name, own in keys.of_maps.items()}

@@ -133,7 +133,7 @@ def num_workers(jobs: list[Job], machine: params.Machine) -> int:
 
 
 def with_retry(attempt: Callable[[Job], Outcome], job: Job, on_start: OnStart) -> Outcome:
-    """Tries an item or a clip once more, unless the error is in the input. A training resumes in the next run."""
+    """Tries a sequence or a clip once more, unless the error is in the input. A training resumes in the next run."""
     on_start(job.name)
     outcome = attempt(job)
     if outcome.trace and job.stage.clip_by_clip and not job.is_trial:

@@ -14,7 +14,7 @@ from typing import Any
 
 from pipeline import applications, launch, params, paths, weights
 from pipeline.clips import raw_files
-from pipeline.clips.sources import Item, items_of, module_name
+from pipeline.clips.sources import SourceSequence, find_sequences, module_name
 from pipeline.engine.stages import STAGES, Stage, has_own_model, is_in_project
 from pipeline.errors import InputError
 from pipeline.extraction import backends
@@ -227,8 +227,8 @@ def missing(dataset: str, entry: params.Entry, name: str) -> Iterator[str]:
     section = entry.section(name)
     if isinstance(section, params.Clips):
         path = params.raw_path(entry.source)
-        items = items_of(entry.source, raw_files.names(path)) if path else []
-        if path and not items:
+        sequences = find_sequences(entry.source, raw_files.names(path)) if path else []
+        if path and not sequences:
             guide = "paper" if entry.source.kind in ("cityscapes", "apolloscape", "faceforensics") else "own-data"
             yield f"{entry.source.kind} footage in {path}: docs/guide/{guide}.md shows the layout"
     if isinstance(section, params.Backend) and section.backend:
@@ -263,14 +263,16 @@ def weights_in(name: str, values: dict[str, Any]) -> Iterator[tuple[str, str]]:
             yield f"{name}.{key}", value
 
 
-def check_items(items: list[Item], dataset: str, all_params: Params) -> None:
+def check_sequences(sequences: list[SourceSequence], dataset: str, all_params: Params) -> None:
     """Raises InputError if two sequences have the same name, or if instance images are needed but missing."""
     where = f"{paths.PARAMS}: datasets.{dataset}"
-    name, count = Counter(item.name for item in items).most_common(1)[0] if items else ("", 0)
+    name, count = Counter(sequence.name for sequence in sequences).most_common(1)[0] if sequences else ("", 0)
     if count > 1:
         raise InputError(f"{where}.source: {count} sequences would be called {name}: rename their files or folders")
     without_instances = [
-        item.name for item in items if item.files and not item.problem and not item.truth.get("instance")
+        sequence.name
+        for sequence in sequences
+        if sequence.files and not sequence.problem and not sequence.truth.get("instance")
     ]
     if without_instances and all_params.entry(dataset).instances.backend == "given":
         raise InputError(
@@ -278,14 +280,18 @@ def check_items(items: list[Item], dataset: str, all_params: Params) -> None:
         )
 
 
-def missing_split(items: list[Item], dataset: str, splits: Collection[str] = ("training", "testing")) -> str | None:
+def missing_split(
+    sequences: list[SourceSequence], dataset: str, splits: Collection[str] = ("training", "testing")
+) -> str | None:
     """Returns a warning if there are no sequences for one of the splits."""
     for split in splits:
         test_frames, effect = (
             ("all", "the stage dataset will fail") if split == "training" else (0, "no model can be scored")
         )
         # A sequence with a problem may be for either split.
-        if items and all(item.parameters.get("test_frames") == test_frames and not item.problem for item in items):
+        if sequences and all(
+            sequence.parameters.get("test_frames") == test_frames and not sequence.problem for sequence in sequences
+        ):
             return (
                 f"warning: {dataset} has no sequence for {split}, so {effect}: "
                 f"see the split in datasets.{dataset}.source"

@@ -7,8 +7,8 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from pipeline import paths
-from pipeline.engine.job_kinds import ItemJobs
-from pipeline.engine.plan import Plan
+from pipeline.engine.job_kinds import SequenceJobs
+from pipeline.engine.plan import StagePlan
 from pipeline.engine.worker import Outcome
 from pipeline.errors import InputError
 from pipeline.io import manifest
@@ -25,7 +25,7 @@ class AllLeftOut(InputError):
         self.rows = rows
 
 
-def publish(plan: Plan, folder: Path, bad_footage: Sequence[Outcome] = ()) -> int:
+def publish(plan: StagePlan, folder: Path, bad_footage: Sequence[Outcome] = ()) -> int:
     """Links the results to the folder, and writes its manifest. After an error, the folder is as before.
 
     Returns the number of clips that could not be used. Raises AllLeftOut if no other remains.
@@ -59,14 +59,14 @@ def publish(plan: Plan, folder: Path, bad_footage: Sequence[Outcome] = ()) -> in
     return len(clips)
 
 
-def _clips_left_out(plan: Plan, key: str) -> list[Row]:
+def _clips_left_out(plan: StagePlan, key: str) -> list[Row]:
     """Returns the clips that a job could not use, with the reasons.
 
-    `item_key` keeps `store prune` from removing the result of an item without other clips.
+    `item_key` keeps `store prune` from removing the result of a sequence without other clips.
     """
     table = paths.clips_left_out(plan.keys.store.path(key))
     rows = manifest.table(table) if table.is_file() else []
-    return [{"item_key": key, **row} for row in rows] if isinstance(plan.kind, ItemJobs) else rows
+    return [{"item_key": key, **row} for row in rows] if isinstance(plan.kind, SequenceJobs) else rows
 
 
 @contextmanager

@@ -41,7 +41,7 @@ def refused(jobs: list[Job], dataset: str, source: params.Source) -> Iterator[No
 def _raw_files(job: Job) -> list[str]:
     if given := job.arguments.get("given"):
         return list(given.files)
-    return list(job.arguments["item"].all_files) if "item" in job.arguments else []
+    return list(job.arguments["sequence"].all_files) if "sequence" in job.arguments else []
 
 
 def _paths(names: set[str], source: params.Source) -> dict[str, Path]:

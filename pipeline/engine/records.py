@@ -8,8 +8,8 @@ from typing import Any
 from pipeline import params, paths
 from pipeline.engine import stage_outputs
 from pipeline.engine.job_kinds import Inputs
-from pipeline.engine.keys import Keys
-from pipeline.engine.plan import Plan
+from pipeline.engine.keys import StageKeys
+from pipeline.engine.plan import StagePlan
 from pipeline.engine.stages import STAGES, Stage
 from pipeline.fingerprint import file_sha256, key_of
 from pipeline.io import outputs
@@ -18,20 +18,20 @@ from pipeline.params.file import merge
 
 
 @dataclass(frozen=True)
-class Record:
+class RunRecord:
     keys: list[str]
     """Those of the results in the output."""
     settings: dict[str, Any]
     """The values of each section."""
     inputs: dict[str, str] | None = None
-    """A hash for each source item, or for each stage that is read. None if only the fields above are known."""
+    """A hash for each sequence, or for each stage that is read. None if only the fields above are known."""
     files: dict[str, str] = field(default_factory=dict)
     """The hashes of weights, a palette and a user's back-end."""
     edited: dict[str, str] = field(default_factory=dict)
     """The hashes of edited modules."""
 
     @classmethod
-    def of(cls, plan: Plan) -> "Record":
+    def of(cls, plan: StagePlan) -> "RunRecord":
         keys = plan.keys
         settings = keys.entry.model_dump(mode="json", include=set(keys.stage.settings()))
         edited: dict[str, str] = {}
@@ -42,7 +42,7 @@ class Record:
         return cls(sorted(plan.chosen.values()), settings, _hashes(keys.stage, plan.inputs), files, edited)
 
     @classmethod
-    def last(cls, stage: Stage, dataset: str, store: Store) -> "Record | None":
+    def last(cls, stage: Stage, dataset: str, store: Store) -> "RunRecord | None":
         """Returns the record of the output, or of the last one if it has been removed. None if the stage never ran.
 
         Results from `dvc pull` or of release 0.5 and older have no record. dvc.lock has their settings.
@@ -68,14 +68,14 @@ class Record:
 
 
 def _hashes(stage: Stage, inputs: dict[str, Inputs]) -> dict[str, str]:
-    if stage.per == "item":
+    if stage.per == "sequence":
         return {name: key_of({"files": one["files"], "truth": one["truth"]})[:16] for name, one in inputs.items()}
     read = {name for one in inputs.values() for name in one if name in STAGES or name in ("own_labels", "given")}
     results = {name: {repr(one[name]) for one in inputs.values() if name in one} for name in sorted(read)}
     return {name: key_of({name: sorted(results[name])})[:16] for name in results}
 
 
-def _files(keys: Keys) -> dict[str, str]:
+def _files(keys: StageKeys) -> dict[str, str]:
     found = {keys.weights()[setting]: sha256 for setting, sha256 in keys.shared["weights"].items()}
     if "own_file" in keys.shared:
         found[keys.backend] = keys.shared["own_file"]

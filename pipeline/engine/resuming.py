@@ -5,13 +5,13 @@ from contextlib import suppress
 
 from pipeline import params, paths
 from pipeline.engine.job_kinds import Inputs
-from pipeline.engine.keys import Keys
+from pipeline.engine.keys import StageKeys
 from pipeline.io.store import InUse
 from pipeline.progress import notice
 from pipeline.training.phase_cache import OTHER_MACHINE, PhaseCache, saved_step
 
 
-def take_over(keys: Keys, inputs: Inputs, key: str) -> None:
+def take_over(keys: StageKeys, inputs: Inputs, key: str) -> None:
     """Moves the saved state and the curves of the same training on another machine to `key`."""
     old, store = keys.unfinished(inputs), keys.store
     if old in (None, key):
@@ -25,7 +25,7 @@ def take_over(keys: Keys, inputs: Inputs, key: str) -> None:
         notice(f"{keys.stage.name}@{keys.dataset}: {OTHER_MACHINE}")
 
 
-def steps_done(keys: Keys, inputs: Inputs) -> int:
+def steps_done(keys: StageKeys, inputs: Inputs) -> int:
     """Returns the step after which a training would go on, or 0."""
     key = keys.unfinished(inputs)
     own_step = saved_step(keys.store.work_path(key)) if key else 0

@@ -18,9 +18,9 @@ from pipeline.engine import dispatch, preflight, raw_changes, resuming
 from pipeline.engine.dispatch import Observer
 from pipeline.engine.dry_run import causes
 from pipeline.engine.parts import with_parts
-from pipeline.engine.plan import Job, Plan, plan
+from pipeline.engine.plan import Job, StagePlan, plan
 from pipeline.engine.publish import AllLeftOut, publish
-from pipeline.engine.records import Record
+from pipeline.engine.records import RunRecord
 from pipeline.engine.stage_outputs import require_complete
 from pipeline.engine.stages import STAGES, Target, is_unused, skip_if_unused
 from pipeline.engine.worker import Outcome, call
@@ -32,7 +32,7 @@ from pipeline.progress import notice_all
 
 
 @dataclass(frozen=True)
-class Summary:
+class StageSummary:
     """The result of a run."""
 
     stage: str
@@ -65,7 +65,7 @@ class Summary:
         return f"{self.stage}@{self.dataset}: {self.counts()}"
 
 
-def run(stage_name: str, dataset: str, observer: Observer | None = None, *, is_checked: bool = False) -> Summary:
+def run(stage_name: str, dataset: str, observer: Observer | None = None, *, is_checked: bool = False) -> StageSummary:
     """Computes a stage and creates its output folder.
 
     If a job fails, the old output stays, and the other results stay in the store.
@@ -73,7 +73,7 @@ def run(stage_name: str, dataset: str, observer: Observer | None = None, *, is_c
     `is_checked`: the driver has looked for missing weights and libraries already.
     """
     if skip_if_unused(stage_name, dataset):
-        return Summary(stage_name, dataset, 0, 0, [], 0.0)
+        return StageSummary(stage_name, dataset, 0, 0, [], 0.0)
     target, store = Target(stage_name, dataset), Store(paths.store())
     with _alone(str(target), target.folder, store):
         start = time.monotonic()
@@ -89,14 +89,14 @@ def run(stage_name: str, dataset: str, observer: Observer | None = None, *, is_c
         bad = tuple(outcome for outcome in failed if outcome.is_bad_footage)
         if failed and (len(bad) < len(failed) or not planned.keys.entry.clips.may_leave_out(len(bad), num_jobs)):
             advice = preflight.advice_to_leave_out(len(bad), num_jobs, dataset, planned.keys.all_params)
-            return Summary(*target, computed, reused, failed, time.monotonic() - start, advice=advice)
+            return StageSummary(*target, computed, reused, failed, time.monotonic() - start, advice=advice)
         _require_same_code(planned)
         left_out = _publish(_planned_again(planned) if missing else planned, target, bad)
         shutil.rmtree(unfinished, ignore_errors=True)
-        return Summary(*target, computed, reused, [], time.monotonic() - start, left_out, bad)
+        return StageSummary(*target, computed, reused, [], time.monotonic() - start, left_out, bad)
 
 
-def _plan_and_check(target: Target, store: Store, *, is_checked: bool) -> tuple[Plan, list[Job]]:
+def _plan_and_check(target: Target, store: Store, *, is_checked: bool) -> tuple[StagePlan, list[Job]]:
     """Returns the plan, and its jobs without a result. Only these need footage and libraries."""
     stage, all_params = STAGES[target.stage], load(paths.PARAMS)
 
@@ -116,7 +116,7 @@ def _plan_and_check(target: Target, store: Store, *, is_checked: bool) -> tuple[
     return planned, missing
 
 
-def _compute(planned: Plan, missing: list[Job], observer: Observer) -> list[Outcome]:
+def _compute(planned: StagePlan, missing: list[Job], observer: Observer) -> list[Outcome]:
     keys = planned.keys
     stage, target = keys.stage, Target(keys.stage.name, keys.dataset)
     require_complete([*stage.reads(), *stage.models(keys.entry)], keys.dataset)
@@ -132,7 +132,7 @@ def _compute(planned: Plan, missing: list[Job], observer: Observer) -> list[Outc
     return outcomes
 
 
-def _require_same_code(planned: Plan) -> None:
+def _require_same_code(planned: StagePlan) -> None:
     """Raises InputError if DVC would record other code than the keys were made from."""
     keys = planned.keys
     modules = {module for own in (keys, *keys.of_maps.values()) for module in own.code}
@@ -140,14 +140,14 @@ def _require_same_code(planned: Plan) -> None:
         raise _not_recorded(planned, f"the code of {some_names(edited)} was edited")
 
 
-def _not_recorded(planned: Plan, change: str) -> InputError:
+def _not_recorded(planned: StagePlan, change: str) -> InputError:
     return InputError(
         f"{planned.keys.stage.name}@{planned.keys.dataset} is not recorded, because of a change while it ran: "
         f"{change}; its result is kept in the store, so run again"
     )
 
 
-def _planned_again(begun: Plan) -> Plan:
+def _planned_again(begun: StagePlan) -> StagePlan:
     """Plans with the present settings and inputs. Raises InputError if these ask for other results.
 
     DVC reads both after the stage, and would record them for results that were made with the earlier ones.
@@ -161,14 +161,14 @@ def _planned_again(begun: Plan) -> Plan:
         now = plan(stage, dataset, all_params, begun.keys.store)
         if now.results == begun.results:
             return now
-        found = causes.found(now.keys, Record.of(begun), Record.of(now), {})
+        found = causes.found(now.keys, RunRecord.of(begun), RunRecord.of(now), {})
         change = some_names(found) or "its inputs or its version are different"
     except InputError as error:
         change = one_line(error)
     raise _not_recorded(begun, change)
 
 
-def _publish(planned: Plan, target: Target, bad_footage: tuple[Outcome, ...]) -> int:
+def _publish(planned: StagePlan, target: Target, bad_footage: tuple[Outcome, ...]) -> int:
     """Returns the number of clips that could not be used."""
     try:
         left_out = publish(planned, target.folder, bad_footage)
@@ -176,7 +176,7 @@ def _publish(planned: Plan, target: Target, bad_footage: tuple[Outcome, ...]) ->
         table = paths.RUNS / f"{target.stage}-{target.dataset}.left_out.csv"
         manifest.write_table(table, error.rows, list(error.rows[0]))
         raise InputError(f"{error}; {table} lists them") from None
-    Record.of(planned).save(planned.keys.stage, target.dataset, planned.keys.store)
+    RunRecord.of(planned).save(planned.keys.stage, target.dataset, planned.keys.store)
     if target.stage == "clips":
         clip_table.write(target.dataset)
     return left_out

@@ -30,7 +30,7 @@ def rows_in(folder: Path) -> list[Row] | None:
 def keys_in(folder: Path) -> list[str]:
     """Returns the keys of the results in an output folder.
 
-    Clips are stored together, under the key of their source item. Some clips that were left out have no key.
+    Clips are stored together, under the key of their sequence. Some clips that were left out have no key.
     """
     keys = [row.get("item_key") or row.get("key") for row in [*manifest.read(folder), *manifest.left_out(folder)]]
     return [key for key in keys if key]
@@ -45,7 +45,7 @@ def keys_in_use(stage: str, dataset: str, store: Store) -> set[str]:
     return set()
 
 
-def unusable_items(folder: Path) -> set[str]:
+def unusable_sequences(folder: Path) -> set[str]:
     """Returns the keys of the sequences that were left out as bad footage. They have no result in the store."""
     with suppress(InputError):
         return {row["item_key"] for row in manifest.left_out(folder) if "item_key" in row and not row["split"]}
@@ -53,7 +53,7 @@ def unusable_items(folder: Path) -> set[str]:
 
 
 def rows_by_key(folder: Path) -> dict[str, list[Row]]:
-    """Returns the rows of the manifest for each result in an output folder. A source item has any number of them."""
+    """Returns the rows of the manifest for each result in an output folder. A sequence has any number of them."""
     rows = rows_in(folder)
     found: dict[str, list[Row]] = {key: [] for key in keys_in(folder)} if rows else {}
     for row in rows or ():
@@ -109,7 +109,7 @@ def pulled_results(stage: Stage, dataset: str, store: Store) -> dict[str, list[R
     folder = paths.stage(dataset, stage.name)
     if stage.per == "split":  # their files are in one folder, and cannot be told apart
         return {}
-    unusable = unusable_items(folder)
+    unusable = unusable_sequences(folder)
     new = {key: own for key, own in rows_by_key(folder).items() if not (key in unusable or store.has(key, stage.files))}
     if not new or not _has_locked_sizes(stage, dataset):
         return {}
@@ -130,7 +130,7 @@ def adopt_outputs(dataset: str) -> None:
             for key, rows in track(new.items(), title, len(new)):
                 with store.writing(key, stage.files) as entry:
                     _link_back(stage, folder, rows, entry)
-                    if stage.per == "item":
+                    if stage.per == "sequence":
                         _write_tables(entry, rows, [row for row in left_out if row["item_key"] == key])
 
 
@@ -143,7 +143,7 @@ def _link_back(stage: Stage, folder: Path, rows: list[Row], entry: Path) -> None
 
 
 def _write_tables(entry: Path, clips: list[Row], left_out: list[Row]) -> None:
-    """Writes the tables of a source item, which its output has only as rows of larger ones."""
+    """Writes the tables of a sequence, which its output has only as rows of larger ones."""
     columns = [name for name in (clips[0] if clips else ["clip"]) if name != "item_key"]
     manifest.write_table(paths.clips_table(entry), clips, columns)
     if left_out:

@@ -6,7 +6,7 @@ The parameters of a function say what the stage needs:
     maps                     the folders of all maps that a generator sees, as Maps
     all_maps                 the same, with the extra maps that a generator does not see
     any name, type params.X  the section X of params.yaml
-    item, clip or split      what this call works on
+    sequence, clip or split      what this call works on
     name, given              the name of an extra map, and its raw files: see extra_maps.py
     root                     the folder of the raw files
     task                     the task of the data set: see pipeline/params/tasks.py
@@ -55,8 +55,8 @@ class Stage:
     name: str
     function: str
     """The function that does the work, as `module:function`."""
-    per: Literal["item", "clip", "map", "split", "method", "dataset"]
-    """What one call works on. An item is a video or a folder of images. A map is one extra map of one clip.
+    per: Literal["sequence", "clip", "map", "split", "method", "dataset"]
+    """What one call works on. A sequence is a video or a folder of images. A map is one extra map of one clip.
     job_kinds.py has a class for each."""
     version: int = 1
     """Raise it when a change of the code changes results, so that they are computed again. It is part of their keys."""
@@ -92,7 +92,7 @@ class Stage:
 
     @property
     def clip_by_clip(self) -> bool:
-        return self.per in ("item", "clip", "map")
+        return self.per in ("sequence", "clip", "map")
 
     @property
     def module(self) -> str:
@@ -132,7 +132,7 @@ class Stage:
 
     def settings(self) -> list[str]:
         """Returns the names of the sections that decide which results the stage has."""
-        of_jobs = {"item": ["source"], "map": ["extra_maps"], "method": ["tables"]}.get(self.per, [])
+        of_jobs = {"sequence": ["source"], "map": ["extra_maps"], "method": ["tables"]}.get(self.per, [])
         return [*map(params.section_name, self.sections().values()), *of_jobs]
 
     def takes(self, name: str) -> bool:
@@ -152,7 +152,7 @@ def _parameters(function: str) -> dict[str, str]:
 STAGES = {
     stage.name: stage
     for stage in (
-        Stage("clips", "pipeline.clips.clips:run_item", per="item"),
+        Stage("clips", "pipeline.clips.clips:run_sequence", per="sequence"),
         Stage("segmentation_model", "pipeline.extraction.segmentation_model:run", per="dataset", uses="labelled"),
         Stage("segmentation", "pipeline.extraction.segmentation:run_clip", per="clip"),
         Stage("segmentation_scores", "pipeline.extraction.segmentation_scores:run", per="dataset", has_metrics=True),

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from pipeline import params, paths
 from pipeline.clips import raw_files, splits
-from pipeline.clips.sources import VIDEOS, items_of
+from pipeline.clips.sources import VIDEOS, find_sequences
 from pipeline.engine import extra_maps
 from pipeline.engine.stage_outputs import adopt_outputs, keys_in
 from pipeline.engine.stages import STAGES
@@ -46,7 +46,7 @@ def _unused(entry: params.Entry, files: list[str]) -> set[str]:
     source = entry.source
     if not isinstance(source, params.Frames | params.VideoFiles) or not splits.leaves_out_most(source):
         return set()
-    used = {file for item in items_of(source, sorted(files)) for file in item.all_files}
+    used = {file for sequence in find_sequences(source, sorted(files)) for file in sequence.all_files}
     used |= {file for one in extra_maps.given(entry, files).values() for file in one.files}
     return {file for file in files if file not in used and file.lower().endswith((*IMAGES, *VIDEOS))}
 

@@ -67,7 +67,7 @@ def failure(job: Job, error: Exception) -> Outcome:
     if isinstance(error, BadFootage):
         # left_out.csv must be the same in every copy of the project
         reason = str(error).replace(f"{job.arguments.get('root')}/", "")
-        return Outcome(job.name, "failed", reason, is_bad_footage=job.stage.per == "item")
+        return Outcome(job.name, "failed", reason, is_bad_footage=job.stage.per == "sequence")
     if isinstance(error, InUse):
         return Outcome(job.name, "failed", f"{job.stage.name} is being computed by another run: wait for it to end")
     if problem := str(error) if isinstance(error, InputError) else storage_problem(error, job.store.root):

@@ -56,7 +56,7 @@ def distances(c: Comparison) -> Scores:
 
 
 @dataclass(frozen=True)
-class _Frame:
+class _ScoredFrame:
     rgb: Picture
     small: Picture
     energy: float
@@ -70,12 +70,12 @@ def of_frames(c: Comparison) -> Scores:
     videos, clip = c.videos, c.clip
     stride = c.p.stride
     values = defaultdict[tuple[str, str], list[float]](list)  # by method and name
-    recent = {method: deque[_Frame](maxlen=stride + 1) for method in videos}
+    recent = {method: deque[_ScoredFrame](maxlen=stride + 1) for method in videos}
     for t in c.times("frames"):
         for method, frames in recent.items():
             rgb = videos[method](t)
             is_still = t > 0 and rgb is frames[-1].rgb
-            frames.append(frames[-1] if is_still else _Frame(rgb, shrunk(rgb), gradient_energy(rgb)))
+            frames.append(frames[-1] if is_still else _ScoredFrame(rgb, shrunk(rgb), gradient_energy(rgb)))
         real = recent[REAL][-1].rgb
         for method, frames in recent.items():
             values[method, "squared_error"].append(squared_error(real, frames[-1].rgb))

@@ -47,7 +47,7 @@ class RealClip:
     with_frechet_distance: ClassVar[bool] = False
 
     @property
-    def frames(self) -> arrays.Clip:
+    def frames(self) -> arrays.ArrayFile:
         """Opens the file only when it is needed, because the number of open files is limited."""
         return arrays.reading(self.folder / "frames.zip")
 

@@ -23,7 +23,7 @@ RESNEXT_MEAN = (114.7748, 107.7354, 99.4750)
 """The colour that the training of resnext101 subtracted: the mean of ActivityNet."""
 
 
-class VideoNetwork:
+class KineticsNetwork:
     """A network that was trained on Kinetics, without its last layer."""
 
     def __init__(self, p: params.VideoNetwork, device: str) -> None:

@@ -13,7 +13,7 @@ from pipeline import params
 from pipeline.errors import InputError
 from pipeline.evaluation.perceptual_distance import FrameFeatures
 from pipeline.evaluation.real_clips import Comparison, RealClip, Samples
-from pipeline.evaluation.video_fid import VideoNetwork, frechet_distance
+from pipeline.evaluation.video_fid import KineticsNetwork, frechet_distance
 from pipeline.io.torch_files import load_weights
 from pipeline.params.metrics import BY_KEY
 from pipeline.weights import load_once, path_of
@@ -60,7 +60,7 @@ def check_fvd(clips: list[RealClip], p: params.Evaluate) -> None:
 
 def video_fid(c: Comparison) -> Samples:
     p = c.p.video_network
-    network = VideoNetwork(p, c.device) if p else FrameFeatures(c.device)
+    network = KineticsNetwork(p, c.device) if p else FrameFeatures(c.device)
     return _samples(c, "video FID", _fid_windows(c.clip, p), network.of_window)
 
 

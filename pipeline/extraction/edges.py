@@ -18,11 +18,11 @@ from pipeline.extraction import backends, face_sketch
 from pipeline.extraction.backends.edges import Draw, LandmarkDetector
 from pipeline.io import arrays
 from pipeline.prefetch import ahead, behind
-from pipeline.progress import Tracked, track
+from pipeline.progress import RereadableProgress, track
 
 
 @dataclass(frozen=True)
-class _Shot:
+class _RereadableFrames:
     """Frames that can be read several times."""
 
     rgb: arrays.ArrayView
@@ -44,9 +44,19 @@ def run_clip(clips: Path, out: Path, p: params.Edges, made_by: dict[str, Any], d
 
 
 def _write_faces(
-    backend: LandmarkDetector, frames: arrays.Clip, file: Path, *, name: str, p: params.Edges, made_by: dict, bar: str
+    backend: LandmarkDetector,
+    frames: arrays.ArrayFile,
+    file: Path,
+    *,
+    name: str,
+    p: params.Edges,
+    made_by: dict,
+    bar: str,
 ) -> None:
-    shots = [backend.locate(Tracked(_Shot(frames["rgb"], shot), bar, len(shot))) for shot in scene_cuts.of_clip(frames)]
+    shots = [
+        backend.locate(RereadableProgress(_RereadableFrames(frames["rgb"], shot), bar, len(shot)))
+        for shot in scene_cuts.of_clip(frames)
+    ]
     landmarks = np.concatenate([smoothed(fill_gaps(shot, p.carry), p.smooth) for shot in shots])
     missing = np.flatnonzero(~present(landmarks)).tolist()
     refuse_gaps(missing, name, p)

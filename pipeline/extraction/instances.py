@@ -51,7 +51,7 @@ def run_clip(
     flow = arrays.reading(optical_flow / "optical_flow.zip")
     palette = palettes.Palette(**labels.attributes["palette"])
     find: Find = backends.load(p, clips=clips, palette=palette, min_pixels=p.min_pixels, device=device)
-    tracker = Tracker()
+    tracker = InstanceTracker()
     batches = (
         frames.batches("rgb", p.batch_size),
         labels.batches("label", p.batch_size),
@@ -88,7 +88,7 @@ class Lost:
 
 
 @dataclass
-class Tracker:
+class InstanceTracker:
     """Assigns ids to objects, frame by frame. Ids start at 1 and are never reused."""
 
     things: dict[int, DetectedObject] = field(default_factory=dict)

@@ -36,7 +36,7 @@ NOBODY = np.zeros((POINTS, 3), np.float32)
 
 
 @dataclass(frozen=True)
-class Detection:
+class DetectedPerson:
     """A person in one frame."""
 
     keypoints: Float32[np.ndarray, "137 3"]
@@ -47,7 +47,7 @@ class Detection:
     """The body surface as a PNG, to save memory."""
 
 
-Slot = list[Detection | None]
+Slot = list[DetectedPerson | None]
 """The detections of one person, by frame. None where the person is missing."""
 
 
@@ -56,7 +56,7 @@ def run_clip(clips: Path, out: Path, p: params.Pose, made_by: dict[str, Any], de
     poses: Poses = backends.load(p, clips=clips, device=device)
     frames = arrays.reading(clips / "frames.zip")
     height, width = frames["rgb"].shape[1:3]
-    detections: list[list[Detection]] = []
+    detections: list[list[DetectedPerson]] = []
     for rgb in progress.track(ahead(frames.batches("rgb", p.batch_size)), bar, len(frames["rgb"]), p.batch_size):
         for people in poses.find(rgb):
             detections.append([found for person in people if (found := detection(person, width, height))])
@@ -67,7 +67,7 @@ def run_clip(clips: Path, out: Path, p: params.Pose, made_by: dict[str, Any], de
     count = min(max(1, *map(len, of_shots)), MOST_PEOPLE) if p.people == "all" else p.people
     if p.missing == "keep" and (p.people != "all" or count == MOST_PEOPLE) and max(map(len, detections)) > count:
         progress.notice(f"warning: some people get no pose, because pose.people is {p.people}")
-    tracks: list[dict[int, Detection]] = [{} for _ in range(count)]
+    tracks: list[dict[int, DetectedPerson]] = [{} for _ in range(count)]
     for of_shot in of_shots:
         for whole, part in zip(tracks, of_shot, strict=False):
             whole |= part
@@ -89,13 +89,13 @@ def run_clip(clips: Path, out: Path, p: params.Pose, made_by: dict[str, Any], de
                 append("person", slot)
 
 
-def _without_glimpses(tracks: list[dict[int, Detection]], num_frames: int) -> list[dict[int, Detection]]:
+def _without_glimpses(tracks: list[dict[int, DetectedPerson]], num_frames: int) -> list[dict[int, DetectedPerson]]:
     """Drops the tracks that are probably false detections. The main person stays."""
     least = min(LEAST_FRAMES, num_frames)
     return tracks[:1] + [one for one in tracks[1:] if max(map(len, runs(one))) >= least]
 
 
-def detection(person: Person, width: int, height: int) -> Detection | None:
+def detection(person: Person, width: int, height: int) -> DetectedPerson | None:
     """Returns None if no point or pixel of the person is inside the frame."""
     keypoints, surface = NOBODY if person.keypoints is None else person.keypoints, b""
     found = keypoints[:, 2:] > 0
@@ -108,7 +108,7 @@ def detection(person: Person, width: int, height: int) -> Detection | None:
     if not len(points):
         return None
     body = np.where(found, keypoints[:, :2], np.nan)[BODY]  # hands and faces move too much for tracking
-    return Detection(
+    return DetectedPerson(
         keypoints, np.stack([points.min(axis=0) - 0.5, points.max(axis=0) + 0.5, *body]), person.score, surface
     )
 
@@ -128,7 +128,7 @@ def fill_gaps(slot: Slot, longest: int) -> Slot:
 
 
 def draw_surfaces(
-    people: tuple[Detection | None, ...], width: int, height: int
+    people: tuple[DetectedPerson | None, ...], width: int, height: int
 ) -> tuple[UInt8[np.ndarray, "h w 3"], UInt8[np.ndarray, "h w"]]:
     """Draws the surfaces of all people into one frame. The person with the highest score is in front.
 

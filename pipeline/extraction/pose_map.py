@@ -57,7 +57,7 @@ class Dropped:
 NOTHING = Dropped()
 
 
-def pose_map(pose: arrays.Clip, t: int, dropped: Dropped = NOTHING) -> UInt8[np.ndarray, "h w c"]:
+def pose_map(pose: arrays.ArrayFile, t: int, dropped: Dropped = NOTHING) -> UInt8[np.ndarray, "h w c"]:
     """Returns frame t: 3 channels with the body surface, 3 with the drawing of the keypoints, and those of `position`.
 
     The surface or the keypoints may be missing.

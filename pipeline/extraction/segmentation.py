@@ -37,7 +37,7 @@ def run_clip(
             for label in labels.find(rgb):
                 append("label", label)
     if keeps_given:
-        true, predicted = arrays.Clip(given), arrays.Clip(found)
+        true, predicted = arrays.ArrayFile(given), arrays.ArrayFile(found)
         if Palette(**true.attributes["palette"]).names() != labels.palette.names():
             raise InputError(
                 f"{clips.name}: the back-end has other classes than the true labels: "

@@ -121,7 +121,7 @@ def write(path: Path, attributes: dict[str, Any], **values: Iterable[np.ndarray]
                 writer.append(name, frame)
 
 
-def reading(path: Path) -> "Clip":
+def reading(path: Path) -> "ArrayFile":
     """Opens a file. Frames are read when they are accessed. Open files are cached."""
     try:
         state = path.stat()
@@ -149,13 +149,13 @@ def close_files() -> None:
 
 
 @lru_cache(maxsize=128)  # macOS allows a process 256 open files
-def _opened(path: Path, inode: int, mtime_ns: int, process: int) -> "Clip":
+def _opened(path: Path, inode: int, mtime_ns: int, process: int) -> "ArrayFile":
     """Opens the file again after a fork, because processes would share the position in the file."""
     with unreadable(f"{path}: is not a readable array file"):
-        return Clip(path)
+        return ArrayFile(path)
 
 
-class Clip:
+class ArrayFile:
     """A read-only file. `clip[name][3:9]` reads frames 3 to 8 of an array."""
 
     def __init__(self, path: Path) -> None:

@@ -15,7 +15,7 @@ from pipeline.errors import InputError, some_names, unreadable
 from pipeline.io import manifest, outputs, tables, video, video_tables
 from pipeline.io.manifest import Row
 from pipeline.io.video.timing import TIME_TOLERANCE
-from pipeline.io.video_tables import Scene
+from pipeline.io.video_tables import VideoSegment
 from pipeline.progress import notice
 
 FILE = "captions.json"
@@ -86,7 +86,9 @@ def _text_beside(path: Path) -> str:
         return ""
 
 
-def _of_scenes(scenes: Mapping[Scene, str], clips: list[Row], path: Path, frames_per_second: float | None) -> Caption:
+def _of_scenes(
+    scenes: Mapping[VideoSegment, str], clips: list[Row], path: Path, frames_per_second: float | None
+) -> Caption:
     """Finds the frames of each scene. Opens the video only if the table counts frames."""
     if [*scenes] == [video_tables.WHOLE_VIDEO]:
         return scenes[video_tables.WHOLE_VIDEO]

@@ -54,7 +54,7 @@ def table(path: Path) -> list[Row]:
 
 
 def left_out(clips_folder: Path) -> list[Row]:
-    """Returns the clips that could not be used: columns item_key (key of the source item), clip, split, num_frames,
+    """Returns the clips that could not be used: columns item_key (key of the sequence), clip, split, num_frames,
     reason.
     """
     path = paths.left_out(clips_folder)

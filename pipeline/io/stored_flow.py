@@ -17,7 +17,7 @@ COARSE = "coarse_flow_"
 SHRINKING = 4
 
 
-def read(file: arrays.Clip, stride: int, frames: Sequence[int]) -> Float16[np.ndarray, "t h w 2"]:
+def read(file: arrays.ArrayFile, stride: int, frames: Sequence[int]) -> Float16[np.ndarray, "t h w 2"]:
     """Returns flow at the size of the frames, however it is stored."""
     if f"{COARSE}{stride}" not in file:
         return file[f"optical_flow_{stride}"].take(frames)

@@ -50,7 +50,7 @@ Row = dict[str, str]
 
 
 @dataclass(frozen=True)
-class Scene:
+class VideoSegment:
     """A part of a video file, from `start` to just before `end`."""
 
     start: float
@@ -58,7 +58,7 @@ class Scene:
     unit: Unit
 
 
-WHOLE_VIDEO = Scene(0, math.inf, "seconds")
+WHOLE_VIDEO = VideoSegment(0, math.inf, "seconds")
 
 
 @dataclass
@@ -67,7 +67,7 @@ class Listed:
 
     captions: dict[str, str] = field(default_factory=dict)
     """Video -> its first caption."""
-    scenes: dict[str, dict[Scene, str]] = field(default_factory=dict)
+    scenes: dict[str, dict[VideoSegment, str]] = field(default_factory=dict)
     """Video -> the caption of each scene. A row without times or frames is for WHOLE_VIDEO."""
     controls: set[str] = field(default_factory=set)
     control_of: dict[str, str] = field(default_factory=dict)
@@ -155,7 +155,7 @@ def _scene_columns(rows: list[Row]) -> list[tuple[str, str]]:
     return [pair for pair in SCENE_COLUMNS if has_times or pair != ("start", "end")]
 
 
-def _scene(row: Row, columns: list[tuple[str, str]]) -> Scene:
+def _scene(row: Row, columns: list[tuple[str, str]]) -> VideoSegment:
     """Returns the part of the video that a row is about. Raises ValueError with values that are not understood."""
     pair = next((pair for pair in columns if _first(row, pair)), None)
     if pair is None:
@@ -166,7 +166,7 @@ def _scene(row: Row, columns: list[tuple[str, str]]) -> Scene:
         if unit == "frames":
             end += 1  # tables differ on whether it belongs to the scene; a scene that starts there takes it
         if start < end:
-            return Scene(start, end, unit)
+            return VideoSegment(start, end, unit)
     raise ValueError(f"{pair[0]} {texts[0]!r}, {pair[1]} {texts[1]!r}")
 
 

@@ -8,7 +8,7 @@ from pipeline import params, paths
 from pipeline.clips import raw_files
 from pipeline.clips.clips import plan_cuts
 from pipeline.clips.fit import scaled
-from pipeline.clips.sources import Footage, Item
+from pipeline.clips.sources import Footage, SourceSequence
 from pipeline.errors import InputError
 from pipeline.io import arrays, images, video
 from pipeline.progress import as_bytes
@@ -19,16 +19,20 @@ SAMPLES = 20
 """The number of sequences that the estimate is made from."""
 
 
-def notices(dataset: str, entry: params.Entry, items: Sequence[Item]) -> Iterator[str]:
+def notices(dataset: str, entry: params.Entry, sequences: Sequence[SourceSequence]) -> Iterator[str]:
     if entry.application or entry.clips.storage == "video" or not (path := params.raw_path(entry.source)):
         return
     root = raw_files.root(path)
-    raw = {item.name: sum((root / file).stat().st_size for file in item.files) for item in items if item.files}
-    by_size = sorted((item for item in items if item.files), key=lambda item: -raw[item.name])
+    raw = {
+        sequence.name: sum((root / file).stat().st_size for file in sequence.files)
+        for sequence in sequences
+        if sequence.files
+    }
+    by_size = sorted((sequence for sequence in sequences if sequence.files), key=lambda sequence: -raw[sequence.name])
     stored = {}
-    for item in by_size[:: 1 + len(by_size) // SAMPLES]:
+    for sequence in by_size[:: 1 + len(by_size) // SAMPLES]:
         with suppress(InputError):
-            stored[item.name] = _stored_bytes(item, root, entry)
+            stored[sequence.name] = _stored_bytes(sequence, root, entry)
     factor = sum(stored.values()) / max(1, sum(raw[name] for name in stored))
     needed = factor * sum(raw.values())
     if factor > TIMES_THE_FOOTAGE and needed > MANY_BYTES:
@@ -38,15 +42,15 @@ def notices(dataset: str, entry: params.Entry, items: Sequence[Item]) -> Iterato
         )
 
 
-def _stored_bytes(item: Item, root: Path, entry: params.Entry) -> int:
+def _stored_bytes(sequence: SourceSequence, root: Path, entry: params.Entry) -> int:
     """Compresses the frame in the middle. Cuts are not looked for."""
     if isinstance(entry.source, params.VideoFiles):
-        path, rate = root / item.files[0], entry.source.frames_per_second
+        path, rate = root / sequence.files[0], entry.source.frames_per_second
         num_frames = video.properties(path, rate).num_frames
         (rgb,) = video.frames_at(path, rate, [num_frames // 2])
     else:
-        num_frames = len(item.files)
-        rgb = next(images.read_frames([root / item.files[num_frames // 2]]))
+        num_frames = len(sequence.files)
+        rgb = next(images.read_frames([root / sequence.files[num_frames // 2]]))
     p = entry.clips
-    clips = plan_cuts(Footage(iter(()), num_frames, ""), item.parameters["test_frames"], p, item.name)
+    clips = plan_cuts(Footage(iter(()), num_frames, ""), sequence.parameters["test_frames"], p, sequence.name)
     return sum(len(frames) for _, frames in clips) * len(arrays.compressed(scaled(rgb, p.width, p.height)))

@@ -9,7 +9,7 @@ from ruamel.yaml.comments import CommentedMap
 
 from pipeline import launch, params, paths
 from pipeline.clips import raw_files, repeats
-from pipeline.clips.sources import items_of
+from pipeline.clips.sources import find_sequences
 from pipeline.errors import InputError, shown
 from pipeline.params import yaml_file
 from pipeline.params.file import Params, check_name, load, parse
@@ -144,7 +144,11 @@ def add_missing(dataset: str, path: Path | None) -> None:
     if not path or (current and current.resolve()) == path.expanduser().resolve():
         return
     source, wanted = all_params.entry(dataset).source, paths.as_setting(path)
-    was_wrong = current and not items_of(source, raw_files.names(current)) and items_of(source, raw_files.names(wanted))
+    was_wrong = (
+        current
+        and not find_sequences(source, raw_files.names(current))
+        and find_sequences(source, raw_files.names(wanted))
+    )
     if not was_wrong:
         raise InputError(f"{paths.PARAMS}: datasets.{dataset}.source.path is {current}, not {path}: change it there")
     edit_params.edit(lambda text: edit_params.put_nested(text, ["datasets", dataset, "source"], "path", str(wanted)))

@@ -12,7 +12,7 @@ from pipeline import applications, params, paths
 from pipeline.clips import raw_files, repeats
 from pipeline.clips.clips import plan_cuts
 from pipeline.clips.given_maps.files import maps_in
-from pipeline.clips.sources import Footage, Item, items_of, open_item
+from pipeline.clips.sources import Footage, SourceSequence, find_sequences, open_sequence
 from pipeline.engine import duplicates
 from pipeline.errors import BadFootage, InputError, some_names
 from pipeline.io import video
@@ -98,20 +98,22 @@ def draft_of(
         else None
     )
 
-    items = duplicates.find(name, source, items_of(source, files), None).used
-    footage, sizes = _opened(items, raw_files.root(path), left_out)
-    tested = {item.name for item in items if item.parameters["test_frames"] == "all"}
+    sequences = duplicates.find(name, source, find_sequences(source, files), None).used
+    footage, sizes = _opened(sequences, raw_files.root(path), left_out)
+    tested = {sequence.name for sequence in sequences if sequence.parameters["test_frames"] == "all"}
     if not footage.keys() - tested or (tested and not footage.keys() & tested):
         raise InputError("\n".join(left_out.values()))
     if isinstance(source, params.Frames) and not any(one.shots for one in footage.values()):
         source = source.model_copy(update={"scene_threshold": None})  # later runs need not look for cuts again
-    after_gaps = sum(len(gaps([*item.files])) for item in items if item.name in footage)  # the scene goes on there
+    after_gaps = sum(
+        len(gaps([*sequence.files])) for sequence in sequences if sequence.name in footage
+    )  # the scene goes on there
     num_cuts = sum(len(one.shots) for one in footage.values()) - after_gaps
     maps = task_maps.settings(task, name, source, name if pretrained else weights_from, num_cuts, all_params)
     if pretrained:
         maps["segmentation_model"] = {"pretrained_weights": pretrained}
         del maps["segmentation"]["options"]  # only the classes of this model
-    usable = [item for item in items if item.name in footage]
+    usable = [sequence for sequence in sequences if sequence.name in footage]
     root = raw_files.root(path)
     if beside := maps_beside.settings(maps_in(source, usable, root, files), usable, root, task, choices):
         maps["extra_maps"] = maps.get("extra_maps", {}) | beside
@@ -128,25 +130,27 @@ def draft_of(
 
 
 def _opened(
-    items: list[Item], root: Path, left_out: dict[str, str]
+    sequences: list[SourceSequence], root: Path, left_out: dict[str, str]
 ) -> tuple[dict[str, Footage], dict[str, tuple[int, int]]]:
     """Also returns the width and height of each sequence. Adds those that cannot be opened to `left_out`."""
     footage: dict[str, Footage] = {}
     sizes = {}
-    items = [item for item in items if item.name not in left_out]
-    for item in track(items, "opening the sequences" if len(items) > footage_source.FEW_SEQUENCES else "", len(items)):
+    sequences = [sequence for sequence in sequences if sequence.name not in left_out]
+    for sequence in track(
+        sequences, "opening the sequences" if len(sequences) > footage_source.FEW_SEQUENCES else "", len(sequences)
+    ):
         try:
-            if "single_pass" in item.parameters:
-                header = video.from_header(root / item.files[0], item.parameters["frames_per_second"])
-                footage[item.name] = Footage(iter(()), header.num_frames, header.frames_per_second)
-                sizes[item.name] = header.width, header.height
+            if "single_pass" in sequence.parameters:
+                header = video.from_header(root / sequence.files[0], sequence.parameters["frames_per_second"])
+                footage[sequence.name] = Footage(iter(()), header.num_frames, header.frames_per_second)
+                sizes[sequence.name] = header.width, header.height
                 continue
-            one = open_item(item, root)
+            one = open_sequence(sequence, root)
             # the first also tries its labels
             height, width = (next(one.pictures()) if footage else next(one.frames).rgb).shape[:2]
-            footage[item.name], sizes[item.name] = one, (width, height)
+            footage[sequence.name], sizes[sequence.name] = one, (width, height)
         except BadFootage as error:
-            left_out[item.name] = str(error)
+            left_out[sequence.name] = str(error)
     return footage, sizes
 
 

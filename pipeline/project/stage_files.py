@@ -78,7 +78,7 @@ def _inputs(stage: Stage) -> list[str]:
     """A manifest has the keys of all results, which change with their content. DVC need not look at these."""
     read = [name for name in stage.reads() if stage.dvc_file == paths.DVC_YAML or is_in_project(name)]
     folders = [paths.stage(MODEL_OWNER if name == "segmentation_model" else DATASET, name) for name in read]
-    reads_raw_files = stage.per in ("item", "map") or stage.takes("own_labels") or stage.has_notes
+    reads_raw_files = stage.per in ("sequence", "map") or stage.takes("own_labels") or stage.has_notes
     raw = [paths.files_table(DATASET)] if reads_raw_files else []
     return [file.as_posix() for file in (*raw, *sorted(map(paths.manifest, folders)))]
 
@@ -95,7 +95,7 @@ def _code(stage: Stage) -> list[str]:
 def _modules(stage: Stage) -> list[str]:
     """Returns the modules that the stage imports, with all applications, sources and back-ends."""
     roots = [module for application in applications.TABLE for module in code_of(stage, application)]
-    if stage.per == "item":
+    if stage.per == "sequence":
         roots += map(sources.module_name, params.SOURCE_KINDS)
     roots += [module for module in backends.built_in().values() if module.split(".")[-2] == stage.name]
     return fingerprint.reached_modules(*filter(fingerprint.module_file, roots))  # applications may have been removed
@@ -145,7 +145,7 @@ def _outputs(stage: Stage) -> dict[str, list[Any]]:
         return {"outs": [output(part(folder)) for part in parts], "plots": [curve]}
     if stage.has_metrics:
         return {"outs": [output(paths.manifest(folder))], "metrics": [output(folder / "metrics.json")]}
-    in_git = [output(paths.clip_list(DATASET), cache=False)] if stage.per == "item" else []
+    in_git = [output(paths.clip_list(DATASET), cache=False)] if stage.per == "sequence" else []
     return {"outs": [output(folder), *in_git]}
 
 

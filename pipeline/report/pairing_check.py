@@ -51,7 +51,7 @@ class Chosen:
             raise InputError(f"--offset {self.offset}: give a number of frames, such as 1 or -1")
 
 
-class Candidate(NamedTuple):
+class PairingCandidate(NamedTuple):
     pairing: Pairing
     excess: float
     """Its mean error, less that of the nearest real frames."""
@@ -123,7 +123,7 @@ def _thumbnail(rgb: Picture) -> Float32[np.ndarray, " pixels"]:
 
 def _candidates(
     pair: Pair, chosen: Chosen, samples: Numbers, errors: dict[Fit, Errors], usual: Pairing
-) -> Iterator[Candidate]:
+) -> Iterator[PairingCandidate]:
     """Yields the best offset for each rule, with the fit of `usual`. The usual rule comes first."""
     nearest = np.min([own.min(axis=1) for own in errors.values()], axis=0)
     has_rates = pair.real.frames_per_second and pair.fake.frames_per_second
@@ -133,11 +133,11 @@ def _candidates(
         overlap = min(pair.fake.num_frames, pair.real.num_frames / step) * min(1, step) / pair.fake.num_frames
         least = max(FEWEST_FRAMES, overlap * len(samples) / 2)
 
-        def best_of(offsets: Any, by: str = by, least: float = least) -> Candidate:
+        def best_of(offsets: Any, by: str = by, least: float = least) -> PairingCandidate:
             offsets = np.array(sorted(offsets, key=lambda offset: (offset % 1 != 0, abs(offset))), float)
             real = pair.real_numbers(by, offsets[:, None], samples)
             excess = _mean_of_paired(errors[usual.fit] - nearest[:, None], real, least)
-            return Candidate(Pairing(by, float(offsets[excess.argmin()]), usual.fit), float(excess.min()))
+            return PairingCandidate(Pairing(by, float(offsets[excess.argmin()]), usual.fit), float(excess.min()))
 
         if chosen.offset is not None:
             yield best_of([chosen.offset])
@@ -155,7 +155,7 @@ def _mean_of_paired(errors: Errors, real: Numbers, least: float) -> Float[np.nda
     return np.where(counts >= least, sums / counts.clip(1), np.inf)
 
 
-def _simplest_of_best(candidates: list[Candidate]) -> Pairing | None:
+def _simplest_of_best(candidates: list[PairingCandidate]) -> Pairing | None:
     """Returns the first of those that are as good as the best one. One without an offset loses no frames."""
     candidates = sorted(candidates, key=lambda candidate: candidate.pairing.offset != 0)
     least = min(candidate.excess for candidate in candidates)

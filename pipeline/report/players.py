@@ -14,7 +14,7 @@ from pipeline.params.metrics import METHOD_LABELS, REAL
 
 
 @dataclass(frozen=True)
-class Video:
+class PlayerVideo:
     key: str
     """Part of the file names: media/<clip>.<key>.mp4."""
     caption: str
@@ -30,7 +30,7 @@ class Video:
 
 
 def write_videos(
-    media: Path, clip: str, videos: Sequence[Video], num_frames: int, frames_per_second: str, crf: int
+    media: Path, clip: str, videos: Sequence[PlayerVideo], num_frames: int, frames_per_second: str, crf: int
 ) -> dict[str, Any]:
     """Writes an mp4 and its first frame for each video.
     Returns the values for the macro, which shows the first video large.
@@ -46,7 +46,7 @@ def write_videos(
     return {"name": clip, "height": height, "width": width, "videos": videos}
 
 
-def name_of_real(frames: arrays.Clip) -> str:
+def name_of_real(frames: arrays.ArrayFile) -> str:
     """Returns the caption for the original video.
 
     The included sample data set is rendered, so its video is not called real.

@@ -33,7 +33,7 @@ MANY_CLIPS = 1000
 """With more, reading their results shows its progress."""
 RED = (230, 40, 40)
 
-Files = dict[str, arrays.Clip]
+Files = dict[str, arrays.ArrayFile]
 """The files of a clip, by modality."""
 Pictures = dict[str, UInt8[np.ndarray, "h w 3"]]
 """Caption -> picture."""

@@ -20,14 +20,14 @@ from pipeline.io.palettes import Class, Palette
 from pipeline.io.split_table import read_index
 from pipeline.params.metrics import METHOD_LABELS, METRICS, REAL
 from pipeline.report import page
-from pipeline.report.players import Video, name_of_real, write_videos
+from pipeline.report.players import PlayerVideo, name_of_real, write_videos
 
 STILLS = 5
 """Number of frames in the picture that shows a clip from the first frame to the last."""
 PREVIEWS = 3
 """Number of preview images from the training."""
 
-ShownAs = Callable[[tuple[Video, ...], Path, Path, int], tuple[Video, ...]]
+ShownAs = Callable[[tuple[PlayerVideo, ...], Path, Path, int], tuple[PlayerVideo, ...]]
 """Can replace the videos of a clip.
 Also takes the folders of the real and the generated clip, and the first frame that is used."""
 
@@ -102,9 +102,11 @@ def _write_videos(
     made = arrays.reading(synthesize / name / "frames.zip")["rgb"]  # begins with frame `first` of the clip
     clip_maps = maps.of(name)
     stored = (
-        Video("made", "made by vid2vid", lambda t: made[t]),
-        Video("maps", f"from these {' and '.join(clip_maps.kind.names())}", lambda t: clip_maps.picture(first + t)),
-        Video("real", name_of_real(real), lambda t: real["rgb"][first + t]),
+        PlayerVideo("made", "made by vid2vid", lambda t: made[t]),
+        PlayerVideo(
+            "maps", f"from these {' and '.join(clip_maps.kind.names())}", lambda t: clip_maps.picture(first + t)
+        ),
+        PlayerVideo("real", name_of_real(real), lambda t: real["rgb"][first + t]),
     )
     videos = shown_as(stored, clips / name, synthesize / name, first)
     num_frames = videos[0].num_frames or num_frames

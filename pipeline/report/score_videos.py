@@ -26,7 +26,7 @@ from pipeline.progress import notice, track
 from pipeline.report import page, scored_files
 from pipeline.report.frame_pairing import Fit, Pair, Pairing
 from pipeline.report.pairing_check import Chosen, checked_pairing, described
-from pipeline.report.players import Video, write_videos
+from pipeline.report.players import PlayerVideo, write_videos
 from pipeline.report.scored_files import ScoredVideo
 from pipeline.synthesis.standalone import prepare_torch
 
@@ -226,7 +226,10 @@ def _write_page(
     """`fakes`: folder with the stored fake videos."""
 
     def players(clip: RealClip) -> dict[str, Any]:
-        videos = Video(FAKE, METHOD_LABELS[FAKE], clip.synthesized(fakes)), Video(REAL, METHOD_LABELS[REAL], clip.rgb)
+        videos = (
+            PlayerVideo(FAKE, METHOD_LABELS[FAKE], clip.synthesized(fakes)),
+            PlayerVideo(REAL, METHOD_LABELS[REAL], clip.rgb),
+        )
         return write_videos(
             out / "media", clip.name, videos, len(clip.times), clip.frames.attributes["frames_per_second"], p.crf
         )

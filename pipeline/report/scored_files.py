@@ -9,7 +9,7 @@ from pathlib import Path
 
 import numpy as np
 
-from pipeline.clips.sources.image_files import sequence
+from pipeline.clips.sources.image_files import read_images
 from pipeline.errors import InputError, some_names
 from pipeline.io import folders, images, video
 from pipeline.io.file_order import in_order
@@ -61,7 +61,7 @@ class ScoredVideo:
         if self.frames_per_second and not self.pages:
             return video.frames(self.files[0])
         files = self.files * len(self.pages) if self.pages else self.files
-        return sequence(Path(), list(map(str, files)), self.pages)
+        return read_images(Path(), list(map(str, files)), self.pages)
 
 
 def find(path: Path) -> dict[str, list[Path]]:

@@ -10,7 +10,7 @@ import numpy as np
 
 from pipeline import paths, visualize
 from pipeline.conditions.maps import Maps
-from pipeline.costs import Estimate
+from pipeline.costs import CostEstimate
 from pipeline.extraction import face_sketch
 from pipeline.io import arrays, manifest, outputs
 from pipeline.io.images.pixels import Picture
@@ -27,9 +27,9 @@ COLUMNS = ("stage", "time", "whole run", "disk", "processes", "memory of each", 
 class StageResult:
     """What has become of a stage, or of one of its extra maps or methods."""
 
-    estimate: Estimate
+    estimate: CostEstimate
     backend: str = ""
-    parts: list[Estimate] = field(default_factory=list)
+    parts: list[CostEstimate] = field(default_factory=list)
     """Such as the phases of a training."""
     problem: str = ""
     trace: str = ""
@@ -98,7 +98,7 @@ class Findings:
         return 1 if self.failures else 0
 
 
-def _cells(estimate: Estimate) -> list[str]:
+def _cells(estimate: CostEstimate) -> list[str]:
     cost, disk = estimate.cost, as_bytes(estimate.disk) if estimate.disk else ""
     if cost is None:
         return ["", "", disk, "", "", ""]

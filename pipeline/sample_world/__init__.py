@@ -11,7 +11,7 @@ import numpy as np
 from jaxtyping import Bool, Float32, UInt8, UInt16
 
 from pipeline.sample_world import motion, shading, street
-from pipeline.sample_world.raster import View
+from pipeline.sample_world.raster import RasterFrame
 from pipeline.sample_world.scene import World
 
 
@@ -44,10 +44,10 @@ def frames_of(
     world: World, num_frames: int, width: int, height: int, strides: Sequence[int]
 ) -> Iterator[RenderedFrame]:
     """Renders a street that is already built."""
-    views: deque[View] = deque(maxlen=max(strides, default=0) + 1)
+    views: deque[RasterFrame] = deque(maxlen=max(strides, default=0) + 1)
     unknown = np.zeros((height, width, 2), np.float32), np.zeros((height, width), bool)
     for time in range(num_frames):
-        views.append(view := View(world, time, width, height))
+        views.append(view := RasterFrame(world, time, width, height))
         motions = {k: motion.motion(view, views[-1 - k]) if k <= time else unknown for k in strides}
         places = shading.atlas_places(view)
         yield RenderedFrame(
@@ -65,4 +65,4 @@ def depth(
     """Yields the depth of some frames of `render`: metres along the camera's axis, at the centres of the pixels."""
     world = street.world(city, seed, num_frames)
     for time in times:
-        yield 1 / View(world, time, width, height).inverse_depth[1::2, 1::2, None]
+        yield 1 / RasterFrame(world, time, width, height).inverse_depth[1::2, 1::2, None]

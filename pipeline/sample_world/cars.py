@@ -11,7 +11,7 @@ from pipeline.sample_world.scene import Panel, facing, lying
 
 
 @dataclass(frozen=True)
-class Shape:
+class CarShape:
     """The body of a car reaches up to the belt, its cabin from there to the roof."""
 
     width: float
@@ -34,10 +34,16 @@ class Shape:
 
 
 SHAPES = (
-    Shape(1.7, 3.6, 0.94, 1.52, cabin_start=0.08, cabin_length=2.6, rear_slope=0.3, front_slope=0.7, light=(0.24, 0.4)),
-    Shape(1.8, 4.6, 0.9, 1.4, cabin_start=0.75, cabin_length=2.6, rear_slope=0.7, front_slope=0.8, light=(0.5, 0.18)),
-    Shape(1.9, 4.5, 1.06, 1.74, cabin_start=0.1, cabin_length=3.2, rear_slope=0.3, front_slope=0.7, light=(0.34, 0.28)),
-    Shape(
+    CarShape(
+        1.7, 3.6, 0.94, 1.52, cabin_start=0.08, cabin_length=2.6, rear_slope=0.3, front_slope=0.7, light=(0.24, 0.4)
+    ),
+    CarShape(
+        1.8, 4.6, 0.9, 1.4, cabin_start=0.75, cabin_length=2.6, rear_slope=0.7, front_slope=0.8, light=(0.5, 0.18)
+    ),
+    CarShape(
+        1.9, 4.5, 1.06, 1.74, cabin_start=0.1, cabin_length=3.2, rear_slope=0.3, front_slope=0.7, light=(0.34, 0.28)
+    ),
+    CarShape(
         1.95,
         4.9,
         1.16,
@@ -120,7 +126,7 @@ def _sheet_metal(paint: Colour, length: float, belt: float, columns: int, corner
     return canvas
 
 
-def _body(paint: Colour, shape: Shape) -> Texture:
+def _body(paint: Colour, shape: CarShape) -> Texture:
     """The left side of the body. The front is on the left."""
     length, belt, lamp = shape.length, shape.belt, shape.belt - 0.12 - shape.light[1]
     canvas = _sheet_metal(paint, length, belt, 256, corner=0.1)
@@ -139,7 +145,7 @@ def _body(paint: Colour, shape: Shape) -> Texture:
     return canvas.texture()
 
 
-def _end(paint: Colour, shape: Shape, *, front: bool) -> Texture:
+def _end(paint: Colour, shape: CarShape, *, front: bool) -> Texture:
     """The front or the rear of the body."""
     width, belt, (wide, tall) = shape.width, shape.belt, shape.light
     canvas = _sheet_metal(paint, width, belt, 128, corner=0.08)
@@ -158,7 +164,7 @@ def _end(paint: Colour, shape: Shape, *, front: bool) -> Texture:
     return canvas.texture()
 
 
-def _screen(paint: Colour, shape: Shape) -> Texture:
+def _screen(paint: Colour, shape: CarShape) -> Texture:
     """The window at the near end of the cabin, narrower at the top."""
     width, top = shape.width, shape.width - _LEAN
     canvas = Canvas(width, 1, (128, 64))
@@ -172,7 +178,7 @@ def _screen(paint: Colour, shape: Shape) -> Texture:
     return canvas.texture()
 
 
-def _cabin(paint: Colour, shape: Shape) -> Texture:
+def _cabin(paint: Colour, shape: CarShape) -> Texture:
     """The left side of the cabin. The front is on the left."""
     length, end, rear_top = shape.cabin_length, shape.glazed * shape.cabin_length, shape.cabin_length - shape.rear_slope
     canvas = Canvas(length, 1, (256, 64))

@@ -7,14 +7,14 @@ A View knows which panel each pixel shows, and where the panels are.
 import numpy as np
 from jaxtyping import Bool, Float, Float32, Int
 
-from pipeline.sample_world.raster import View, affine
+from pipeline.sample_world.raster import RasterFrame, affine
 
 _DEPTH_TOLERANCE = 1e-4  # relative; a panel must be nearer by more than this to hide a point
 _BEHIND_METRES = 0.05  # points with less depth than this count as behind the camera
 _ROUNDING_PIXELS = 1e-6  # a point on the border that did not move is still inside
 
 
-def motion(now: View, then: View) -> tuple[Float32[np.ndarray, "h w 2"], Bool[np.ndarray, "h w"]]:
+def motion(now: RasterFrame, then: RasterFrame) -> tuple[Float32[np.ndarray, "h w 2"], Bool[np.ndarray, "h w"]]:
     """Returns the optical flow in pixels from `now` to `then`, and whether `then` shows the surface point of each
     pixel.
     """
@@ -35,7 +35,7 @@ def motion(now: View, then: View) -> tuple[Float32[np.ndarray, "h w 2"], Bool[np
 
 
 def _seen(
-    then: View,
+    then: RasterFrame,
     panel: Int[np.ndarray, " points"],
     inverse_depth: Float[np.ndarray, " points"],
     u: Float[np.ndarray, " points"],

@@ -17,7 +17,7 @@ _OVERLAP_TEXELS = 0.02  # neighbouring panels overlap a little, so that no sampl
 _OPAQUE = 100  # texels with less alpha, of 255, are holes
 
 
-class View:
+class RasterFrame:
     """A frame of the world before it is coloured.
 
     Samples lie half a pixel apart, from -0.5 to size - 0.5. Every second one is the centre of a pixel.

@@ -5,7 +5,7 @@ import numpy as np
 from jaxtyping import Float32, UInt8
 
 from pipeline.sample_world import labels
-from pipeline.sample_world.raster import View, affine
+from pipeline.sample_world.raster import RasterFrame, affine
 
 _HAZE_METRES = 170.0  # at this distance, 63 % of the colour is haze
 _DEEPEST = (0.06, 0.08, 0.14)  # the light that is left in the darkest shadow: that of the sky, so mostly blue
@@ -17,7 +17,7 @@ Samples = Float32[np.ndarray, "rows columns"]
 """A value for each sample of a View. Samples lie half a pixel apart."""
 
 
-def atlas_places(view: View) -> tuple[Samples, Samples]:
+def atlas_places(view: RasterFrame) -> tuple[Samples, Samples]:
     """Column and row in the atlas where each sample of the frame finds its colour.
 
     The atlas has each texture in many sizes.
@@ -43,7 +43,7 @@ def atlas_places(view: View) -> tuple[Samples, Samples]:
     return places[0], places[1]
 
 
-def labelled(view: View, places: tuple[Samples, Samples]) -> UInt8[np.ndarray, "h w"]:
+def labelled(view: RasterFrame, places: tuple[Samples, Samples]) -> UInt8[np.ndarray, "h w"]:
     """The label of the panel that each pixel shows. `places` is the result of `atlas_places`.
 
     A part of the texture, such as a window, has its own label.
@@ -58,7 +58,7 @@ def labelled(view: View, places: tuple[Samples, Samples]) -> UInt8[np.ndarray, "
     return label.astype(np.uint8)
 
 
-def coloured(view: View, places: tuple[Samples, Samples]) -> UInt8[np.ndarray, "h w 3"]:
+def coloured(view: RasterFrame, places: tuple[Samples, Samples]) -> UInt8[np.ndarray, "h w 3"]:
     """The colour of each pixel. `places` is the result of `atlas_places`."""
     world, panels, owner = view.world, view.world.panels, view.owner
     shadow = _shadows(view) * np.take(np.isin(panels["label"], _GROUND).astype(np.float32) / 255, owner)
@@ -76,7 +76,7 @@ def coloured(view: View, places: tuple[Samples, Samples]) -> UInt8[np.ndarray, "
     return np.clip(np.rint(np.stack(colours, axis=-1)), 0, 255).astype(np.uint8)
 
 
-def _shadows(view: View) -> UInt8[np.ndarray, "rows columns"]:
+def _shadows(view: RasterFrame) -> UInt8[np.ndarray, "rows columns"]:
     """How much light each sample of the ground loses to the darkest shadow that falls on it, from 0 to 255 (all)."""
     taken = np.zeros(view.owner.shape, np.uint8)
     for panel in np.flatnonzero(view.world.panels["is_shadow"] & (view.samples > _FEWEST_SAMPLES)):

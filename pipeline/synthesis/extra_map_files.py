@@ -11,7 +11,7 @@ import numpy as np
 from pipeline.clips.fit import fit_map
 from pipeline.clips.given_maps import array_files, finding
 from pipeline.clips.given_maps.reading import MapFiles, Values
-from pipeline.conditions.extra import Extra
+from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError
 from pipeline.extraction import extra_maps
@@ -24,7 +24,9 @@ from pipeline.vision.boxes import Box
 Size = Sequence[int] | None
 
 
-def add(stored: Maps, kinds: Sequence[Extra], given: Path, out: Path, *, size: Size, full_size: Size) -> Maps:
+def add(
+    stored: Maps, kinds: Sequence[ExtraMapCondition], given: Path, out: Path, *, size: Size, full_size: Size
+) -> Maps:
     """Writes these maps to `out`, and returns them together with those that are `stored` already."""
     for kind in kinds:
         files = MapFiles(_find(given, kind.name, is_alone=len(kinds) == 1 and not stored.folders))
@@ -50,7 +52,7 @@ def _find(given: Path, name: str, *, is_alone: bool) -> list[Path]:
     return [given / file for file in found]
 
 
-def _read(files: MapFiles, kind: Extra, size: Size, full_size: Size) -> Iterator[Values]:
+def _read(files: MapFiles, kind: ExtraMapCondition, size: Size, full_size: Size) -> Iterator[Values]:
     for values in files.read(range(len(files)), grey=kind.channels == 1):
         if values.dtype == np.uint8 and kind.dtype != "uint8":  # a control video, as exports draw it
             values = kind.values(values[..., : max(kind.channels, 2)] / 255)

@@ -21,14 +21,14 @@ import numpy as np
 from pipeline import params
 from pipeline.clips import clip_files
 from pipeline.clips.fit import fit, scaled
-from pipeline.clips.sources import Footage, Item, image_files, pairing
-from pipeline.conditions.edges import Edges
-from pipeline.conditions.extra import Extra
-from pipeline.conditions.instances import Instances
+from pipeline.clips.sources import Footage, SourceSequence, image_files, pairing
+from pipeline.conditions.edges import EdgeCondition
+from pipeline.conditions.extra import ExtraMapCondition
+from pipeline.conditions.instances import InstanceCondition
 from pipeline.conditions.maps import MapKind, Maps
 from pipeline.errors import InputError
 from pipeline.extraction import edges, instance_masks
-from pipeline.extraction.instances import Tracker
+from pipeline.extraction.instances import InstanceTracker
 from pipeline.io import arrays, palettes
 from pipeline.io.annotations.instance_files import NO_OBJECT, InstanceImages, background_of
 from pipeline.io.annotations.street_palettes import better_palette
@@ -81,7 +81,7 @@ def store(
     `palette`: that of the label images; by default the model's, unless they only look like a street in another.
     `full_size`: see `clips.full_size`.
     """
-    extra = [one for one in trained_on if isinstance(one, Extra)]
+    extra = [one for one in trained_on if isinstance(one, ExtraMapCondition)]
     if extra:
         if not folder.exists():
             raise InputError(f"{folder}: no such folder or file")
@@ -108,9 +108,9 @@ def store(
         for frame in footage.frames
     )
     clip_files.write(frames, clip, footage, made_by={"width": width, "height": height})
-    if trained_on.palette and trained_on.has(Instances) and "labels" in files and "instances" not in files:
+    if trained_on.palette and trained_on.has(InstanceCondition) and "labels" in files and "instances" not in files:
         # an object keeps its id, and so its appearance
-        tracker, still = Tracker(), np.zeros((height, width, 2), np.float32)
+        tracker, still = InstanceTracker(), np.zeros((height, width, 2), np.float32)
         with arrays.writing(clip / "instances.zip", {}) as writer:
             for label in arrays.reading(clip / "segmentation.zip")["label"]:
                 writer.append(
@@ -121,10 +121,10 @@ def store(
         edges.run_clip(clip, out, FACE_SKETCH, made_by={}, device="cpu")
     elif "edges" in files:
         with arrays.writing(out / "edges.zip", {}) as writer:
-            for file, rgb in zip(files["edges"], image_files.sequence(Path(), files["edges"]), strict=True):
+            for file, rgb in zip(files["edges"], image_files.read_images(Path(), files["edges"]), strict=True):
                 lines = scaled(_light_on_black(Path(file), rgb), width, height, shown_as)[..., :1] > LEAST_EDGE
                 writer.append("edge", np.where(lines, 255, 0).astype(np.uint8))
-    elif "labels" in files and trained_on.has(Edges):
+    elif "labels" in files and trained_on.has(EdgeCondition):
         notice(f"{folder} has no edges, so the borders of the classes are used: the video will have less detail")
         lines_of_labels = (
             borders(label)[..., None] * np.uint8(255) for label in arrays.reading(clip / "segmentation.zip")["label"]
@@ -139,9 +139,9 @@ def _files(given: Path, trained_on: MapKind, out: Path) -> dict[str, list[str]]:
     """Returns the files of each kind of map. `given` is a folder, or one image, which is repeated."""
     unused = {
         "labels": not trained_on.palette,
-        "instances": not trained_on.has(Instances) or not (given / "labels").is_dir(),
+        "instances": not trained_on.has(InstanceCondition) or not (given / "labels").is_dir(),
     }
-    drawn = "labels" if trained_on.palette else "edges" if trained_on.has(Edges) else None
+    drawn = "labels" if trained_on.palette else "edges" if trained_on.has(EdgeCondition) else None
     if drawn and given.is_file():
         files = {drawn: [str(given)]}
     elif (
@@ -154,7 +154,11 @@ def _files(given: Path, trained_on: MapKind, out: Path) -> dict[str, list[str]]:
         files = _find(given, [name for name in ENDINGS if not unused.get(name)])
     if trained_on.palette and "labels" in files:
         saved = saved_maps.unpacked(files["labels"], trained_on.palette, out)
-        needed = {"labels": True, "instances": trained_on.has(Instances), "edges": trained_on.has(Edges)}
+        needed = {
+            "labels": True,
+            "instances": trained_on.has(InstanceCondition),
+            "edges": trained_on.has(EdgeCondition),
+        }
         files |= {
             kind: found for kind, found in saved.items() if needed[kind] and (kind == "labels" or kind not in files)
         }
@@ -242,5 +246,5 @@ def _open(frames: list[str], files: dict[str, list[str]], palette: Palette | Non
     of_instances = [Path(file) for file in files.get("instances", [])]
     instances = InstanceImages(of_instances, zero_is_object=background_of(of_instances, 0) == NO_OBJECT)
     return image_files.footage(
-        Item("maps", "maps", tuple(frames), parameters, truth), Path(), {"instance": instances.read}
+        SourceSequence("maps", "maps", tuple(frames), parameters, truth), Path(), {"instance": instances.read}
     )

@@ -28,7 +28,7 @@ from pipeline.params.tasks import has_ability, require_ability
 from pipeline.progress import notice
 from pipeline.synthesis import map_files
 from pipeline.trained import examples
-from pipeline.trained.examples import Example
+from pipeline.trained.examples import ExampleMaps
 from pipeline.trained.folder import networks_in
 from pipeline.trained.generate import generate_first_frames
 from pipeline.trained.generator import TrainedImageGenerator
@@ -142,7 +142,7 @@ def _usual_palette(model: MapModel) -> str:
     if model.folder.entry and paths.manifest(clips := paths.stage(model.name, "clips")).is_file():
         labels = [model.maps_of_clip(row["clip"]).read([0])["label"][0] for row in manifest.clips(clips)[:COMPARED]]
     else:
-        labels = [*Example.load(networks).maps["label"]] if (networks / examples.FILE).is_file() else []
+        labels = [*ExampleMaps.load(networks).maps["label"]] if (networks / examples.FILE).is_file() else []
     return palette.name if labels and not looks_like_street(labels, palette) else ""
 
 
@@ -211,7 +211,7 @@ def _maps_of_clip(model: MapModel, clip: str) -> tuple[Maps, float]:
 def _read_first_frames(folder: Path, number: int, shape: tuple[int, ...]) -> UInt8[np.ndarray, "t h w 3"]:
     """Reads the images that the video starts with. `shape`: height, width, 3."""
     files = [str(path) for path in map_files.sorted_files(folder, IMAGES)]
-    frames = np.stack(list(islice(image_files.sequence(Path(), files), number)))
+    frames = np.stack(list(islice(image_files.read_images(Path(), files), number)))
     if frames.shape != (number, *shape):
         raise InputError(f"--first-frames: {folder} must have at least {number} images of {shape[1]}x{shape[0]}")
     return frames

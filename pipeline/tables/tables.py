@@ -16,7 +16,7 @@ from pipeline.evaluation.scoring import ForClips, one_by_one, score, without_uns
 from pipeline.io import manifest
 from pipeline.params.metrics import METRICS, REAL
 from pipeline.report import page
-from pipeline.report.players import Video, name_of_real, write_videos
+from pipeline.report.players import PlayerVideo, name_of_real, write_videos
 from pipeline.tables import prediction_scores
 from pipeline.tables.methods import METHODS, Method
 
@@ -115,8 +115,8 @@ def _method(name: str) -> Method:
 def _write_videos(clip: RealClip, methods: dict[str, Path], maps: Maps, media: Path, crf: int) -> dict[str, Any]:
     """Writes the videos of a clip, and returns what the page needs to show them. `methods`: the folder of each."""
     videos = (
-        *(Video(name, _method(name).label, clip.synthesized(folder)) for name, folder in methods.items()),
-        Video("maps", " and ".join(maps.kind.names()), lambda t: maps.picture(clip.times[t])),
-        Video("real", name_of_real(clip.frames), clip.rgb),
+        *(PlayerVideo(name, _method(name).label, clip.synthesized(folder)) for name, folder in methods.items()),
+        PlayerVideo("maps", " and ".join(maps.kind.names()), lambda t: maps.picture(clip.times[t])),
+        PlayerVideo("real", name_of_real(clip.frames), clip.rgb),
     )
     return write_videos(media, clip.name, videos, len(clip.times), clip.frames.attributes["frames_per_second"], crf)

@@ -11,7 +11,7 @@ from jaxtyping import UInt8
 
 from pipeline import paths, sample_world
 from pipeline.conditions import objects
-from pipeline.conditions.instances import Instances
+from pipeline.conditions.instances import InstanceCondition
 from pipeline.conditions.maps import MapKind, Maps
 from pipeline.errors import unreadable
 from pipeline.io import arrays, manifest
@@ -31,7 +31,7 @@ OBJECTS = "things_"
 
 
 @dataclass(frozen=True)
-class Example:
+class ExampleMaps:
     maps: dict[str, np.ndarray]
     """The maps of a short video, `t h w` or `t h w channel`, as the stages store them."""
     still: UInt8[np.ndarray, "h w 3"] | None = None
@@ -53,7 +53,7 @@ class Example:
         np.savez_compressed(folder / FILE, **values)
 
     @classmethod
-    def load(cls, folder: Path) -> "Example":
+    def load(cls, folder: Path) -> "ExampleMaps":
         with unreadable(f"{folder / FILE} is damaged"), np.load(folder / FILE) as file:
             arrays = dict(file)
         objects = {name.removeprefix(OBJECTS): arrays.pop(name) for name in list(arrays) if name.startswith(OBJECTS)}
@@ -65,7 +65,7 @@ class Example:
         )
 
 
-def of_dataset(dataset: str, kind: MapKind) -> Example:
+def of_dataset(dataset: str, kind: MapKind) -> ExampleMaps:
     """The first test clip, and a frame of the first training clip."""
     clips = paths.stage(dataset, "clips")
     test, train = ((manifest.clips(clips, split) or manifest.clips(clips))[0]["clip"] for split in ("test", "train"))
@@ -74,22 +74,22 @@ def of_dataset(dataset: str, kind: MapKind) -> Example:
     still = arrays.reading(clips / train / "frames.zip")["rgb"][0]
     names = [row["clip"] for row in manifest.clips(clips, "train")]
     augmentation, added = load(paths.PARAMS).entry(dataset).train.augmentation, {}
-    if kind.palette and kind.has(Instances):  # a model is best at the objects that its training has added
+    if kind.palette and kind.has(InstanceCondition):  # a model is best at the objects that its training has added
         choice: objects.Choice = (
             "whole_among_largest" if augmentation.add_things and not augmentation.whole_things else "whole"
         )
         added = objects.of_clips(clips, names, partial(Maps.of_clip, dataset), kind.palette, choice)
     added.pop("rgb", None)
-    return Example(
+    return ExampleMaps(
         {one.name: read[one.name] for one in kind}, still, float(Fraction(real.attributes["frames_per_second"])), added
     )
 
 
-def without_dataset(kind: MapKind, width: int, height: int) -> Example:
+def without_dataset(kind: MapKind, width: int, height: int) -> ExampleMaps:
     """Renders a street if the model was trained on one. Other models begin with empty maps."""
     if kind.palette and kind.palette.name == "sample_street" and len(kind.names()) == 1:
         frames = list(sample_world.render(city=CITY, seed=SEED, num_frames=FRAMES, width=width, height=height))
         maps = {one.name: np.stack([getattr(frame, one.name) for frame in frames]) for one in kind}
         parts = [{name: values[t : t + 1] for name, values in maps.items()} for t in range(0, FRAMES, APART)]
-        return Example(maps, frames[0].rgb, objects=objects.choose(parts, kind.palette, each=len(parts)))
-    return Example({name: one[None] for name, one in kind.blank(height, width).items()})
+        return ExampleMaps(maps, frames[0].rgb, objects=objects.choose(parts, kind.palette, each=len(parts)))
+    return ExampleMaps({name: one[None] for name, one in kind.blank(height, width).items()})

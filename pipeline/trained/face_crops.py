@@ -49,7 +49,7 @@ def cropped_to_face(
             f"--face is {face}, but the video shows {most} {'face' if most == 1 else 'faces'} at a time, counted from 1"
         )
     boxes: list[Box | None] = []
-    others: dict[int, list[face_tracking.Face]] = {}
+    others: dict[int, list[face_tracking.FaceBox]] = {}
     for shot, tracks in people.items():
         chosen = _chosen(tracks, face)
         boxes += crop_boxes(chosen, shot, crop.follow, crop.enlarge, *shapes[0]) if chosen else [None] * len(shot)
@@ -79,7 +79,7 @@ def _chosen(tracks: list[Track], face: int | None) -> Track:
     return from_left[number - 1]
 
 
-def _cropped(rgb: Picture, box: Box | None, others: list[face_tracking.Face]) -> Picture:
+def _cropped(rgb: Picture, box: Box | None, others: list[face_tracking.FaceBox]) -> Picture:
     """Covers the other faces, which could be taken for the chosen one. A shot without a face is black."""
     if box is None:
         return np.zeros((16, 16, 3), np.uint8)

@@ -12,17 +12,17 @@ from torch import Tensor
 
 from models.nvidia_checkpoint import Weights, video_generator_weights
 from models.video_generator import VideoGenerator
-from pipeline.conditions.face import Face
-from pipeline.conditions.instances import Instances
-from pipeline.conditions.labels import Labels
+from pipeline.conditions.face import FaceCondition
+from pipeline.conditions.instances import InstanceCondition
+from pipeline.conditions.labels import LabelCondition
 from pipeline.conditions.maps import MapKind
-from pipeline.conditions.pose import Pose
+from pipeline.conditions.pose import PoseCondition
 from pipeline.errors import InputError, unreadable
 from pipeline.io import outputs, palettes
 from pipeline.io.torch_files import read_weights
 from pipeline.trained.generator import save_generator, with_more_channels
 
-POSES = Pose(layers=2)
+POSES = PoseCondition(layers=2)
 """The published networks see a surface and keypoints, but no positions."""
 
 
@@ -34,14 +34,14 @@ def run(folder: Path, out: Path, palette: str) -> None:
     with unreadable(f"{folder}: these are not generators of NVIDIA/vid2vid"):
         arguments, weights = describe(published), video_generator_weights(published)
         kind = _kind(arguments["map_channels"], palette, folder)
-        if kind.has(Pose):
+        if kind.has(PoseCondition):
             weights = {name: _blind_to_positions(weight, arguments, kind) for name, weight in weights.items()}
             arguments["map_channels"] = kind.channels
         generator = VideoGenerator(**arguments)
         generator.load_state_dict(weights)
     with outputs.replacing(out) as unfinished:
         save_generator(unfinished, generator, arguments, kind)
-    first_frames = "" if kind.has(Pose) else " --first-frames IMAGES"
+    first_frames = "" if kind.has(PoseCondition) else " --first-frames IMAGES"
     print(
         f"{out} has the model now. It turns {kind} into video: "
         f"`vid2vid synthesize --model {out} --maps FOLDER{first_frames} ...`"
@@ -95,9 +95,9 @@ def _kind(channels: int, palette: str, folder: Path) -> MapKind:
     labels = palettes.load(palette)
     # first: labels can have as many channels as faces or poses
     if channels in (labels.num_labels, labels.num_labels + 1):
-        return MapKind(Labels(labels), Instances() if channels > labels.num_labels else None)
-    if channels == Face().channels:
-        return MapKind(Face())
+        return MapKind(LabelCondition(labels), InstanceCondition() if channels > labels.num_labels else None)
+    if channels == FaceCondition().channels:
+        return MapKind(FaceCondition())
     if channels == POSES.body_channels:
         return MapKind(POSES)
     raise InputError(

@@ -21,7 +21,7 @@ from pipeline.conditions.tensors import foreground_of, network_input, window_inp
 from pipeline.io.arrays import CONFIDENT
 from pipeline.prefetch import map_ahead
 from pipeline.training.devices import Devices
-from pipeline.training.schedule import Step
+from pipeline.training.schedule import TrainingStep
 from pipeline.training.windows import Window, Windows, frame_groups
 
 MAX_SEQUENCES = 8
@@ -70,7 +70,7 @@ class Batch:
     """Further arguments of the generator, such as the references of a portrait."""
 
     @classmethod
-    def of(cls, window: Window, step: Step, kind: MapKind, device: torch.device, p: params.Train) -> "Batch":
+    def of(cls, window: Window, step: TrainingStep, kind: MapKind, device: torch.device, p: params.Train) -> "Batch":
         halvings = p.generator.scales - step.phase.scales  # each unused scale halves the size of the frames
         # on the CPU, because reading values from a GPU would wait for it
         faces = _face_points(window["faces"], halvings)
@@ -124,7 +124,7 @@ class Carried:
 class StepInput:
     """All that a training step needs."""
 
-    step: Step
+    step: TrainingStep
     batch: Batch
     carried: Carried | None
     """None at the start of a sequence."""
@@ -209,7 +209,7 @@ def _halved_flow(stored: Tensor, times: int) -> Float[Tensor, "*b 2 _ _"]:
     return _halved(stored.movedim(-1, -3).float(), times) / 2**times
 
 
-def batches(windows: Windows, numbers: Sequence[int], devices: Devices) -> Iterator[tuple[Step, Batch]]:
+def batches(windows: Windows, numbers: Sequence[int], devices: Devices) -> Iterator[tuple[TrainingStep, Batch]]:
     """Yields the steps with these numbers, each with its batch."""
 
     def read(number: int) -> Window:
@@ -229,7 +229,7 @@ def num_threads(batch_size: int) -> int:
     return max(1, min(share, MAX_SEQUENCES // batch_size))
 
 
-def _batch(window: Window, step: Step, windows: Windows, devices: Devices) -> Batch:
+def _batch(window: Window, step: TrainingStep, windows: Windows, devices: Devices) -> Batch:
     return Batch.of(window, step, windows.kind, devices.device, windows.p)
 
 

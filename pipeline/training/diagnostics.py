@@ -22,7 +22,7 @@ from models.video_generator import Generated
 from pipeline import params
 from pipeline.errors import InputError
 from pipeline.training.losses import DiscriminatorOutput, Terms
-from pipeline.training.schedule import Step
+from pipeline.training.schedule import TrainingStep
 from pipeline.training.windows import Windows
 
 OTHERS = "others"
@@ -39,11 +39,11 @@ TEST_WINDOWS = 8
 """The test loss is measured on these windows in turn, always the same ones, so that it can be compared."""
 
 
-def is_due(step: Step) -> bool:
+def is_due(step: TrainingStep) -> bool:
     return step.number % EVERY == 0
 
 
-def same_window(step: Step) -> int:
+def same_window(step: TrainingStep) -> int:
     """Returns the number of the window on which the test loss is measured after this step."""
     return step.number - step.done + step.done // EVERY % TEST_WINDOWS
 

@@ -13,7 +13,7 @@ import torch
 from jaxtyping import Float
 from torch import Tensor, nn
 
-from models.discriminator import Discriminator, DiscriminatorFeatures, ImagePoint, square_crops, video_input
+from models.discriminator import DiscriminatorFeatures, ImagePoint, MultiScaleDiscriminator, square_crops, video_input
 from models.feature_discriminator import FrameDiscriminator, MotionDiscriminator
 from models.losses import (
     GAN_LOSSES,
@@ -60,7 +60,7 @@ class Losses:
 
 
 @dataclass(frozen=True)
-class FrameFeatures:
+class PerceptualFeatures:
     """The output of each layer of the perceptual network."""
 
     fakes: list[list[Tensor]]
@@ -106,7 +106,7 @@ def loss_parts(
         used.pop(FACE, None)
     for name, network in used.items():
         _, slash, stride = name.partition("/")
-        if isinstance(network, Discriminator) and (not slash or int(stride) in step_input.batch.groups):
+        if isinstance(network, MultiScaleDiscriminator) and (not slash or int(stride) in step_input.batch.groups):
             found.append(partial(_patches, name, network, step_input, fake, p))
     if perceptual is not None:
         seeing = {
@@ -120,7 +120,9 @@ def loss_parts(
     return found
 
 
-def _patches(name: str, network: Discriminator, step_input: StepInput, fake: Generated, p: params.Train) -> Losses:
+def _patches(
+    name: str, network: MultiScaleDiscriminator, step_input: StepInput, fake: Generated, p: params.Train
+) -> Losses:
     return losses_of({name: patch_scores(name, network, step_input, fake, p)}, step_input, p)
 
 
@@ -140,7 +142,7 @@ def _features(
 
     with torch.no_grad():
         real = seen(frames_of(step_input.batch.real))
-    features = FrameFeatures([seen(frames) for frames in generated_frames(step_input, fake, p)], real)
+    features = PerceptualFeatures([seen(frames) for frames in generated_frames(step_input, fake, p)], real)
     losses = losses_of(feature_scores(discriminators, features, step_input, fake), step_input, p)
     terms = {"perceptual": perceptual_term(perceptual, features.fakes, real) / count}
     return Losses(losses.generator | terms, losses.discriminators, losses.outputs)
@@ -202,7 +204,7 @@ def steps_ahead(p: params.Train) -> int:
 
 
 def patch_scores(
-    name: str, discriminator: Discriminator, step_input: StepInput, fake: Generated, p: params.Train
+    name: str, discriminator: MultiScaleDiscriminator, step_input: StepInput, fake: Generated, p: params.Train
 ) -> DiscriminatorOutput:
     """The scores of a PatchGAN."""
     # If a phase leaves out the generator's finest scales, its frames are smaller, so the discriminator leaves out as
@@ -217,7 +219,7 @@ def patch_scores(
 
 def feature_scores(
     discriminators: Mapping[str, FrameDiscriminator | MotionDiscriminator],
-    features: FrameFeatures,
+    features: PerceptualFeatures,
     step_input: StepInput,
     fake: Generated,
 ) -> dict[str, DiscriminatorOutput]:

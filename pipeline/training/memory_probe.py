@@ -16,11 +16,11 @@ from pipeline.trained.generator import Network
 from pipeline.training import setup
 from pipeline.training.batch import Batch, Carried, StepInput, carry
 from pipeline.training.devices import Devices
-from pipeline.training.schedule import Schedule, Step
+from pipeline.training.schedule import Schedule, TrainingStep
 from pipeline.training.windows import Window, frame_groups
 
 
-def late_step(schedule: Schedule, phase: int) -> Step:
+def late_step(schedule: Schedule, phase: int) -> TrainingStep:
     """The last step of the phase's last whole sequence. `phase` counts from 0."""
     first = schedule.ends[phase - 1] + 1 if phase else 1
     for number in reversed(range(first, schedule.ends[phase] + 1)):
@@ -31,7 +31,7 @@ def late_step(schedule: Schedule, phase: int) -> Step:
 
 
 def blank_window(
-    step: Step, p: params.Train, kind: MapKind, size: tuple[int, int], *, past: int, sequences: int
+    step: TrainingStep, p: params.Train, kind: MapKind, size: tuple[int, int], *, past: int, sequences: int
 ) -> Window:
     """A window like those of `Windows`, in which all is 0.
 
@@ -90,7 +90,7 @@ def repeated_step(
     trainer = setup.pix2pix_hd(p, image, kind, devices) if image else setup.vid2vid(p, kind, devices, network)
     carried = list[Carried]()
 
-    def take(step: Step, earlier: Carried | None) -> Carried:
+    def take(step: TrainingStep, earlier: Carried | None) -> Carried:
         sequences = -(-step.phase.batch_size // processes)
         window = blank_window(step, p, kind, size, past=trainer.generator.past_frames, sequences=sequences)
         batch = Batch.of(window, step, kind, devices.device, p)

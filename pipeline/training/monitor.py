@@ -22,7 +22,7 @@ from pipeline.conditions.tensors import maps_to_picture, tensor_to_frames
 from pipeline.io import outputs
 from pipeline.training import diagnostics
 from pipeline.training.batch import Batch
-from pipeline.training.schedule import Schedule, Step
+from pipeline.training.schedule import Schedule, TrainingStep
 from pipeline.visualize import full_length, optical_flow_colours
 
 LAST_STEPS = 200
@@ -50,7 +50,7 @@ class Monitor:
         """At the end of each step: the time, the CPU time of this process, and the work that was left."""
         self._test_losses = deque[float](maxlen=diagnostics.TEST_WINDOWS)
 
-    def step(self, step: Step, terms: dict[str, float]) -> None:
+    def step(self, step: TrainingStep, terms: dict[str, float]) -> None:
         """Adds all terms to the curves, but shows only the total losses beside the progress bar."""
         self._add_scalars("training", {**terms, "learning_rate": step.learning_rate}, step.number)
         note = _as_text(

@@ -13,7 +13,7 @@ from pipeline.costs import Cost, cost_since, logging_part
 from pipeline.progress import track
 from pipeline.training.batch import Batch, batches
 from pipeline.training.diagnostics import EVERY
-from pipeline.training.schedule import Schedule, Step
+from pipeline.training.schedule import Schedule, TrainingStep
 from pipeline.training.training_state import TrainingState
 from pipeline.training.windows import Windows
 
@@ -63,7 +63,7 @@ def chosen_steps(schedule: Schedule, first: int, strides: list[int]) -> list[int
 
 @dataclass(frozen=True)
 class Rehearsal:
-    take_steps: Callable[[Iterable[tuple[Step, Batch]]], None]
+    take_steps: Callable[[Iterable[tuple[TrainingStep, Batch]]], None]
     """The loop of the training."""
     windows: Windows
     """With the `trial_settings`."""
@@ -112,7 +112,7 @@ class Rehearsal:
         """Takes these steps. The time counts from the first batch, because a GPU does not wait for later ones."""
         arrivals = []
 
-        def noted(batch: tuple[Step, Batch]) -> tuple[Step, Batch]:
+        def noted(batch: tuple[TrainingStep, Batch]) -> tuple[TrainingStep, Batch]:
             arrivals.append(time.perf_counter())
             return batch
 

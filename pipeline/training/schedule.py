@@ -10,7 +10,7 @@ from pipeline.params import Phase
 
 
 @dataclass(frozen=True)
-class Step:
+class TrainingStep:
     """A step generates the next `phase.window_frames` frames of a sequence. A sequence usually takes several steps."""
 
     number: int
@@ -54,7 +54,7 @@ class Schedule:
             for phase, end in zip(self._phases, self.ends, strict=True)
         )
 
-    def __getitem__(self, number: int) -> Step:
+    def __getitem__(self, number: int) -> TrainingStep:
         index = bisect_right(self.ends, number - 1)
         phase = self._phases[index]
         done = number - 1 - (self.ends[index] - phase.steps)  # earlier steps of this phase
@@ -64,7 +64,7 @@ class Schedule:
         sequence_start = number - done_since_doubling % windows
         rate = phase.learning_rate * learning_rate_factor(done + 1, phase.steps, phase.decay_from, phase.decay_stairs)
         before = self._phases[index - 1] if index else None
-        return Step(number, sequence_start, windows * phase.window_frames, rate, phase, done, before)
+        return TrainingStep(number, sequence_start, windows * phase.window_frames, rate, phase, done, before)
 
 
 def learning_rate_factor(step: int, steps: int, decay_from: float, stairs: int | None = None) -> float:

@@ -8,7 +8,7 @@ from torch.amp.grad_scaler import GradScaler
 from torch.optim.swa_utils import AveragedModel, get_ema_multi_avg_fn
 
 from models.blocks import initialize_as_reference
-from models.discriminator import Discriminator
+from models.discriminator import MultiScaleDiscriminator
 from models.feature_discriminator import FrameDiscriminator, MotionDiscriminator
 from models.image_generator import FrameByFrame
 from models.perceptual import PerceptualNetwork, mobilenet_v2, vgg19
@@ -121,14 +121,15 @@ def _discriminators(p: params.Train, maps: MapKind, perceptual: PerceptualNetwor
         networks[IMAGE] = FrameDiscriminator(perceptual.channels())
     else:
         networks |= {
-            f"video/{stride}": Discriminator(channels=VIDEO_CHANNELS, **shared, **video) for stride in p.group_strides
+            f"video/{stride}": MultiScaleDiscriminator(channels=VIDEO_CHANNELS, **shared, **video)
+            for stride in p.group_strides
         }
-        networks[IMAGE] = Discriminator(channels=maps.channels + 3, **shared, **image)
+        networks[IMAGE] = MultiScaleDiscriminator(channels=maps.channels + 3, **shared, **image)
     if p.face_discriminator:
         face = p.face_discriminator.model_dump(include=set(params.Discriminator.model_fields))
-        networks[FACE] = Discriminator(channels=maps.channels + 3, **shared, **face)
+        networks[FACE] = MultiScaleDiscriminator(channels=maps.channels + 3, **shared, **face)
     for network in networks.values():
-        if isinstance(network, Discriminator):
+        if isinstance(network, MultiScaleDiscriminator):
             _initialize(network, p)
     return nn.ModuleDict(networks)
 
@@ -155,7 +156,7 @@ def _compile(generator: nn.Module, discriminators: nn.ModuleDict, perceptual: nn
     generator.compile()
     for name, discriminator in discriminators.items():
         # the number of faces varies: it would be compiled again and again
-        if isinstance(discriminator, Discriminator) and name != FACE:
+        if isinstance(discriminator, MultiScaleDiscriminator) and name != FACE:
             discriminator.compile()
     if perceptual is not None:
         perceptual.compile()

@@ -31,7 +31,7 @@ from pipeline.training.devices import Devices
 from pipeline.training.monitor import Monitor, monitoring, preview
 from pipeline.training.phase_cache import PhaseCache
 from pipeline.training.rehearsal import Rehearsal, trial_settings
-from pipeline.training.schedule import Step
+from pipeline.training.schedule import TrainingStep
 from pipeline.training.trainer import Trainer
 from pipeline.training.training_state import Row, TrainingState
 from pipeline.training.validation import Validation, hold_out
@@ -133,7 +133,7 @@ def run(
 def _train(
     trainer: Trainer,
     windows: Windows,
-    steps: Iterable[tuple[Step, Batch]],
+    steps: Iterable[tuple[TrainingStep, Batch]],
     *,
     held_out: HeldOut,
     state: TrainingState,
@@ -189,7 +189,9 @@ def _train(
         _validate(held_out.validation, trainer, state, monitor, p.validation.measure)
 
 
-def _test_terms(trainer: Trainer, step: Step, held_out: HeldOut, devices: Devices, p: params.Train) -> dict[str, float]:
+def _test_terms(
+    trainer: Trainer, step: TrainingStep, held_out: HeldOut, devices: Devices, p: params.Train
+) -> dict[str, float]:
     """Returns the loss and the discriminators' AUC on test clips. Empty at steps at which they are not due."""
     if not (held_out.test_windows and held_out.same_windows and diagnostics.is_due(step)):
         return {}
@@ -204,7 +206,7 @@ def _test_terms(trainer: Trainer, step: Step, held_out: HeldOut, devices: Device
 def _log(
     state: TrainingState,
     monitor: Monitor | None,
-    step: Step,
+    step: TrainingStep,
     read_terms: Callable[[], dict[str, float]],
     test_terms: Row,
     p: params.Train,

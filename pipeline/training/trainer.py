@@ -22,7 +22,7 @@ from pipeline.training import diagnostics
 from pipeline.training.batch import StepInput, frames_of
 from pipeline.training.devices import Devices
 from pipeline.training.losses import Losses, Terms, discriminator_learning_rate, generate, loss_parts
-from pipeline.training.schedule import Step
+from pipeline.training.schedule import TrainingStep
 
 AUTOCAST = {"float32": None, "bfloat16": torch.bfloat16, "float16": torch.float16}
 """The data type for autocast, by `train.precision`. None = no autocast."""
@@ -153,7 +153,9 @@ class Trainer:
                 norms[source] = diagnostics.norm(frames)
         return norms
 
-    def _reader(self, terms: Terms, measured: Terms, step: Step, devices: Devices) -> Callable[[], dict[str, float]]:
+    def _reader(
+        self, terms: Terms, measured: Terms, step: TrainingStep, devices: Devices
+    ) -> Callable[[], dict[str, float]]:
         """`measured` may have NaN where there was nothing to measure."""
         names = [*terms, *measured]
         read = devices.read_later(torch.stack([value.float() for value in (*terms.values(), *measured.values())]))
@@ -192,7 +194,7 @@ class Trainer:
             return {diagnostics.TEST_LOSS: float(self.perceptual.distance(made, real))}
 
 
-def _resets(optimizer: str, step: Step, p: params.Train) -> bool:
+def _resets(optimizer: str, step: TrainingStep, p: params.Train) -> bool:
     """Returns whether the optimizer with this name forgets its state before the step."""
     before = step.phase_before
     if step.done > 0:
@@ -211,7 +213,7 @@ def add(sums: Terms, terms: Terms) -> None:
         sums[name] = term.detach() + sums.get(name, 0)
 
 
-def _require_finite(terms: dict[str, float], step: Step, scaler: GradScaler) -> None:
+def _require_finite(terms: dict[str, float], step: TrainingStep, scaler: GradScaler) -> None:
     """Raises an error if a value is NaN or infinite.
 
     Gradients in float16 are an exception: they may overflow, and GradScaler then skips the update and lowers its scale.

@@ -20,7 +20,7 @@ from models.discriminator import temporal_groups
 from pipeline import params
 from pipeline.conditions import objects
 from pipeline.conditions.appearance_ids import appearance_ids
-from pipeline.conditions.instances import Instances
+from pipeline.conditions.instances import InstanceCondition
 from pipeline.conditions.maps import Maps
 from pipeline.conditions.tensors import maps_as_tensors
 from pipeline.conditions.transform import Transform
@@ -36,7 +36,7 @@ from pipeline.training.augmentation import (
     random_transform,
     without_edges,
 )
-from pipeline.training.schedule import Schedule, Step
+from pipeline.training.schedule import Schedule, TrainingStep
 
 T = TypeVar("T")
 Window = dict[str, Tensor]
@@ -137,7 +137,7 @@ class Windows(Dataset[Window]):
         """Returns what this process takes of a batch."""
         return batch[self.rank * len(batch) // self.world_size : (self.rank + 1) * len(batch) // self.world_size]
 
-    def _random_excerpt(self, random: np.random.Generator, step: Step, *, from_nothing: bool) -> Excerpt:
+    def _random_excerpt(self, random: np.random.Generator, step: TrainingStep, *, from_nothing: bool) -> Excerpt:
         """Every possible first frame, in any clip, has the same probability: `chosen` counts through those of all
         clips.
         """
@@ -163,7 +163,7 @@ class Windows(Dataset[Window]):
     @cached_property
     def _objects(self) -> list[CutOut]:
         """The objects that are added."""
-        if not (self.p.augmentation.add_things and self.kind.palette and self.kind.has(Instances)):
+        if not (self.p.augmentation.add_things and self.kind.palette and self.kind.has(InstanceCondition)):
             return []
         choice: objects.Choice = "whole" if self.p.augmentation.whole_things else "largest"
         return cut_out(objects.of_clips(self.clips, list(self.index["clip"]), self.maps.of, self.kind.palette, choice))
@@ -172,7 +172,7 @@ class Windows(Dataset[Window]):
         stored = arrays.reading(self.clips / excerpt.clip / "frames.zip")["rgb"].take(frames)
         return torch.from_numpy(with_objects(excerpt.transform.rgb(stored), "rgb", excerpt.added))
 
-    def _read(self, excerpt: Excerpt, step: Step) -> Window:
+    def _read(self, excerpt: Excerpt, step: TrainingStep) -> Window:
         first, end = step.first_frame, step.first_frame + step.phase.window_frames
         strides = self.p.group_strides if step.phase.discriminators else []
         for_discriminators = min(first, 2 * max(strides, default=0))  # their groups start up to two strides earlier
@@ -187,7 +187,7 @@ class Windows(Dataset[Window]):
             **self._flow(excerpt, step, strides),
         }
 
-    def _flow(self, excerpt: Excerpt, step: Step, strides: Sequence[int]) -> Window:
+    def _flow(self, excerpt: Excerpt, step: TrainingStep, strides: Sequence[int]) -> Window:
         """Reads the optical flow between successive frames, and that between the frames of the
         discriminators' groups.
         """
@@ -245,7 +245,7 @@ def single_frames(window: Window) -> Window:
     }
 
 
-def frame_groups(step: Step, stride: int) -> list[tuple[int, ...]]:
+def frame_groups(step: TrainingStep, stride: int) -> list[tuple[int, ...]]:
     """The groups of three frames that the video discriminator of this stride sees in this step.
 
     Frames are counted from the end: -1 is the last frame of the step.
@@ -255,7 +255,7 @@ def frame_groups(step: Step, stride: int) -> list[tuple[int, ...]]:
     return [tuple(n - num_frames for n in group) for group in temporal_groups(num_frames, stride)]
 
 
-def face_positions(pose: arrays.Clip, frames: Sequence[int]) -> Float[np.ndarray, "t 2"]:
+def face_positions(pose: arrays.ArrayFile, frames: Sequence[int]) -> Float[np.ndarray, "t 2"]:
     """(x, y) in pixels of the face in each of `frames`.
 
     NaN if no face is visible, or if the pose was copied from another frame.
@@ -264,7 +264,7 @@ def face_positions(pose: arrays.Clip, frames: Sequence[int]) -> Float[np.ndarray
     return np.stack([np.full(2, np.nan) if t in copied else _position(pose, t) for t in frames])
 
 
-def _position(pose: arrays.Clip, t: int) -> Float[np.ndarray, " 2"]:
+def _position(pose: arrays.ArrayFile, t: int) -> Float[np.ndarray, " 2"]:
     """The middle of the box around the keypoints of head and face.
     Without such keypoints, the box around DensePose's head.
 

@@ -19,7 +19,7 @@ WIDTH = 384
 DEPTH, HEADS = 12, 6
 
 
-class Layer(nn.Module):
+class TransformerLayer(nn.Module):
     def __init__(self) -> None:
         super().__init__()
         self.norm1, self.norm2 = (nn.LayerNorm(WIDTH, eps=1e-6) for _ in range(2))
@@ -40,7 +40,7 @@ class DinoV2(nn.Module):
         self.patch = nn.Conv2d(3, WIDTH, PATCH, stride=PATCH)
         self.first, self.first_position = (nn.Parameter(torch.zeros(1, 1, WIDTH)) for _ in range(2))
         self.positions = nn.Parameter(torch.zeros(1, WIDTH, 37, 37))
-        self.layers = nn.ModuleList(Layer() for _ in range(DEPTH))
+        self.layers = nn.ModuleList(TransformerLayer() for _ in range(DEPTH))
         self.norm = nn.LayerNorm(WIDTH, eps=1e-6)
 
     def forward(self, image: Float[Tensor, "b 3 h w"], layers: Sequence[int]) -> Float[Tensor, "b c rows columns"]:

@@ -11,7 +11,7 @@ from prefect.settings import Settings
 from prefect.states import Completed
 
 from flows import environment
-from flows.stage_flow import Display
+from flows.stage_flow import PrefectDisplay
 from tests.clone import free_port
 from tests.flows.deployment_run import wait_for_slow_clip, write_slow_clip
 from tests.flows.processes import wait_for
@@ -99,9 +99,9 @@ def test_a_busy_server_still_learns_how_a_stage_has_ended(monkeypatch, capsys):
     busy = httpx.HTTPStatusError(
         "", request=request, response=httpx.Response(503, json={"exception_message": "Service Unavailable"})
     )
-    monkeypatch.setattr(Display, "_create", Mock(side_effect=[busy, busy, None]))
-    monkeypatch.setattr(Display, "_set_state", set_state := Mock())
-    Display("clips", "a", str(request.url)).close(Completed())
+    monkeypatch.setattr(PrefectDisplay, "_create", Mock(side_effect=[busy, busy, None]))
+    monkeypatch.setattr(PrefectDisplay, "_set_state", set_state := Mock())
+    PrefectDisplay("clips", "a", str(request.url)).close(Completed())
     assert [call.args[0].name for call in set_state.call_args_list] == [
         "Running",
         "Completed",
@@ -111,6 +111,6 @@ def test_a_busy_server_still_learns_how_a_stage_has_ended(monkeypatch, capsys):
 def test_a_proxy_without_its_server_is_not_waited_for(monkeypatch, capsys):
     request = httpx.Request("POST", "http://127.0.0.1:1/api")
     gone = httpx.HTTPStatusError("", request=request, response=httpx.Response(503, text="no healthy upstream"))
-    monkeypatch.setattr(Display, "_create", create := Mock(side_effect=gone))
-    Display("clips", "a", str(request.url)).close(Completed())
+    monkeypatch.setattr(PrefectDisplay, "_create", create := Mock(side_effect=gone))
+    PrefectDisplay("clips", "a", str(request.url)).close(Completed())
     assert create.call_count == 2 and "answers with the status 503" in capsys.readouterr().err

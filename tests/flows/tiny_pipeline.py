@@ -20,23 +20,23 @@ import pandas as pd
 
 from pipeline import fingerprint
 from pipeline.__main__ import main
-from pipeline.clips.sources import Item
+from pipeline.clips.sources import SourceSequence
 from pipeline.engine import job_kinds, preflight, stages
 from pipeline.engine.stages import Stage
 from pipeline.errors import InputError
 
 
-def clips(item: Item, root: Path, out: Path) -> None:
-    text = (root / item.files[0]).read_text()
+def clips(sequence: SourceSequence, root: Path, out: Path) -> None:
+    text = (root / sequence.files[0]).read_text()
     if text.startswith("slow"):
         Path("slow").touch()
         while not Path("go").exists():
             time.sleep(0.1)
-    _write(out / item.name, text)
+    _write(out / sequence.name, text)
     row = {
-        "clip": item.name,
+        "clip": sequence.name,
         "split": "train",
-        "sequence": item.name,
+        "sequence": sequence.name,
         "first_frame": 0,
         "num_frames": 1,
         "frames_per_second": "1/1",
@@ -109,7 +109,7 @@ class TinyStage(Stage):
 # At import, so that worker processes have the same stages.
 stages.STAGES.clear()
 for tiny_stage in (
-    TinyStage("clips", "tests.flows.tiny_pipeline:clips", per="item"),
+    TinyStage("clips", "tests.flows.tiny_pipeline:clips", per="sequence"),
     TinyStage("segmentation", "tests.flows.tiny_pipeline:segmentation", per="clip"),
     TinyStage("optical_flow", "tests.flows.tiny_pipeline:optical_flow", per="clip"),
     TinyStage("dataset", "tests.flows.tiny_pipeline:dataset", per="dataset"),
@@ -118,7 +118,9 @@ for tiny_stage in (
 ):
     stages.STAGES[tiny_stage.name] = tiny_stage
 fingerprint.reached_modules = lambda *_: []
-job_kinds.items_of = lambda source, files: [Item(Path(file).stem, source.kind, (file,), {}) for file in files]
+job_kinds.find_sequences = lambda source, files: [
+    SourceSequence(Path(file).stem, source.kind, (file,), {}) for file in files
+]
 preflight.check = preflight.check_stages = nothing_is_missing
 
 if __name__ == "__main__":

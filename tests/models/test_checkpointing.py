@@ -6,7 +6,7 @@ import pytest
 import torch
 from torch import Tensor
 
-from models.discriminator import Discriminator
+from models.discriminator import MultiScaleDiscriminator
 from models.image_generator import FrameByFrame
 from tests.models.test_video_generator import tiny, tiny_inputs
 
@@ -58,7 +58,7 @@ def test_a_checkpointed_discriminator_allows_two_backward_passes():
     fake, results = torch.rand(2, 3, 32, 32, requires_grad=True), []
     for checkpointing in (False, True):
         torch.manual_seed(1)
-        discriminator = Discriminator(channels=3, scales=2, width=4, checkpointing=checkpointing)
+        discriminator = MultiScaleDiscriminator(channels=3, scales=2, width=4, checkpointing=checkpointing)
         score = torch.stack([scale[-1].mean() for scale in discriminator(fake)]).sum()
         gradient = torch.autograd.grad(score, fake, retain_graph=True)
         results.append([*gradient, *torch.autograd.grad(-score, list(discriminator.parameters()))])

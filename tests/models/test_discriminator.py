@@ -3,7 +3,14 @@
 import pytest
 import torch
 
-from models.discriminator import FLOW_UNIT, Discriminator, ImagePoint, square_crops, temporal_groups, video_input
+from models.discriminator import (
+    FLOW_UNIT,
+    ImagePoint,
+    MultiScaleDiscriminator,
+    square_crops,
+    temporal_groups,
+    video_input,
+)
 from models.maps import halved
 from tests.models.nvidia_weights import discriminator_weights
 
@@ -18,7 +25,7 @@ def test_features_are_those_of_the_reference(parity, relative_error, name, mode)
     if mode == "eval" and about["norm"] == "instance":
         pytest.skip("the reference's instance norm uses running statistics in eval mode")
     x = file.under("input")["x"]
-    discriminator = Discriminator(
+    discriminator = MultiScaleDiscriminator(
         channels=x.shape[1], scales=about["scales"], width=about["width"], layers=about["layers"], norm=about["norm"]
     )
     discriminator.load_state_dict(discriminator_weights(file.under("weights")), strict=True)
@@ -33,14 +40,14 @@ def test_features_are_those_of_the_reference(parity, relative_error, name, mode)
 
 def test_discriminators_have_as_many_weights_as_in_the_reference():
     with torch.device("meta"):
-        networks = [Discriminator(channels=channels, scales=1, norm="batch") for channels in (39, 13)]
+        networks = [MultiScaleDiscriminator(channels=channels, scales=1, norm="batch") for channels in (39, 13)]
     assert [sum(p.numel() for p in network.parameters()) / 1e6 for network in networks] == pytest.approx(
         [2.80, 2.78], abs=0.005
     )
 
 
 def test_a_halved_image_has_the_features_of_the_coarser_scales():
-    discriminator, large = Discriminator(channels=3, scales=3, width=8), torch.rand(1, 3, 64, 96)
+    discriminator, large = MultiScaleDiscriminator(channels=3, scales=3, width=8), torch.rand(1, 3, 64, 96)
     for ours, expected in zip(discriminator(halved(large), without_finest=1), discriminator(large)[1:], strict=True):
         torch.testing.assert_close(ours[-1], expected[-1])
 
@@ -65,5 +72,5 @@ def test_square_crops_are_moved_inside_the_image():
 
 
 def test_the_scores_of_a_sequence_do_not_depend_on_the_others_of_its_batch():
-    network, frames = Discriminator(channels=3, scales=1, width=2, norm="paper"), torch.randn(6, 3, 16, 16)
+    network, frames = MultiScaleDiscriminator(channels=3, scales=1, width=2, norm="paper"), torch.randn(6, 3, 16, 16)
     torch.testing.assert_close(network(frames, sequences=2, groups=2)[0][-1][3:], network(frames[3:], groups=2)[0][-1])

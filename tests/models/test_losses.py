@@ -4,7 +4,7 @@ import pytest
 import torch
 from torch import nn
 
-from models.discriminator import Discriminator, video_input
+from models.discriminator import MultiScaleDiscriminator, video_input
 from models.losses import (
     GAN_LOSSES,
     discriminator_terms,
@@ -24,7 +24,7 @@ from tests.models.nvidia_weights import discriminator_weights
 def test_adversarial_terms_are_those_of_the_reference(parity, network, channels):
     file = parity("losses")
     x = file.under("input")
-    discriminator = Discriminator(channels=channels, scales=2, width=8, layers=3, norm="batch")
+    discriminator = MultiScaleDiscriminator(channels=channels, scales=2, width=8, layers=3, norm="batch")
     discriminator.load_state_dict(discriminator_weights(file.under(f"weights.{network}")), strict=True)
     if network == "D_I":
         reference, prefix = file.about["values"], ""

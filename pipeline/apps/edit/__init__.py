@@ -10,7 +10,7 @@ is `vid2vid edit`.
 
 from pipeline import params
 from pipeline.applications import Needs
-from pipeline.vision.tracking.mask_track import TRACKER, WEIGHTS
+from pipeline.apps.vision.tracking.mask_track import TRACKER, WEIGHTS
 
 
 def needs(source: params.Edit) -> Needs:

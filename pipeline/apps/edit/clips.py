@@ -18,7 +18,7 @@ import numpy as np
 
 from pipeline import params, paths
 from pipeline.apps.edit import stored_parts
-from pipeline.apps.edit.edit import Edit
+from pipeline.apps.edit.edit import ShotEdit
 from pipeline.apps.edit.keyframes.files import DRAFTS, find_keyframes, read_keyframe, with_settings
 from pipeline.apps.edit.keyframes.keyframe import Keyframe, SavedAs, equal_share
 from pipeline.apps.edit.keyframes.strokes import are_strokes, find_strokes, read_strokes
@@ -28,8 +28,9 @@ from pipeline.apps.edit.survey import stored_survey
 from pipeline.apps.edit.things.footage import MarkedFootage
 from pipeline.apps.edit.things.mask_files import read_things
 from pipeline.apps.edit.things.thing import FollowedThing
+from pipeline.apps.vision.shots import Shot, pixel_hash
 from pipeline.clips.clips import COLUMNS
-from pipeline.clips.sources import Item, item_name, rate
+from pipeline.clips.sources import SourceSequence, rate, sequence_name
 from pipeline.errors import InputError
 from pipeline.fingerprint import key_of
 from pipeline.io import arrays, folders, manifest
@@ -38,10 +39,9 @@ from pipeline.io.images.pixels import Picture, resized
 from pipeline.io.recording import Recording, files_of, frame_at, open_recording
 from pipeline.io.video import Video
 from pipeline.progress import notice, notice_all, track
-from pipeline.vision.shots import Shot, pixel_hash
 
 
-def items(source: params.Edit, files: list[str]) -> list[Item]:
+def find_sequences(source: params.Edit, files: list[str]) -> list[SourceSequence]:
     own = files_of([file for file in files if not file.startswith("/")])
     keyframes = images_among([file.removeprefix("/keys/") for file in files if file.startswith("/keys/")])
     truth = files_of([file.removeprefix("/truth/") for file in files if file.startswith("/truth/")])
@@ -62,24 +62,28 @@ def items(source: params.Edit, files: list[str]) -> list[Item]:
         parameters["things"] = [(name, thing.counted()) for name, thing in source.things.items()]
     roots = {setting: folders.root(path).absolute() for setting, path in params.other_paths(source).items()}
     return (
-        [Item(item_name(Path(source.path).stem), source.kind, tuple(own), parameters, hashed, folders=roots)]
+        [
+            SourceSequence(
+                sequence_name(Path(source.path).stem), source.kind, tuple(own), parameters, hashed, folders=roots
+            )
+        ]
         if own
         else []
     )
 
 
-def run_item(item: Item, root: Path, out: Path, p: params.Clips, made_by: dict[str, Any]) -> None:
+def run_sequence(sequence: SourceSequence, root: Path, out: Path, p: params.Clips, made_by: dict[str, Any]) -> None:
     """The stage `clips`."""
-    settings = item.parameters
+    settings = sequence.parameters
     accurate, is_pair = settings.get("accurate_colours", False), settings["keys"] is None
-    recording, truth = open_recording(root, item.files, accurate=accurate), None
+    recording, truth = open_recording(root, sequence.files, accurate=accurate), None
     if settings["truth"] is not None:
         truth = require_same_frames(
-            open_recording(item.folders["truth"], settings["truth"], accurate=accurate), recording
+            open_recording(sequence.folders["truth"], settings["truth"], accurate=accurate), recording
         )
-    keyframe_times, read_keyframe_at, notices = _keyframes(item, recording, truth)
+    keyframe_times, read_keyframe_at, notices = _keyframes(sequence, recording, truth)
     masks, actions = settings.get("masks", []), dict(settings.get("things", []))
-    things, about_things = read_things(item.folders.get("things", Path()), masks, actions, recording)
+    things, about_things = read_things(sequence.folders.get("things", Path()), masks, actions, recording)
     notice_all(about_things)
     numbers = [recording.numbers[t] for t in keyframe_times]
     if unknown := sorted(settings.get("carry_at", {}).keys() - {*numbers}):
@@ -89,10 +93,10 @@ def run_item(item: Item, root: Path, out: Path, p: params.Clips, made_by: dict[s
         )
     survey = stored_survey(recording, settings["scene_threshold"], settings.get("ignore_flashes", False))
 
-    shared = {"files": item.files, "side": max(p.width, p.height), "keys": keyframe_times, "is_pair": is_pair}
+    shared = {"files": sequence.files, "side": max(p.width, p.height), "keys": keyframe_times, "is_pair": is_pair}
     shared["notices"] = notices + about_things
     shared |= {"accurate_colours": True} if accurate else {}
-    clips = _Clips(item, out, p, made_by, recording=recording, truth=truth, shared=shared)
+    clips = _ClipWriter(sequence, out, p, made_by, recording=recording, truth=truth, shared=shared)
     clips.marked = MarkedFootage(things, survey.thumbnails, survey.shots) if things else None
     for shot in survey.shots:
         own = [t for t in keyframe_times if t in shot]
@@ -108,7 +112,9 @@ def run_item(item: Item, root: Path, out: Path, p: params.Clips, made_by: dict[s
         else:
             clips.write_look(own, read_keyframe_at, shot)
     rows = sorted(clips.rows, key=lambda row: row["split"] == "test")
-    own_keys = ["key"] if any("key" in row for row in rows) else []  # others get a key that is derived from the item's
+    own_keys = (
+        ["key"] if any("key" in row for row in rows) else []
+    )  # others get a key that is derived from the sequence's
     manifest.write_table(paths.clips_table(out), [{"key": "", **row} for row in rows], COLUMNS + own_keys)
 
 
@@ -120,10 +126,10 @@ def _has_layers(settings: dict[str, Any]) -> bool:
 
 
 @dataclass
-class _Clips:
-    """Writes the clips of an item, and collects their rows of the manifest."""
+class _ClipWriter:
+    """Writes the clips of a sequence, and collects their rows of the manifest."""
 
-    item: Item
+    sequence: SourceSequence
     out: Path
     p: params.Clips
     made_by: dict[str, Any]
@@ -137,7 +143,7 @@ class _Clips:
 
     def write_shot(self, keyframes: dict[int, Keyframe], shot: Shot) -> None:
         """Writes the test clip of a shot, and training clips for its look."""
-        edit = Edit.of(
+        edit = ShotEdit.of(
             keyframes, shot, things=[FollowedThing(thing, shot) for thing in self.marked.things] if self.marked else ()
         )
         edit.things.require_colours()
@@ -165,7 +171,7 @@ class _Clips:
             arrays.write(folder / "frames.zip", attributes, rgb=[edited])
             arrays.write(folder / "picture.zip", attributes, picture=[source])
             arrays.write(folder / "need.zip", attributes, need=[need])
-            if _has_layers(self.item.parameters):  # so that other paint, or a thing, trains nothing
+            if _has_layers(self.sequence.parameters):  # so that other paint, or a thing, trains nothing
                 self.rows[-1]["key"] = key_of({"arrays": [pixel_hash(array) for array in (source, edited, need)]})
 
     def write_part(self, frames: range, keyframes: dict[int, Keyframe], **more: Any) -> None:
@@ -188,20 +194,20 @@ class _Clips:
         """Returns the folder of a new clip, and the attributes of its files."""
         is_video = isinstance(self.recording, Video)
         own_rate = (
-            str(self.recording.frames_per_second) if is_video else rate(self.item.parameters["frames_per_second"])
+            str(self.recording.frames_per_second) if is_video else rate(self.sequence.parameters["frames_per_second"])
         )
-        name = f"{self.item.name}_{'key_' if split == 'train' else ''}{frames.start:06d}"
+        name = f"{self.sequence.name}_{'key_' if split == 'train' else ''}{frames.start:06d}"
         row = {
             "clip": name,
             "split": split,
-            "sequence": self.item.name,
+            "sequence": self.sequence.name,
             "first_frame": frames.start,
             "num_frames": len(frames),
         }
         row |= {"frames_per_second": own_rate, "labelled": 0, "width": size[0], "height": size[1]}
         self.rows.append(row)
         (self.out / name).mkdir()
-        return self.out / name, {**self.made_by, **row, "source_kind": self.item.kind}
+        return self.out / name, {**self.made_by, **row, "source_kind": self.sequence.kind}
 
 
 def _neighbours(recording: Recording, shot: range, t: int) -> list[Picture]:
@@ -226,20 +232,20 @@ def _first_held_out(num_frames: int) -> int:
 
 
 def _keyframes(
-    item: Item, recording: Recording, truth: Recording | None
+    sequence: SourceSequence, recording: Recording, truth: Recording | None
 ) -> tuple[list[int], Callable[[int], Keyframe], list[str]]:
     """Returns the frames that have a keyframe, a function that reads one, and notices."""
-    if item.parameters["keys"] is None:
+    if sequence.parameters["keys"] is None:
         assert truth is not None
         spread = np.unique(
-            np.linspace(0, _first_held_out(len(recording)) - 1, item.parameters["truth_keys"]).round().astype(int)
+            np.linspace(0, _first_held_out(len(recording)) - 1, sequence.parameters["truth_keys"]).round().astype(int)
         ).tolist()
         return spread, lambda t: _keyframe_of_pair(recording, truth, t), []
-    folder = item.folders.get("keys", Path())
-    files, notices = find_keyframes(folder, item.parameters["keys"], recording)
-    strokes = find_strokes(folder, item.parameters["keys"], recording)
+    folder = sequence.folders.get("keys", Path())
+    files, notices = find_keyframes(folder, sequence.parameters["keys"], recording)
+    strokes = find_strokes(folder, sequence.parameters["keys"], recording)
     notice_all(notices)
-    if not files and not strokes and "things" not in item.parameters:
+    if not files and not strokes and "things" not in sequence.parameters:
         raise InputError(f"{folder} has no edited frame yet: edit at least one of them, save it there, and run again")
 
     def keyframe_at(t: int) -> Keyframe:

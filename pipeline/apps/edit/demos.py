@@ -32,7 +32,7 @@ def _add_colouring(name: str, path: Path) -> None:
 
 def _add_removal(name: str, path: Path) -> None:
     """SAM 2 makes the one mask from a click."""
-    from pipeline.vision.tracking.selector import Selector  # imports torch
+    from pipeline.apps.vision.tracking.selector import Selector  # imports torch
 
     mask = Selector(frame_at(video.Video(path), MARKED_FRAME))(*CLICK_ON_WOMAN)
     with TemporaryDirectory() as folder:

@@ -20,13 +20,13 @@ from pipeline.apps.edit.paint.decal import Region
 from pipeline.apps.edit.paint.layer import Paint
 from pipeline.apps.edit.paint.tracks import follow_regions, is_surface
 from pipeline.apps.edit.removal.background import Background, Fill
-from pipeline.apps.edit.things.effects import Blur, Colour, CutOut, Mattes, Remove
+from pipeline.apps.edit.things.effects import Blur, Colour, CutOutLayer, Mattes, Remove
 from pipeline.apps.edit.things.in_keyframes import Things
 from pipeline.apps.edit.things.thing import FollowedThing
+from pipeline.apps.vision.masks import Mask
+from pipeline.apps.vision.shots import Shot, Track
 from pipeline.io.images.pixels import Picture, as_levels
 from pipeline.vision.boxes import Box
-from pipeline.vision.masks import Mask
-from pipeline.vision.shots import Shot, Track
 
 SAME_GRADE = 0.5
 """In levels of 255.
@@ -47,7 +47,7 @@ LIMIT_REACH = 2
 
 
 @dataclass
-class Edit:
+class ShotEdit:
     """The keyframes of a shot, taken apart, and its things."""
 
     shot: Shot
@@ -64,7 +64,7 @@ class Edit:
     @classmethod
     def of(
         cls, keyframes: Keyframes, shot: Shot, cut_off: Sequence[Keyframe] = (), things: Sequence[FollowedThing] = ()
-    ) -> "Edit":
+    ) -> "ShotEdit":
         """Follows the local changes through the shot, to see which are paint.
 
         `cut_off`: keyframes of this shot whose frames are missing in a trimmed copy.
@@ -76,7 +76,9 @@ class Edit:
         return cls._without_strokes(edited, shot, cut_off, Things(things)).with_strokes(keyframes)
 
     @classmethod
-    def _without_strokes(cls, keyframes: Keyframes, shot: Shot, cut_off: Sequence[Keyframe], things: Things) -> "Edit":
+    def _without_strokes(
+        cls, keyframes: Keyframes, shot: Shot, cut_off: Sequence[Keyframe], things: Things
+    ) -> "ShotEdit":
         keyframes = things.taken_from(keyframes)
         splits, looks = _split_all(
             {**{-1 - n: keyframe for n, keyframe in enumerate(cut_off) if keyframe.changed.any()}, **keyframes}
@@ -105,7 +107,7 @@ class Edit:
         edit.has_look = bool(looks or edit.look_keyframes)
         return edit
 
-    def with_strokes(self, keyframes: Keyframes) -> "Edit":
+    def with_strokes(self, keyframes: Keyframes) -> "ShotEdit":
         """Adds the strokes of the keyframes as regions, and applies their limits. It follows nothing."""
         regions = [*self.regions]
         for t, keyframe in keyframes.items():
@@ -164,7 +166,7 @@ class Edit:
             Colour(self.things.luts),
             Paint([region for region in self.regions if region.name in tracks], tracks, self.shot, self.things.staying),
             Blur(self.things.doing("blur")),
-            CutOut(self.things.doing("cut_out")),
+            CutOutLayer(self.things.doing("cut_out")),
         ]
         return [layer for layer in layers if layer]
 

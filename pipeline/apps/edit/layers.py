@@ -6,9 +6,9 @@ from typing import Protocol, runtime_checkable
 
 import numpy as np
 
+from pipeline.apps.vision.shots import Shot
 from pipeline.io.images.pixels import Picture
 from pipeline.prefetch import ahead
-from pipeline.vision.shots import Shot
 
 ALWAYS = range(-(2**31), 2**31)
 """The range of a layer that is shown in all frames."""

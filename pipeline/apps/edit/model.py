@@ -12,7 +12,7 @@ from typing import Any
 import numpy as np
 
 from pipeline import params, paths
-from pipeline.apps.edit.edit import Edit, lut_for_other_footage
+from pipeline.apps.edit.edit import ShotEdit, lut_for_other_footage
 from pipeline.apps.edit.grade import at_full_depth
 from pipeline.apps.edit.keyframes.keyframe import Keyframe, Keyframes, from_arrays
 from pipeline.apps.edit.keyframes.recognition import KeyframeSearch
@@ -20,11 +20,13 @@ from pipeline.apps.edit.layers import Drawn
 from pipeline.apps.edit.look.blending import Change
 from pipeline.apps.edit.look.layer import Network
 from pipeline.apps.edit.stored_parts import StoredPart
-from pipeline.apps.edit.survey import Survey
+from pipeline.apps.edit.survey import FootageSurvey
 from pipeline.apps.edit.things.effects import hidden_by
 from pipeline.apps.edit.things.footage import MarkedFootage
-from pipeline.apps.edit.things.thing import FollowedThing, Thing
+from pipeline.apps.edit.things.thing import FollowedThing, MarkedThing
 from pipeline.apps.edit.things.warnings import Warnings
+from pipeline.apps.vision.cut_outs import as_rgba
+from pipeline.apps.vision.shots import Shot
 from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.errors import InputError
 from pipeline.frame_lists import format_frames
@@ -39,8 +41,6 @@ from pipeline.progress import notice, notice_all, track
 from pipeline.trained.folder import PREPROCESSING_FILE
 from pipeline.trained.model import GivenMaps, Model, Options, StoredClip
 from pipeline.trained.video_maps import rereadable
-from pipeline.vision.cut_outs import as_rgba
-from pipeline.vision.shots import Shot
 
 
 class EditModel(Model):
@@ -52,7 +52,7 @@ class EditModel(Model):
         """
         part = StoredPart(clip.folder)
         shot, network = part.shot(clip.root, self.device), self.network(part.attributes["side"])
-        edit = Edit.of(part.keyframes(), shot, things=[FollowedThing(thing, shot) for thing in part.things()])
+        edit = ShotEdit.of(part.keyframes(), shot, things=[FollowedThing(thing, shot) for thing in part.things()])
         edit.has_look |= part.attributes["is_pair"]  # it has no keyframes: the network works alone
         coverage, invented = list[dict[str, float]](), list[float]()
         attributes = dict(made_by)
@@ -131,7 +131,9 @@ class EditModel(Model):
                 original_shots = {keyframe.shot for keyframe in own_keyframes.values() if keyframe.shot >= 0}
                 cut_off = [keyframe for keyframe in missing if keyframe.shot in original_shots]
                 followed = [FollowedThing(thing, shot) for thing in things]
-                edit = replace(elsewhere, shot=shot) if elsewhere else Edit.of(own_keyframes, shot, cut_off, followed)
+                edit = (
+                    replace(elsewhere, shot=shot) if elsewhere else ShotEdit.of(own_keyframes, shot, cut_off, followed)
+                )
                 for t, drawn in zip(
                     shot.frames, _rendered(edit, network, shot.frames, Warnings(followed)), strict=True
                 ):
@@ -139,14 +141,16 @@ class EditModel(Model):
 
     def _survey(
         self, frames: Iterable[Picture], keyframes: Keyframes, settings: Preprocessing, marked: MarkedFootage | None
-    ) -> tuple[list[Shot], dict[int, Keyframe], Sequence[Thing]]:
+    ) -> tuple[list[Shot], dict[int, Keyframe], Sequence[MarkedThing]]:
         """Reads a video once. Returns its shots, and the keyframes and things in its frames.
 
         Tracks are only stored in a project.
         """
         search = KeyframeSearch(keyframes)
         shown = track(frames, "finding keyframes and cuts", len(frames) if isinstance(frames, Sized) else None)
-        survey = Survey.of(search.comparing(checked_frames(shown)), settings.scene_threshold, settings.ignore_flashes)
+        survey = FootageSurvey.of(
+            search.comparing(checked_frames(shown)), settings.scene_threshold, settings.ignore_flashes
+        )
         read = _reader(frames)
         if marked:
             marked = marked.found_in(survey.thumbnails, next(iter(read(range(1)))).shape[1::-1], self.name)
@@ -158,8 +162,8 @@ class EditModel(Model):
         ]
         return shots, search.found(), marked.things if marked else ()
 
-    def _for_other_footage(self, keyframes: Keyframes, shot: Shot) -> Edit:
-        edit, applied = Edit(shot, has_look=self.folder.is_trained()), []
+    def _for_other_footage(self, keyframes: Keyframes, shot: Shot) -> ShotEdit:
+        edit, applied = ShotEdit(shot, has_look=self.folder.is_trained()), []
         if edit.has_look:
             applied.append("the network alone applies the look")
         if lut := lut_for_other_footage(keyframes):
@@ -186,7 +190,7 @@ class EditModel(Model):
         return change
 
 
-def _rendered(edit: Edit, network: Network, frames: range, warnings: Warnings) -> Iterator[Drawn]:
+def _rendered(edit: ShotEdit, network: Network, frames: range, warnings: Warnings) -> Iterator[Drawn]:
     """Also shows the progress, and names the frames in which paint or a thing is lost."""
     numbers = edit.shot.numbers or range(frames.stop)
     for t, drawn in zip(frames, track(edit.render(network, frames), "drawing", len(frames)), strict=True):

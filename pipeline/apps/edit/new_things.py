@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from pipeline.apps.edit.things.mask_files import by_frame, too_large
-from pipeline.clips.sources import item_name
+from pipeline.clips.sources import sequence_name
 from pipeline.errors import InputError
 from pipeline.io import folders, outputs
 from pipeline.io.annotations.mask_files import read_masks
@@ -84,13 +84,13 @@ def copy(things: Mapping[str, NewThing], folder: Path, recording: Recording) -> 
 def _name_of(path: Path) -> str:
     """horse_0010.png -> horse, and face2_0010.png -> face2"""
     if path.is_dir():
-        return item_name(path.resolve().name) or "thing"
+        return sequence_name(path.resolve().name) or "thing"
     longest = max(
         reversed([*re.finditer(r"[ _.-]*(?:frame[ _.-]?)?(\d+)", path.stem)]),
         key=lambda found: len(found[1]),
         default=None,
     )
     return (
-        item_name(path.stem[: longest.start()] + path.stem[longest.end() :] if longest else path.stem).strip("_")
+        sequence_name(path.stem[: longest.start()] + path.stem[longest.end() :] if longest else path.stem).strip("_")
         or "thing"
     )

@@ -15,13 +15,13 @@ from pipeline.apps.edit.layers import Drawn
 from pipeline.apps.edit.stored_parts import StoredPart
 from pipeline.apps.edit.things.effects import hidden_by
 from pipeline.apps.edit.things.pixels import on_chessboard
+from pipeline.apps.vision.cut_outs import as_rgba
 from pipeline.io import arrays, manifest
 from pipeline.io.images.pixels import as_png, with_hidden
 from pipeline.io.video import Video
 from pipeline.io.video.writing import writing_video
 from pipeline.prefetch import ahead
 from pipeline.progress import track
-from pipeline.vision.cut_outs import as_rgba
 
 
 class EditResult:

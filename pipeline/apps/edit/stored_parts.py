@@ -19,12 +19,12 @@ from pipeline.apps.edit.keyframes.keyframe import (
     with_paint_arrays,
 )
 from pipeline.apps.edit.things.footage import MarkedFootage
-from pipeline.apps.edit.things.thing import Thing, from_json, masks_of, to_json
+from pipeline.apps.edit.things.thing import MarkedThing, from_json, masks_of, to_json
+from pipeline.apps.vision.shots import Shot
 from pipeline.errors import InputError
 from pipeline.io import arrays, manifest
 from pipeline.io.recording import Recording, open_recording
 from pipeline.io.store import Store
-from pipeline.vision.shots import Shot
 
 FILE = "part.zip"
 
@@ -84,7 +84,7 @@ class StoredPart:
         names = {self.frames.start: "first", self.frames.stop: "following"}
         return {t: keyframe(name, 0, "look") for t, name in names.items() if f"{name}_source" in file}
 
-    def things(self) -> list[Thing]:
+    def things(self) -> list[MarkedThing]:
         """Returns all things of the footage, with their masks in this shot."""
         things = self.attributes.get("things", [])
         has_masks = any(thing["masks"] for thing in things)

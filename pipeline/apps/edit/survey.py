@@ -11,6 +11,7 @@ import numpy as np
 
 from pipeline import fingerprint, paths
 from pipeline.apps.edit.things.footage import THUMBNAIL, Thumbnails
+from pipeline.apps.vision.shots import code_of, load_arrays, pixel_hash, save_arrays
 from pipeline.clips import scene_cuts
 from pipeline.io.folders import version_of
 from pipeline.io.images.pixels import Picture, resized
@@ -18,7 +19,6 @@ from pipeline.io.recording import FrameFolder, Recording
 from pipeline.io.store import Store
 from pipeline.prefetch import ahead
 from pipeline.progress import track
-from pipeline.vision.shots import code_of, load_arrays, pixel_hash, save_arrays
 
 VERSION = 1
 """Raise it when a change of the code changes cuts or decoded pixels, so that stored surveys are not used."""
@@ -28,7 +28,7 @@ Progress = Callable[[Iterable[Picture], int], Iterable[Picture]]
 
 
 @dataclass(frozen=True)
-class Survey:
+class FootageSurvey:
     cuts: np.ndarray
     hashes: np.ndarray
     thumbnails: Thumbnails
@@ -37,7 +37,7 @@ class Survey:
     @classmethod
     def of(
         cls, frames: Iterable[Picture], threshold: float | None, ignore_flashes: bool, known_cuts: Iterable[int] = ()
-    ) -> "Survey":
+    ) -> "FootageSurvey":
         hashes, thumbnails = [], []
 
         def noted() -> Iterator[Picture]:
@@ -60,7 +60,7 @@ class Survey:
 
 def stored_survey(
     recording: Recording, threshold: float | None, ignore_flashes: bool, progress: Progress | None = None
-) -> Survey:
+) -> FootageSurvey:
     """Reads the footage, unless the store has a survey of the same files.
 
     Each subfolder of a folder of frames begins a shot.
@@ -70,9 +70,9 @@ def stored_survey(
     settings = [threshold, ignore_flashes, recording.accurate, new_folders]
     store, key = Store(paths.store()), _cache_key(recording, settings)
     if stored := load_arrays(store, key):
-        return Survey(**stored)
+        return FootageSurvey(**stored)
     frames = progress(recording, len(recording)) if progress else track(recording, "finding cuts", len(recording))
-    survey = Survey.of(frames, threshold, ignore_flashes, new_folders)
+    survey = FootageSurvey.of(frames, threshold, ignore_flashes, new_folders)
     save_arrays(store, key, vars(survey))  # if a file has changed meanwhile, this key is never asked for again
     return survey
 

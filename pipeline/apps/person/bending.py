@@ -29,9 +29,9 @@ from pipeline.apps.person.figure.skeleton import (
     pixels_of,
 )
 from pipeline.apps.person.mannequin import Layer, Mannequin
-from pipeline.apps.person.references import References
+from pipeline.apps.person.references import PersonReferences
+from pipeline.apps.vision.masks import Colours, Weight, dilated, eroded
 from pipeline.io.images.pixels import Picture, as_levels, resized
-from pipeline.vision.masks import Colours, Weight, dilated, eroded
 from pipeline.vision.warping import sampled
 
 ASTRAY = 0.016
@@ -59,8 +59,8 @@ CALM = 0.4
 
 
 def film(
-    references: References,
-    scene: screen.Scene,
+    references: PersonReferences,
+    scene: screen.Backdrop,
     people: Sequence[Skeleton],
     choices: Sequence[Choice],
     made: Iterable[Picture],

@@ -12,7 +12,7 @@ import scipy  # loads ndimage on first use, which is slow
 from jaxtyping import Complex64, Float32, Int
 
 from pipeline.apps.person.figure.skeleton import HEAD, OF_HEAD, PART, PARTS, TORSO, Skeleton
-from pipeline.apps.person.references import References
+from pipeline.apps.person.references import PersonReferences
 from pipeline.io.keypoints import HIPS, MIDDLE_OF_HIPS, NECK, SHOULDERS
 
 VIEW, WHOLE = 0.3, 0.6
@@ -47,7 +47,7 @@ class Choice:
         return bool(self.distances.max() <= FILMED)
 
 
-def choose(references: References, people: Sequence[Skeleton]) -> list[Choice]:
+def choose(references: PersonReferences, people: Sequence[Skeleton]) -> list[Choice]:
     known, wanted = _described(references.skeletons), _described(people)
     extra = _extra_costs(references)
 
@@ -86,7 +86,7 @@ def _described(people: Sequence[Skeleton]) -> list[Complex64[np.ndarray, "n _"]]
     return [one / np.float32(np.sqrt(one.shape[1])) for one in (parts[HEAD], parts[TORSO], *limbs)]
 
 
-def _extra_costs(references: References) -> Float32[np.ndarray, "parts references"]:
+def _extra_costs(references: PersonReferences) -> Float32[np.ndarray, "parts references"]:
     hidden = HIDDEN[1] * (references.unusual - HIDDEN[0]).clip(0)
     of_parts = np.stack([hidden[:, part == PART].max(axis=1) for part in PARTS])
     return np.hstack([of_parts, of_parts[[0, 1, 3, 2, 5, 4]] + np.float32(MIRRORING)])

@@ -10,40 +10,46 @@ from pipeline.apps.person.figure import identity
 from pipeline.apps.person.figure.cut_out import CutOut
 from pipeline.apps.person.figure.identity import Marked
 from pipeline.apps.person.figure.nearest_person import NearestPerson
-from pipeline.apps.person.figure.tracked import Tracked
+from pipeline.apps.person.figure.tracked import TrackedCutOut
 from pipeline.clips.clips import plan_cuts, write_clips
-from pipeline.clips.sources import Footage, Item, SourceFrame, open_item
+from pipeline.clips.sources import Footage, SourceFrame, SourceSequence, open_sequence
 from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.io.annotations.mask_files import read_mask
 from pipeline.io.file_order import likeliest_numbers
 
 
-def run_item(item: Item, root: Path, out: Path, p: params.Clips, made_by: dict[str, Any]) -> None:
-    footage, marked = _open(item, root)
-    test_frames = item.parameters["test_frames"]
+def run_sequence(sequence: SourceSequence, root: Path, out: Path, p: params.Clips, made_by: dict[str, Any]) -> None:
+    footage, marked = _open(sequence, root)
+    test_frames = sequence.parameters["test_frames"]
     train_frames = 0 if test_frames == "all" else footage.num_frames - test_frames
-    planned = plan_cuts(footage, test_frames, p, item.name)
-    cls = CutOut if item.parameters.get("same_person") else NearestPerson
-    person = cls(item.files[0], footage, [frames for _, frames in planned], train_frames=train_frames, marked=marked)
-    write_clips(item, _in_boxes(person, item, made_by.get("device", "cpu")), planned, out=out, p=p, made_by=made_by)
+    planned = plan_cuts(footage, test_frames, p, sequence.name)
+    cls = CutOut if sequence.parameters.get("same_person") else NearestPerson
+    person = cls(
+        sequence.files[0], footage, [frames for _, frames in planned], train_frames=train_frames, marked=marked
+    )
+    write_clips(
+        sequence, _in_boxes(person, sequence, made_by.get("device", "cpu")), planned, out=out, p=p, made_by=made_by
+    )
 
 
-def trial_frames(item: Item, root: Path, length: int, device: str) -> tuple[range, Footage]:
+def trial_frames(sequence: SourceSequence, root: Path, length: int, device: str) -> tuple[range, Footage]:
     """Chooses a few frames that show the person, and looks at no others."""
-    footage, marked = _open(item, root)
+    footage, marked = _open(sequence, root)
     seen = list(identity.survey(footage, marked)) or [0]
     frames = range(footage.num_frames)[: seen[len(seen) // 2] + length][-length:]
-    return frames, _in_boxes(CutOut(item.files[0], footage, [frames], marked=marked), item, device)
+    return frames, _in_boxes(CutOut(sequence.files[0], footage, [frames], marked=marked), sequence, device)
 
 
-def _open(item: Item, root: Path) -> tuple[Footage, Marked | None]:
-    footage = open_item(item, root)
-    return footage, given_mask(item.folders["mask"], root / item.files[0], footage) if "mask" in item.folders else None
+def _open(sequence: SourceSequence, root: Path) -> tuple[Footage, Marked | None]:
+    footage = open_sequence(sequence, root)
+    return footage, given_mask(
+        sequence.folders["mask"], root / sequence.files[0], footage
+    ) if "mask" in sequence.folders else None
 
 
-def _in_boxes(person: CutOut, item: Item, device: str) -> Footage:
-    cut = Tracked(person, device) if item.parameters.get("real_pixels") else person
+def _in_boxes(person: CutOut, sequence: SourceSequence, device: str) -> Footage:
+    cut = TrackedCutOut(person, device) if sequence.parameters.get("real_pixels") else person
     frames = (SourceFrame(rgb, keypoints=keypoints) for rgb, keypoints in cut.in_boxes())
     return replace(person.footage, frames=frames, truth=frozenset({"keypoints"}), write_more=cut.write)
 

@@ -22,9 +22,9 @@ from pipeline.apps.person.figure.skeleton import (
     of_parts,
     pixels_of,
 )
-from pipeline.apps.person.references import References
+from pipeline.apps.person.references import PersonReferences
+from pipeline.apps.vision.inpainting import smooth_fill
 from pipeline.io.images.pixels import resized
-from pipeline.vision.inpainting import smooth_fill
 from pipeline.vision.warping import sampled
 
 Layer = Float32[np.ndarray, "_ _ 4"]
@@ -41,7 +41,7 @@ ORDER = [8, 6, 10, 9, 7, 11, 14, 15, 12, 13, TORSO, HEAD, 2, 4, 3, 5]
 
 
 class Mannequin:
-    def __init__(self, references: References) -> None:
+    def __init__(self, references: PersonReferences) -> None:
         self._pose = max(
             references.filmed, key=lambda one: np.abs(one.points[END] - one.points[START]).sum() / one.height
         )
@@ -56,7 +56,7 @@ class Mannequin:
             matte = np.maximum((4 * total[..., 4] - 1) * is_near, is_solid).clip(0, 1)[..., None]
             self._bones.append(np.dstack([colours * matte, 255 * matte]))
 
-    def _around_bones(self, references: References, n: int, pixels: Pixels) -> Float32[np.ndarray, "bones _ _ 6"]:
+    def _around_bones(self, references: PersonReferences, n: int, pixels: Pixels) -> Float32[np.ndarray, "bones _ _ 6"]:
         """For each bone: the weighted colours of a reference, their weight, the bone's share of the matte, and the
         matte.
         """

@@ -17,8 +17,8 @@ from pipeline import paths
 from pipeline.apps.person.bending import film
 from pipeline.apps.person.choice import choose
 from pipeline.apps.person.figure import boxes, screen, skeleton
-from pipeline.apps.person.figure.screen import Scene
-from pipeline.apps.person.references import References
+from pipeline.apps.person.figure.screen import Backdrop
+from pipeline.apps.person.references import PersonReferences
 from pipeline.clips.fit import with_bars
 from pipeline.conditions.maps import Maps
 from pipeline.conditions.pose import fit_poses
@@ -35,16 +35,16 @@ from pipeline.trained.model import StoredClip
 class PosesInScene(Maps):
     """Poses in the coordinates of a box, and the scene that says where the box is in each frame."""
 
-    def __init__(self, maps: Maps, scene: Scene) -> None:
+    def __init__(self, maps: Maps, scene: Backdrop) -> None:
         super().__init__(**maps.folders)
         self.scene = scene
 
 
 class CutOutModel(MapModel):
     @cached_property
-    def references(self) -> References | None:
+    def references(self) -> PersonReferences | None:
         file = self.folder.networks / REFERENCES
-        return References.load(file) if file.is_file() else None
+        return PersonReferences.load(file) if file.is_file() else None
 
     def photographs(self) -> list[str]:
         person = "The file `references.npz` holds photographs of the person. Results are made of their pixels."
@@ -53,7 +53,7 @@ class CutOutModel(MapModel):
 
     def maps_of_clip(self, clip: str) -> Maps:
         maps = super().maps_of_clip(clip)
-        scene = Scene.of(paths.stage(self.name, "clips") / clip)
+        scene = Backdrop.of(paths.stage(self.name, "clips") / clip)
         return PosesInScene(maps, scene) if scene else maps
 
     def backdrop(self, width: int, height: int) -> Callable[[Picture], Picture]:
@@ -79,7 +79,7 @@ class CutOutModel(MapModel):
 
         bars = statistics["bars"].tolist() if "bars" in statistics else ()
         rounded = around.round(screen.BOX_DECIMALS).astype(np.float64)  # as in a stored clip
-        return PosesInScene(maps, Scene(background, statistics["screen"], rounded, bars))
+        return PosesInScene(maps, Backdrop(background, statistics["screen"], rounded, bars))
 
     def _generate_video(self, maps: Maps, seed: int, first_frames: np.ndarray | None) -> Iterator[Picture]:
         """Poses from files have no scene, so their frames show the box and the screen."""
@@ -89,7 +89,7 @@ class CutOutModel(MapModel):
         return (with_bars(rgb, maps.scene.bars) for rgb in self._whole(maps, maps.scene, range(len(maps)), made))
 
     def _shown(self, clip: StoredClip, frames: range, made: Iterator[Picture], out: Path) -> Iterator[Picture]:
-        scene = Scene.of(clip.folder)
+        scene = Backdrop.of(clip.folder)
         assert scene, "each clip of a cut-out person has a scene"
         with ExitStack() as stack:
             writer = self.references and stack.enter_context(arrays.writing(out / screen.PERSON_FILE, {}, fast=True))
@@ -98,7 +98,7 @@ class CutOutModel(MapModel):
                     writer.append("rgb", rgb)
                 yield with_bars(rgb, scene.bars)
 
-    def _whole(self, maps: Maps, scene: Scene, frames: range, made: Iterator[Picture]) -> Iterator[Picture]:
+    def _whole(self, maps: Maps, scene: Backdrop, frames: range, made: Iterator[Picture]) -> Iterator[Picture]:
         """Puts the generated boxes of these frames into the scene, without its bars."""
         scene = replace(scene, boxes=scene.boxes[frames.start : frames.stop], bars=())
         if not self.references:

@@ -12,7 +12,7 @@ from pipeline.apps.person.figure import identity, skeleton
 from pipeline.apps.person.figure.boxes import ASPECT
 from pipeline.apps.person.figure.cut_out import only_sways
 from pipeline.clips import raw_files, trimming
-from pipeline.clips.sources import Footage, items_of
+from pipeline.clips.sources import Footage, find_sequences
 from pipeline.errors import InputError
 from pipeline.progress import notice
 from pipeline.project.new_from_footage import add, draft_of, frame_size
@@ -56,7 +56,7 @@ def _cut_out(source: params.Source, footage: Sequence[Footage], mask: Path | Non
     reason = "The footage is not one video without cuts"
     if isinstance(source, params.Videos) and len(footage) == 1:
         path = paths.raw(source.path)
-        video = raw_files.root(path) / items_of(source, raw_files.names(path))[0].files[0]
+        video = raw_files.root(path) / find_sequences(source, raw_files.names(path))[0].files[0]
         marked = given_mask(mask, video, footage[0]) if mask else None
         seen = {t: skeleton.share_seen(one.keypoints) for t, one in identity.survey(footage[0], marked).items()}
         usual = np.median([*seen.values()] or [1.0])

@@ -25,7 +25,7 @@ GAP = 1.0
 
 
 @dataclass(frozen=True)
-class References:
+class PersonReferences:
     colours: list[UInt8[np.ndarray, " _"]]
     mattes: list[UInt8[np.ndarray, " _"]]
     """Both are encoded, because few of them are needed at a time."""
@@ -35,7 +35,7 @@ class References:
     """In levels. It is high where something hides the person."""
 
     @classmethod
-    def of(cls, clips: Sequence[Path]) -> "References | None":
+    def of(cls, clips: Sequence[Path]) -> "PersonReferences | None":
         """Takes the folders of the training clips. Returns None if these have no frame that shows the whole person."""
         files = [clip / PERSON_FILE for clip in clips if (clip / PERSON_FILE).is_file()]
         frames = [
@@ -93,7 +93,7 @@ class References:
         np.savez_compressed(file, allow_pickle=False, shadows=self.shadows, unusual=self.unusual, **values)
 
     @classmethod
-    def load(cls, file: Path) -> "References":
+    def load(cls, file: Path) -> "PersonReferences":
         with unreadable(f"{file} is damaged: train or export the model again"), np.load(file) as stored:
             people = list(map(_skeleton, stored["points"], stored["heights"].tolist()))
             colours, mattes = ([stored[f"{name}_{n}"] for n in range(len(people))] for name in ("jpeg", "png"))

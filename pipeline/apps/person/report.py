@@ -4,10 +4,10 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from pipeline.apps.person.figure.screen import PERSON_FILE, Scene, real_frames
+from pipeline.apps.person.figure.screen import PERSON_FILE, Backdrop, real_frames
 from pipeline.clips.fit import with_bars
 from pipeline.report import report
-from pipeline.report.players import Video
+from pipeline.report.players import PlayerVideo
 
 
 def run(synthesize: Path, **others: Any) -> None:
@@ -15,9 +15,9 @@ def run(synthesize: Path, **others: Any) -> None:
     report.run(synthesize=synthesize, **others, template=template, shown_as=_whole)
 
 
-def _whole(videos: tuple[Video, ...], clip: Path, synthesized: Path, first: int) -> tuple[Video, ...]:
+def _whole(videos: tuple[PlayerVideo, ...], clip: Path, synthesized: Path, first: int) -> tuple[PlayerVideo, ...]:
     made, maps, real = videos
-    scene, filmed = Scene.of(clip), real_frames(clip)
+    scene, filmed = Backdrop.of(clip), real_frames(clip)
     assert scene, "each clip of a cut-out person has a scene"
     return (
         replace(made, frame=scene.made(synthesized, first)),

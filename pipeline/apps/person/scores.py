@@ -5,7 +5,7 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
-from pipeline.apps.person.figure.screen import Scene, real_frames
+from pipeline.apps.person.figure.screen import Backdrop, real_frames
 from pipeline.evaluation import evaluate
 from pipeline.evaluation.real_clips import ReadFrame, RealClip
 from pipeline.io.images.pixels import Picture
@@ -17,12 +17,12 @@ def run(**others: Any) -> None:
 
 @dataclass(frozen=True)
 class WholeClip(RealClip):
-    scene: Scene
+    scene: Backdrop
 
     @classmethod
     def of(cls, clip: RealClip) -> RealClip:
         """The stored optical flow is that of the box, so it is left out."""
-        scene = Scene.of(clip.folder)
+        scene = Backdrop.of(clip.folder)
         return cls(clip.name, clip.times, clip.given, clip.folder, None, replace(scene, bars=())) if scene else clip
 
     def rgb(self, t: int) -> Picture:

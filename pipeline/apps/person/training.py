@@ -4,7 +4,7 @@ from pathlib import Path
 from typing import Any
 
 from pipeline import launch, params, paths
-from pipeline.apps.person.references import References
+from pipeline.apps.person.references import PersonReferences
 from pipeline.io.split_table import read_index
 from pipeline.trained.folder import REFERENCES
 from pipeline.training import train
@@ -15,6 +15,6 @@ def run(clips: Path, dataset: Path, out: Path, p: params.Train, **others: Any) -
     train.run(clips, dataset=dataset, out=out, p=p, **others)
     training_clips, _ = hold_out(read_index(dataset, "train"), p.validation)
     if launch.this_process().rank == 0 and (
-        references := References.of([clips / name for name in training_clips["clip"]])
+        references := PersonReferences.of([clips / name for name in training_clips["clip"]])
     ):
         references.save(paths.networks(out) / REFERENCES)

@@ -11,7 +11,7 @@ from typing import Any
 from pipeline import params
 from pipeline.clips.clips import plan_cuts, write_clips
 from pipeline.clips.fit import centre_crop, fit
-from pipeline.clips.sources import Item, SourceFrame, open_item
+from pipeline.clips.sources import SourceFrame, SourceSequence, open_sequence
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 
@@ -19,10 +19,10 @@ FILE = "large.zip"
 FEWEST_TEST_FRAMES = 10
 
 
-def run_item(item: Item, root: Path, out: Path, p: params.Clips, made_by: dict[str, Any]) -> None:
+def run_sequence(sequence: SourceSequence, root: Path, out: Path, p: params.Clips, made_by: dict[str, Any]) -> None:
     """The stage `clips`."""
-    footage = open_item(item, root)
-    planned = plan_cuts(footage, item.parameters["test_frames"], p, item.name)
+    footage = open_sequence(sequence, root)
+    planned = plan_cuts(footage, sequence.parameters["test_frames"], p, sequence.name)
     num_tests = max(1, sum(split == "test" for split, _ in planned))
     most = max(FEWEST_TEST_FRAMES, p.large_test_frames // num_tests) if p.large_test_frames else None
 
@@ -32,10 +32,10 @@ def run_item(item: Item, root: Path, out: Path, p: params.Clips, made_by: dict[s
         with arrays.writing(clip / FILE, {"frames": list(chosen)}, fast=True) as writer:
             for t, frame in enumerate(frames):
                 if t in chosen:
-                    writer.append("rgb", _at_full_size(frame, p, item.name))
+                    writer.append("rgb", _at_full_size(frame, p, sequence.name))
                 yield frame
 
-    write_clips(item, footage, planned, out=out, p=p, made_by=made_by, tap=stored)
+    write_clips(sequence, footage, planned, out=out, p=p, made_by=made_by, tap=stored)
 
 
 def _reference_frames(remaining: list[tuple[str, range]], every: int) -> range:

@@ -17,7 +17,7 @@ from pipeline import paths
 from pipeline.apps.place import large_frames
 from pipeline.apps.place.detail.film import film
 from pipeline.apps.place.detail.guides import SmallFrame
-from pipeline.apps.place.detail.references import References
+from pipeline.apps.place.detail.references import PlaceReferences
 from pipeline.conditions.maps import Maps
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture, resized
@@ -39,8 +39,8 @@ class PlaceModel(MapModel):
     frames_file = large_frames.FILE
 
     @cached_property
-    def references(self) -> References:
-        return References.load(self.folder.networks / REFERENCES)
+    def references(self) -> PlaceReferences:
+        return PlaceReferences.load(self.folder.networks / REFERENCES)
 
     @property
     def full_size(self) -> tuple[int, int]:

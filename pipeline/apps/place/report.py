@@ -6,17 +6,17 @@ from typing import Any
 
 from pipeline.apps.place import large_frames
 from pipeline.report import report
-from pipeline.report.players import Video
+from pipeline.report.players import PlayerVideo
 
 
 def run(**others: Any) -> None:
     report.run(**others, template="apps/place/report.html.j2", shown_as=_large)
 
 
-def _large(videos: tuple[Video, ...], clip: Path, synthesized: Path, first: int) -> tuple[Video, ...]:
+def _large(videos: tuple[PlayerVideo, ...], clip: Path, synthesized: Path, first: int) -> tuple[PlayerVideo, ...]:
     made, maps, real = videos
     film, footage = large_frames.read(synthesized), large_frames.read(clip)
-    small = Video("small", "the network's own frames", made.frame)
+    small = PlayerVideo("small", "the network's own frames", made.frame)
     return (
         replace(made, frame=lambda t: film[t], num_frames=len(film)),
         maps,

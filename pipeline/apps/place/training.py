@@ -12,7 +12,7 @@ import pandas as pd
 from pipeline import launch, params, paths
 from pipeline.apps.place import large_frames
 from pipeline.apps.place.detail.guides import SmallFrame
-from pipeline.apps.place.detail.references import Example, References
+from pipeline.apps.place.detail.references import PlaceReferences, TrainingFrame
 from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError
 from pipeline.io import arrays
@@ -60,7 +60,7 @@ def collect(
     device: str,
     *,
     with_edges: bool,
-) -> References:
+) -> PlaceReferences:
     """Takes at most MOST_REFERENCES of the stored frames, evenly spread.
 
     Pass `with_edges=False` if the training used `drop_edges`.
@@ -69,7 +69,7 @@ def collect(
     assert generator.kind.palette
     chosen = [frames[n] for n in np.unique(np.linspace(0, len(frames) - 1, MOST_REFERENCES).round().astype(int))]
 
-    def examples() -> Iterator[Example]:
+    def examples() -> Iterator[TrainingFrame]:
         for name, t in track(chosen, "references", len(chosen)):
             seen = list(read_one_by_one(maps.of(name), range(max(0, t - WARM_UP), t + 1), generator))
             if not with_edges:
@@ -80,8 +80,8 @@ def collect(
             filmed = arrays.reading(clips / name / "frames.zip")["rgb"]
             picture = large_frames.read(clips / name)[large_frames.numbers(clips / name).index(t)]
             before = max(0, t - 1)
-            yield Example(
+            yield TrainingFrame(
                 picture, SmallFrame(made, seen[-1]["label"], seen[-1].get("instance")), filmed[before : before + 2]
             )
 
-    return References.of(examples(), generator.kind.palette.things)
+    return PlaceReferences.of(examples(), generator.kind.palette.things)

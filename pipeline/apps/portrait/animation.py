@@ -8,7 +8,7 @@ import torch
 from jaxtyping import Float, Float32
 
 from models.portrait_network import SIDE, PortraitNetwork
-from pipeline.apps.portrait.references import References
+from pipeline.apps.portrait.references import PortraitReferences
 from pipeline.conditions.tensors import frames_to_tensor
 from pipeline.extraction import face_shape
 from pipeline.io.images.pixels import Picture, as_levels, resized
@@ -30,7 +30,7 @@ Layers = tuple[list[int], np.ndarray, np.ndarray, np.ndarray]
 
 
 class Animation:
-    def __init__(self, network: PortraitNetwork, references: References) -> None:
+    def __init__(self, network: PortraitNetwork, references: PortraitReferences) -> None:
         self.network, self.references, self.side = network, references, len(references.still)
         self._device = next(network.parameters()).device
         self._small = frames_to_tensor(references.scaled(SIDE)).contiguous().to(self._device)

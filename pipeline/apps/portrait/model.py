@@ -7,7 +7,7 @@ import numpy as np
 
 from pipeline.apps.portrait.animation import Animation
 from pipeline.apps.portrait.driving import Driving, measures
-from pipeline.apps.portrait.references import References
+from pipeline.apps.portrait.references import PortraitReferences
 from pipeline.apps.portrait.whole_frame import in_whole_frame
 from pipeline.clips import scene_cuts
 from pipeline.errors import InputError
@@ -22,7 +22,7 @@ from pipeline.trained.model import GivenMaps, Options, StoredClip
 class PortraitModel(MapModel):
     @cached_property
     def animation(self) -> Animation:
-        return Animation(self.generator.network, References.load(self.folder.networks))
+        return Animation(self.generator.network, PortraitReferences.load(self.folder.networks))
 
     def photographs(self) -> list[str]:
         return ["The file `references.npz` holds photographs of the person, and one of the room around them."]

@@ -6,7 +6,7 @@ from typing import Any
 
 from pipeline import params, paths
 from pipeline.clips import raw_files
-from pipeline.clips.sources import items_of, open_item
+from pipeline.clips.sources import find_sequences, open_sequence
 from pipeline.errors import InputError
 from pipeline.params.file import load
 from pipeline.project import new_dataset, recipes
@@ -33,14 +33,14 @@ def run(name: str, path: Path, *, quick: bool) -> None:
     files = raw_files.names(path)
     source = footage_source.with_face(footage_source.find(name, path, files, "face", all_params)[0], all_params)
     source = source.model_copy(update={"one_crop": True, "restore_bars": source.cut_bars})
-    if len(items := items_of(source, files)) > 1:
+    if len(sequences := find_sequences(source, files)) > 1:
         raise InputError(
-            f"{path} has {len(items)} videos, but a portrait is made of one: name that file, or use --task face"
+            f"{path} has {len(sequences)} videos, but a portrait is made of one: name that file, or use --task face"
         )
     print("finding the face", flush=True)
-    footage, recipe = open_item(items[0], raw_files.root(path)), QUICK_PORTRAIT if quick else GOOD_PORTRAIT
+    footage, recipe = open_sequence(sequences[0], raw_files.root(path)), QUICK_PORTRAIT if quick else GOOD_PORTRAIT
     assert footage.box
-    clips, test_frames = fitting_clips({items[0].name: footage}, recipe, all_params.shared(params.Clips))
+    clips, test_frames = fitting_clips({sequences[0].name: footage}, recipe, all_params.shared(params.Clips))
     side = max(32, min(footage.box.width, LARGEST))
     settings = {
         "source": source.as_settings() | {"test_frames": test_frames},

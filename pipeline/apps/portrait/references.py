@@ -31,7 +31,7 @@ HEAD, MOUTH, EYE = range(3)
 
 
 @dataclass(frozen=True)
-class References:
+class PortraitReferences:
     rgb: UInt8[np.ndarray, "n side side 3"]
     numbers: Int[np.ndarray, " n"]
     """Which of the `filmed` frames they are."""
@@ -49,7 +49,7 @@ class References:
     """The black bars that were cut off `whole`: top, bottom, left and right."""
 
     @classmethod
-    def of(cls, frames: TrainingFrames) -> "References":
+    def of(cls, frames: TrainingFrames) -> "PortraitReferences":
         described = describe(frames.points)
         from_median = np.asarray(
             sum(np.linalg.norm(region - np.median(region, axis=0), axis=1) for region in described)
@@ -71,7 +71,7 @@ class References:
         )
 
     @classmethod
-    def load(cls, folder: Path) -> "References":
+    def load(cls, folder: Path) -> "PortraitReferences":
         with (
             unreadable(f"{folder / REFERENCES} is missing or damaged: export the model again"),
             np.load(folder / REFERENCES) as file,

@@ -9,7 +9,7 @@ from torch.utils.data import default_collate
 
 from models.portrait_network import PortraitNetwork
 from pipeline import launch, paths
-from pipeline.apps.portrait.references import References
+from pipeline.apps.portrait.references import PortraitReferences
 from pipeline.apps.portrait.training_frames import TrainingFrames
 from pipeline.extraction import face_shape
 from pipeline.io.images.pixels import resized
@@ -37,8 +37,8 @@ class PortraitWindows(Windows):
         return TrainingFrames.clear(self.clips, self.maps, self.index)
 
     @cached_property
-    def references(self) -> References:
-        return References.of(self.footage)
+    def references(self) -> PortraitReferences:
+        return PortraitReferences.of(self.footage)
 
     @cached_property
     def _pictures(self) -> np.ndarray:

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator
 import cv2
 import numpy as np
 
-from pipeline.apps.portrait.references import References
+from pipeline.apps.portrait.references import PortraitReferences
 from pipeline.clips.fit import with_bars
 from pipeline.extraction import face_shape
 from pipeline.io.images.pixels import Picture, resized
@@ -21,7 +21,7 @@ FLOW_BLUR = 3
 """The sigma with which the optical flow is smoothed, in pixels at SIDE."""
 
 
-def in_whole_frame(frames: Iterable[Picture], references: References) -> Iterator[Picture]:
+def in_whole_frame(frames: Iterable[Picture], references: PortraitReferences) -> Iterator[Picture]:
     """Near its border, each crop is warped until shoulders and hair meet those of the whole frame, and then
     faded out.
     """
@@ -50,7 +50,7 @@ def _small_grey(rgb: Picture) -> np.ndarray:
     return warping.small_grey(resized(rgb, (SIDE, SIDE)))
 
 
-def _inside(references: References) -> np.ndarray:
+def _inside(references: PortraitReferences) -> np.ndarray:
     """Rises from 0 at the border of the crop to 1 at the end of the band.
 
     Where the whole frame ends, too, there is no band.

@@ -18,7 +18,7 @@ from pipeline import params, sample_world
 from pipeline.clips.fit import centre_crop, fit_map
 from pipeline.clips.given_maps.frame_names import numbers_of_maps
 from pipeline.clips.given_maps.reading import MapFiles, Values
-from pipeline.clips.sources import VIDEOS, Footage, Item, open_item
+from pipeline.clips.sources import VIDEOS, Footage, SourceSequence, open_sequence
 from pipeline.errors import InputError
 from pipeline.io import arrays, folders, images, video
 from pipeline.params.preprocessing import has_similar_shape
@@ -38,19 +38,19 @@ class GivenMap:
     """One map of one sequence."""
 
     name: str
-    item: Item
+    sequence: SourceSequence
     root: Path
     files: list[str]
     p: params.Clips
 
-    def of_clip(self, clip: arrays.Clip, *, smooth: bool) -> Iterator[Values]:
+    def of_clip(self, clip: arrays.ArrayFile, *, smooth: bool) -> Iterator[Values]:
         """Takes the file with the frames."""
         first = clip.attributes["first_frame"]
         frames = range(first, first + len(clip["rgb"]))
         size, maps = self._read(frames)
         crop = clip.attributes.get("crop") or self._find_crop(frames)
         picture = Box(*crop["picture"] or (0, 0, *size))
-        centre = centre_crop(picture.width, picture.height, self.p.crop, self.item.name)
+        centre = centre_crop(picture.width, picture.height, self.p.crop, self.sequence.name)
 
         def fitted(t: int, values: np.ndarray) -> np.ndarray:
             box = (Box(*crop["boxes"][t]) if crop["boxes"] else centre).moved(picture.left, picture.top)
@@ -61,16 +61,18 @@ class GivenMap:
 
     def _read(self, frames: range) -> tuple[tuple[int, int], Iterator[Values]]:
         """Returns the width and height of the footage, and the maps of these frames."""
-        if street := self.item.parameters.get("render"):
+        if street := self.sequence.parameters.get("render"):
             return (street["width"], street["height"]), sample_world.depth(frames, **street)
-        pairs = paired(self.item, self.root, self.files)
+        pairs = paired(self.sequence, self.root, self.files)
         return pairs.size, pairs.read(frames, grey=self.name in params.DEPTH_MAPS)
 
     def _find_crop(self, frames: range) -> dict[str, Any]:
         """Clips of release 0.5 and older do not say how they were cropped."""
-        if "cut_bars" not in self.item.parameters and self.item.kind != "faceforensics":
+        if "cut_bars" not in self.sequence.parameters and self.sequence.kind != "faceforensics":
             return {"picture": None, "boxes": None}
-        footage = _reopened(pickle.dumps(self.item), self.root, folders.version_of(self.root / self.item.files[0]))
+        footage = _reopened(
+            pickle.dumps(self.sequence), self.root, folders.version_of(self.root / self.sequence.files[0])
+        )
         start = footage.numbers.index(frames.start) if footage.numbers else frames.start
         boxes = footage.crop(range(start, start + len(frames))) if footage.crop else None
         return {"picture": footage.picture, "boxes": boxes}
@@ -79,10 +81,10 @@ class GivenMap:
         """A video in colours holds a picture of the depth, however many bits it has."""
         if self.name != "depth":
             return False
-        return not self.files or not paired(self.item, self.root, self.files).maps.is_colour_video
+        return not self.files or not paired(self.sequence, self.root, self.files).maps.is_colour_video
 
 
-class Paired(NamedTuple):
+class PairedMaps(NamedTuple):
     size: tuple[int, int]
     """Width and height of the footage."""
     maps: MapFiles
@@ -100,15 +102,15 @@ class Paired(NamedTuple):
         return (unknown if n is None else next(maps) for n in numbers)
 
 
-def paired(item: Item, root: Path, files: list[str]) -> Paired:
+def paired(sequence: SourceSequence, root: Path, files: list[str]) -> PairedMaps:
     """Raises InputError if the maps in these files have another length or shape than the footage."""
-    footage = root / item.files[0]
+    footage = root / sequence.files[0]
     versions = folders.version_of(footage), folders.version_of(root / files[0])
-    return _paired(root, item.files, tuple(files), item.parameters["frames_per_second"], versions)
+    return _paired(root, sequence.files, tuple(files), sequence.parameters["frames_per_second"], versions)
 
 
 @lru_cache(maxsize=1)
-def _paired(root: Path, frames: tuple[str, ...], files: tuple[str, ...], rate: Any, versions: object) -> Paired:
+def _paired(root: Path, frames: tuple[str, ...], files: tuple[str, ...], rate: Any, versions: object) -> PairedMaps:
     """The clips of a sequence follow each other, so it is opened once. `versions` is only part of the cache's key."""
     maps, path = MapFiles([root / file for file in files]), root / frames[0]
     numbers: Sequence[int | None]
@@ -124,7 +126,7 @@ def _paired(root: Path, frames: tuple[str, ...], files: tuple[str, ...], rate: A
             numbers = numbers_of_maps([*frames], [*files])
         else:
             numbers = _in_order(maps, len(frames), path.parent.name)
-    pairs = Paired(size, maps, numbers)
+    pairs = PairedMaps(size, maps, numbers)
     height, width, _ = next(pairs.read([0], grey=False)).shape
     _check_shape(files[0], (width, height), size)
     return pairs
@@ -148,9 +150,9 @@ def _check_shape(file: str, own: tuple[int, int], size: tuple[int, int]) -> None
 
 
 @lru_cache(maxsize=1)
-def _reopened(item: bytes, root: Path, version: object) -> Footage:
-    """Takes a pickled Item, which can be a key of the cache."""
-    return open_item(pickle.loads(item), root)
+def _reopened(sequence: bytes, root: Path, version: object) -> Footage:
+    """Takes a pickled SourceSequence, which can be a key of the cache."""
+    return open_sequence(pickle.loads(sequence), root)
 
 
 def _by_time(maps: video.Video, footage: video.Video) -> list[int]:

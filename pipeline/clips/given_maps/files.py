@@ -5,7 +5,7 @@ from pathlib import Path
 
 from pipeline import params
 from pipeline.clips.given_maps import array_files, finding
-from pipeline.clips.sources import Item
+from pipeline.clips.sources import SourceSequence
 from pipeline.errors import InputError
 from pipeline.io import patterns, video_tables
 from pipeline.io.file_order import in_order
@@ -24,26 +24,28 @@ MapsOfSequences = dict[str, list[str]]
 
 def maps_in(
     source: params.Frames | params.Videos | params.FaceForensics,
-    items: Sequence[Item],
+    sequences: Sequence[SourceSequence],
     root: Path,
     files: Sequence[str],
 ) -> dict[str, MapsOfSequences]:
     """Returns all maps that the source has."""
     words = finding.words_in(files) if source.skip_controls else []
-    maps = {word: files_of(word, source, items, root, files) for word in dict.fromkeys([CONTROL, *source.maps, *words])}
+    maps = {
+        word: files_of(word, source, sequences, root, files) for word in dict.fromkeys([CONTROL, *source.maps, *words])
+    }
     return {word: own for word, own in maps.items() if own or word in source.maps}
 
 
 def files_of(
-    word: str, source: params.Source, items: Sequence[Item], root: Path, files: Sequence[str]
+    word: str, source: params.Source, sequences: Sequence[SourceSequence], root: Path, files: Sequence[str]
 ) -> MapsOfSequences:
     """Returns the files of the map `word`, for each sequence that has it.
 
     A map without a pattern in `source.maps` is found by this word in its path.
     """
-    if word == "depth" and (rendered := [item.name for item in items if "render" in item.parameters]):
+    if word == "depth" and (rendered := [sequence.name for sequence in sequences if "render" in sequence.parameters]):
         return {name: [] for name in rendered}
-    footage = {item.name: item.files[0] for item in items if item.files}
+    footage = {sequence.name: sequence.files[0] for sequence in sequences if sequence.files}
     listed = video_tables.read(root, files).control_of if word == CONTROL else {}
     of_tables = {name: [listed[file]] for name, file in footage.items() if file in listed}
     if isinstance(source, params.OwnFiles) and word in source.maps:

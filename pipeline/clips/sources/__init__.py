@@ -1,8 +1,8 @@
 """Reads frames from Cityscapes, a folder of videos and other sources.
 Each `source.kind` has a module with these functions:
 
-items(source, files) -> list[Item]      finds the sequences from the names of the files
-open_item(item, root) -> Footage        reads the frames of a sequence one by one
+find_sequences(source, files) -> list[SourceSequence]   finds the sequences from the names of the files
+open_sequence(sequence, root) -> Footage                reads the frames of a sequence one by one
 
 It names the weights that it needs in `WEIGHTS`, as a back-end does.
 """
@@ -41,7 +41,7 @@ Bars = Sequence[int]
 
 
 @dataclass(frozen=True)
-class Item:
+class SourceSequence:
     """A sequence: a video, a folder of images or a rendered clip. Paths are relative to the source's path."""
 
     name: str
@@ -88,7 +88,7 @@ class SourceFrame:
 
 @dataclass(frozen=True)
 class Footage:
-    """The frames of an item."""
+    """The frames of a sequence."""
 
     frames: Iterator[SourceFrame]
     num_frames: int
@@ -136,53 +136,53 @@ def first_frames(footage: Footage, count: int | None) -> Footage:
     )
 
 
-def items_of(source: params.Source, files: list[str]) -> list[Item]:
+def find_sequences(source: params.Source, files: list[str]) -> list[SourceSequence]:
     """Finds the sequences of a source. `files` are sorted paths relative to the source's path."""
-    items: list[Item] = module_of(source.kind).items(source, files)
+    sequences: list[SourceSequence] = module_of(source.kind).find_sequences(source, files)
     if isinstance(source, params.VideoFiles | params.Frames):  # other sources have folders with a fixed meaning
-        return _with_own_names(_without_links(items, folders.root(paths.raw(source.path))))
-    return items
+        return _with_own_names(_without_links(sequences, folders.root(paths.raw(source.path))))
+    return sequences
 
 
-def _with_own_names(items: list[Item]) -> list[Item]:
+def _with_own_names(sequences: list[SourceSequence]) -> list[SourceSequence]:
     """Adds a hash of its path to each name that several would have, such as those of clip.mp4 and clip.mkv."""
-    counts = Counter(item.name for item in items)
+    counts = Counter(sequence.name for sequence in sequences)
 
-    def renamed(item: Item) -> Item:
-        path = item.files[0].rpartition("/")[0] if item.kind == "frames" else item.files[0]
-        name = short_name(f"{item.name}-{hashlib.sha256(path.encode()).hexdigest()[:6]}")
-        notice(f"{path} is called {name}, because several sequences would be called {item.name}")
-        return replace(item, name=name)
+    def renamed(sequence: SourceSequence) -> SourceSequence:
+        path = sequence.files[0].rpartition("/")[0] if sequence.kind == "frames" else sequence.files[0]
+        name = short_name(f"{sequence.name}-{hashlib.sha256(path.encode()).hexdigest()[:6]}")
+        notice(f"{path} is called {name}, because several sequences would be called {sequence.name}")
+        return replace(sequence, name=name)
 
-    return [renamed(item) if counts[item.name] > 1 and item.files else item for item in items]
+    return [renamed(sequence) if counts[sequence.name] > 1 and sequence.files else sequence for sequence in sequences]
 
 
-def _without_links(items: list[Item], root: Path) -> list[Item]:
+def _without_links(sequences: list[SourceSequence], root: Path) -> list[SourceSequence]:
     """Leaves out recordings that are there already under another name, by a link to their files or folder.
 
     The one for testing is kept, or else the one with more labels, or the one that is no link.
     """
     root = Path(os.path.realpath(root))
-    first = [os.path.realpath(root / item.files[0]) if item.files else item.name for item in items]
-    counts, groups = Counter(first), dict[tuple[str, ...], list[Item]]()
-    for item, place in zip(items, first, strict=True):
-        others = [os.path.realpath(root / file) for file in item.files[1:]] if counts[place] > 1 else []
-        groups.setdefault((place, *others), []).append(item)
+    first = [os.path.realpath(root / sequence.files[0]) if sequence.files else sequence.name for sequence in sequences]
+    counts, groups = Counter(first), dict[tuple[str, ...], list[SourceSequence]]()
+    for sequence, place in zip(sequences, first, strict=True):
+        others = [os.path.realpath(root / file) for file in sequence.files[1:]] if counts[place] > 1 else []
+        groups.setdefault((place, *others), []).append(sequence)
 
-    def worth(item: Item) -> tuple[bool, int, bool]:
-        is_link = any(os.path.realpath(root / file) != str(root / file) for file in item.files[:1])
-        return item.parameters["test_frames"] == "all", sum(map(len, item.truth.values())), not is_link
+    def worth(sequence: SourceSequence) -> tuple[bool, int, bool]:
+        is_link = any(os.path.realpath(root / file) != str(root / file) for file in sequence.files[:1])
+        return sequence.parameters["test_frames"] == "all", sum(map(len, sequence.truth.values())), not is_link
 
     kept = {id(max(group, key=worth)) for group in groups.values()}
-    return [item for item in items if id(item) in kept]
+    return [sequence for sequence in sequences if id(sequence) in kept]
 
 
-def open_item(item: Item, root: Path) -> Footage:
+def open_sequence(sequence: SourceSequence, root: Path) -> Footage:
     """Opens a sequence. `root` is the source's path."""
-    if item.problem:
-        is_incomplete = item.kind == "cityscapes"  # in other sources, a wrong setting may be the cause
-        raise (BadFootage if is_incomplete else InputError)(item.problem)
-    return module_of(item.kind).open_item(item, root)
+    if sequence.problem:
+        is_incomplete = sequence.kind == "cityscapes"  # in other sources, a wrong setting may be the cause
+        raise (BadFootage if is_incomplete else InputError)(sequence.problem)
+    return module_of(sequence.kind).open_sequence(sequence, root)
 
 
 def module_of(kind: str) -> ModuleType:
@@ -193,7 +193,7 @@ def module_name(kind: str) -> str:
     return applications.module_of(kind, "source") or f"pipeline.clips.sources.{kind}"
 
 
-def item_name(path: str) -> str:
+def sequence_name(path: str) -> str:
     """Makes a name for clips from the path of a file or folder."""
     return short_name("".join(c if c.isalnum() or c in "-_." else "_" for c in path.replace("/", "-")).lstrip(".-"))
 

@@ -15,7 +15,7 @@ from pathlib import Path, PurePosixPath
 from statistics import median_low
 
 from pipeline import params
-from pipeline.clips.sources import Footage, Item, image_files, item_name, rate
+from pipeline.clips.sources import Footage, SourceSequence, image_files, rate, sequence_name
 from pipeline.io import palettes
 from pipeline.io.annotations import instance_files
 from pipeline.io.annotations.label_files import LabelImages
@@ -38,30 +38,30 @@ LONGEST_GAP = 2.0
 """In seconds. The camera takes no pictures while the car stands still. After a longer stop, a new clip begins."""
 
 
-def items(source: params.Apolloscape, files: list[str]) -> list[Item]:
+def find_sequences(source: params.Apolloscape, files: list[str]) -> list[SourceSequence]:
     sequences: dict[str, list[re.Match[str]]] = {}
     for match in sorted(filter(None, map(IMAGE.fullmatch, files)), key=lambda match: match[4]):
         sequences.setdefault(f"{match[1]}/{match[2]}", []).append(match)
     palette, all_files = palettes.load("apolloscape").as_attributes(), set(files)
-    return [_item(source, name, sequences[name], all_files, palette) for name in sorted(sequences)]
+    return [_sequence(source, name, sequences[name], all_files, palette) for name in sorted(sequences)]
 
 
-def open_item(item: Item, root: Path) -> Footage:
+def open_sequence(sequence: SourceSequence, root: Path) -> Footage:
     palette, new_ids = (
         palettes.load("apolloscape"),
         {old: id_ for id_, group in enumerate(PUBLISHED_IDS) for old in group},
     )
-    labels = LabelImages(image_files.truth_files(item, root, "label"), palette, new_ids)
+    labels = LabelImages(image_files.truth_files(sequence, root, "label"), palette, new_ids)
     readers: image_files.Readers = {
         "label": labels.read,
         "instance": partial(instance_files.instance_ids, single=SINGLE_OBJECTS),
     }
-    return image_files.footage(item, root, readers)
+    return image_files.footage(sequence, root, readers)
 
 
-def _item(
+def _sequence(
     source: params.Apolloscape, name: str, images: list[re.Match[str]], all_files: set[str], palette: dict[str, object]
-) -> Item:
+) -> SourceSequence:
     truth: dict[str, dict[int, str]] = {"label": {}, "instance": {}}
     for t, image in enumerate(images):
         label = PurePosixPath(image[0].replace("/ColorImage/", "/Label/"))
@@ -79,4 +79,4 @@ def _item(
         "shots": [t for t, gap in enumerate(gaps, start=1) if gap > LONGEST_GAP],
         "palette": palette,
     }
-    return Item(item_name(name), source.kind, tuple(image[0] for image in images), parameters, truth)
+    return SourceSequence(sequence_name(name), source.kind, tuple(image[0] for image in images), parameters, truth)

@@ -12,7 +12,7 @@ from pathlib import Path, PurePosixPath
 from typing import NamedTuple
 
 from pipeline import params
-from pipeline.clips.sources import Footage, Item, image_files, item_name
+from pipeline.clips.sources import Footage, SourceSequence, image_files, sequence_name
 from pipeline.io import palettes
 from pipeline.io.annotations import instance_files
 
@@ -37,14 +37,16 @@ class Image(NamedTuple):
     file: str
 
 
-def items(source: params.Cityscapes, files: list[str]) -> list[Item]:
+def find_sequences(source: params.Cityscapes, files: list[str]) -> list[SourceSequence]:
     truth_files = {PurePosixPath(file).name: file for file in files if "gtFine" in file}
     palette = palettes.load("cityscapes").as_attributes()
-    return [_item(source, snippet, truth_files, palette) for snippet in snippets(files)]
+    return [_sequence(source, snippet, truth_files, palette) for snippet in snippets(files)]
 
 
-def open_item(item: Item, root: Path) -> Footage:
-    return image_files.footage(item, root, {"instance": partial(instance_files.instance_ids, single=SINGLE_OBJECTS)})
+def open_sequence(sequence: SourceSequence, root: Path) -> Footage:
+    return image_files.footage(
+        sequence, root, {"instance": partial(instance_files.instance_ids, single=SINGLE_OBJECTS)}
+    )
 
 
 def snippets(files: list[str]) -> list[list[Image]]:
@@ -58,9 +60,9 @@ def snippets(files: list[str]) -> list[list[Image]]:
     return [[image for _, image in run] for _, run in runs]
 
 
-def _item(
+def _sequence(
     source: params.Cityscapes, snippet: list[Image], truth_files: dict[str, str], palette: dict[str, object]
-) -> Item:
+) -> SourceSequence:
     first, is_demo = snippet[0], snippet[0].part == DEMO
     # A snippet is named after its annotated frame, like the files in gtFine. Demo videos have no annotated frame.
     name = f"{first.sequence}_{first.number + (0 if is_demo else ANNOTATED):06d}"
@@ -73,4 +75,6 @@ def _item(
     if not is_demo and len(snippet) != SNIPPET:
         problem = f"{first.file}: this snippet has {len(snippet)} frames instead of {SNIPPET}: unpack the city again"
     parameters = {"test_frames": 0 if first.part == TRAIN else "all", "frames_per_second": "17/1", "palette": palette}
-    return Item(item_name(name), source.kind, tuple(image.file for image in snippet), parameters, truth, problem)
+    return SourceSequence(
+        sequence_name(name), source.kind, tuple(image.file for image in snippet), parameters, truth, problem
+    )

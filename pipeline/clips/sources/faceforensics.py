@@ -18,7 +18,7 @@ import numpy as np
 
 from pipeline import params
 from pipeline.clips import face_tracking, scene_cuts, splits
-from pipeline.clips.sources import Footage, Item, item_name, videos
+from pipeline.clips.sources import Footage, SourceSequence, sequence_name, videos
 from pipeline.errors import InputError
 from pipeline.progress import notice
 from pipeline.vision.boxes import Box
@@ -32,7 +32,7 @@ PERSON = re.compile(r"[\w-]{11}(?=_\d+(?:_|$))|\d\d(?=__)", re.ASCII)
 """The person in a file name: a YouTube id in FaceForensics, an actor's number in FaceForensics++."""
 
 
-def items(source: params.FaceForensics, files: list[str]) -> list[Item]:
+def find_sequences(source: params.FaceForensics, files: list[str]) -> list[SourceSequence]:
     default: dict[str, splits.TestFrames] = {
         file: "all" if is_for_testing(file, source.test_share) else source.test_frames
         for file in _originals(source, videos.footage_files(source, files))
@@ -46,13 +46,15 @@ def items(source: params.FaceForensics, files: list[str]) -> list[Item]:
         if (path := PurePosixPath(file))
     }
     return [
-        Item(item_name(names[file]), source.kind, (file,), {**videos.parameters(source, file, test_frames), **face})
+        SourceSequence(
+            sequence_name(names[file]), source.kind, (file,), {**videos.parameters(source, file, test_frames), **face}
+        )
         for file, test_frames in splits.test_frames(source, default, files).items()
     ]
 
 
-def open_item(item: Item, root: Path) -> Footage:
-    footage, values = videos.open_item(item, root), item.parameters
+def open_sequence(sequence: SourceSequence, root: Path) -> Footage:
+    footage, values = videos.open_sequence(sequence, root), sequence.parameters
     faces = face_tracking.detect_faces(footage.pictures(), values["face_every"])
     height, width = next(footage.pictures()).shape[:2]
 
@@ -60,22 +62,31 @@ def open_item(item: Item, root: Path) -> Footage:
         track = face_tracking.track_in_clip(faces, frames, values["face_lost"])
         return crop_boxes(track, frames, values["face_follow"], values["face_enlarge"], height, width)
 
-    return _longest_shot(footage, faces, item, height, width) if values.get("one_crop") else replace(footage, crop=crop)
+    return (
+        _longest_shot(footage, faces, sequence, height, width)
+        if values.get("one_crop")
+        else replace(footage, crop=crop)
+    )
 
 
-def _longest_shot(footage: Footage, faces: face_tracking.Faces, item: Item, height: int, width: int) -> Footage:
+def _longest_shot(
+    footage: Footage, faces: face_tracking.Faces, sequence: SourceSequence, height: int, width: int
+) -> Footage:
     """Returns the longest shot that mostly shows a face, with one square around it."""
     shots = scene_cuts.between(footage.shots, footage.num_frames)
     tracks = {shot: face_tracking.main_track({t: found for t, found in faces.items() if t in shot}) for shot in shots}
-    shot = max(shots, key=lambda shot: (2 * len(tracks[shot]) * item.parameters["face_every"] >= len(shot), len(shot)))
+    shot = max(
+        shots, key=lambda shot: (2 * len(tracks[shot]) * sequence.parameters["face_every"] >= len(shot), len(shot))
+    )
     if not tracks[shot]:
-        raise InputError(f"{item.files[0]}: no face was found, but a portrait needs one")
+        raise InputError(f"{sequence.files[0]}: no face was found, but a portrait needs one")
     if len(shots) > 1:
         first, last = (footage.numbers[t] if footage.numbers else t for t in (shot.start, shot[-1]))
         notice(
-            f"{item.files[0]} has {len(shots)} shots; a portrait uses the longest with a face, frames {first} to {last}"
+            f"{sequence.files[0]} has {len(shots)} shots; "
+            f"a portrait uses the longest with a face, frames {first} to {last}"
         )
-    box = crop_boxes(tracks[shot], shot, None, item.parameters["face_enlarge"], height, width)[0]
+    box = crop_boxes(tracks[shot], shot, None, sequence.parameters["face_enlarge"], height, width)[0]
     box = box._replace(width=box.width // 2 * 2, height=box.height // 2 * 2)  # video needs even sizes
     frames, numbers = islice(footage.frames, shot.start, shot.stop), footage.numbers[shot.start : shot.stop]
     only_shot = Footage(frames, len(shot), footage.frames_per_second, numbers=numbers, bars=footage.bars)

@@ -11,7 +11,7 @@ from typing import Any
 from pipeline import params, paths
 from pipeline.clips import published_splits, scene_cuts, splits, trimming
 from pipeline.clips.given_maps import finding
-from pipeline.clips.sources import Footage, Item, image_files, item_name, masks, pairing, rate, shapes
+from pipeline.clips.sources import Footage, SourceSequence, image_files, masks, pairing, rate, sequence_name, shapes
 from pipeline.clips.sources.pairing import stem
 from pipeline.errors import InputError
 from pipeline.io import palettes, patterns, tables
@@ -24,7 +24,7 @@ Groups = dict[str, list[str]]
 """Sequence -> its files."""
 
 
-def items(source: params.Frames, files: list[str]) -> list[Item]:
+def find_sequences(source: params.Frames, files: list[str]) -> list[SourceSequence]:
     """A frame and its label image have the same subfolder, and the same name or number."""
     if source.labels is not None and source.palette is None:
         raise InputError("source.labels is given without source.palette: name the palette of the label ids")
@@ -49,19 +49,21 @@ def items(source: params.Frames, files: list[str]) -> list[Item]:
     }
     own_files = {folder: [*images.get(folder, []), *labels.get(folder, [])] for folder in default}
     made = [
-        _item(source, folder, images.get(folder, []), labels.get(folder, []), {**common, "test_frames": test_frames})
+        _sequence(
+            source, folder, images.get(folder, []), labels.get(folder, []), {**common, "test_frames": test_frames}
+        )
         for folder, test_frames in splits.test_frames(source, default, files, own_files).items()
     ]
-    found = [item for item, _ in made]
+    found = [sequence for sequence, _ in made]
     pairing.say_unpaired([file for _, unpaired in made for file in unpaired])
-    pairing.say_gaps([item.files for item in found], use_numbers=source.use_numbers)
+    pairing.say_gaps([sequence.files for sequence in found], use_numbers=source.use_numbers)
     if source.shapes:
         records = shapes.records(source, files)
-        return [shapes.with_records(item, records, source) for item in found]
+        return [shapes.with_records(sequence, records, source) for sequence in found]
     if not (source.masks and source.labels and source.palette):
         return found
     of_frames = masks_in(paths.raw(source.path), files, source.frames, source.labels)
-    return [_with_masks(item, of_frames, source) for item in found]
+    return [_with_masks(sequence, of_frames, source) for sequence in found]
 
 
 def by_sequence(source: params.Frames, files: list[str]) -> tuple[Groups, Groups]:
@@ -120,29 +122,34 @@ def _outside(files: list[str], inner: str, outer: str) -> list[str]:
     )
 
 
-def open_item(item: Item, root: Path) -> Footage:
-    if "shapes" in item.parameters:
-        footage = shapes.drawn(image_files.footage(replace(item, truth={}), root), item, root)
+def open_sequence(sequence: SourceSequence, root: Path) -> Footage:
+    if "shapes" in sequence.parameters:
+        footage = shapes.drawn(image_files.footage(replace(sequence, truth={}), root), sequence, root)
     else:
-        footage = _with_label_images(item, root)
-    return scene_cuts.with_cuts(trimming.trimmed(footage, item), item)
+        footage = _with_label_images(sequence, root)
+    return scene_cuts.with_cuts(trimming.trimmed(footage, sequence), sequence)
 
 
-def _with_label_images(item: Item, root: Path) -> Footage:
+def _with_label_images(sequence: SourceSequence, root: Path) -> Footage:
     readers: dict[str, Callable[[Path], Any]] = {}
-    background = item.parameters.get("background")
-    if of_first := item.parameters.get("masks"):
-        item = replace(item, truth={"label": item.truth["label"]})
+    background = sequence.parameters.get("background")
+    if of_first := sequence.parameters.get("masks"):
+        sequence = replace(sequence, truth={"label": sequence.truth["label"]})
         of_path = {
             root / first: [(root / file, id_) for file, id_ in all_masks] for first, all_masks in of_first.items()
         }
         readers["label"] = lambda path: masks.read(of_path[path], palettes.VOID if background is None else background)
-    if "packing" in item.parameters:
-        packing, palette = params.Packing(**item.parameters["packing"]), palettes.Palette(**item.parameters["palette"])
-        images = LabelImages(image_files.truth_files(item, root, "label"), palette, known_coding=packing.classes)
+    if "packing" in sequence.parameters:
+        packing, palette = (
+            params.Packing(**sequence.parameters["packing"]),
+            palettes.Palette(**sequence.parameters["palette"]),
+        )
+        images = LabelImages(image_files.truth_files(sequence, root, "label"), palette, known_coding=packing.classes)
         read = lru_cache(maxsize=1)(PackedLabels(images, packing).read)
         readers = {"label": lambda path: read(path)[0], "instance": lambda path: read(path)[1]}
-    footage = replace(image_files.footage(item, root, readers), instances_linked=item.parameters.get("tracked", False))
+    footage = replace(
+        image_files.footage(sequence, root, readers), instances_linked=sequence.parameters.get("tracked", False)
+    )
     if background is not None:  # tools also write label images for the frames that nobody has labelled
         frames = (
             one if one.label is None or (one.label != background).any() else replace(one, label=None)
@@ -158,13 +165,13 @@ def masks_in(root: Path, files: list[str], frames: str, labels: str) -> masks.Ma
     return masks.by_frame(root, files, by_name(without_masks, frames), by_name(files, labels))
 
 
-def _with_masks(item: Item, of_frames: masks.Masks, source: params.Frames) -> Item:
+def _with_masks(sequence: SourceSequence, of_frames: masks.Masks, source: params.Frames) -> SourceSequence:
     """The first mask of a frame stands for its label image.
 
     The ground truth `masks` lists all, so that they count in the key.
     """
-    ids = {tables.comparable(one["name"]): one["id"] for one in item.parameters["palette"]["classes"]}
-    own = {t: of_frames[file] for t, file in enumerate(item.files) if file in of_frames}
+    ids = {tables.comparable(one["name"]): one["id"] for one in sequence.parameters["palette"]["classes"]}
+    own = {t: of_frames[file] for t, file in enumerate(sequence.files) if file in of_frames}
     every = [mask for found in own.values() for mask in found]
     problems = [
         f"{file}: its class {name} is not in the palette {source.palette}: add it there"
@@ -173,22 +180,22 @@ def _with_masks(item: Item, of_frames: masks.Masks, source: params.Frames) -> It
     ]
     if source.labels_cover == "all":
         advice = "if this is intended, set source.labels_cover to some"
-        problems += [f"{file}: has no mask; {advice}" for file in item.files if file not in of_frames]
+        problems += [f"{file}: has no mask; {advice}" for file in sequence.files if file not in of_frames]
     truth = {
         "label": {t: found[0][0] for t, found in own.items()},
         "masks": {n: file for n, (file, _) in enumerate(every)},
     }
     of_first = {found[0][0]: [(file, ids.get(name)) for file, name in found] for found in own.values()}
-    problem = item.problem or next(iter(problems), "")
-    return replace(item, truth=truth, parameters=item.parameters | {"masks": of_first}, problem=problem)
+    problem = sequence.problem or next(iter(problems), "")
+    return replace(sequence, truth=truth, parameters=sequence.parameters | {"masks": of_first}, problem=problem)
 
 
-def _item(
+def _sequence(
     source: params.Frames, folder: str, images: list[str], labels: list[str], parameters: dict[str, Any]
-) -> tuple[Item, list[str]]:
+) -> tuple[SourceSequence, list[str]]:
     """Also returns the files that are left out, because their frame or their label image is missing."""
     # Without subfolders, the sequence is named after the folder of images.
-    name = item_name(folder if folder != "." else PurePosixPath(source.frames).name or Path(source.path).name)
+    name = sequence_name(folder if folder != "." else PurePosixPath(source.frames).name or Path(source.path).name)
     order, pages = in_order(images), list[int]()
     label_of = pairing.partners(order, labels, use_numbers=source.use_numbers)
     problem = _problem(source, folder, order, in_order(labels), label_of)
@@ -209,7 +216,7 @@ def _item(
     }
     truth = {"label": label, "instance": label} if params.has_objects(source) else {"label": label}
     parameters |= {"pages": pages} if pages else {}
-    return Item(name, source.kind, tuple(order), parameters, truth, problem), [] if problem else unpaired
+    return SourceSequence(name, source.kind, tuple(order), parameters, truth, problem), [] if problem else unpaired
 
 
 def _problem(source: params.Frames, folder: str, images: list[str], labels: list[str], label_of: dict[str, str]) -> str:

@@ -11,7 +11,7 @@ from jaxtyping import UInt8
 
 from pipeline import paths
 from pipeline.clips import raw_files
-from pipeline.clips.sources import Footage, Item, SourceFrame, first_frames
+from pipeline.clips.sources import Footage, SourceFrame, SourceSequence, first_frames
 from pipeline.errors import BadFootage, InputError
 from pipeline.io import folders
 from pipeline.io.annotations import keypoint_files, label_files
@@ -30,8 +30,8 @@ def parameters(
     palette: dict[str, Any] | None,
     gaps: Sequence[int] = (),
 ) -> dict[str, Any]:
-    """Returns the parameters that only some items have.
-    `folder`: path of the source; `files`: in order; `truth`: as in Item.
+    """Returns the parameters that only some sequences have.
+    `folder`: path of the source; `files`: in order; `truth`: as in SourceSequence.
 
     shots        the first frame of each recording, except the first recording, and the frames in `gaps`
     conversion   how files are converted that an earlier release stored wrongly, e.g. images upside down
@@ -62,40 +62,42 @@ def with_pages(folder: str, files: list[str]) -> tuple[list[str], list[int]]:
     return [file for file, _ in found], [page for _, page in found]
 
 
-def footage(item: Item, root: Path, readers: Readers | None = None) -> Footage:
+def footage(sequence: SourceSequence, root: Path, readers: Readers | None = None) -> Footage:
     """Opens a sequence of images.
 
     By default, the ground truth is in the formats of label_files.py and keypoint_files.py.
     """
-    palette = Palette(**item.parameters["palette"]) if item.parameters["palette"] else None
+    palette = Palette(**sequence.parameters["palette"]) if sequence.parameters["palette"] else None
     default: Readers = {
         "landmarks": keypoint_files.read_landmarks,
-        "keypoints": keypoint_files.OpenPoseFiles(truth_files(item, root, "keypoints"), root / item.files[0]).read,
-        "iuv": keypoint_files.DensePoseImages(truth_files(item, root, "iuv")).read,
-        **({"label": label_files.LabelImages(truth_files(item, root, "label"), palette).read} if palette else {}),
+        "keypoints": keypoint_files.OpenPoseFiles(
+            truth_files(sequence, root, "keypoints"), root / sequence.files[0]
+        ).read,
+        "iuv": keypoint_files.DensePoseImages(truth_files(sequence, root, "iuv")).read,
+        **({"label": label_files.LabelImages(truth_files(sequence, root, "label"), palette).read} if palette else {}),
     }
     whole = Footage(
-        frames=_frames(item, root, {**default, **(readers or {})}),
-        num_frames=len(item.files),
-        frames_per_second=item.parameters["frames_per_second"],
-        truth=frozenset(name for name, files in item.truth.items() if files),
+        frames=_frames(sequence, root, {**default, **(readers or {})}),
+        num_frames=len(sequence.files),
+        frames_per_second=sequence.parameters["frames_per_second"],
+        truth=frozenset(name for name, files in sequence.truth.items() if files),
         palette=palette,
-        shots=tuple(item.parameters.get("shots", ())),
-        pictures=lambda: sequence(root, item.files, item.parameters.get("pages", ())),
+        shots=tuple(sequence.parameters.get("shots", ())),
+        pictures=lambda: read_images(root, sequence.files, sequence.parameters.get("pages", ())),
     )
-    return first_frames(whole, item.max_frames)
+    return first_frames(whole, sequence.max_frames)
 
 
-def truth_files(item: Item, root: Path, name: str) -> list[Path]:
+def truth_files(sequence: SourceSequence, root: Path, name: str) -> list[Path]:
     """Returns the files with one kind of ground truth. `name`: a field of SourceFrame."""
-    return [root / file for file in item.truth.get(name, {}).values()]
+    return [root / file for file in sequence.truth.get(name, {}).values()]
 
 
-def _frames(item: Item, root: Path, readers: Readers) -> Iterator[SourceFrame]:
-    for t, rgb in enumerate(sequence(root, item.files, item.parameters.get("pages", ()))):
-        read = {name: readers[name](root / files[t]) for name, files in item.truth.items() if t in files}
+def _frames(sequence: SourceSequence, root: Path, readers: Readers) -> Iterator[SourceFrame]:
+    for t, rgb in enumerate(read_images(root, sequence.files, sequence.parameters.get("pages", ()))):
+        read = {name: readers[name](root / files[t]) for name, files in sequence.truth.items() if t in files}
         for name in {"label", "instance", "iuv"} & read.keys():
-            read[name] = _as_large_as(rgb, read[name], root / item.truth[name][t])
+            read[name] = _as_large_as(rgb, read[name], root / sequence.truth[name][t])
         if "instance" in read and "label" in read:
             read["instance"] = np.where(read["label"] == VOID, 0, read["instance"]).astype(np.uint16)
         else:
@@ -124,7 +126,7 @@ def _have_same_shape(a: tuple[int, ...], b: tuple[int, ...]) -> bool:
     return a == b or abs(a[0] * b[1] - a[1] * b[0]) < max(a[0], b[0])
 
 
-def sequence(root: Path, files: Sequence[str], pages: Sequence[int] = ()) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
+def read_images(root: Path, files: Sequence[str], pages: Sequence[int] = ()) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
     """Yields RGB frames. Raises InputError if they differ in size. `pages`: as for `read_frames`."""
     first = None
     for file, rgb in zip(files, read_frames([root / file for file in files], pages), strict=True):

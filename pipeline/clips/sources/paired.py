@@ -16,7 +16,7 @@ from pathlib import Path, PurePosixPath
 from typing import Any
 
 from pipeline import params, paths
-from pipeline.clips.sources import Footage, Item, image_files, item_name, pairing, rate
+from pipeline.clips.sources import Footage, SourceSequence, image_files, pairing, rate, sequence_name
 from pipeline.errors import InputError
 from pipeline.io import palettes, tables
 from pipeline.io.annotations.instance_files import NO_OBJECT, InstanceImages, background_of
@@ -37,13 +37,18 @@ SETTINGS = "vid2vid.yaml"
 """A file beside the folders, with the settings that read an exported data set as it was."""
 
 
-def items(source: params.Paired, files: list[str]) -> list[Item]:
-    found = [item for split in ("train", "test") for part in FRAMES for item in _items(source, files, split, part)]
+def find_sequences(source: params.Paired, files: list[str]) -> list[SourceSequence]:
+    found = [
+        sequence
+        for split in ("train", "test")
+        for part in FRAMES
+        for sequence in _sequences(source, files, split, part)
+    ]
     if not found:
         raise InputError(
             f"source.path: there is no train_B, test_B, train_img or test_img with images in {source.path}"
         )
-    pairing.say_gaps([item.files for item in found], use_numbers=source.use_numbers)
+    pairing.say_gaps([sequence.files for sequence in found], use_numbers=source.use_numbers)
     if source.no_instance == NO_OBJECT and no_instance(found, paths.raw(source.path)) == 0:
         notice(
             "Most pixels of the instance images are 0, and are taken for one object, "
@@ -52,20 +57,25 @@ def items(source: params.Paired, files: list[str]) -> list[Item]:
     return found
 
 
-def no_instance(found: list[Item], root: Path) -> int:
+def no_instance(found: list[SourceSequence], root: Path) -> int:
     """Returns the value that the instance images have where there is no object."""
-    return background_of([file for item in found for file in image_files.truth_files(item, root, "instance")[:1]])
-
-
-def open_item(item: Item, root: Path) -> Footage:
-    linked, background = item.parameters.get("instances_linked", False), item.parameters.get("no_instance", NO_OBJECT)
-    instances = InstanceImages(
-        image_files.truth_files(item, root, "instance"), zero_is_object=background != 0, exact=linked
+    return background_of(
+        [file for sequence in found for file in image_files.truth_files(sequence, root, "instance")[:1]]
     )
-    return replace(image_files.footage(item, root, {"instance": instances.read}), instances_linked=linked)
 
 
-def _items(source: params.Paired, files: list[str], split: str, part: str) -> list[Item]:
+def open_sequence(sequence: SourceSequence, root: Path) -> Footage:
+    linked, background = (
+        sequence.parameters.get("instances_linked", False),
+        sequence.parameters.get("no_instance", NO_OBJECT),
+    )
+    instances = InstanceImages(
+        image_files.truth_files(sequence, root, "instance"), zero_is_object=background != 0, exact=linked
+    )
+    return replace(image_files.footage(sequence, root, {"instance": instances.read}), instances_linked=linked)
+
+
+def _sequences(source: params.Paired, files: list[str], split: str, part: str) -> list[SourceSequence]:
     """Finds the sequences in one folder of frames. `part` is its name without the split: a key of FRAMES."""
     frames = by_folder(files, f"{split}_{part}")
     palette = palettes.load(source.palette).as_attributes() if part == "B" and source.palette else None
@@ -97,11 +107,11 @@ def _items(source: params.Paired, files: list[str], split: str, part: str) -> li
             unpaired += sorted({*frames.get(sequence, [])}.union(*groups.values()).difference(images, *used.values()))
             groups = used
         numbered = {TRUTH[folder]: dict(enumerate(group)) for folder, group in groups.items()}
-        name = item_name(split if sequence == "." else f"{split}-{sequence}")
+        name = sequence_name(split if sequence == "." else f"{split}-{sequence}")
         parameters = common | image_files.parameters(
             source.path, images, numbered, palette, gaps(images) if source.use_numbers else ()
         )
-        result.append(Item(name, source.kind, tuple(images), parameters, numbered, problem))
+        result.append(SourceSequence(name, source.kind, tuple(images), parameters, numbered, problem))
     pairing.say_unpaired(unpaired)
     return result
 

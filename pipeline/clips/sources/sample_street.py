@@ -3,38 +3,38 @@
 from pathlib import Path
 
 from pipeline import params, sample_world
-from pipeline.clips.sources import Footage, Item, SourceFrame, first_frames
+from pipeline.clips.sources import Footage, SourceFrame, SourceSequence, first_frames
 from pipeline.io import palettes
 
 KINDS = ("train", "test", "long")
 """Names of clips begin with their kind. There is at most one long clip, also for testing."""
 
 
-def items(source: params.SampleStreet, files: list[str]) -> list[Item]:
+def find_sequences(source: params.SampleStreet, files: list[str]) -> list[SourceSequence]:
     """Each clip has its own random seed, so changing the number of clips does not change the others."""
     return [
-        *(_item(source, "train", n, source.train_frames) for n in range(source.train_clips)),
-        *(_item(source, "test", n, source.test_frames) for n in range(source.test_clips)),
-        *([_item(source, "long", 0, source.long_frames)] if source.long_frames else []),
+        *(_sequence(source, "train", n, source.train_frames) for n in range(source.train_clips)),
+        *(_sequence(source, "test", n, source.test_frames) for n in range(source.test_clips)),
+        *([_sequence(source, "long", 0, source.long_frames)] if source.long_frames else []),
     ]
 
 
-def open_item(item: Item, root: Path) -> Footage:
-    rendered = sample_world.render(**item.parameters["render"])
+def open_sequence(sequence: SourceSequence, root: Path) -> Footage:
+    rendered = sample_world.render(**sequence.parameters["render"])
     whole = Footage(
         frames=(
             SourceFrame(frame.rgb, frame.label, frame.instance, frame.optical_flow, frame.visible) for frame in rendered
         ),
-        num_frames=item.parameters["render"]["num_frames"],
-        frames_per_second=item.parameters["frames_per_second"],
+        num_frames=sequence.parameters["render"]["num_frames"],
+        frames_per_second=sequence.parameters["frames_per_second"],
         truth=frozenset({"label", "instance", "optical_flow"}),
-        palette=palettes.Palette(**item.parameters["palette"]),
+        palette=palettes.Palette(**sequence.parameters["palette"]),
         instances_linked=True,
     )
-    return first_frames(whole, item.max_frames)
+    return first_frames(whole, sequence.max_frames)
 
 
-def _item(source: params.SampleStreet, kind: str, number: int, num_frames: int) -> Item:
+def _sequence(source: params.SampleStreet, kind: str, number: int, num_frames: int) -> SourceSequence:
     # A different seed for each source seed, kind and number.
     seed = (4 * source.seed + KINDS.index(kind)) * 100_000 + number
     cities = source.city if isinstance(source.city, list) else [source.city]
@@ -45,4 +45,4 @@ def _item(source: params.SampleStreet, kind: str, number: int, num_frames: int) 
         "palette": palettes.load("sample_street").as_attributes(),
         "render": {**size, "city": cities[number % len(cities)], "seed": seed, "num_frames": num_frames},
     }
-    return Item(f"{kind}-{number:04d}", source.kind, (), parameters)
+    return SourceSequence(f"{kind}-{number:04d}", source.kind, (), parameters)

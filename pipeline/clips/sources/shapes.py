@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path, PurePosixPath
 
 from pipeline import params, paths
-from pipeline.clips.sources import Footage, Item, SourceFrame, pairing
+from pipeline.clips.sources import Footage, SourceFrame, SourceSequence, pairing
 from pipeline.errors import InputError
 from pipeline.io import tables
 from pipeline.io.annotations import shape_files
@@ -15,7 +15,7 @@ from pipeline.progress import notice
 
 
 @dataclass(frozen=True)
-class Record:
+class ShapeLocation:
     """Where the shapes of a frame are."""
 
     file: str
@@ -23,7 +23,7 @@ class Record:
     """The name of the frame in a COCO file."""
     confidence_and_track: bool = False
 
-    def read(self, root: Path) -> list[shape_files.Shape]:
+    def read(self, root: Path) -> list[shape_files.AnnotatedShape]:
         if not self.image:
             return shape_files.read_yolo(root / self.file, confidence_and_track=self.confidence_and_track)
         coco = shape_files.read_coco(root / self.file)
@@ -33,7 +33,7 @@ class Record:
         return bool(self.read(root) if self.image else (root / self.file).stat().st_size > len("\r\n"))
 
 
-def records(source: params.Frames, files: list[str]) -> dict[str, Record]:
+def records(source: params.Frames, files: list[str]) -> dict[str, ShapeLocation]:
     """Returns the record of each frame that has one."""
     frames = by_folder(files, source.frames)
     if source.shapes == "coco":
@@ -43,21 +43,23 @@ def records(source: params.Frames, files: list[str]) -> dict[str, Record]:
         return in_coco_files(paths.raw(source.path), inside, [frame for group in frames.values() for frame in group])
     texts = by_folder(files, str(source.labels), (".txt",))
     pairs = (pairing.partners(group, texts.get(folder, []), use_numbers=False) for folder, group in frames.items())
-    return {frame: Record(text, "", source.confidence_and_track) for found in pairs for frame, text in found.items()}
+    return {
+        frame: ShapeLocation(text, "", source.confidence_and_track) for found in pairs for frame, text in found.items()
+    }
 
 
-def in_coco_files(root: Path, json_files: list[str], frames: list[str]) -> dict[str, Record]:
+def in_coco_files(root: Path, json_files: list[str], frames: list[str]) -> dict[str, ShapeLocation]:
     """Raises InputError if two files have other labels for a frame, unless only one is named `instances`."""
     by_ending: dict[tuple[str, ...], list[str]] = {}
     for frame in frames:
         parts = _parts(frame)
         for start in range(len(parts)):
             by_ending.setdefault(parts[start:], []).append(frame)
-    found: dict[str, Record] = {}
+    found: dict[str, ShapeLocation] = {}
     for file in sorted(json_files, key=lambda file: "instances" not in file):
         coco = shape_files.read_coco(root / file)
         for frame, image in _frames_of(file, [*coco.shapes] if coco else [], by_ending).items():
-            record = Record(file, image)
+            record = ShapeLocation(file, image)
             first = found.setdefault(frame, record)
             is_of_same_kind = ("instances" in first.file) == ("instances" in file)
             if first != record and is_of_same_kind and first.read(root) != record.read(root):
@@ -101,8 +103,8 @@ def _parts(path: str) -> tuple[str, ...]:
     return tuple(tables.comparable(path).split("/"))
 
 
-def with_records(item: Item, found: dict[str, Record], source: params.Frames) -> Item:
-    own = {t: found[file] for t, file in enumerate(item.files) if file in found}
+def with_records(sequence: SourceSequence, found: dict[str, ShapeLocation], source: params.Frames) -> SourceSequence:
+    own = {t: found[file] for t, file in enumerate(sequence.files) if file in found}
     about = {
         "images": [record.image for record in own.values()],
         "cover": source.labels_cover,
@@ -112,27 +114,28 @@ def with_records(item: Item, found: dict[str, Record], source: params.Frames) ->
         about["confidence_and_track"] = True
     elif source.shapes == "yolo":
         _warn_of_tracks(paths.raw(source.path), [*own.values()])
-    problem = item.problem
+    problem = sequence.problem
     if not own and source.labels_cover == "all":
         problem = (
-            f"{item.name}: no frame has labels in {source.labels}; if this is intended, set source.labels_cover to some"
+            f"{sequence.name}: no frame has labels in {source.labels}; "
+            "if this is intended, set source.labels_cover to some"
         )
     truth = {name: {t: record.file for t, record in own.items()} for name in ("label", "instance")}
-    return replace(item, truth=truth, parameters=item.parameters | {"shapes": about}, problem=problem)
+    return replace(sequence, truth=truth, parameters=sequence.parameters | {"shapes": about}, problem=problem)
 
 
-def _warn_of_tracks(root: Path, own: list[Record]) -> None:
+def _warn_of_tracks(root: Path, own: list[ShapeLocation]) -> None:
     with suppress(InputError):  # the stage reports a file that is missing or damaged
         if shape_files.have_confidence_and_track(root / record.file for record in own):
             notice(f"warning: {root}: track ids seem to be read as corners: see source.confidence_and_track")
 
 
-def drawn(footage: Footage, item: Item, root: Path) -> Footage:
+def drawn(footage: Footage, sequence: SourceSequence, root: Path) -> Footage:
     """Adds the labels to the frames. If the labels cover all frames, one without shapes shows only the background."""
-    about = item.parameters["shapes"]
+    about = sequence.parameters["shapes"]
     own = {
-        t: Record(file, image, "confidence_and_track" in about)
-        for (t, file), image in zip(item.truth["label"].items(), about["images"], strict=True)
+        t: ShapeLocation(file, image, "confidence_and_track" in about)
+        for (t, file), image in zip(sequence.truth["label"].items(), about["images"], strict=True)
     }
     ids = ObjectIds() if about["tracked"] else None
 
@@ -143,7 +146,7 @@ def drawn(footage: Footage, item: Item, root: Path) -> Footage:
             return frame
         height, width = frame.rgb.shape[:2]
         where = root / own[t].file if t in own else root
-        background = item.parameters.get("background", 0)
+        background = sequence.parameters.get("background", 0)
         label, instance = shape_files.draw(
             shapes, (width, height), palette=footage.palette, background=background, ids=ids, where=where
         )

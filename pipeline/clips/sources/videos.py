@@ -16,7 +16,7 @@ from pipeline import params, paths
 from pipeline.clips import control_videos, raw_files, scene_cuts, splits, trimming
 from pipeline.clips.fit import covering_size
 from pipeline.clips.previews import Previews
-from pipeline.clips.sources import Footage, Item, SourceFrame, first_frames, item_name
+from pipeline.clips.sources import Footage, SourceFrame, SourceSequence, first_frames, sequence_name
 from pipeline.clips.trimming import Trim
 from pipeline.errors import BadFootage, InputError, some_names
 from pipeline.io import folders, patterns, video, video_tables
@@ -28,7 +28,7 @@ FASTEST = 31
 """Frames per second. Of faster videos, every second or third frame is enough."""
 
 
-def items(source: params.Videos, files: list[str]) -> list[Item]:
+def find_sequences(source: params.Videos, files: list[str]) -> list[SourceSequence]:
     found = footage_files(source, files)
     for name in source.test_videos:
         if not any(PurePosixPath(file).is_relative_to(name) for file in found):
@@ -48,8 +48,8 @@ def items(source: params.Videos, files: list[str]) -> list[Item]:
     )
     hashed = {"mask": dict(enumerate(file for file in files if file.startswith("/mask/")))} if source.mask else {}
     return [
-        Item(
-            item_name(PurePosixPath(file).with_suffix("").as_posix()),
+        SourceSequence(
+            sequence_name(PurePosixPath(file).with_suffix("").as_posix()),
             source.kind,
             (file,),
             parameters(source, file, test_frames) | own,
@@ -60,10 +60,10 @@ def items(source: params.Videos, files: list[str]) -> list[Item]:
     ]
 
 
-def open_item(item: Item, root: Path) -> Footage:
-    path, frames_per_second = root / item.files[0], item.parameters["frames_per_second"]
+def open_sequence(sequence: SourceSequence, root: Path) -> Footage:
+    path, frames_per_second = root / sequence.files[0], sequence.parameters["frames_per_second"]
     properties = video.properties(path, frames_per_second)
-    accurate = item.parameters.get("accurate_colours", False)
+    accurate = sequence.parameters.get("accurate_colours", False)
     pictures = partial(video.frames, path, frames_per_second, accurate=accurate)
     whole = Footage(
         (SourceFrame(rgb) for rgb in pictures()),
@@ -72,32 +72,37 @@ def open_item(item: Item, root: Path) -> Footage:
         pictures=pictures,
         pictures_at=partial(video.frames_at, path, frames_per_second, accurate=accurate),
     )
-    whole = first_frames(whole, item.max_frames)
-    if "single_pass" in item.parameters:
-        return _in_single_pass(whole, item, properties, pictures)
-    return scene_cuts.with_cuts(_usable(whole, item, properties), item)
+    whole = first_frames(whole, sequence.max_frames)
+    if "single_pass" in sequence.parameters:
+        return _in_single_pass(whole, sequence, properties, pictures)
+    return scene_cuts.with_cuts(_usable(whole, sequence, properties), sequence)
 
 
-def _usable(whole: Footage, item: Item, properties: video.VideoProperties, trim: Trim | None = None) -> Footage:
-    footage = trimming.without_gaps(trimming.trimmed(whole, item, trim), item, properties.in_gaps)
-    return trimming.within(footage, item.parameters.get("frame_range"))
+def _usable(
+    whole: Footage, sequence: SourceSequence, properties: video.VideoProperties, trim: Trim | None = None
+) -> Footage:
+    footage = trimming.without_gaps(trimming.trimmed(whole, sequence, trim), sequence, properties.in_gaps)
+    return trimming.within(footage, sequence.parameters.get("frame_range"))
 
 
 def _in_single_pass(
-    whole: Footage, item: Item, properties: video.VideoProperties, decode: Callable[..., Iterator[Picture]]
+    whole: Footage,
+    sequence: SourceSequence,
+    properties: video.VideoProperties,
+    decode: Callable[..., Iterator[Picture]],
 ) -> Footage:
     """`decode` takes the keyword arguments of `video.frames`."""
     title = "finding bars and fades" if whole.num_frames > scene_cuts.LONG else ""
     with TemporaryFile() as file:
         previews = Previews(file, properties.width, properties.height)
         trim = trimming.find(
-            track(islice(decode(accurate=False), item.max_frames), title, whole.num_frames), previews.add
+            track(islice(decode(accurate=False), sequence.max_frames), title, whole.num_frames), previews.add
         )
-        trim.say_which_bars_stay(item.name)
-        footage = _usable(whole, item, properties, trim)
+        trim.say_which_bars_stay(sequence.name)
+        footage = _usable(whole, sequence, properties, trim)
         numbers = footage.numbers or range(footage.num_frames)
-        box = trim.picture if "cut_bars" in item.parameters else trim.whole
-        footage = scene_cuts.with_cuts(footage, item, previews.read(numbers, box))
+        box = trim.picture if "cut_bars" in sequence.parameters else trim.whole
+        footage = scene_cuts.with_cuts(footage, sequence, previews.read(numbers, box))
 
     def covering(width: int, height: int) -> Iterator[SourceFrame]:
         size = covering_size(box, width, height)
@@ -157,7 +162,7 @@ def footage_files(source: params.VideoFiles, files: list[str]) -> list[str]:
 
 
 def parameters(source: params.VideoFiles, file: str, test_frames: splits.TestFrames) -> dict[str, object]:
-    """Returns the parameters of an Item.
+    """Returns the parameters of a SourceSequence.
 
     Only the key of the results needs `conversion`, which says what the first release read wrongly.
     That release had no `single_pass`.

@@ -10,7 +10,7 @@ from pathlib import Path
 from pipeline import paths
 from pipeline.dataset.export import diffusion, exact, flat_controls, nvidia
 from pipeline.dataset.export.clips import Export, clips_of
-from pipeline.dataset.finished import Finished, Version
+from pipeline.dataset.finished import DatasetVersion, Finished
 from pipeline.dataset.page_address import about_page
 from pipeline.errors import InputError, some_names
 from pipeline.io import outputs
@@ -42,7 +42,7 @@ def run(
         finished, workers = Finished(paths.DATA / dataset), all_params.machine.workers
         finished.warn_if_other_version()
     outputs.require_new_folder("FOLDER", folder)
-    version = Version(finished.folder)
+    version = DatasetVersion(finished.folder)
     clips = [
         replace(clip, skeleton=skeleton or clip.usual_skeleton, for_diffusion=trainer == "diffusion")
         for clip in clips_of(finished, whole=not trainer)

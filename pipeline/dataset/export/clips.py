@@ -14,7 +14,7 @@ import numpy as np
 
 from pipeline import applications, params, paths, visualize
 from pipeline.conditions.condition import FileFormat
-from pipeline.conditions.extra import Extra
+from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.conditions.maps import Maps
 from pipeline.dataset.export import dwpose
 from pipeline.dataset.finished import SPLITS, Finished
@@ -37,7 +37,7 @@ FRAMES = FileFormat("B", ".png", visualize.save)
 
 
 @dataclass(frozen=True)
-class Clip:
+class ExportClip:
     row: dict[Any, Any]
     """Of the table of its split."""
     times: range
@@ -72,9 +72,9 @@ class Clip:
         return [kind.stage for kind in self.maps.kind if kind.title]
 
     @property
-    def extra_maps(self) -> dict[str, Extra]:
+    def extra_maps(self) -> dict[str, ExtraMapCondition]:
         """By their names, with the range of their control videos."""
-        kinds = {one.name: one for one in self.maps.kind if isinstance(one, Extra)}
+        kinds = {one.name: one for one in self.maps.kind if isinstance(one, ExtraMapCondition)}
         if not self.for_diffusion:
             return kinds
         return {name: one.stretched(self.maps.folders[name] / f"{name}.zip") for name, one in kinds.items()}
@@ -140,12 +140,12 @@ class Clip:
         return (np.pad(rgb, ((0, 0), (margin, margin), (0, 0))) for rgb in self.read("rgb"))
 
 
-def settings_of(file: arrays.Clip) -> dict[str, Any]:
+def settings_of(file: arrays.ArrayFile) -> dict[str, Any]:
     """Returns the section of params.yaml that the file was made with, without settings that have their default."""
     return file.attributes.get("parameters", {}).get("p", {})
 
 
-def clips_of(finished: Finished, *, whole: bool) -> list[Clip]:
+def clips_of(finished: Finished, *, whole: bool) -> list[ExportClip]:
     """Raises InputError if a map is missing or out of date.
 
     `whole`: also take the frames that show no face or person.
@@ -160,7 +160,9 @@ def clips_of(finished: Finished, *, whole: bool) -> list[Clip]:
             row |= {"start": 0, "num_frames": finished.stored_clips[name]["num_frames"]}
         maps = Maps(**finished.maps).of(name)
         clips.append(
-            Clip(row, range(row["start"], row["start"] + row["num_frames"]), finished.folder / "clips" / name, maps)
+            ExportClip(
+                row, range(row["start"], row["start"] + row["num_frames"]), finished.folder / "clips" / name, maps
+            )
         )
     return clips
 
@@ -168,14 +170,14 @@ def clips_of(finished: Finished, *, whole: bool) -> list[Clip]:
 @dataclass(frozen=True)
 class Export:
     dataset: str
-    clips: list[Clip]
+    clips: list[ExportClip]
     out: Path
     """The folder to write to."""
     folder: Path
     """Its name when it is complete."""
     workers: int | None
 
-    def for_each(self, write: Callable[[Clip], T]) -> list[T]:
+    def for_each(self, write: Callable[[ExportClip], T]) -> list[T]:
         threads = ThreadPoolExecutor(self.workers or os.cpu_count())
         try:
             return list(track(threads.map(write, self.clips), "writing clips", len(self.clips)))
@@ -193,7 +195,7 @@ class Export:
 
     def colour_warnings(self) -> Iterator[str]:
         """Yields a line if stored videos are copied whose colours older readers get wrong."""
-        stored = next(filter(None, map(Clip.video_to_copy, self.clips)), None)  # all were written in the same way
+        stored = next(filter(None, map(ExportClip.video_to_copy, self.clips)), None)  # all were written in the same way
         if stored is None or stored.is_portable():
             return
         kind = arrays.reading(self.clips[0].folder / "frames.zip").attributes["source_kind"]

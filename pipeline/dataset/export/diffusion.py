@@ -10,7 +10,7 @@ from itertools import compress
 from pathlib import Path
 
 from pipeline.clips import repeats
-from pipeline.dataset.export.clips import Clip, Export, settings_of
+from pipeline.dataset.export.clips import Export, ExportClip, settings_of
 from pipeline.errors import some_names
 from pipeline.io import arrays
 
@@ -51,7 +51,7 @@ def write(export: Export, control: str | None) -> list[str]:
     ]
 
 
-def _write_clip(out: Path, control: str, clip: Clip) -> tuple[dict[str, str], bool]:
+def _write_clip(out: Path, control: str, clip: ExportClip) -> tuple[dict[str, str], bool]:
     """Returns its row, and whether it is frozen.
 
     `videofolder` replaces a column X by the video in X_file_name, but only if X comes first.
@@ -65,7 +65,7 @@ def _write_clip(out: Path, control: str, clip: Clip) -> tuple[dict[str, str], bo
     return row, _is_frozen(clip)
 
 
-def _is_frozen(clip: Clip) -> bool:
+def _is_frozen(clip: ExportClip) -> bool:
     if "max_repeated" in settings_of(arrays.reading(clip.folder / "frames.zip")):  # the stage has looked at it
         return False
     shown = repeats.Repeats()

@@ -9,8 +9,8 @@ from ruamel.yaml import YAML
 
 from pipeline import params
 from pipeline.clips.sources import paired
-from pipeline.conditions.extra import Extra
-from pipeline.dataset.export.clips import Clip, Export
+from pipeline.conditions.extra import ExtraMapCondition
+from pipeline.dataset.export.clips import Export, ExportClip
 from pipeline.io import manifest, palettes
 from pipeline.io.video import lossless
 
@@ -37,18 +37,18 @@ def write(export: Export, entry: params.Entry, *, videos: bool) -> list[str]:
     ]
 
 
-def _has_only_people(clip: Clip) -> bool:
+def _has_only_people(clip: ExportClip) -> bool:
     """NVIDIA's layout has the frames of faces and poses in `img`, and those of labels in `B`."""
     names = clip.views().keys()
     return "label" not in names and not names.isdisjoint({"landmarks", "keypoints", "iuv"})
 
 
-def _write_images(out: Path, clip: Clip) -> dict[str, str]:
+def _write_images(out: Path, clip: ExportClip) -> dict[str, str]:
     frames = clip.write_files(out, "rgb", part="img" if _has_only_people(clip) else "B")
     return {"frames": frames, **{name: clip.write_files(out, name) for name in clip.views() if name != "rgb"}}
 
 
-def _write_videos(out: Path, clip: Clip) -> dict[str, str]:
+def _write_videos(out: Path, clip: ExportClip) -> dict[str, str]:
     files = clip.write_videos(out, clip.read("rgb"))
     for name in (name for name in clip.views() if name in ("label", "instance")):  # several classes can have one colour
         folder = f"{name}_ids"
@@ -58,7 +58,7 @@ def _write_videos(out: Path, clip: Clip) -> dict[str, str]:
     return files
 
 
-def _settings(entry: params.Entry, clip: Clip) -> dict[str, dict[str, Any]]:
+def _settings(entry: params.Entry, clip: ExportClip) -> dict[str, dict[str, Any]]:
     """Returns what the entry `paired` of the catalog must change to read the images back.
 
     Edges are found again in the frames.
@@ -83,7 +83,7 @@ def _settings(entry: params.Entry, clip: Clip) -> dict[str, dict[str, Any]]:
         **{stage: stored[stage] for stage in ("edges", "pose") if stage in files},
     }
     for one in clip.maps.kind:
-        if isinstance(one, Extra):
+        if isinstance(one, ExtraMapCondition):
             use = {"input": one.input, "range": [one.low, one.high], "inverse": one.inverse}
             if one.reverse:
                 use["meaning"] = "relative_distance"

@@ -6,8 +6,8 @@ import numpy as np
 
 from pipeline import params
 from pipeline.conditions.condition import Condition
-from pipeline.conditions.extra import Extra
-from pipeline.dataset.export.clips import Clip
+from pipeline.conditions.extra import ExtraMapCondition
+from pipeline.dataset.export.clips import ExportClip
 from pipeline.errors import some_names
 from pipeline.io.images.pixels import Picture
 
@@ -25,10 +25,10 @@ def is_nearly_one_level(pictures: Sequence[Picture], share: float = FLAT_DEPTH) 
 
 def is_flat(kind: Condition, pictures: Sequence[Picture]) -> bool:
     """Returns whether these pictures of a map show almost nothing."""
-    return is_nearly_one_level(pictures, FLAT_DEPTH if isinstance(kind, Extra) and _is_depth(kind) else 1.0)
+    return is_nearly_one_level(pictures, FLAT_DEPTH if isinstance(kind, ExtraMapCondition) and _is_depth(kind) else 1.0)
 
 
-def warnings(clips: Sequence[Clip]) -> Iterator[str]:
+def warnings(clips: Sequence[ExportClip]) -> Iterator[str]:
     """Yields a line for each extra map and cause. Looks at three frames of each clip."""
     flat: dict[tuple[str, str], list[str]] = {}
     for clip in clips:
@@ -41,11 +41,11 @@ def warnings(clips: Sequence[Clip]) -> Iterator[str]:
         yield f"warning: the {name} control is nearly one level in {some_names(names)}: {remedy}."
 
 
-def _is_depth(kind: Extra) -> bool:
+def _is_depth(kind: ExtraMapCondition) -> bool:
     return kind.name in params.DEPTH_MAPS or kind.inverse or kind.reverse
 
 
-def _remedy(kind: Extra, values: np.ndarray, clip: Clip) -> str:
+def _remedy(kind: ExtraMapCondition, values: np.ndarray, clip: ExportClip) -> str:
     setting = f"extra_maps.{kind.name}"
     known = values > 0 if kind.inverse else np.isfinite(values)
     if known.mean() < 0.5:

@@ -6,7 +6,7 @@ from math import ceil
 
 import numpy as np
 
-from pipeline.dataset.export.clips import Clip, Export
+from pipeline.dataset.export.clips import Export, ExportClip
 from pipeline.errors import InputError, some_names
 from pipeline.frame_lists import runs
 from pipeline.io import palettes
@@ -76,7 +76,7 @@ def _labels(export: Export) -> Mode:
     assert palette
     free = palette.num_labels
 
-    def write_clip(clip: Clip) -> None:
+    def write_clip(clip: ExportClip) -> None:
         clip.write_files(export.out, "rgb", clip.with_background())
         clip.write_files(export.out, "label", (np.minimum(label, free) for label in clip.read("label")))
         if has_instances:
@@ -93,7 +93,7 @@ def _labels(export: Export) -> Mode:
 def _pictures(export: Export, control: str) -> Mode:
     """The loader fails on grey pictures."""
 
-    def write_clip(clip: Clip) -> None:
+    def write_clip(clip: ExportClip) -> None:
         clip.write_files(export.out, "rgb", clip.with_background())
         clip.write_files(export.out, "rgb", clip.pictures(control), part="A")
 
@@ -101,7 +101,7 @@ def _pictures(export: Export, control: str) -> Mode:
     return Mode(f"--label_nc 0 --input_nc 3 --loadSize {_load_size(export.clips[0].row['width'])}")
 
 
-def _with_somebody(clip: Clip, *, is_face: bool) -> Clip:
+def _with_somebody(clip: ExportClip, *, is_face: bool) -> ExportClip:
     """Returns the longest part in which all frames have landmarks, or a pose."""
     if is_face:
         shown = [t for t, points in zip(clip.times, clip.read("landmarks"), strict=True) if not np.isnan(points).any()]
@@ -117,7 +117,7 @@ def _faces(export: Export) -> Mode:
     )
     left, top = (max(0, ceil((crop - side) / 2)) for side in (width, height))
 
-    def write_clip(clip: Clip) -> None:
+    def write_clip(clip: ExportClip) -> None:
         frames = (np.pad(rgb, ((top, top), (left, left), (0, 0)), mode="edge") for rgb in clip.read("rgb"))
         clip.write_files(export.out, "rgb", frames, part="img")
         clip.write_files(
@@ -150,7 +150,7 @@ def _poses(export: Export) -> Mode:
     step = STRIP_STEP * height / _load_size(height)  # before the loader scales the frames
     margin = max(0, ceil(2 * ceil(reach / step) * step - width / 2))
 
-    def write_clip(clip: Clip) -> None:
+    def write_clip(clip: ExportClip) -> None:
         clip.write_files(export.out, "rgb", clip.with_background(margin), part="img")
         if "keypoints" in kinds:
             shift = np.array([margin, 0, 0], np.float32)

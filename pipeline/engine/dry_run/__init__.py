@@ -1,5 +1,5 @@
 """Finds out what a run would compute, and why. It changes no result."""
 
-from pipeline.engine.dry_run.steps import DryRun, Step
+from pipeline.engine.dry_run.steps import DryRun, StageForecast
 
-__all__ = ["DryRun", "Step"]
+__all__ = ["DryRun", "StageForecast"]

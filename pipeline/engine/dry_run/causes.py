@@ -9,8 +9,8 @@ from pydantic import ValidationError
 
 from pipeline import fingerprint, params, paths
 from pipeline.engine.job_kinds import Inputs
-from pipeline.engine.keys import Keys, sections_of
-from pipeline.engine.records import Record
+from pipeline.engine.keys import StageKeys, sections_of
+from pipeline.engine.records import RunRecord
 from pipeline.engine.stages import STAGES, Stage
 from pipeline.errors import some_names
 from pipeline.io.manifest import Row
@@ -18,7 +18,7 @@ from pipeline.io.manifest import Row
 LOST = "a file of its output is lost or changed"
 
 
-def found(keys: Keys, last: Record, now: Record, inputs_before: dict[str, Inputs]) -> list[str]:
+def found(keys: StageKeys, last: RunRecord, now: RunRecord, inputs_before: dict[str, Inputs]) -> list[str]:
     """`inputs_before`: those of the jobs before the run."""
     causes = [*changed_settings(keys.stage, keys.entry, last), *raised_version(keys, inputs_before, kept=False)]
     if last.inputs is None:
@@ -32,31 +32,33 @@ def found(keys: Keys, last: Record, now: Record, inputs_before: dict[str, Inputs
     return causes
 
 
-def other_items(now: Record, missing: list[str], clips: list[Row]) -> list[str]:
-    """For clips without a record. `missing`: the items to cut. `clips`: the manifest before the run."""
+def other_sequences(now: RunRecord, missing: list[str], clips: list[Row]) -> list[str]:
+    """For clips without a record. `missing`: the sequences to cut. `clips`: the manifest before the run."""
     sequences = {row["sequence"] for row in clips}
     added = _clause([name for name in missing if name not in sequences], "is new", "are new")
     return added + _clause(sorted(sequences - set(now.inputs or ())), "is gone", "are gone")
 
 
-def candidates(keys: Keys, now: Record, missing: list[str]) -> str:
+def candidates(keys: StageKeys, now: RunRecord, missing: list[str]) -> str:
     """Names all that may have changed, if the record does not tell."""
-    inputs = f"a raw file of {some_names(missing) or 'the footage'}" if keys.stage.per == "item" else "an earlier stage"
+    inputs = (
+        f"a raw file of {some_names(missing) or 'the footage'}" if keys.stage.per == "sequence" else "an earlier stage"
+    )
     return f"{' or '.join([*now.files, *map(_file_of, now.edited), inputs])} has changed"
 
 
-def kept_version(keys: Keys, inputs: dict[str, Inputs]) -> str:
+def kept_version(keys: StageKeys, inputs: dict[str, Inputs]) -> str:
     """For an output that is up to date. Returns a remark if an older version has made it."""
     return "; ".join(
         f"`vid2vid update` raises {what} from {old} to {new}" for what, old, new in _older(keys, inputs, kept=True)
     )
 
 
-def raised_version(keys: Keys, inputs: dict[str, Inputs], *, kept: bool) -> list[str]:
+def raised_version(keys: StageKeys, inputs: dict[str, Inputs], *, kept: bool) -> list[str]:
     return [f"{what} is {new} (was {old})" for what, old, new in _older(keys, inputs, kept=kept)]
 
 
-def _older(keys: Keys, inputs: dict[str, Inputs], *, kept: bool) -> list[tuple[str, int, int]]:
+def _older(keys: StageKeys, inputs: dict[str, Inputs], *, kept: bool) -> list[tuple[str, int, int]]:
     """Returns the versions in the output that are not the installed ones: their name, and the old and new number.
 
     `kept` chooses between those that the project still accepts, and those that it does not.
@@ -68,7 +70,7 @@ def _older(keys: Keys, inputs: dict[str, Inputs], *, kept: bool) -> list[tuple[s
     return [(name, was, now) for name, was, now in zip(names, old, keys.versions[-1], strict=True) if was != now]
 
 
-def changed_settings(stage: Stage, entry: params.Entry, last: Record) -> list[str]:
+def changed_settings(stage: Stage, entry: params.Entry, last: RunRecord) -> list[str]:
     sections = {}
     for name, values in last.settings.items():
         with suppress(ValidationError, AttributeError):  # such as a source of another kind
@@ -114,10 +116,10 @@ def _shown(value: Any) -> str:
     return json.dumps(value, default=lambda section: section.counted(), ensure_ascii=False)
 
 
-def _inputs(keys: Keys, before: dict[str, str], now: dict[str, str]) -> list[str]:
+def _inputs(keys: StageKeys, before: dict[str, str], now: dict[str, str]) -> list[str]:
     changed = [name for name in now if before.get(name, now[name]) != now[name]]
     added, removed = [name for name in now if name not in before], [name for name in before if name not in now]
-    if keys.stage.per == "item":
+    if keys.stage.per == "sequence":
         causes = _clause(added, "is new", "are new") + _clause(removed, "is gone", "are gone")
         return causes + [f"raw files of {some_names(changed)} have changed"] * bool(changed)
     names = [*changed, *added]

@@ -11,10 +11,10 @@ from pipeline import paths
 from pipeline.clips import raw_files
 from pipeline.engine import stage_outputs
 from pipeline.engine.dry_run import causes, placeholders
-from pipeline.engine.job_kinds import Inputs, ItemJobs, Upstream
-from pipeline.engine.keys import Keys
-from pipeline.engine.plan import Plan
-from pipeline.engine.records import Record
+from pipeline.engine.job_kinds import Inputs, SequenceJobs, Upstream
+from pipeline.engine.keys import StageKeys
+from pipeline.engine.plan import StagePlan
+from pipeline.engine.records import RunRecord
 from pipeline.engine.stages import STAGES, Target, input_folders, is_unused
 from pipeline.errors import InputError
 from pipeline.io import dvc_lock, manifest
@@ -25,7 +25,7 @@ from pipeline.params.file import Params
 
 
 @dataclass(frozen=True)
-class Step:
+class StageForecast:
     """What a run would do at one stage."""
 
     target: Target
@@ -46,8 +46,8 @@ class Step:
     remark: str = ""
     problem: str = ""
     """Why the stage cannot be planned."""
-    keys: Keys | None = None
-    record: Record | None = None
+    keys: StageKeys | None = None
+    record: RunRecord | None = None
     """Of the present output. None if the stage has never finished."""
 
 
@@ -77,49 +77,49 @@ class DryRun:
         self._hashes = {dataset: raw_files.divided(rows) for dataset, rows in files.items()}
         self._count_clips = count_clips
         self._store = _AfterScan(paths.store())
-        self._steps: dict[Path, Step] = {}
+        self._steps: dict[Path, StageForecast] = {}
         """By the output folder."""
 
-    def steps(self, targets: list[Target]) -> list[Step]:
+    def steps(self, targets: list[Target]) -> list[StageForecast]:
         """`targets` must have each stage after those that it reads."""
         for target in targets:
             self._steps[target.folder] = self._step(target)
         return list(self._steps.values())
 
-    def _step(self, target: Target) -> Step:
+    def _step(self, target: Target) -> StageForecast:
         stage, before = STAGES[target.stage], stage_outputs.rows_in(target.folder)
         if is_unused(*target, self._params):
-            return Step(target, rows=[], is_outdated=before != [], changes=before != [], is_used=False)
-        unknown = Step(target, rows=None, is_outdated=True, changes=True)
+            return StageForecast(target, rows=[], is_outdated=before != [], changes=before != [], is_used=False)
+        unknown = StageForecast(target, rows=None, is_outdated=True, changes=True)
         earlier = self._earlier(target)
         if awaited := [name for name, step in earlier.items() if step.rows is None]:
             return replace(unknown, causes=[f"it waits for {awaited[0]}"])
         pulled = stage_outputs.pulled_results(stage, target.dataset, self._store)
         self._store.known.update(dict.fromkeys(pulled, True))
         try:
-            keys = Keys(stage, target.dataset, self._params, self._store)
+            keys = StageKeys(stage, target.dataset, self._params, self._store)
         except InputError as error:  # results from `dvc pull` are of use without the weights that have made them
             is_kept = not any(step.changes for step in earlier.values()) and self._is_as_recorded(target)
-            return replace(Step(target, before) if is_kept else unknown, problem=str(error))
+            return replace(StageForecast(target, before) if is_kept else unknown, problem=str(error))
         folders = {name: step.target.folder for name, step in earlier.items()}
         manifests = {name: step.rows or [] for name, step in earlier.items()}
         try:
-            plan = Plan(keys, Upstream(folders, manifests, *self._hashes[target.dataset]))
+            plan = StagePlan(keys, Upstream(folders, manifests, *self._hashes[target.dataset]))
             return self._compared(target, plan, before)
         except InputError as error:
             return replace(unknown, problem=str(error))
 
-    def _earlier(self, target: Target) -> dict[str, Step]:
+    def _earlier(self, target: Target) -> dict[str, StageForecast]:
         folders = input_folders(STAGES[target.stage], target.dataset, self._params)
         return {name: self._steps[folder] for name, folder in folders.items()}
 
-    def _cuts(self, dataset: str) -> Step:
+    def _cuts(self, dataset: str) -> StageForecast:
         return self._steps[paths.stage(dataset, "clips")]
 
     def _is_as_recorded(self, target: Target) -> bool:
         """Returns whether the output is whole, and dvc.lock shows that it has the present settings and inputs."""
         stage, dataset = STAGES[target.stage], target.dataset
-        locked, last = stage_outputs.in_lock(stage, dataset), Record.last(stage, dataset, self._store)
+        locked, last = stage_outputs.in_lock(stage, dataset), RunRecord.last(stage, dataset, self._store)
         if not (locked and last and stage_outputs.is_whole(stage, dataset)) or dvc_lock.has_other_inputs(locked):
             return False
         hashes = paths.file_hashes(dataset)  # a colleague may have committed other weights
@@ -131,28 +131,30 @@ class DryRun:
             return False
         return not causes.changed_settings(stage, self._params.entry(dataset), last)
 
-    def _rows(self, plan: Plan) -> list[Row]:
+    def _rows(self, plan: StagePlan) -> list[Row]:
         """Returns the manifest after the run."""
-        if isinstance(plan.kind, ItemJobs):
+        if isinstance(plan.kind, SequenceJobs):
             return placeholders.clips(plan.kind, plan.results, self._store, count_clips=self._count_clips)
         return plan.kind.rows(plan.results, self._store)
 
-    def _compared(self, target: Target, plan: Plan, before: list[Row] | None) -> Step:
+    def _compared(self, target: Target, plan: StagePlan, before: list[Row] | None) -> StageForecast:
         """Compares the plan with the output, whose manifest is `before`."""
-        stage, rows, now = plan.keys.stage, self._rows(plan), Record.of(plan)
+        stage, rows, now = plan.keys.stage, self._rows(plan), RunRecord.of(plan)
         changes = before is None or _results(rows) != _results(before)
         has_all_keys = not changes and plan.keys.in_use.issuperset(plan.chosen.values())
         if has_all_keys and stage_outputs.is_whole(stage, target.dataset):
             remark = causes.kept_version(plan.keys, self._inputs_before(target, plan))
-            return Step(target, rows, remark=remark, keys=plan.keys, record=now)
+            return StageForecast(target, rows, remark=remark, keys=plan.keys, record=now)
 
-        unusable = stage_outputs.unusable_items(target.folder)
+        unusable = stage_outputs.unusable_sequences(target.folder)
         not_stored = (name for name, key in plan.chosen.items() if not self._store.has(key, stage.files))
         missing = {name: plan.inputs[name] for name in not_stored if plan.chosen[name] not in unusable}
-        last = Record.last(stage, target.dataset, self._store)
-        step = Step(target, rows, is_outdated=True, changes=changes, missing=missing, keys=plan.keys, record=last)
+        last = RunRecord.last(stage, target.dataset, self._store)
+        step = StageForecast(
+            target, rows, is_outdated=True, changes=changes, missing=missing, keys=plan.keys, record=last
+        )
         why = [causes.LOST] if has_all_keys else self._causes(step, plan, now, before)
-        if isinstance(plan.kind, ItemJobs):
+        if isinstance(plan.kind, SequenceJobs):
             return replace(step, causes=why)
         is_guess = any(row.get(placeholders.PLACEHOLDER) for row in self._cuts(target.dataset).rows or ())
         # The clips of an edit keep their keys if its keyframes show the same. `dvc pull` may bring only a model.
@@ -160,7 +162,7 @@ class DryRun:
         is_doubtful = is_guess and (plan.keys.entry.task == "edit" or lacks_only_clips)
         return replace(step, causes=why, is_guess=is_guess, is_doubtful=is_doubtful)
 
-    def _causes(self, step: Step, plan: Plan, now: Record, before: list[Row] | None) -> list[str]:
+    def _causes(self, step: StageForecast, plan: StagePlan, now: RunRecord, before: list[Row] | None) -> list[str]:
         if step.record is None:
             is_begun = len(step.missing) < len(plan.inputs)
             return ["it has not finished yet" if is_begun else "it has no results yet"]
@@ -169,7 +171,9 @@ class DryRun:
         if step.record.inputs is None and before is not None:  # only the old settings are known
             changing = [name for name, earlier in self._earlier(step.target).items() if earlier.changes]
             found += causes.new_results(changing)
-            found += causes.other_items(now, list(step.missing), before) if isinstance(plan.kind, ItemJobs) else []
+            found += (
+                causes.other_sequences(now, list(step.missing), before) if isinstance(plan.kind, SequenceJobs) else []
+            )
         if found:
             return found
         if before is None:
@@ -178,7 +182,7 @@ class DryRun:
             return [causes.LOST, *causes.raised_version(plan.keys, inputs_before, kept=True)]
         return [causes.candidates(plan.keys, now, list(step.missing))]
 
-    def _inputs_before(self, target: Target, plan: Plan) -> dict[str, Inputs]:
+    def _inputs_before(self, target: Target, plan: StagePlan) -> dict[str, Inputs]:
         """Returns the inputs that the jobs have before the run. Empty if an earlier stage has no output for them."""
         if not any(step.changes for step in self._earlier(target).values()):
             return plan.inputs

@@ -3,7 +3,7 @@
 from pipeline import params
 from pipeline.engine import resuming
 from pipeline.engine.dry_run.placeholders import PLACEHOLDER
-from pipeline.engine.dry_run.steps import Step
+from pipeline.engine.dry_run.steps import StageForecast
 from pipeline.engine.job_kinds import kind_of
 from pipeline.engine.stages import STAGES
 from pipeline.errors import one_line, some_names
@@ -11,14 +11,14 @@ from pipeline.errors import one_line, some_names
 MOST_CAUSES = 5
 
 
-def lines(steps: list[Step]) -> list[str]:
+def lines(steps: list[StageForecast]) -> list[str]:
     """Returns a line for each stage that is used: its name, what it would do, and why."""
     rows = [(str(step.target), _work(step), why(step)) for step in steps if step.is_used]
     first, second = (max((len(row[column]) for row in rows), default=0) for column in (0, 1))
     return [f"{name:{first}}  {work:{second}}  {cause}".rstrip() for name, work, cause in rows]
 
 
-def repetition(step: Step) -> str:
+def repetition(step: StageForecast) -> str:
     """Returns a sentence if the stage has had results before and computes new ones, or else an empty string.
 
     New footage may turn out to have no clips, so the stages after `clips` only "may" run again.
@@ -28,13 +28,13 @@ def repetition(step: Step) -> str:
     return f"{step.target} {'may run' if step.is_guess else 'runs'} again, because {why(step)}"
 
 
-def why(step: Step) -> str:
+def why(step: StageForecast) -> str:
     further = len(step.causes) - MOST_CAUSES
     causes = [*step.causes[:MOST_CAUSES], *[f"and {further} more"] * (further > 0)]
     return one_line(step.problem) if step.problem and not step.is_outdated else "; ".join(causes) or step.remark
 
 
-def _work(step: Step) -> str:
+def _work(step: StageForecast) -> str:
     if step.problem:
         return "cannot run" if step.is_outdated else "not checked"
     if not step.is_outdated:
@@ -48,7 +48,7 @@ def _work(step: Step) -> str:
         return "may be computed"
     if stage.per == "dataset":
         return _training(step) if stage.takes("work") else "computed"
-    if stage.per == "item":
+    if stage.per == "sequence":
         return _cuts(step)
     count = f"{len(step.missing)} of {_counted(len(step.rows), kind_of(stage).unit)}"
     if stage.per == "method":
@@ -56,7 +56,7 @@ def _work(step: Step) -> str:
     return f"up to {count}" if step.is_guess else count
 
 
-def _cuts(step: Step) -> str:
+def _cuts(step: StageForecast) -> str:
     assert step.keys and step.rows is not None
     missing = {step.keys.choose(inputs) for inputs in step.missing.values()}
     clips = [row for row in step.rows if row["item_key"] in missing]
@@ -67,7 +67,7 @@ def _cuts(step: Step) -> str:
     return f"{up_to}{len(clips)} of {_counted(len(step.rows), 'clip')}, from {sequences}"
 
 
-def _training(step: Step) -> str:
+def _training(step: StageForecast) -> str:
     assert step.keys
     (inputs,) = step.missing.values()
     done, p = resuming.steps_done(step.keys, inputs), step.keys.sections.get("p")
@@ -77,7 +77,7 @@ def _training(step: Step) -> str:
     return f"trained from step 1{of_all}" if of_all else "computed"
 
 
-def _begun_methods(step: Step) -> str:
+def _begun_methods(step: StageForecast) -> str:
     assert step.keys
     done = {name: resuming.steps_done(step.keys, inputs) for name, inputs in step.missing.items()}
     begun = [f"{name} goes on after step {number}" for name, number in done.items() if number]

@@ -1,14 +1,14 @@
 """Adds the setting to change to the error of a job."""
 
 from pipeline import params
-from pipeline.costs import Estimate
+from pipeline.costs import CostEstimate
 from pipeline.engine.stages import STAGES
 from pipeline.engine.worker import Outcome
 from pipeline.errors import mentions_memory, one_line
 
 
 def explained(
-    failed: Outcome, stage: str, name: str, *, part: Estimate | None, dataset: str, machine: params.Machine
+    failed: Outcome, stage: str, name: str, *, part: CostEstimate | None, dataset: str, machine: params.Machine
 ) -> str:
     """Returns the message for a trial.
 

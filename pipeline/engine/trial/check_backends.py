@@ -9,8 +9,8 @@ from pipeline import applications, params, paths
 from pipeline.clips import clip_files, raw_files
 from pipeline.clips.clip_count import PlannedSequence
 from pipeline.clips.clips import fit_to_clip
-from pipeline.clips.sources import Footage, Item, open_item
-from pipeline.costs import Estimate
+from pipeline.clips.sources import Footage, SourceSequence, open_sequence
+from pipeline.costs import CostEstimate
 from pipeline.engine import disk_space
 from pipeline.engine.stages import STAGES
 from pipeline.engine.trial.trial import Trial, workspace
@@ -30,21 +30,21 @@ CLIP = "clip"
 IN_ORDER = [name for name in STAGES if name in ("segmentation_model", "optical_flow", *params.MAPS, "extra_maps")]
 
 
-def run(dataset: str, all_params: Params, files: list[str], sequences: list[PlannedSequence]) -> Findings:
+def run(dataset: str, all_params: Params, files: list[str], plans: list[PlannedSequence]) -> Findings:
     """Tries each back-end, and writes the page."""
     require_ability(all_params.entry(dataset).task, "backends", dataset)
-    item = max((sequence.item for sequence in sequences), key=lambda item: bool(item.truth.get("label")))
-    notice(f"trying the back-ends on {FRAMES} frames of {item.name}")
+    sequence = max((plan.sequence for plan in plans), key=lambda sequence: bool(sequence.truth.get("label")))
+    notice(f"trying the back-ends on {FRAMES} frames of {sequence.name}")
     with workspace(all_params.machine) as folder:
-        trial = Trial(dataset, all_params, files=files, sequences=sequences, items=[item], folder=folder)
-        _write_clip(trial, item)
+        trial = Trial(dataset, all_params, files=files, plans=plans, sample=[sequence], folder=folder)
+        _write_clip(trial, sequence)
         return trial.write_page([*_results(trial)], "the clips, their maps and the generated videos")
 
 
 def _results(trial: Trial) -> Iterator[StageResult]:
     """Generated frames are taken to be as large as real ones."""
     bytes_of_sample = disk_space.size_of(trial.outputs["clips"] / CLIP)
-    yield StageResult(Estimate("clips", disk=bytes_of_sample * trial.frames.in_clips().growth))
+    yield StageResult(CostEstimate("clips", disk=bytes_of_sample * trial.frames.in_clips().growth))
     flow = trial.entry.optical_flow
     trial.change("optical_flow", strides=[1], coarse_strides=[])  # others need more frames, and take as long
     trial.change("segmentation_model", label_every=1)
@@ -55,7 +55,7 @@ def _results(trial: Trial) -> Iterator[StageResult]:
         if stage == "segmentation_model" and (trained / "network.safetensors").is_file():
             trial.outputs[stage] = trained
     test_frames = sum(trial.frames.in_clips("test").whole_run)
-    yield StageResult(Estimate("synthesize", disk=bytes_of_sample * test_frames / FRAMES))
+    yield StageResult(CostEstimate("synthesize", disk=bytes_of_sample * test_frames / FRAMES))
 
 
 def _for_all_strides(result: StageResult, p: params.OpticalFlow) -> StageResult:
@@ -72,16 +72,19 @@ def _for_all_strides(result: StageResult, p: params.OpticalFlow) -> StageResult:
     return replace(result, estimate=of_all)
 
 
-def _write_clip(trial: Trial, item: Item) -> None:
+def _write_clip(trial: Trial, sequence: SourceSequence) -> None:
     """Writes the output of the stage `clips`, with one short clip."""
     entry, folder = trial.entry, trial.folder / "clips"
     choose = applications.function(entry.application, "trial") or _trial_frames
     root = raw_files.root(params.raw_path(entry.source) or Path())
-    frames, footage = choose(item, root, FRAMES, trial.all_params.machine.device)
+    frames, footage = choose(sequence, root, FRAMES, trial.all_params.machine.device)
     boxes = footage.crop(frames) if footage.crop else [None] * len(frames)
     read = islice(footage.frames, frames.start, frames.stop)
-    fitted = (fit_to_clip(frame, entry.clips, item.name, box) for frame, box in zip(read, boxes, strict=True))
-    about = {"sequence": item.name, "first_frame": footage.numbers[frames.start] if footage.numbers else frames.start}
+    fitted = (fit_to_clip(frame, entry.clips, sequence.name, box) for frame, box in zip(read, boxes, strict=True))
+    about = {
+        "sequence": sequence.name,
+        "first_frame": footage.numbers[frames.start] if footage.numbers else frames.start,
+    }
     folder.mkdir()
     storage = {"as_video": entry.clips.storage == "video", "portable": entry.has_portable_video}
     labelled = clip_files.write(fitted, folder / CLIP, footage, about, **storage)
@@ -92,8 +95,8 @@ def _write_clip(trial: Trial, item: Item) -> None:
     trial.outputs["clips"] = folder
 
 
-def _trial_frames(item: Item, root: Path, length: int, device: str) -> tuple[range, Footage]:
+def _trial_frames(sequence: SourceSequence, root: Path, length: int, device: str) -> tuple[range, Footage]:
     """Takes the frames from the first one that has labels."""
-    footage = open_item(item, root)
-    start = max(0, min(min(item.truth.get("label") or [0]), footage.num_frames - length))
+    footage = open_sequence(sequence, root)
+    start = max(0, min(min(sequence.truth.get("label") or [0]), footage.num_frames - length))
     return range(start, min(start + length, footage.num_frames)), footage

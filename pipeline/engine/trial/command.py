@@ -6,8 +6,8 @@ from pathlib import Path
 from pipeline import params, paths
 from pipeline.clips import raw_files
 from pipeline.clips.clip_count import PlannedSequence, plan_sequences
-from pipeline.clips.sources import items_of
-from pipeline.costs import Estimate
+from pipeline.clips.sources import find_sequences
+from pipeline.costs import CostEstimate
 from pipeline.engine import duplicates, preflight
 from pipeline.engine.stages import Target, is_unused, with_upstream
 from pipeline.engine.trial.sample import GROWTH, samples
@@ -29,20 +29,20 @@ def run(dataset: str, stages: list[str], say: Callable[[str], None] = lambda lin
         raise InputError(f"--trial is not for the application {entry.application}, which {dataset} uses{has_backends}")
     path = params.raw_path(entry.source)
     files = raw_files.names(path) if path else []
-    sequences, bad_footage = _sequences(dataset, all_params, files)
+    plans, bad_footage = _sequences(dataset, all_params, files)
     targets = with_upstream([Target(stage, dataset) for stage in stages], all_params)
     in_order = [target.stage for target in targets if target.dataset == dataset]
 
-    for attempt, items in enumerate(samples(sequences, entry), start=1):
+    for attempt, sequences in enumerate(samples(plans, entry), start=1):
         with workspace(all_params.machine) as folder:
-            trial = Trial(dataset, all_params, files=files, sequences=sequences, items=items, folder=folder)
-            _fit_settings_to_sample(trial, sequences)
+            trial = Trial(dataset, all_params, files=files, plans=plans, sample=sequences, folder=folder)
+            _fit_settings_to_sample(trial, plans)
             results = list(bad_footage)
             for stage in in_order:
                 if not is_unused(stage, dataset, trial.all_params):
                     say(f"trying {stage}")
                 results += trial.run(stage)
-                if attempt < len(GROWTH) and _lacks_clips(trial, stage, results[-1], sequences):
+                if attempt < len(GROWTH) and _lacks_clips(trial, stage, results[-1], plans):
                     notice("the sample has too few usable clips: trying a larger one")
                     break
             else:
@@ -51,41 +51,41 @@ def run(dataset: str, stages: list[str], say: Callable[[str], None] = lambda lin
 
 
 def _sequences(dataset: str, all_params: Params, files: list[str]) -> tuple[list[PlannedSequence], list[StageResult]]:
-    """Returns the usable sequences, and a failure if the others would stop the run."""
+    """Returns the plans of the usable sequences, and a failure if the others would stop the run."""
     entry = all_params.entry(dataset)
     path = params.raw_path(entry.source)
     if path and not files:
         raise InputError(f"datasets.{dataset}.source.path: {path} is not a folder or file with footage")
     preflight.require(["clips"], dataset, all_params)
-    found = duplicates.find(dataset, entry.source, items_of(entry.source, files), None)
+    found = duplicates.find(dataset, entry.source, find_sequences(entry.source, files), None)
     notice_all(found.notices(dataset))
-    items = found.used
-    preflight.check_items(items, dataset, all_params)
-    sequences, errors = plan_sequences(items, raw_files.root(path or Path()), entry)
+    sequences = found.used
+    preflight.check_sequences(sequences, dataset, all_params)
+    plans, errors = plan_sequences(sequences, raw_files.root(path or Path()), entry)
     first_problem = next((named(name, str(error)) for name, error in errors.items()), "")
-    if not any(sequence.clips for sequence in sequences):
+    if not any(plan.clips for plan in plans):
         raise InputError(
             first_problem or f"no sequence of {dataset} fills a clip: lower datasets.{dataset}.clips.frames"
         )
-    if advice := preflight.advice_to_leave_out(len(errors), len(items), dataset, all_params):
+    if advice := preflight.advice_to_leave_out(len(errors), len(sequences), dataset, all_params):
         problem = f"{first_problem}; {advice}; `vid2vid check {dataset}` lists them"
-        return sequences, [StageResult(Estimate("footage"), problem=problem)]
-    return sequences, []
+        return plans, [StageResult(CostEstimate("footage"), problem=problem)]
+    return plans, []
 
 
-def _fit_settings_to_sample(trial: Trial, sequences: list[PlannedSequence]) -> None:
+def _fit_settings_to_sample(trial: Trial, plans: list[PlannedSequence]) -> None:
     """Changes the settings that suit the whole data set, but would refuse a part of it."""
     entry = trial.entry
     trial.change("clips", stride=None)
     trial.change("dataset", exclude=[])
-    labelled = [t for one in sequences if one.clips_of("train") for t in one.item.truth.get("label", ())]
+    labelled = [t for one in plans if one.clips_of("train") for t in one.sequence.truth.get("label", ())]
     if any(t % entry.segmentation_model.label_every == 0 for t in labelled):
         trial.change("segmentation_model", label_every=1)
-    if entry.train.validation.clips < sum(len(one.clips_of("train")) for one in sequences):
+    if entry.train.validation.clips < sum(len(one.clips_of("train")) for one in plans):
         trial.change("train", validation=entry.train.validation.model_copy(update={"clips": 1}))
 
 
-def _lacks_clips(trial: Trial, stage: str, last: StageResult, sequences: list[PlannedSequence]) -> bool:
+def _lacks_clips(trial: Trial, stage: str, last: StageResult, plans: list[PlannedSequence]) -> bool:
     """Returns whether this stage has shown that the sample is too small, and not the data set."""
     if stage == "dataset":
         return "clips are left out" in last.problem
@@ -95,5 +95,5 @@ def _lacks_clips(trial: Trial, stage: str, last: StageResult, sequences: list[Pl
         return True
     found = {split: len(manifest.clips(trial.outputs["clips"], split)) for split in ("train", "test")}
     needed = {"train": 2 if trial.entry.train.validation.every else 1, "test": 1}
-    in_data_set = {split: sum(len(one.clips_of(split)) for one in sequences) for split in found}
+    in_data_set = {split: sum(len(one.clips_of(split)) for one in plans) for split in found}
     return any(found[split] < min(needed[split], in_data_set[split]) for split in found)

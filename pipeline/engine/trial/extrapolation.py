@@ -9,7 +9,7 @@ from pathlib import Path
 from statistics import mean
 
 from pipeline import params, progress
-from pipeline.costs import Cost, Estimate, read_parts
+from pipeline.costs import Cost, CostEstimate, read_parts
 from pipeline.engine import dispatch, pool
 from pipeline.engine.disk_space import size_of
 from pipeline.engine.plan import Job
@@ -24,7 +24,7 @@ class JobFailed(Exception):
         self.outcome = outcome
 
 
-def of_frames(name: str, jobs: list[Job], counts: FrameCounts, machine: params.Machine) -> Estimate:
+def of_frames(name: str, jobs: list[Job], counts: FrameCounts, machine: params.Machine) -> CostEstimate:
     """Computes the jobs, and returns the costs of the whole run. Raises JobFailed.
 
     If that run is larger, the jobs are repeated until all of its workers have loaded their networks, and have run
@@ -52,10 +52,12 @@ def of_frames(name: str, jobs: list[Job], counts: FrameCounts, machine: params.M
     to_start = max(0.0, elapsed - seconds * _frames_of_slowest_worker(list(frames_of.values()), workers))
     total = to_start + seconds * _frames_of_slowest_worker(frames.whole_run, workers)
     disk = sum(size_of(job.store.path(job.key)) for job in jobs) * counts.growth_on_disk(jobs)
-    return Estimate(name, _with_peaks(seconds, [one.cost for one in outcomes]), "frame", total, disk, workers)
+    return CostEstimate(name, _with_peaks(seconds, [one.cost for one in outcomes]), "frame", total, disk, workers)
 
 
-def of_training(name: str, job: Job, frames: FrameCounts, machine: params.Machine) -> tuple[Estimate, list[Estimate]]:
+def of_training(
+    name: str, job: Job, frames: FrameCounts, machine: params.Machine
+) -> tuple[CostEstimate, list[CostEstimate]]:
     """Computes a training, which logs its own parts. Returns their sum, and the parts. Raises JobFailed."""
     start = time.perf_counter()
     (outcome,) = _compute("", [job], machine)
@@ -70,10 +72,10 @@ def of_training(name: str, job: Job, frames: FrameCounts, machine: params.Machin
     total = to_start + sum(part.total_seconds for part in parts)
     disk = sum(file.stat().st_size for file in result.rglob("*.safetensors")) + sum(part.disk for part in parts)
     cost = _with_peaks(elapsed, [outcome.cost, *(part.cost for part in parts if part.cost)])
-    return Estimate(name, cost, "", total, disk, job.processes), parts
+    return CostEstimate(name, cost, "", total, disk, job.processes), parts
 
 
-def _scale_videos(part: Estimate, result: Path, test: Workload) -> None:
+def _scale_videos(part: CostEstimate, result: Path, test: Workload) -> None:
     """Fills in the estimate for the test clips that a method generates after its training."""
     assert part.cost
     part.total_seconds = part.cost.seconds * test.growth

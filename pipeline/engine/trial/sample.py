@@ -6,19 +6,19 @@ from dataclasses import replace
 
 from pipeline import params
 from pipeline.clips.clip_count import PlannedSequence
-from pipeline.clips.sources import Item
+from pipeline.clips.sources import SourceSequence
 
 GROWTH = (1, 4, 16)
 """A sample may have no usable clip, because of cuts, titles or frames without a person. Each attempt has this many
 times the frames of the first."""
 
 
-def samples(sequences: list[PlannedSequence], entry: params.Entry) -> Iterator[list[Item]]:
-    """Yields the items of each attempt. Later ones are longer, and take other sequences if there are any."""
-    for_training = sorted((one for one in sequences if one.clips_of("train")), key=_end_of_first_clip)
+def samples(plans: list[PlannedSequence], entry: params.Entry) -> Iterator[list[SourceSequence]]:
+    """Yields the sequences of each attempt. Later ones are longer, and take other sequences if there are any."""
+    for_training = sorted((one for one in plans if one.clips_of("train")), key=_end_of_first_clip)
     window, test_frames = _test_lengths(entry)
     for_testing = sorted(
-        (one for one in sequences if one.clips_of("test")),
+        (one for one in plans if one.clips_of("test")),
         key=lambda one: (_longest_test_clip(one) < window, not _labelled_frames(one)),
     )
     # a validation holds one clip out
@@ -26,16 +26,16 @@ def samples(sequences: list[PlannedSequence], entry: params.Entry) -> Iterator[l
     for attempt, growth in enumerate(GROWTH):
         train, test = Counter[str](), Counter[str]()
         missing_clips = num_training_clips * growth
-        for sequence in _rotated(for_training, attempt)[:num_training_clips]:
+        for plan in _rotated(for_training, attempt)[:num_training_clips]:
             if missing_clips > 0:
-                num_clips = min(missing_clips, len(sequence.clips_of("train")))
-                train[sequence.item.name] = _end_of_first_clip(sequence)[1] + (num_clips - 1) * entry.clips.frames
+                num_clips = min(missing_clips, len(plan.clips_of("train")))
+                train[plan.sequence.name] = _end_of_first_clip(plan)[1] + (num_clips - 1) * entry.clips.frames
                 missing_clips -= num_clips
-        for sequence in _rotated(for_testing, attempt)[:2]:
+        for plan in _rotated(for_testing, attempt)[:2]:
             if test.total() < test_frames:
-                test[sequence.item.name] = min(test_frames * growth, _longest_test_clip(sequence))
-        chosen = (one.item for one in sequences if one.item.name in train or one.item.name in test)
-        yield [_first_frames(item, train[item.name], test[item.name]) for item in chosen]
+                test[plan.sequence.name] = min(test_frames * growth, _longest_test_clip(plan))
+        chosen = (one.sequence for one in plans if one.sequence.name in train or one.sequence.name in test)
+        yield [_first_frames(sequence, train[sequence.name], test[sequence.name]) for sequence in chosen]
 
 
 def _test_lengths(entry: params.Entry) -> tuple[int, int]:
@@ -49,28 +49,28 @@ def _test_lengths(entry: params.Entry) -> tuple[int, int]:
     return one_window, max(two_windows, entry.clips.frames)
 
 
-def _labelled_frames(sequence: PlannedSequence) -> list[int]:
-    return list(sequence.item.truth.get("label", ()))
+def _labelled_frames(plan: PlannedSequence) -> list[int]:
+    return list(plan.sequence.truth.get("label", ()))
 
 
-def _end_of_first_clip(sequence: PlannedSequence) -> tuple[bool, int]:
+def _end_of_first_clip(plan: PlannedSequence) -> tuple[bool, int]:
     """Returns whether no training clip has labels, and the end of the first one that has, or else of the first."""
-    clips, labelled = sequence.clips_of("train"), _labelled_frames(sequence)
+    clips, labelled = plan.clips_of("train"), _labelled_frames(plan)
     with_labels = next((clip for clip in clips if any(t in clip for t in labelled)), None)
     return with_labels is None, (with_labels or clips[0]).stop
 
 
-def _longest_test_clip(sequence: PlannedSequence) -> int:
-    return max(map(len, sequence.clips_of("test")))
+def _longest_test_clip(plan: PlannedSequence) -> int:
+    return max(map(len, plan.clips_of("test")))
 
 
-def _rotated(sequences: list[PlannedSequence], steps: int) -> list[PlannedSequence]:
-    first = steps % max(1, len(sequences))
-    return sequences[first:] + sequences[:first]
+def _rotated(plans: list[PlannedSequence], steps: int) -> list[PlannedSequence]:
+    first = steps % max(1, len(plans))
+    return plans[first:] + plans[:first]
 
 
-def _first_frames(item: Item, train: int, test: int) -> Item:
-    """Returns an item that ends after this many frames for training, and then for testing."""
-    skipped = item.parameters.get("frame_range", [0])[0]
-    parameters = item.parameters | {"test_frames": test if train else "all"}
-    return replace(item, parameters=parameters, max_frames=skipped + train + test)
+def _first_frames(sequence: SourceSequence, train: int, test: int) -> SourceSequence:
+    """Returns a sequence that ends after this many frames for training, and then for testing."""
+    skipped = sequence.parameters.get("frame_range", [0])[0]
+    parameters = sequence.parameters | {"test_frames": test if train else "all"}
+    return replace(sequence, parameters=parameters, max_frames=skipped + train + test)

@@ -8,13 +8,13 @@ from typing import Any
 
 from pipeline import params, paths
 from pipeline.clips.clip_count import PlannedSequence
-from pipeline.clips.sources import Item
-from pipeline.costs import Estimate, read_parts
+from pipeline.clips.sources import SourceSequence
+from pipeline.costs import CostEstimate, read_parts
 from pipeline.engine import disk_space, pool, preflight
 from pipeline.engine.job_kinds import Upstream
-from pipeline.engine.keys import Keys
+from pipeline.engine.keys import StageKeys
 from pipeline.engine.parts import FEW_PIXELS
-from pipeline.engine.plan import Job, Plan
+from pipeline.engine.plan import Job, StagePlan
 from pipeline.engine.publish import publish
 from pipeline.engine.stages import STAGES, Target, input_folders, is_unused
 from pipeline.engine.trial import advice, extrapolation, stand_ins
@@ -57,16 +57,16 @@ class Trial:
         all_params: Params,
         *,
         files: list[str],
-        sequences: list[PlannedSequence],
-        items: list[Item],
+        plans: list[PlannedSequence],
+        sample: list[SourceSequence],
         folder: Path,
     ) -> None:
-        """`files` and `sequences`: all that the data set has. `items`: the sample. All results go to `folder`."""
+        """`files` and `sequences`: all that the data set has. `sample`: the sample. All results go to `folder`."""
         self.dataset, self.all_params, self.folder = dataset, all_params, folder
-        self.frames = FrameCounts(sequences, folder / "clips", self.entry.report.clips)
+        self.frames = FrameCounts(plans, folder / "clips", self.entry.report.clips)
         self.outputs: dict[str, Path] = {}
         """The folder of each stage that has succeeded, or that has a stand-in."""
-        self._files, self._items, self._store = files, items, Store(folder / "store")
+        self._files, self._items, self._store = files, sample, Store(folder / "store")
 
     @property
     def entry(self) -> params.Entry:
@@ -86,7 +86,7 @@ class Trial:
         if stage == "extra_maps":
             return self._run_extra_maps()
         if failed := [name for name in self._stages_read_by(stage) if name not in self._inputs_of(stage)]:
-            return [StageResult(Estimate(stage), note=f"not tried, because it needs {failed[0]}")]
+            return [StageResult(CostEstimate(stage), note=f"not tried, because it needs {failed[0]}")]
         if stage == "methods":
             return self._run_methods()
         result = self._try(stage, stage)
@@ -97,7 +97,7 @@ class Trial:
     def _run_extra_maps(self) -> list[StageResult]:
         """Goes on without the maps that fail."""
         if "clips" not in self.outputs:
-            return [StageResult(Estimate("extra_maps"), note="not tried, because it needs clips")]
+            return [StageResult(CostEstimate("extra_maps"), note="not tried, because it needs clips")]
         tried = {name: self._try("extra_maps", name) for name in self.entry.extra_maps}
         working = {name: p for name, p in self.entry.extra_maps.items() if not tried[name].problem}
         self.all_params = self.all_params.with_entry(
@@ -121,7 +121,7 @@ class Trial:
 
     def _try(self, stage: str, name: str) -> StageResult:
         """Computes the jobs of the stage, or of its map or method with this name."""
-        result = StageResult(Estimate(name), backend=_backend_of(self.entry, name))
+        result = StageResult(CostEstimate(name), backend=_backend_of(self.entry, name))
         try:
             self._require_runnable(stage, name)
             jobs = [job for job in self._plan(stage).jobs if name in (stage, job.name.partition("/")[0])]
@@ -162,13 +162,13 @@ class Trial:
         manifest.write(self.folder / "segmentation_model", [])
         return self.folder / "segmentation_model"
 
-    def _plan(self, name: str) -> Plan:
+    def _plan(self, name: str) -> StagePlan:
         stage, folders = STAGES[name], self._inputs_of(name)
         if name == "segmentation":
             self._require_segmentation_model(folders["segmentation_model"])
         raw = dict.fromkeys(self._files, "not hashed")  # no other run looks for these results
         upstream = replace(Upstream.read(stage, self.dataset, folders), raw=raw, sample=self._items)
-        return Plan(Keys(stage, self.dataset, self.all_params, self._store), upstream)
+        return StagePlan(StageKeys(stage, self.dataset, self.all_params, self._store), upstream)
 
     def _require_runnable(self, stage: str, name: str) -> None:
         if stage == "extra_maps":
@@ -196,7 +196,7 @@ class Trial:
     def _log_of(self, name: str) -> Path:
         return self.folder / f"{name}.jsonl"
 
-    def _measure(self, name: str, jobs: list[Job]) -> tuple[Estimate, list[Estimate]]:
+    def _measure(self, name: str, jobs: list[Job]) -> tuple[CostEstimate, list[CostEstimate]]:
         """Computes the jobs. Returns the estimate for the whole run, and those of its parts."""
         stage, machine = jobs[0].stage, self.all_params.machine
         if stage.takes("trial"):

@@ -24,7 +24,7 @@ class Workload:
 
 @dataclass(frozen=True)
 class FrameCounts:
-    sequences: list[PlannedSequence]
+    plans: list[PlannedSequence]
     """All of the data set."""
     clips: Path
     """The output of the stage `clips` for the sample."""
@@ -38,9 +38,9 @@ class FrameCounts:
     def for_time(self, jobs: list[Job]) -> Workload:
         """Returns the frames with which the time of these jobs grows."""
         stage = jobs[0].stage
-        if stage.per == "item":  # all frames are decoded, also those between the clips
-            lengths = {sequence.item.name: sequence.num_frames for sequence in self.sequences}
-            sample = [min(job.arguments["item"].max_frames, lengths[job.name]) for job in jobs]
+        if stage.per == "sequence":  # all frames are decoded, also those between the clips
+            lengths = {plan.sequence.name: plan.num_frames for plan in self.plans}
+            sample = [min(job.arguments["sequence"].max_frames, lengths[job.name]) for job in jobs]
             return Workload(sample, list(lengths.values()))
         if stage.per == "split":
             return Workload([sum(self.in_clips(job.name).sample) for job in jobs], [sum(self._lengths())])
@@ -54,7 +54,7 @@ class FrameCounts:
     def growth_on_disk(self, jobs: list[Job]) -> float:
         """Returns how many times as large as the results of these jobs those of the whole run are."""
         stage = jobs[0].stage
-        if stage.per == "item":
+        if stage.per == "sequence":
             rows = [row for job in jobs for row in manifest.table(paths.clips_table(job.store.path(job.key)))]
             return Workload([row["num_frames"] for row in rows], self._lengths()).growth
         if stage.name in ("report", "tables"):
@@ -66,4 +66,4 @@ class FrameCounts:
         return Workload([sum(test.sample)], [sum(sorted(test.whole_run)[-self.clips_on_page :])])
 
     def _lengths(self, split: str | None = None) -> list[int]:
-        return [len(clip) for sequence in self.sequences for clip in sequence.clips_of(split)]
+        return [len(clip) for plan in self.plans for clip in plan.clips_of(split)]

@@ -6,7 +6,7 @@ from pipeline.errors import InputError
 from pipeline.io import arrays
 
 
-def read(clip: Path, modality: str) -> arrays.Clip:
+def read(clip: Path, modality: str) -> arrays.ArrayFile:
     """Opens the maps of a clip. Raises InputError if the clip, or one of its frames, has none."""
     name, path = modality.replace("_", " "), clip / f"{modality}.zip"
     if not path.is_file():

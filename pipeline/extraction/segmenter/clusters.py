@@ -40,7 +40,7 @@ SEPARATION = 1.0
 
 
 @dataclass(frozen=True)
-class View:
+class AugmentedView:
     """Some patches of a frame, and the features of their content in another view."""
 
     frame: int
@@ -51,18 +51,18 @@ class View:
 
 def views(
     backbone: PatchFeatures, frame: int, image: Float[Tensor, "1 3 h w"], following: Float[Tensor, "1 3 h w"]
-) -> Iterator[View]:
+) -> Iterator[AugmentedView]:
     """`following` is the next frame of the video."""
     whole, image = slice(None), in_patches(image)
-    yield View(frame, whole, whole, backbone(following)["out"][0])
-    yield View(frame, whole, whole, backbone.of_patches(image.flip(-1))[0].flip(-1))
+    yield AugmentedView(frame, whole, whole, backbone(following)["out"][0])
+    yield AugmentedView(frame, whole, whole, backbone.of_patches(image.flip(-1))[0].flip(-1))
     sides = [side // dinov2.PATCH for side in image.shape[-2:]]
     for rows in _ends(sides[0]):
         for columns in _ends(sides[1]):
             top, bottom, left, right = (
                 edge * dinov2.PATCH for one in (rows, columns) for edge in (one.start, one.stop)
             )
-            yield View(frame, rows, columns, backbone.of_patches(image[..., top:bottom, left:right])[0])
+            yield AugmentedView(frame, rows, columns, backbone.of_patches(image[..., top:bottom, left:right])[0])
 
 
 def _ends(side: int) -> tuple[slice, slice]:
@@ -72,7 +72,7 @@ def _ends(side: int) -> tuple[slice, slice]:
 
 def clustered(
     features: Float[Tensor, "t c rows columns"],
-    seen: Sequence[View],
+    seen: Sequence[AugmentedView],
     outlines: Sequence[Outlines],
     background: Bool[np.ndarray, "t rows columns"],
     count: int,

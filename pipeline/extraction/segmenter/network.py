@@ -94,7 +94,7 @@ class Segmenter:
         return cls(network.to(device), palette, architecture, enlarge)
 
     @staticmethod
-    def linear(backbone: patches.PatchFeatures, palette: Palette, layer: patches.Layer) -> "Segmenter":
+    def linear(backbone: patches.PatchFeatures, palette: Palette, layer: patches.PatchClassifier) -> "Segmenter":
         """Returns a model with a layer that `patches.fitted` has made."""
         network = nn.ModuleDict({"backbone": backbone, "classifier": layer}).requires_grad_(False)
         return PatchSegmenter(network.to(layer.weight.device), palette, "dinov2", enlarge=1.0)
@@ -115,7 +115,9 @@ class Segmenter:
         if metadata["architecture"] == "dinov2":
             side = isqrt(len(weights["bias"]) // len(palette.learned))  # 1 in older checkpoints
             segmenter = cls.linear(
-                patches.PatchFeatures(), palette, patches.Layer(patches.FEATURES, len(palette.learned), side).to(device)
+                patches.PatchFeatures(),
+                palette,
+                patches.PatchClassifier(patches.FEATURES, len(palette.learned), side).to(device),
             )
         else:
             segmenter = cls.untrained(metadata["architecture"], palette, metadata["enlarge"], device)

@@ -14,7 +14,7 @@ from jaxtyping import Bool, Float, Int64, UInt8
 from scipy.ndimage import binary_dilation, distance_transform_edt
 from torch import Tensor
 
-from pipeline.extraction.segmenter.clusters import View, clustered, covered
+from pipeline.extraction.segmenter.clusters import AugmentedView, clustered, covered
 from pipeline.extraction.segmenter.outlines import Outlines
 from pipeline.extraction.segmenter.patches import fitted, shares_of, sharpened
 from pipeline.io.palettes import VOID
@@ -48,7 +48,7 @@ class Found:
 
 def find(
     features: Float[Tensor, "t c rows columns"],
-    seen: Sequence[View],
+    seen: Sequence[AugmentedView],
     rgb: UInt8[np.ndarray, "t h w 3"],
     outlines: Sequence[Outlines],
     count: int,

@@ -46,7 +46,12 @@ def from_labels(
 def from_frames(clips: Path, count: int, balance: float, device: str, *, join_kinds: bool = False) -> Segmenter:
     """Finds about `count` parts, and the cars, people and other objects that DETR knows. `join_kinds`: see kinds.py."""
     backbone, find_outlines = PatchFeatures().to(device), OutlineFinder(device)
-    features, views, shown, outlines = list[Tensor](), list[clusters.View](), list[np.ndarray](), list[Outlines]()
+    features, views, shown, outlines = (
+        list[Tensor](),
+        list[clusters.AugmentedView](),
+        list[np.ndarray](),
+        list[Outlines](),
+    )
     frames = spread(clips)
     for t, (rgb, following) in enumerate(track(frames, "finding the parts of the scene", len(frames))):
         image = normalised(np.stack([rgb, following]), device)

@@ -67,7 +67,7 @@ def cells(height: int, width: int) -> list[int]:
     ]
 
 
-class Layer(nn.Conv2d):
+class PatchClassifier(nn.Conv2d):
     """Turns the features of each patch into the logits of its `side` x `side` cells."""
 
     def __init__(self, features: int, classes: int, side: int) -> None:
@@ -89,7 +89,7 @@ def shares_of(
 
 def fitted(
     features: Sequence[Float[Tensor, "c _ _"]], shares: Sequence[Float[Tensor, "k _ _"]], balance: float
-) -> Layer:
+) -> PatchClassifier:
     """Fits the layer to some frames by logistic regression. Equal arguments give equal layers.
 
     `shares`: how much of each cell has each class. Cells without any are ignored.
@@ -106,7 +106,7 @@ def fitted(
     points, truth = points[known], truth[known].view(-1, classes, side**2)
     mean, deviation = points.mean(dim=0), points.std(dim=0, correction=0) + 1e-3
     weight, bias = _regression(points.sub_(mean).div_(deviation), truth, (truth.sum(dim=(0, 2)) + 1) ** -(balance / 2))
-    layer = Layer(len(mean), classes, side).to(points.device).requires_grad_(False)
+    layer = PatchClassifier(len(mean), classes, side).to(points.device).requires_grad_(False)
     layer.load_state_dict({"weight": (weight / deviation)[..., None, None], "bias": bias - weight @ (mean / deviation)})
     return layer
 

@@ -27,7 +27,7 @@ TRIANGLE = 6
 
 
 @dataclass(frozen=True)
-class Shape:
+class AnnotatedShape:
     category: str | int
     """The name of its class in COCO, the id in YOLO."""
     outline: list[list[float]] | dict[str, Any]
@@ -40,7 +40,7 @@ class Shape:
 @dataclass(frozen=True)
 class Coco:
     categories: dict[int, str]
-    shapes: dict[str, list[Shape]]
+    shapes: dict[str, list[AnnotatedShape]]
     """By the file name of their image."""
 
 
@@ -60,7 +60,7 @@ def _read_coco(path: Path, version: tuple[int, int]) -> Coco | None:
         return None
     categories = {one["id"]: str(one["name"]) for one in content["categories"]}
     images = {one["id"]: one for one in content["images"]}
-    shapes: dict[str, list[Shape]] = {one["file_name"]: [] for one in images.values()}
+    shapes: dict[str, list[AnnotatedShape]] = {one["file_name"]: [] for one in images.values()}
     for one in content["annotations"]:
         image, outline = images[one["image_id"]], one.get("segmentation") or []
         if isinstance(outline, list):
@@ -69,7 +69,7 @@ def _read_coco(path: Path, version: tuple[int, int]) -> Coco | None:
         track = one.get("track_id", attributes.get("track_id"))
         size = int(image["width"]), int(image["height"])
         shapes[image["file_name"]].append(
-            Shape(categories[one["category_id"]], outline, size, None if track is None else int(track))
+            AnnotatedShape(categories[one["category_id"]], outline, size, None if track is None else int(track))
         )
     return Coco(categories, shapes) if any(shape.outline for found in shapes.values() for shape in found) else None
 
@@ -89,7 +89,7 @@ def have_confidence_and_track(files: Iterable[Path]) -> bool:
     return is_likely
 
 
-def read_yolo(path: Path, *, confidence_and_track: bool = False) -> list[Shape]:
+def read_yolo(path: Path, *, confidence_and_track: bool = False) -> list[AnnotatedShape]:
     """A line may end with one more number: a track id if it is an integer, and otherwise a confidence.
 
     With `confidence_and_track`, it ends with both, or only the confidence if the object has no track.
@@ -107,12 +107,12 @@ def read_yolo(path: Path, *, confidence_and_track: bool = False) -> list[Shape]:
             points = points[: len(points) // 2 * 2]
             if not class_id.is_integer() or not all(-1 <= value <= 2 for value in points):
                 raise ValueError("a value is out of range")
-        shapes.append(Shape(int(class_id), [points] if len(points) >= TRIANGLE else [], (1, 1), track))
+        shapes.append(AnnotatedShape(int(class_id), [points] if len(points) >= TRIANGLE else [], (1, 1), track))
     return shapes
 
 
 def draw(
-    shapes: Sequence[Shape],
+    shapes: Sequence[AnnotatedShape],
     size: tuple[int, int],
     *,
     palette: Palette,
@@ -142,7 +142,7 @@ def draw(
     return label, instance
 
 
-def _encoded(shape: Shape, width: int, height: int) -> Any:
+def _encoded(shape: AnnotatedShape, width: int, height: int) -> Any:
     if isinstance(shape.outline, dict):
         is_compressed = isinstance(shape.outline["counts"], str)
         return shape.outline if is_compressed else coco_mask.frPyObjects(shape.outline, *shape.outline["size"])

@@ -24,7 +24,7 @@ from pipeline.fingerprint import file_sha256
 from pipeline.io import folders
 from pipeline.io.images.stored import StoredImage
 from pipeline.io.video import timing
-from pipeline.io.video.display import SUPPORTED, Display, opacity
+from pipeline.io.video.display import SUPPORTED, DisplayProperties, opacity
 from pipeline.io.video.encoding import write_mp4 as write_mp4
 from pipeline.io.video.files import videos_among
 from pipeline.io.video.interlaced import deinterlaced
@@ -92,7 +92,7 @@ def properties(path: Path, frames_per_second: float | None = None) -> VideoPrope
     with _open(path) as (container, stream):
         first = _first(path, _decode(container, stream))
         selected = timing.select(path, times, frames_per_second, first)
-        height, width = Display.of(first, stream).size
+        height, width = DisplayProperties.of(first, stream).size
     rate = f"{selected.rate.numerator}/{selected.rate.denominator}"
     return VideoProperties(sum(selected.copies), height, width, rate, selected.rate_varies, selected.in_gaps)
 
@@ -100,7 +100,7 @@ def properties(path: Path, frames_per_second: float | None = None) -> VideoPrope
 def from_header(path: Path, frames_per_second: float) -> VideoProperties:
     """Like `properties`, but trusts the header, and reads only the first frame. That says how the video is turned."""
     with _open(path) as (container, stream):
-        height, width = Display.of(_first(path, _decode(container, stream)), stream).size
+        height, width = DisplayProperties.of(_first(path, _decode(container, stream)), stream).size
         seconds = stream.duration * stream.time_base if stream.duration else (container.duration or 0) / av.time_base
         own_rate = stream.average_rate or 0
     if not seconds or own_rate < frames_per_second:  # only the timestamps can tell
@@ -115,7 +115,8 @@ def frames(
     """Yields all frames.
     With `frames_per_second`, converts the video to this rate by choosing the frame nearest in time.
 
-    Without it, a video whose frame rate varies is converted to its usual rate. `accurate`, `size`: see `Display.rgb`.
+    Without it, a video whose frame rate varies is converted to its usual rate.
+    `accurate`, `size`: see `DisplayProperties.rgb`.
     """
     for frame, copies, display in _selected(path, frames_per_second, as_filmed=False):
         yield from repeat(display.rgb(frame, accurate=accurate, size=size), copies)
@@ -148,7 +149,7 @@ class Video:
     """
 
     def __init__(self, path: str | Path, *, accurate: bool = True) -> None:
-        """`accurate`: see `Display.rgb`."""
+        """`accurate`: see `DisplayProperties.rgb`."""
         self.path, self.accurate = Path(path).expanduser(), accurate
         times = _read_times(self.path)
         with _open(self.path) as (container, stream):
@@ -268,7 +269,9 @@ def _from_time(container: Any, stream: Any, seconds: float, jump: float) -> Iter
     return chain([first], later)
 
 
-def _selected(path: Path, frames_per_second: float | None, *, as_filmed: bool) -> Iterator[tuple[Any, int, Display]]:
+def _selected(
+    path: Path, frames_per_second: float | None, *, as_filmed: bool
+) -> Iterator[tuple[Any, int, DisplayProperties]]:
     """Yields each decoded frame that is used, how often it is, and how it is shown."""
     times = _read_times(path)
     with _open(path) as (container, stream):
@@ -285,8 +288,8 @@ def _selected(path: Path, frames_per_second: float | None, *, as_filmed: bool) -
                 yield frame, copies, display
 
 
-def _display(path: Path, first: Any, stream: Any) -> Display:
-    display = Display.of(first, stream)
+def _display(path: Path, first: Any, stream: Any) -> DisplayProperties:
+    display = DisplayProperties.of(first, stream)
     return replace(display, has_alpha=False) if display.has_alpha and not _any_visible(path) else display
 
 
@@ -327,7 +330,7 @@ def read_conversion(path: Path) -> dict[str, Any]:
         return {}
     with suppress(BadFootage), _open(path) as (container, stream):
         first = _first(path, _decode(container, stream))
-        display = Display.of(first, stream)
+        display = DisplayProperties.of(first, stream)
         is_transparent = display.has_alpha and _is_partly_transparent(container, stream)
         found = {"interlaced": first.interlaced_frame, "transparent": is_transparent}
         return {**display.conversion(), **{name: True for name, value in found.items() if value}}

@@ -38,7 +38,7 @@ ACCURATE = Interpolation.ACCURATE_RND | Interpolation.FULL_CHR_H_INT
 
 
 @dataclass(frozen=True)
-class Display:
+class DisplayProperties:
     height: int
     width: int
     """The size of stored frames."""
@@ -56,7 +56,7 @@ class Display:
     """Whether to use the alpha channel. Transparent pixels are black."""
 
     @classmethod
-    def of(cls, first: Any, stream: Any) -> "Display":
+    def of(cls, first: Any, stream: Any) -> "DisplayProperties":
         """`first` is the first frame of the stream."""
         ratio, curve = stream.sample_aspect_ratio, hdr.CURVES.get(stream.codec_context.color_trc)
         is_stretched = ratio and abs(ratio - 1) > LEAST_STRETCH

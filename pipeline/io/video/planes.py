@@ -17,7 +17,7 @@ from jaxtyping import Bool, Float32
 from pipeline.io.images.deep import in_16_bits
 from pipeline.io.images.pixels import Levels, Picture, painted_share, resized, with_change
 from pipeline.io.images.stored import StoredImage, without_black
-from pipeline.io.video.display import BT709, UNKNOWN, Display, is_yuv
+from pipeline.io.video.display import BT709, UNKNOWN, DisplayProperties, is_yuv
 
 Plane = Float32[np.ndarray, "_ _"]
 Hidden = Bool[np.ndarray, "_ _"] | None
@@ -61,11 +61,11 @@ class Format:
     primaries: int = BT709
     transfer: int = BT709
     """Numbers of standards. Players guess if one is unspecified."""
-    display: Display | None = None
+    display: DisplayProperties | None = None
     """The orientation and the shape of the pixels; None = upright and square."""
 
     @classmethod
-    def of(cls, frame: Any, stream: Any, display: Display) -> "Format":
+    def of(cls, frame: Any, stream: Any, display: DisplayProperties) -> "Format":
         if display.curve:  # HDR is read as BT.709
             return cls(subsampling=None)
         # A frame of ProRes has 0 if only the container says it.
@@ -215,7 +215,7 @@ def _store_edited(
         stored[:] = np.rint(plane * step + zero).clip(0, 2**result.bits - 1)
 
 
-def as_image(frame: Any, rgb: Picture, display: Display, source: Format) -> StoredImage:
+def as_image(frame: Any, rgb: Picture, display: DisplayProperties, source: Format) -> StoredImage:
     """Returns a decoded frame as it is shown, with its alpha channel, and with 16 bits if it has more than 8.
 
     `rgb`: as it was read.

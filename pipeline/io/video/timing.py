@@ -46,7 +46,7 @@ class Times:
 
 
 @dataclass(frozen=True)
-class Selection:
+class FrameSelection:
     """The frames to use for a constant frame rate."""
 
     copies: list[int]
@@ -190,7 +190,7 @@ def _duration(stream: Any) -> float:
 
 def select(
     path: Path, times: Times, frames_per_second: float | None, first: Any, *, as_filmed: bool = False
-) -> Selection:
+) -> FrameSelection:
     """Selects the frames nearest in time.
     Without `frames_per_second`, all frames are used if the frame rate is constant.
 
@@ -211,9 +211,9 @@ def select(
 
 def _select(
     path: Path, seconds: list[float], rates: list[Fraction], frames_per_second: float | None, as_filmed: bool
-) -> Selection:
+) -> FrameSelection:
     if len(seconds) < 2:
-        return Selection(
+        return FrameSelection(
             [1] * len(seconds), _fraction(frames_per_second) if frames_per_second else (rates or [Fraction(1)])[0]
         )
     intervals = np.diff(seconds)
@@ -226,7 +226,7 @@ def _select(
         guesses, tolerance = (reversed(rates), 0.02) if rate_varies else (rates, MAX_JITTER)
         rate = next((rate for rate in guesses if abs(rate / usual_rate - 1) < tolerance), Fraction(f"{usual_rate:.3g}"))
         if as_filmed or not rate_varies:
-            return Selection([1] * len(seconds), rate)
+            return FrameSelection([1] * len(seconds), rate)
         frames_per_second = float(rate)
     elif frames_per_second * median > 1.01:
         raise BadFootage(
@@ -253,7 +253,7 @@ def _select(
     if in_gaps:
         change += f"; {len(in_gaps)} fill a gap, unless source.cut_at_gaps is true"
     changes = (change,) if rate_varies else ()
-    return Selection(copies.tolist(), _fraction(frames_per_second), rate_varies, changes, in_gaps)
+    return FrameSelection(copies.tolist(), _fraction(frames_per_second), rate_varies, changes, in_gaps)
 
 
 def _fraction(frames_per_second: float) -> Fraction:

@@ -47,7 +47,7 @@ Folders = dict[Parts, list[str]]
 
 
 @dataclass(frozen=True, order=True)
-class Layout:
+class FolderLayout:
     """The settings `source.frames` and `source.labels`. An empty name stands for one that is missing."""
 
     frames: str = ""
@@ -56,7 +56,7 @@ class Layout:
     """`source.shapes`, if the labels are outlines."""
 
 
-def find(root: Path, files: list[str], chosen: Layout, *, needs_labels: bool, has_videos: bool) -> Layout:
+def find(root: Path, files: list[str], chosen: FolderLayout, *, needs_labels: bool, has_videos: bool) -> FolderLayout:
     """`chosen`: what the user has named.
 
     Raises InputError if there are several possibilities, or if labels would become footage.
@@ -71,11 +71,11 @@ def find(root: Path, files: list[str], chosen: Layout, *, needs_labels: bool, ha
     footage = {folder: images for folder, images in folders.items() if folder not in labels}
 
     named = chosen if chosen.frames and chosen.labels else _by_names(files)
-    layout = Layout(chosen.frames or named.frames, chosen.labels or named.labels)
+    layout = FolderLayout(chosen.frames or named.frames, chosen.labels or named.labels)
     if not (chosen.frames and chosen.labels) and not _is_paired(root, files, layout):
         layout = _the_only(root, _layouts(labels, footage), chosen, needs_labels=needs_labels) or layout
     if labels and has_videos and not layout.frames:
-        return Layout("", layout.labels or PurePosixPath(*next(iter(labels))).as_posix())
+        return FolderLayout("", layout.labels or PurePosixPath(*next(iter(labels))).as_posix())
     if footage and labels and not layout.frames and not layout.labels:
         raise InputError(
             f"{root.joinpath(*next(iter(labels)))} has label images, but no frames have their names or numbers: "
@@ -85,7 +85,7 @@ def find(root: Path, files: list[str], chosen: Layout, *, needs_labels: bool, ha
     return layout
 
 
-def _label_folders(root: Path, folders: Folders, chosen: Layout) -> Folders:
+def _label_folders(root: Path, folders: Folders, chosen: FolderLayout) -> Folders:
     """Returns the folders of label images.
 
     Checks a sample of similar folders, and all of them only if the sample is mixed.
@@ -105,7 +105,7 @@ def _label_folders(root: Path, folders: Folders, chosen: Layout) -> Folders:
     return {folder: folders[folder] for folder in sorted(found)}
 
 
-def _has_labels(root: Path, folder: Parts, images: list[str], chosen: Layout) -> bool:
+def _has_labels(root: Path, folder: Parts, images: list[str], chosen: FolderLayout) -> bool:
     """Raises InputError if a folder has frames and label images, such as rgb_0001.png and seg_0001.png."""
     if _is_in(folder, chosen.labels) or _is_in(folder, chosen.frames):
         return _is_in(folder, chosen.labels)
@@ -131,7 +131,7 @@ def _is_flat(path: Path) -> bool:
     return False
 
 
-def _by_names(files: list[str]) -> Layout:
+def _by_names(files: list[str]) -> FolderLayout:
     """Returns the folders with usual names. They may be inside the folder that an archive unpacks to."""
     images = [file for file in files if file.lower().endswith(IMAGES)]
     tasks = {PurePosixPath(file).parent.as_posix() for file in images if masks.of_label_studio(file)}
@@ -143,8 +143,8 @@ def _by_names(files: list[str]) -> Layout:
         folders = inside
     frames, labels = named(folders, FRAMES), named(folders, LABELS)
     if tasks:  # the masks of Label Studio are known by their own names
-        return Layout(frames or (top.as_posix() if parents else ""), commonpath(tasks) or ".")
-    return Layout(frames, labels)
+        return FolderLayout(frames or (top.as_posix() if parents else ""), commonpath(tasks) or ".")
+    return FolderLayout(frames, labels)
 
 
 def named(folders: Collection[str], names: Sequence[str]) -> str:
@@ -154,7 +154,7 @@ def named(folders: Collection[str], names: Sequence[str]) -> str:
     )
 
 
-def _is_paired(root: Path, files: list[str], layout: Layout) -> bool:
+def _is_paired(root: Path, files: list[str], layout: FolderLayout) -> bool:
     """Returns whether the label images have the names of frames, or are masks of single classes that belong
     to frames.
     """
@@ -177,9 +177,9 @@ def have_same_names(files: list[str], frames: str, labels: str) -> bool:
     return any(pairing.partners(of_frames.get(folder, []), own, use_numbers=False) for folder, own in of_labels.items())
 
 
-def _layouts(labels: Folders, footage: Folders) -> list[Layout]:
+def _layouts(labels: Folders, footage: Folders) -> list[FolderLayout]:
     """Returns all ways in which label folders have frames."""
-    found: dict[Layout, set[Parts]] = {}  # -> its folders of frames that have labels
+    found: dict[FolderLayout, set[Parts]] = {}  # -> its folders of frames that have labels
     todo = dict(labels)
     for _ in range(min(MOST_SEARCHES, len(todo))):
         if todo:
@@ -194,15 +194,15 @@ def _layouts(labels: Folders, footage: Folders) -> list[Layout]:
         paths = [PurePosixPath(layout.labels).parts for layout in same]
         if len({*map(len, paths)}) == 1 and sum(map(len, same.values())) == len(set().union(*same.values())):
             found = {layout: paired for layout, paired in found.items() if layout not in same}
-            found[Layout(frames_folder, PurePosixPath(*with_stars(paths)).as_posix())] = set()
+            found[FolderLayout(frames_folder, PurePosixPath(*with_stars(paths)).as_posix())] = set()
     return sorted(found)
 
 
-def _all_splits(layouts: Collection[Layout]) -> list[Layout]:
+def _all_splits(layouts: Collection[FolderLayout]) -> list[FolderLayout]:
     """Joins those that differ only in their split: train with trainannot, and val with valannot, give * with *annot."""
-    groups: dict[Layout, list[Layout]] = {}
+    groups: dict[FolderLayout, list[FolderLayout]] = {}
     for one in layouts:
-        groups.setdefault(Layout(WORD.sub("*", one.frames), WORD.sub("*", one.labels)), []).append(one)
+        groups.setdefault(FolderLayout(WORD.sub("*", one.frames), WORD.sub("*", one.labels)), []).append(one)
     return sorted(joined if len(group) > 1 else group[0] for joined, group in groups.items())
 
 
@@ -236,7 +236,9 @@ def _equal_start(a: Parts, b: Parts) -> int:
     return next((n for n, (one, other) in enumerate(zip(a, b, strict=False)) if one != other), min(len(a), len(b)))
 
 
-def _generalised(frames: Parts, folder: Parts, labels: Folders, footage: Folders) -> tuple[Layout, dict[Parts, Parts]]:
+def _generalised(
+    frames: Parts, folder: Parts, labels: Folders, footage: Folders
+) -> tuple[FolderLayout, dict[Parts, Parts]]:
     """Takes one folder of frames and that of its labels.
     Returns the layout of all that lie like them, and their pairs: labels -> frames.
 
@@ -247,7 +249,7 @@ def _generalised(frames: Parts, folder: Parts, labels: Folders, footage: Folders
     alike = [other for other in footage if len(other) >= start and other[start : start + len(of_frames)] == of_frames]
     partners = {(*other[:start], *of_labels, *other[start + len(of_frames) :]): other for other in alike}
     top = with_stars([other[:start] for other in alike])
-    layout = Layout(PurePosixPath(*top, *of_frames).as_posix(), PurePosixPath(*top, *of_labels).as_posix())
+    layout = FolderLayout(PurePosixPath(*top, *of_frames).as_posix(), PurePosixPath(*top, *of_labels).as_posix())
     return layout, {other: partner for other, partner in partners.items() if other in labels}
 
 
@@ -255,7 +257,9 @@ def with_stars(paths: list[Parts]) -> Parts:
     return tuple(parts[0] if len({*parts}) == 1 else "*" for parts in zip(*paths, strict=True))
 
 
-def _the_only(root: Path, layouts: list[Layout], chosen: Layout, *, needs_labels: bool) -> Layout | None:
+def _the_only(
+    root: Path, layouts: list[FolderLayout], chosen: FolderLayout, *, needs_labels: bool
+) -> FolderLayout | None:
     """Raises InputError if several layouts agree with the choice of the user, and no usual name decides."""
     layouts = [one for one in layouts if not chosen.frames or overlap(one.frames, chosen.frames)]
     layouts = [one for one in layouts if not chosen.labels or overlap(one.labels, chosen.labels)]

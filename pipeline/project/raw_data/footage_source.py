@@ -15,7 +15,7 @@ from PIL import Image
 from pipeline import params
 from pipeline.clips import published_splits, raw_files, trimming
 from pipeline.clips.given_maps import finding
-from pipeline.clips.sources import Item, items_of, open_item
+from pipeline.clips.sources import SourceSequence, find_sequences, open_sequence
 from pipeline.clips.sources.frames import by_sequence
 from pipeline.clips.sources.videos import footage_files, rate_to_use
 from pipeline.errors import BadFootage, InputError
@@ -32,7 +32,7 @@ from pipeline.project.raw_data import (
     sequence_table,
     shape_source,
 )
-from pipeline.project.raw_data.folder_layout import LABELS, Layout, named
+from pipeline.project.raw_data.folder_layout import LABELS, FolderLayout, named
 from pipeline.project.raw_data.known_datasets import Known
 from pipeline.project.raw_data.sequence_table import Row
 
@@ -61,13 +61,13 @@ def find(
         return source, {}
     if choices and choices.for_diffusion and isinstance(source, params.Videos):  # the stage looks at the frames
         return source.model_copy(update=dict.fromkeys(("single_pass", "cut_bars", "skip_fades"), True)), {}
-    items = items_of(source.model_copy(update={"scene_threshold": None}), files)
+    sequences = find_sequences(source.model_copy(update={"scene_threshold": None}), files)
     trims, damaged = [], {}
-    for item in track(items, FINDING if len(items) > FEW_SEQUENCES else "", len(items)):
+    for sequence in track(sequences, FINDING if len(sequences) > FEW_SEQUENCES else "", len(sequences)):
         try:
-            trims.append(_trim_of(item, raw_files.root(path), FINDING if len(items) <= FEW_SEQUENCES else ""))
+            trims.append(_trim_of(sequence, raw_files.root(path), FINDING if len(sequences) <= FEW_SEQUENCES else ""))
         except BadFootage as error:
-            damaged[item.name] = str(error)
+            damaged[sequence.name] = str(error)
     if damaged and not trims:
         raise InputError("\n".join(damaged.values()))
     has_fades = any(trim.kept.any() for trim in trims) and not all(trim.kept.all() for trim in trims)
@@ -76,14 +76,14 @@ def find(
     ), damaged
 
 
-def _trim_of(item: Item, root: Path, bar: str) -> trimming.Trim:
+def _trim_of(sequence: SourceSequence, root: Path, bar: str) -> trimming.Trim:
     """Also prints notices about bars that stay, and about pictures that look like labels."""
-    footage = open_item(item, root)
+    footage = open_sequence(sequence, root)
     trim = trimming.find(track(footage.pictures(), bar, footage.num_frames))
-    trim.say_which_bars_stay(item.name)
+    trim.say_which_bars_stay(sequence.name)
     if _is_flat(next(trimming.cropped(islice(footage.pictures(), int(trim.kept.argmax()), None), trim.picture))):
         notice(
-            f"{item.name} has a few flat colours, as label images do, but is taken for footage. "
+            f"{sequence.name} has a few flat colours, as label images do, but is taken for footage. "
             "If these are labels, put them into labels/ and their frames into images/, and use --task street."
         )
     return trim
@@ -99,7 +99,7 @@ def _files_of(
     pictures = _without_maps(files, choices)
     if choices.footage:
         choices = replace(choices, frames=choices.frames or file_patterns.folder_of_frames(choices.footage, allowed))
-    known, layout = None, Layout(choices.frames)
+    known, layout = None, FolderLayout(choices.frames)
     if task == "street" or not (videos or choices.footage):
         known, layout = _layout(path, pictures, choices, needs_labels=task == "street", has_videos=bool(videos))
     has_labels = bool(task == "street" and layout.frames and layout.labels)
@@ -151,9 +151,9 @@ def _without_maps(files: list[str], choices: Choices) -> list[str]:
 
 def _layout(
     path: Path, files: list[str], choices: Choices, *, needs_labels: bool, has_videos: bool
-) -> tuple[Known | None, Layout]:
+) -> tuple[Known | None, FolderLayout]:
     """Label images come before outlines."""
-    root, chosen = raw_files.root(path), Layout(_inside(choices.frames, path), _inside(choices.labels, path))
+    root, chosen = raw_files.root(path), FolderLayout(_inside(choices.frames, path), _inside(choices.labels, path))
     known, published = known_datasets.find(files)
     if known and chosen.frames in ("", published.frames) and chosen.labels in ("", published.labels):
         notice(f"The folders are those of {known.name}. {known.note}".strip())
@@ -168,7 +168,7 @@ def _layout(
     return None, layout
 
 
-def _folder_of_frames(path: Path, files: list[str], layout: Layout, task: Task) -> str:
+def _folder_of_frames(path: Path, files: list[str], layout: FolderLayout, task: Task) -> str:
     if not layout.frames and (alone := layout.labels or named(by_folder(files, "."), LABELS)):
         raise InputError(
             f"{path}: {alone} has label images, but their frames were not found: "

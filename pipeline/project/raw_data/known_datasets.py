@@ -10,7 +10,7 @@ from pydantic import BaseModel, ConfigDict
 from pipeline import params
 from pipeline.io.images.files import by_folder, images_among, subfolder
 from pipeline.params import yaml_file
-from pipeline.project.raw_data.folder_layout import Layout, with_stars
+from pipeline.project.raw_data.folder_layout import FolderLayout, with_stars
 
 
 class Known(BaseModel):
@@ -43,17 +43,17 @@ def table() -> list[Known]:
     return [Known(**row) for row in yaml_file.read(Path(__file__).with_suffix(".yaml"))]
 
 
-def find(files: list[str]) -> tuple[Known | None, Layout]:
+def find(files: list[str]) -> tuple[Known | None, FolderLayout]:
     examples = {file.rpartition("/")[0]: file for file in images_among(files)}  # folder -> one of its images
     for known in table():
         for frames, labels in known.layouts:
             if (above := _above(labels, examples)) is None:
                 continue
             for top in (above, _above(frames, examples) or "."):  # two archives may unpack to two folders
-                layout = Layout(PurePosixPath(top, frames).as_posix(), PurePosixPath(above, labels).as_posix())
+                layout = FolderLayout(PurePosixPath(top, frames).as_posix(), PurePosixPath(above, labels).as_posix())
                 if _fits(known, layout, [*examples.values()]):
                     return known, layout
-    return None, Layout()
+    return None, FolderLayout()
 
 
 def _above(pattern: str, folders: Collection[str]) -> str | None:
@@ -65,7 +65,7 @@ def _above(pattern: str, folders: Collection[str]) -> str | None:
     return None
 
 
-def _fits(known: Known, layout: Layout, examples: list[str]) -> bool:
+def _fits(known: Known, layout: FolderLayout, examples: list[str]) -> bool:
     frames = by_folder(examples, layout.frames)
     labelled = frames.keys() & by_folder(examples, layout.labels, stars=layout.frames.count("*"))
     return bool(labelled) and all(re.search(known.frame_names, frames[name][0]) for name in labelled)

@@ -17,7 +17,7 @@ from pipeline.io.annotations.street_palettes import STREETS, looks_like_street, 
 from pipeline.io.palettes import VOID, Class, Palette, of_tools
 from pipeline.progress import notice
 from pipeline.project.raw_data import label_values
-from pipeline.project.raw_data.label_values import Survey
+from pipeline.project.raw_data.label_values import LabelSurvey
 
 TELLING_COLOURS = 3
 """It takes this many colours to identify a palette. Fewer can match by chance."""
@@ -42,7 +42,7 @@ class Reading:
         return (PackedLabels(images, self.packing).read(file) for file in files)
 
 
-def with_palette(palette: Palette, survey: Survey, packing: params.Packing | None) -> Reading:
+def with_palette(palette: Palette, survey: LabelSurvey, packing: params.Packing | None) -> Reading:
     """Raises InputError if a label image does not fit the palette. Without `packing`, the values decide."""
     if not packing and not _has_colours(palette, survey):
         packing = label_values.packing_of(survey)
@@ -56,7 +56,7 @@ def with_palette(palette: Palette, survey: Survey, packing: params.Packing | Non
     return reading
 
 
-def with_unknown_ids(palette: Palette, survey: Survey, packing: params.Packing | None) -> Reading:
+def with_unknown_ids(palette: Palette, survey: LabelSurvey, packing: params.Packing | None) -> Reading:
     """Like `with_palette`, but adds a few ids that the palette lacks, if most others are known."""
     errors: list[palettes.UnknownId] = []
     while len(errors) <= MOST_UNKNOWN and 2 * len(errors) < len(survey.values):
@@ -71,18 +71,18 @@ def with_unknown_ids(palette: Palette, survey: Survey, packing: params.Packing |
     raise errors[0]
 
 
-def _has_colours(palette: Palette, survey: Survey) -> bool:
+def _has_colours(palette: Palette, survey: LabelSurvey) -> bool:
     return set() < survey.colours - {BLACK} <= {one.colour for one in palette.classes}
 
 
-def has_colours_of(path: Path, survey: Survey) -> bool:
+def has_colours_of(path: Path, survey: LabelSurvey) -> bool:
     """Returns whether the label images use any colour of this list. Grey ids cannot be named by it."""
     with suppress(InputError):
         return not (survey.colours - {BLACK}).isdisjoint(one.colour for one in of_tools.read(path).classes)
     return False
 
 
-def of_street(survey: Survey, packing: params.Packing | None) -> Reading | None:
+def of_street(survey: LabelSurvey, packing: params.Packing | None) -> Reading | None:
     """Returns the built-in palette whose colours the labels have, or in which they show a street."""
     streets = {}
     # tools use them for any classes, and CamVid has some of them
@@ -106,7 +106,7 @@ def of_street(survey: Survey, packing: params.Packing | None) -> Reading | None:
     return None
 
 
-def by_id(survey: Survey, packing: params.Packing | None, void: Sequence[int] = ()) -> Reading:
+def by_id(survey: LabelSurvey, packing: params.Packing | None, void: Sequence[int] = ()) -> Reading:
     """Names the classes by their ids, or by their colours."""
     folder = survey.examples[0].parent
     try:
@@ -135,7 +135,7 @@ def by_id(survey: Survey, packing: params.Packing | None, void: Sequence[int] = 
     return replace(reading, palette=replace(reading.palette, classes=classes))
 
 
-def with_things(reading: Reading, survey: Survey) -> Palette:
+def with_things(reading: Reading, survey: LabelSurvey) -> Palette:
     """Marks the classes whose objects have numbers."""
     all_things = replace(reading.palette, classes=tuple(replace(one, thing=True) for one in reading.palette.classes))
     numbered = set(reading.palette.things)

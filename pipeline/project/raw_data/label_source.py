@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path, PurePosixPath
 
 from pipeline import params, paths
-from pipeline.clips.sources import items_of, masks, open_item, pairing, shapes
+from pipeline.clips.sources import find_sequences, masks, open_sequence, pairing, shapes
 from pipeline.clips.sources.frames import by_sequence, masks_in
 from pipeline.errors import InputError
 from pipeline.io import palettes, tables
@@ -18,7 +18,7 @@ from pipeline.project.raw_data import known_datasets, label_classes, label_value
 from pipeline.project.raw_data.folder_layout import have_same_names
 from pipeline.project.raw_data.known_datasets import Known
 from pipeline.project.raw_data.label_classes import Reading
-from pipeline.project.raw_data.label_values import Survey
+from pipeline.project.raw_data.label_values import LabelSurvey
 
 DROPPED = 40
 """If at most one of this many frames lacks its label image, these frames are left out.
@@ -117,7 +117,7 @@ def with_images(
 
 
 def _reading(
-    survey: Survey, named: str, packing: params.Packing | None, known: Known | None
+    survey: LabelSurvey, named: str, packing: params.Packing | None, known: Known | None
 ) -> tuple[Reading, Known | None]:
     """Also returns the data set whose row the labels fit. `named`: a built-in palette, or a file with the classes."""
     is_mask = label_values.packing_of(survey) == params.Packing(classes="mask")
@@ -145,7 +145,7 @@ def _reading(
     return reading, None
 
 
-def _as_named(survey: Survey, named: str, packing: params.Packing | None, void: Sequence[int] = ()) -> Reading:
+def _as_named(survey: LabelSurvey, named: str, packing: params.Packing | None, void: Sequence[int] = ()) -> Reading:
     if not named:
         return label_classes.by_id(survey, packing, void)
     is_list = named.lower().endswith((".txt", ".csv", ".json"))
@@ -180,7 +180,7 @@ def _is_complete(frames: list[str], labels: list[str], paired: int) -> bool:
     return paired > 0 and len(frames) - paired <= len(frames) // DROPPED + 2 * (len(labels) - paired)
 
 
-def _file_of_classes(root: Path, files: list[str], labels: list[str], survey: Survey) -> str:
+def _file_of_classes(root: Path, files: list[str], labels: list[str], survey: LabelSurvey) -> str:
     """Returns the nearest file that names the classes, or an empty string.
 
     `labels`: one of each sequence, which must all agree.
@@ -234,8 +234,8 @@ def of_masks(source: params.Frames, files: list[str]) -> Palette | None:
 def _count_labelled(source: params.Frames, files: list[str]) -> int:
     """Reads all label images. Raises InputError if none has a class."""
     count = 0
-    for item in items_of(source.model_copy(update={"scene_threshold": None}), files):
-        frames = track(open_item(item, Path(source.path)).frames, "reading the labels", len(item.files))
+    for sequence in find_sequences(source.model_copy(update={"scene_threshold": None}), files):
+        frames = track(open_sequence(sequence, Path(source.path)).frames, "reading the labels", len(sequence.files))
         count += sum(frame.label is not None and bool(frame.label.min() != VOID) for frame in frames)
     if not count:
         raise InputError(

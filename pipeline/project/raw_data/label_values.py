@@ -30,7 +30,7 @@ Value = tuple[int, ...]
 
 
 @dataclass
-class Survey:
+class LabelSurvey:
     values: set[Value] = field(default_factory=set)
     examples: list[Path] = field(default_factory=list)
     """A few images that together contain every value, so a palette needs to be checked only on these."""
@@ -47,9 +47,9 @@ class Survey:
         return {value[:3] for value in self.values if len(value) > 1}
 
 
-def survey(files: Sequence[Path]) -> Survey:
+def survey(files: Sequence[Path]) -> LabelSurvey:
     """Skips damaged files. The stage `clips` reports them."""
-    found = Survey()
+    found = LabelSurvey()
     with ThreadPoolExecutor(machine.threads()) as threads:
         for path, values in zip(
             files,
@@ -87,7 +87,7 @@ def _values(path: Path) -> set[Value]:
     return {(value,) if isinstance(value, int) else (*value, 255)[:4] for _, value in counted}
 
 
-def packing_of(found: Survey) -> params.Packing | None:
+def packing_of(found: LabelSurvey) -> params.Packing | None:
     """Returns None if each value is a class: an id, or a colour."""
     are_grey = all(len({*colour}) == 1 for colour in found.colours)
     has_tables = any(len(value) > len(CHANNELS) for value in found.values)

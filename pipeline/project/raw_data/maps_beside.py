@@ -11,7 +11,7 @@ from pipeline import params
 from pipeline.clips import given_maps
 from pipeline.clips.given_maps.files import CONTROL, MapsOfSequences
 from pipeline.clips.given_maps.reading import Values
-from pipeline.clips.sources import Item
+from pipeline.clips.sources import SourceSequence
 from pipeline.engine import preflight
 from pipeline.errors import InputError, some_names
 from pipeline.progress import notice, track
@@ -25,7 +25,7 @@ SAMPLES = 3
 
 
 def settings(
-    beside: Mapping[str, MapsOfSequences], items: Sequence[Item], root: Path, task: str, choices: Choices
+    beside: Mapping[str, MapsOfSequences], sequences: Sequence[SourceSequence], root: Path, task: str, choices: Choices
 ) -> dict[str, dict[str, Any]]:
     """Returns `extra_maps` for the maps `beside` the footage. The generator sees only the map that is the task."""
     maps: dict[str, dict[str, Any]] = {}
@@ -33,8 +33,8 @@ def settings(
         notice("warning: no --map is called depth, so a model computes the depth")
     for word, found in beside.items():
         try:
-            _require_usable(items, root, found)
-            frames, is_picture = _sample_frames(items, root, found)
+            _require_usable(sequences, root, found)
+            frames, is_picture = _sample_frames(sequences, root, found)
         except InputError as problem:
             if word in choices.maps or (word.startswith(task) and task == "depth"):
                 raise InputError(f"the {word} maps cannot be used: {problem}") from None
@@ -43,7 +43,7 @@ def settings(
         name = "depth" if word.startswith("depth") and "depth" not in maps else re.sub(r"\W", "_", word)
         name = f"given_{name}" if params.TAKEN_NAMES.fullmatch(name) else name
         options: dict[str, Any] = {} if name == word else {"named": word}
-        said = found[items[0].name][0].lower() if word == CONTROL else name
+        said = found[sequences[0].name][0].lower() if word == CONTROL else name
         if any(depth in said for depth in params.DEPTH_MAPS):
             meaning = map_meaning.of_depth(name, frames, is_picture=is_picture)
         else:
@@ -57,22 +57,26 @@ def settings(
     return maps
 
 
-def _require_usable(items: Sequence[Item], root: Path, found: dict[str, list[str]]) -> None:
+def _require_usable(sequences: Sequence[SourceSequence], root: Path, found: dict[str, list[str]]) -> None:
     preflight.require_in_project(["extra_maps"])
-    if without := [item.name for item in items if item.name not in found]:
+    if without := [sequence.name for sequence in sequences if sequence.name not in found]:
         raise InputError(
             f"there are none for {some_names(without)}: add them, or choose the footage with --footage PATTERN"
         )
-    opened = [item for item in items if "single_pass" not in item.parameters]  # of the others, only headers are read
-    for item in track(opened, "checking the maps" if len(opened) > 1 else "", len(opened)):
-        given_maps.paired(item, root, found[item.name])
+    opened = [
+        sequence for sequence in sequences if "single_pass" not in sequence.parameters
+    ]  # of the others, only headers are read
+    for sequence in track(opened, "checking the maps" if len(opened) > 1 else "", len(opened)):
+        given_maps.paired(sequence, root, found[sequence.name])
 
 
-def _sample_frames(items: Sequence[Item], root: Path, found: MapsOfSequences) -> tuple[list[Values], bool]:
+def _sample_frames(
+    sequences: Sequence[SourceSequence], root: Path, found: MapsOfSequences
+) -> tuple[list[Values], bool]:
     """Returns a few maps of a few sequences, and whether all are pictures: of 8 bits, or from a video in colours."""
     frames, is_picture = [], True
-    for n in _spread(len(items)):
-        _, maps, _ = given_maps.paired(items[n], root, found[items[n].name])
+    for n in _spread(len(sequences)):
+        _, maps, _ = given_maps.paired(sequences[n], root, found[sequences[n].name])
         own = [next(maps.read([t], grey=False)) for t in _spread(len(maps))]
         is_picture &= own[0].dtype == np.uint8 or maps.is_colour_video
         frames += own

@@ -14,16 +14,16 @@ from pipeline.io.images.files import images_among, subfolder
 from pipeline.io.palettes import of_tools
 from pipeline.params import yaml_file
 from pipeline.progress import notice, track
-from pipeline.project.raw_data.folder_layout import Layout, with_stars
+from pipeline.project.raw_data.folder_layout import FolderLayout, with_stars
 
 
-def find(root: Path, files: list[str], chosen: Layout) -> Layout | None:
+def find(root: Path, files: list[str], chosen: FolderLayout) -> FolderLayout | None:
     """Returns None if no frame has outlines."""
     frames = [file for file in images_among(files) if not chosen.frames or subfolder(file, chosen.frames) is not None]
     others = [file for file in files if not chosen.labels or subfolder(file, chosen.labels) is not None]
     json_files = [file for file in others if file.lower().endswith(".json")]
     if frames and json_files and (records := shapes.in_coco_files(root, json_files, frames)):
-        return Layout(
+        return FolderLayout(
             chosen.frames or _common(records),
             chosen.labels or _common({record.file for record in records.values()}),
             "coco",
@@ -36,9 +36,9 @@ def find(root: Path, files: list[str], chosen: Layout) -> Layout | None:
             texts[text] = PurePosixPath(top[1:]).parts
     if len({*map(len, texts.values())}) == 1 and any(_has_outlines(root / text) for text in texts):
         if chosen.frames and chosen.labels:
-            return Layout(chosen.frames, chosen.labels, "yolo")
+            return FolderLayout(chosen.frames, chosen.labels, "yolo")
         folder = PurePosixPath(*with_stars([*texts.values()]))
-        return Layout(str(folder / "images"), str(folder / "labels"), "yolo")
+        return FolderLayout(str(folder / "images"), str(folder / "labels"), "yolo")
     return None
 
 
@@ -96,7 +96,7 @@ def with_shapes(
     return source.model_copy(update=settings)
 
 
-def _of_coco(root: Path, records: Collection[shapes.Record]) -> dict[str, int]:
+def _of_coco(root: Path, records: Collection[shapes.ShapeLocation]) -> dict[str, int]:
     """Roboflow lists a name twice: first as a parent that no object has."""
     read = filter(None, (shape_files.read_coco(root / file) for file in sorted({record.file for record in records})))
     return {name: id_ for coco in read for id_, name in coco.categories.items()}

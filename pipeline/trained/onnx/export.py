@@ -22,14 +22,14 @@ import numpy as np
 import torch
 
 from pipeline import visualize
-from pipeline.conditions.extra import Extra
+from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.progress import notice
 from pipeline.trained.appearances import appearance_tables
-from pipeline.trained.examples import OBJECTS, Example
+from pipeline.trained.examples import OBJECTS, ExampleMaps
 from pipeline.trained.generator import TrainedGenerator
 from pipeline.trained.onnx.graph import join_convolutions, with_exported_norms
 from pipeline.trained.onnx.quantization import quantize
-from pipeline.trained.onnx.step_module import Step
+from pipeline.trained.onnx.step_module import StepModule
 
 OPSET = 18
 """ONNX Runtime Web has GridSample for opsets 16 to 19 on WebGPU."""
@@ -39,7 +39,7 @@ APPEARANCES = 6
 
 
 def write(
-    generator: TrainedGenerator, example: Example, folder: Path, about: dict[str, Any], *, fast: bool = False
+    generator: TrainedGenerator, example: ExampleMaps, folder: Path, about: dict[str, Any], *, fast: bool = False
 ) -> None:
     """Writes the model and its example. `about` is added to the description.
 
@@ -57,7 +57,7 @@ def write(
 
 
 def describe(
-    generator: TrainedGenerator, example: Example, folder: Path, about: dict[str, Any]
+    generator: TrainedGenerator, example: ExampleMaps, folder: Path, about: dict[str, Any]
 ) -> dict[str, np.ndarray]:
     """Writes all but the model itself, which takes no time. Returns the maps of the example."""
     folder.mkdir(parents=True, exist_ok=True)
@@ -82,7 +82,7 @@ def describe(
         "height": example.size[1],
         "still": example.still is not None,
         "classes": palette.as_attributes()["classes"] if palette else [],
-        "extra_maps": [one.as_json() for one in generator.kind if isinstance(one, Extra)],
+        "extra_maps": [one.as_json() for one in generator.kind if isinstance(one, ExtraMapCondition)],
         "void": 255,
         "frames_per_second": example.frames_per_second,
         "things": len(example.objects.get("label", ())),
@@ -102,16 +102,16 @@ def _write_array(values: np.ndarray, path: Path) -> None:
 
 
 def step_files(generator: TrainedGenerator) -> list[str]:
-    return ["first.onnx", *(["next.onnx"] if Step(generator, first=True).state() else [])]
+    return ["first.onnx", *(["next.onnx"] if StepModule(generator, first=True).state() else [])]
 
 
 def write_steps(generator: TrainedGenerator, inputs: dict[str, torch.Tensor], folder: Path, fast: bool) -> None:
     """Writes first.onnx and next.onnx. `inputs` are those of one frame, and give their shapes."""
     with torch.inference_mode():
-        step = Step(generator, first=True)
+        step = StepModule(generator, first=True)
         _, *state = step(*(inputs[name] for name in step.inputs()))
     for name in step_files(generator):
-        step = Step(generator, first=name == "first.onnx")
+        step = StepModule(generator, first=name == "first.onnx")
         given = inputs | dict(zip(step.state(), (x.clone() for x in state), strict=True))
         step.network = with_exported_norms(
             copy.deepcopy(generator.network).to(memory_format=torch.contiguous_format), fast=fast

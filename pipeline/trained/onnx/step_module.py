@@ -17,7 +17,7 @@ from pipeline.trained.generator import TrainedGenerator
 from pipeline.trained.step import next_window, step
 
 
-class Step(nn.Module):
+class StepModule(nn.Module):
     """`first`: for the first frame of a video, which has no state."""
 
     def __init__(self, generator: TrainedGenerator, *, first: bool) -> None:
@@ -59,7 +59,7 @@ class StepByStep:
     def __init__(self, generator: TrainedGenerator, about: dict[str, Any]) -> None:
         """`about` is the description of the model, model.json."""
         self.about = about
-        self.steps = [Step(generator, first=first) for first in (True, False)]
+        self.steps = [StepModule(generator, first=first) for first in (True, False)]
         self.state: dict[str, np.ndarray] = {}
 
     def frame(self, **maps: np.ndarray) -> np.ndarray:

@@ -36,7 +36,7 @@ BALANCE = 0.5
 """For the labels of a new picture: see `segmentation_model.balance`."""
 
 
-class Follower:
+class LabelPropagator:
     def __init__(self, rgb: UInt8[np.ndarray, "n h w 3"]) -> None:
         self.backbone = PatchFeatures()
         self._store(torch.cat([self._features(one) for one in rgb]), torch.from_numpy(rgb).movedim(-1, 1) / 255)

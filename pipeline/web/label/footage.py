@@ -12,19 +12,19 @@ from jaxtyping import UInt8
 from pipeline import params, paths
 from pipeline.clips import raw_files, trimming
 from pipeline.clips.clips import fit_to_clip
-from pipeline.clips.sources import Item, SourceFrame, image_files, items_of
+from pipeline.clips.sources import SourceFrame, SourceSequence, find_sequences, image_files
 from pipeline.io.video import Video
 from pipeline.vision.boxes import Box
 
 
-class Frames:
+class FootageFrames:
     """The frames of all sequences, one after another."""
 
     def __init__(self, source: params.Videos | params.Frames, clips: params.Clips) -> None:
         path = paths.raw(source.path)
         self.clips, self.sequences = (
             clips,
-            [_Sequence(item, raw_files.root(path)) for item in items_of(source, raw_files.names(path))],
+            [_Sequence(sequence, raw_files.root(path)) for sequence in find_sequences(source, raw_files.names(path))],
         )
         self.starts = np.cumsum([0, *map(len, self.sequences)]).tolist()
 
@@ -33,23 +33,23 @@ class Frames:
 
     def __getitem__(self, number: int) -> UInt8[np.ndarray, "h w 3"]:
         n = int(np.searchsorted(self.starts, number, side="right")) - 1
-        sequence = self.sequences[n]
-        return fit_to_clip(SourceFrame(sequence.frame(number - self.starts[n])), self.clips, sequence.item.name).rgb
+        reader = self.sequences[n]
+        return fit_to_clip(SourceFrame(reader.frame(number - self.starts[n])), self.clips, reader.sequence.name).rgb
 
 
 class _Sequence:
-    def __init__(self, item: Item, root: Path) -> None:
-        self.item, self.root = item, root
-        accurate = item.parameters.get("accurate_colours", False)
-        self.video = Video(root / item.files[0], accurate=accurate) if item.kind == "videos" else None
+    def __init__(self, sequence: SourceSequence, root: Path) -> None:
+        self.sequence, self.root = sequence, root
+        accurate = sequence.parameters.get("accurate_colours", False)
+        self.video = Video(root / sequence.files[0], accurate=accurate) if sequence.kind == "videos" else None
 
     def __len__(self) -> int:
-        return len(self.item.files if self.video is None else self.video)
+        return len(self.sequence.files if self.video is None else self.video)
 
     def frame(self, t: int) -> UInt8[np.ndarray, "h w 3"]:
         return (
             next(trimming.cropped([self._whole(t)], self._picture))
-            if self.item.parameters.get("cut_bars")
+            if self.sequence.parameters.get("cut_bars")
             else self._whole(t)
         )
 
@@ -57,8 +57,8 @@ class _Sequence:
         if self.video is not None:
             return next(self.video.read(range(t, t + 1)))
         return next(
-            image_files.sequence(
-                self.root, self.item.files[t : t + 1], self.item.parameters.get("pages", ())[t : t + 1]
+            image_files.read_images(
+                self.root, self.sequence.files[t : t + 1], self.sequence.parameters.get("pages", ())[t : t + 1]
             )
         )
 

@@ -17,8 +17,8 @@ from starlette.staticfiles import StaticFiles
 from pipeline.io import palettes
 from pipeline.io.images.pixels import as_png
 from pipeline.io.palettes import VOID, Class, colours, of_tools
-from pipeline.web.label.follow import Follower
-from pipeline.web.label.footage import Frames
+from pipeline.web.label.follow import LabelPropagator
+from pipeline.web.label.footage import FootageFrames
 from pipeline.web.label.pictures import Pictures
 from pipeline.web.local_page import guarded, reading_request
 
@@ -29,13 +29,13 @@ KNOWN = ("camvid", "cityscapes_train")
 
 
 def application(
-    name: str, pictures: Pictures, after: str, save: Callable[[Pictures], str], frames: Frames | None = None
+    name: str, pictures: Pictures, after: str, save: Callable[[Pictures], str], frames: FootageFrames | None = None
 ) -> Starlette:
     """`after` says what `vid2vid run` then does.
 
     `save` returns a sentence for the page. `frames` can be added to the pictures.
     """
-    follower, (height, width) = Follower(pictures.rgb), pictures.label.shape[1:]
+    follower, (height, width) = LabelPropagator(pictures.rgb), pictures.label.shape[1:]
     known = {one.name: one.thing for palette in KNOWN for one in palettes.load(palette).classes if one.learned}
     things = (
         {name for name, thing in known.items() if thing}

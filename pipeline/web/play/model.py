@@ -12,9 +12,9 @@ import numpy as np
 
 from pipeline import fingerprint, params, paths, weights
 from pipeline.conditions.condition import Camera, Condition
-from pipeline.conditions.edges import Edges
-from pipeline.conditions.extra import Extra
-from pipeline.conditions.face import Face
+from pipeline.conditions.edges import EdgeCondition
+from pipeline.conditions.extra import ExtraMapCondition
+from pipeline.conditions.face import FaceCondition
 from pipeline.conditions.maps import MapKind
 from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.errors import InputError
@@ -23,7 +23,7 @@ from pipeline.params.file import load_or_released
 from pipeline.params.tasks import Ability, require_ability
 from pipeline.progress import notice
 from pipeline.trained import examples
-from pipeline.trained.examples import Example
+from pipeline.trained.examples import ExampleMaps
 from pipeline.trained.loading import load
 from pipeline.trained.onnx import export
 from pipeline.trained.onnx.step_module import StepByStep
@@ -40,7 +40,9 @@ class TrainedModel:
         self.folder, self.task = self.model.folder, self.model.task
         self.entry, self.name, self.networks = self.folder.entry, self.folder.name, self.folder.networks
         self.shared = (
-            None if self.entry or size or not (self.networks / examples.FILE).is_file() else Example.load(self.networks)
+            None
+            if self.entry or size or not (self.networks / examples.FILE).is_file()
+            else ExampleMaps.load(self.networks)
         )
         if self.entry and size:
             raise InputError(
@@ -56,7 +58,7 @@ class TrainedModel:
                 "so the first frames are worse than those of `vid2vid synthesize`"
             )
         self.preprocessing = self.folder.preprocessing(self.kind)
-        default_size = (256, 256) if self.kind.has(Face) else examples.SIZE  # the clips of faces are squares
+        default_size = (256, 256) if self.kind.has(FaceCondition) else examples.SIZE  # the clips of faces are squares
         trained_size = (self.preprocessing.width, self.preprocessing.height) if self.preprocessing else default_size
         self.size = size or (self.shared.size if self.shared else trained_size)
 
@@ -69,7 +71,7 @@ class TrainedModel:
         export.describe(self.generator, self._example(), folder, self._about() | {"converting": True})
         return StepByStep(self.generator, json.loads((folder / "model.json").read_text()))
 
-    def _example(self) -> Example:
+    def _example(self) -> ExampleMaps:
         if self.entry:
             self.folder.require_same_classes(self.kind)
             return examples.of_dataset(self.name, self.kind)
@@ -86,7 +88,9 @@ class TrainedModel:
     def _canny(self) -> list[float] | None:
         """The thresholds with which a browser can find the edges of a camera picture by itself."""
         section = (
-            self._camera_preprocessing(Edges(), *self.size).section(Edges.stage) if self.kind.only == Edges() else None
+            self._camera_preprocessing(EdgeCondition(), *self.size).section(EdgeCondition.stage)
+            if self.kind.only == EdgeCondition()
+            else None
         )
         if not section or section.backend != "canny":
             return None
@@ -140,7 +144,7 @@ class TrainedModel:
         """Returns None for models that need maps that are not found in single pictures, such as labels."""
         if not self.kind.only or self.kind.palette or (self.preprocessing and self.preprocessing.unavailable):
             return None
-        if self.kind.has(Extra):
+        if self.kind.has(ExtraMapCondition):
             return None
         about = json.loads((exported / "model.json").read_text())
         preprocessing = self._camera_preprocessing(self.kind.only, about["width"], about["height"])

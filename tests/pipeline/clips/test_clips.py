@@ -5,9 +5,9 @@ import pytest
 
 from pipeline import params, paths, progress, sample_world
 from pipeline.clips import clip_files
-from pipeline.clips.clips import plan_cuts, run_item
+from pipeline.clips.clips import plan_cuts, run_sequence
 from pipeline.clips.fit import fit
-from pipeline.clips.sources import Footage, Item, SourceFrame, items_of
+from pipeline.clips.sources import Footage, SourceFrame, SourceSequence, find_sequences
 from pipeline.errors import InputError
 from pipeline.extraction.backends import _source_maps
 from pipeline.io import arrays, manifest
@@ -94,8 +94,8 @@ def run(tmp_path, monkeypatch) -> Callable[..., None]:
 
     def run_clips(p: params.Clips, crop: Callable[[range], list[Box]] | None = None) -> None:
         footage = Footage(iter([SourceFrame(rgb)] * 6), 6, "15/1", crop=crop)
-        monkeypatch.setattr("pipeline.clips.clips.open_item", lambda item, root: footage)
-        run_item(Item("a", "videos", (), {"test_frames": 0}), tmp_path, tmp_path, p, {})
+        monkeypatch.setattr("pipeline.clips.clips.open_sequence", lambda sequence, root: footage)
+        run_sequence(SourceSequence("a", "videos", (), {"test_frames": 0}), tmp_path, tmp_path, p, {})
 
     return run_clips
 
@@ -134,11 +134,11 @@ def test_clip_that_cannot_be_cropped_is_left_out_and_listed(run, tmp_path):
 
 
 def test_clip_files_contain_the_ground_truth(tmp_path):
-    (item, *_) = items_of(source(width=64, height=32, train_frames=4), [])
-    run_item(item, tmp_path, tmp_path, clips(4), {"key": "k"})
+    (sequence, *_) = find_sequences(source(width=64, height=32, train_frames=4), [])
+    run_sequence(sequence, tmp_path, tmp_path, clips(4), {"key": "k"})
     names = ("frames", "segmentation", "instances", "optical_flow")
     frames, labels, instances, flow = (arrays.reading(tmp_path / "train-0000_000000" / f"{name}.zip") for name in names)
-    *_, drawn = sample_world.render(**item.parameters["render"])
+    *_, drawn = sample_world.render(**sequence.parameters["render"])
     assert frames.attributes["key"] == "k" and frames.attributes["split"] == "train"
     np.testing.assert_array_equal(frames["rgb"][3], drawn.rgb)
     np.testing.assert_array_equal(labels["label"][3], drawn.label)

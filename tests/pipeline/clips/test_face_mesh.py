@@ -55,4 +55,4 @@ def test_landmarks_are_close_to_manual_annotations(shared_data):
 
 
 def test_no_landmarks_are_found_on_a_wall(talking):
-    assert face_mesh.landmarks(talking[0], face_tracking.Face(375.0, 10.0, 469.0, 110.0)) is None
+    assert face_mesh.landmarks(talking[0], face_tracking.FaceBox(375.0, 10.0, 469.0, 110.0)) is None

@@ -2,13 +2,13 @@ import cv2
 import numpy as np
 import pytest
 
-from pipeline.clips.face_tracking import Face, detect_faces, smooth_track, track_in_clip
+from pipeline.clips.face_tracking import FaceBox, detect_faces, smooth_track, track_in_clip
 from pipeline.errors import InputError
 from pipeline.io import video
 
 
-def face(left: float, top: float, size: float) -> Face:
-    return Face(float(left), float(top), float(left + size), float(top + size))
+def face(left: float, top: float, size: float) -> FaceBox:
+    return FaceBox(float(left), float(top), float(left + size), float(top + size))
 
 
 @pytest.mark.parametrize(
@@ -45,7 +45,7 @@ def test_short_gaps_are_interpolated():
     assert list(smooth_track(person, range(20), 1, 1.0)) == [*range(8), *range(10, 14)]
 
 
-def overlap(one: Face, other: Face) -> float:
+def overlap(one: FaceBox, other: FaceBox) -> float:
     """Intersection over union."""
     low, high = np.maximum(one.points[0], other.points[0]), np.minimum(one.points[1], other.points[1])
     shared, areas = np.prod(high - low), [np.prod(np.ptp(face.points, axis=0)) for face in (one, other)]
@@ -57,8 +57,8 @@ def test_real_face_is_detected_at_any_size_and_angle(shared_data):
     frame = next(video.frames(shared_data / "clips/face/face_talk_512x480.mp4", accurate=False))
     turned = cv2.warpAffine(frame, cv2.getRotationMatrix2D((240, 240), -20, 1), (480, 480))
     (upright,), nobody, (tilted,) = detect_faces([frame, np.zeros_like(frame), turned], 1).values()
-    assert overlap(upright, Face(125.0, 90.0, 354.0, 405.0)) > 0.85
+    assert overlap(upright, FaceBox(125.0, 90.0, 354.0, 405.0)) > 0.85
     assert nobody == []
     assert np.degrees(tilted.roll - upright.roll) == pytest.approx(20, abs=3)
     ((large,),) = detect_faces([frame.repeat(3, 0).repeat(3, 1)], 1).values()
-    assert overlap(large, Face(375.0, 270.0, 1062.0, 1215.0)) > 0.85
+    assert overlap(large, FaceBox(375.0, 270.0, 1062.0, 1215.0)) > 0.85

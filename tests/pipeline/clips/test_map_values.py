@@ -11,7 +11,7 @@ from pipeline import params
 from pipeline.__main__ import main
 from pipeline.clips.given_maps.frame_names import numbers_of_maps
 from pipeline.clips.given_maps.reading import MapFiles
-from pipeline.conditions.extra import Extra
+from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.project.raw_data import map_meaning
@@ -187,5 +187,5 @@ def test_new_names_a_colour_map_a_crop_and_a_frame_beside_its_map(capsys):
 
 def test_the_defaults_are_stored_as_in_earlier_releases():
     assert params.ExtraMap(backend="given", stretch=True).use() == '{"input":true,"range":null,"inverse":null}'
-    stored = Extra("depth", stretch=True).description()["extra_maps/depth"]
+    stored = ExtraMapCondition("depth", stretch=True).description()["extra_maps/depth"]
     assert [*stored] == ["name", "num_channels", "dtype", "low", "high", "inverse", "input"]

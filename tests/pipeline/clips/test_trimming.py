@@ -10,9 +10,9 @@ from PIL import Image
 from pipeline import paths
 from pipeline.apps.edit import new as new_edit
 from pipeline.clips import raw_files, trimming
-from pipeline.clips.clips import run_item
-from pipeline.clips.sources import items_of, open_item
-from pipeline.conditions.edges import Edges
+from pipeline.clips.clips import run_sequence
+from pipeline.clips.sources import find_sequences, open_sequence
+from pipeline.conditions.edges import EdgeCondition
 from pipeline.conditions.maps import MapKind
 from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.io import arrays, manifest, video
@@ -133,7 +133,7 @@ def test_clips_have_neither_bars_nor_fades(edited, project):
     new_from_footage.run("mine", project / "film.mp4", "edges", quick=True)
     entry = load(paths.PARAMS).entry("mine")
     (project / "out").mkdir()
-    run_item(*items_of(entry.source, ["film.mp4"]), project, project / "out", entry.clips, {})
+    run_sequence(*find_sequences(entry.source, ["film.mp4"]), project, project / "out", entry.clips, {})
     rows = manifest.table(paths.clips_table(project / "out"))
     assert (rows[0]["first_frame"], rows[-1]["first_frame"] + rows[-1]["num_frames"]) == (10, 70)
     for row in rows:
@@ -159,8 +159,8 @@ def test_labels_are_cropped_and_left_out_with_their_frames(edited, project):
             (project / "raw" / folder).mkdir(parents=True, exist_ok=True)
             Image.fromarray(pixels).save(project / "raw" / folder / f"{t}.png")
     new_from_footage.run("mine", project / "raw", "street", quick=True)
-    (item,) = items_of(load(paths.PARAMS).entry("mine").source, raw_files.names(project / "raw"))
-    assert [np.unique(frame.label).tolist() for frame in open_item(item, project / "raw").frames] == [
+    (sequence,) = find_sequences(load(paths.PARAMS).entry("mine").source, raw_files.names(project / "raw"))
+    assert [np.unique(frame.label).tolist() for frame in open_sequence(sequence, project / "raw").frames] == [
         [t % 11] for t in range(10, 70)
     ]
 
@@ -174,5 +174,5 @@ def test_the_keys_of_an_edit_have_the_bars_and_are_in_no_fade(edited, project):
 
 def test_a_model_that_was_trained_without_bars_does_not_see_those_of_another_video(tmp_path):
     preprocessing = Preprocessing(width=96, height=72, face_crop=None, stages={}, cut_bars=True)
-    video_maps.write_clip(iter(with_bars(scene(5), 20, 20)), MapKind(Edges()), preprocessing, tmp_path)
+    video_maps.write_clip(iter(with_bars(scene(5), 20, 20)), MapKind(EdgeCondition()), preprocessing, tmp_path)
     assert np.array_equal(arrays.reading(tmp_path / "frames.zip")["rgb"][:], scene(5))

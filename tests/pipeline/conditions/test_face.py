@@ -3,7 +3,7 @@ import numpy as np
 import pytest
 
 from pipeline import paths
-from pipeline.conditions.face import Face
+from pipeline.conditions.face import FaceCondition
 from pipeline.conditions.preprocessing import FaceCrop, Preprocessing
 from pipeline.errors import InputError
 from pipeline.extraction import face_sketch
@@ -40,9 +40,11 @@ def test_a_face_makes_the_movements_of_another_one(project):
     (project / "fitted").mkdir()
     arrays.write(project / "fitted/frames.zip", {"cuts": []})
     source = load_or_released().example("faceforensics").source
-    assert source.test_share and not Face().training_statistics("anna", source)  # many people
-    statistics = Face().training_statistics("anna", source.model_copy(update={"test_share": 0.0}))
-    Face().fit(arrays.reading(project / "new/edges.zip"), square(80, 2.0), statistics, project / "fitted/edges.zip")
+    assert source.test_share and not FaceCondition().training_statistics("anna", source)  # many people
+    statistics = FaceCondition().training_statistics("anna", source.model_copy(update={"test_share": 0.0}))
+    FaceCondition().fit(
+        arrays.reading(project / "new/edges.zip"), square(80, 2.0), statistics, project / "fitted/edges.zip"
+    )
     fitted = arrays.reading(project / "fitted" / "edges.zip")
     assert fitted.attributes["missing"] == [4]
     for t in {*range(9)} - {4}:
@@ -52,11 +54,11 @@ def test_a_face_makes_the_movements_of_another_one(project):
 
 def test_a_camera_gets_the_sketch_of_the_stage(shared_data):
     rgb = next(video.frames(shared_data / "clips" / "face" / "face_talk_512x480.mp4"))
-    maps, drawing = Face().camera(square(240, enlarge=10.0), {})(rgb)  # `enlarge`: the whole picture
+    maps, drawing = FaceCondition().camera(square(240, enlarge=10.0), {})(rgb)  # `enlarge`: the whole picture
     small = cv2.resize(rgb, (240, 240), interpolation=cv2.INTER_AREA)
     expected = face_sketch.draw(small, landmarks.build().locate([small])[0])
     for channel in range(1, face_sketch.CHANNELS):
         assert np.abs(maps["edge"][..., channel].astype(int) - expected[..., channel]).mean() < 1  # thirds of a pixel
     np.testing.assert_array_equal(drawing[..., 1], maps["edge"][..., 0])
     with pytest.raises(InputError, match="no face"):
-        Face().camera(square(64, enlarge=2.0), {})(np.zeros((100, 100, 3), np.uint8))
+        FaceCondition().camera(square(64, enlarge=2.0), {})(np.zeros((100, 100, 3), np.uint8))

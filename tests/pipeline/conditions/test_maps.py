@@ -5,12 +5,12 @@ import sys
 import numpy as np
 import pytest
 
-from pipeline.conditions.edges import Edges
-from pipeline.conditions.face import Face
-from pipeline.conditions.instances import Instances
-from pipeline.conditions.labels import Labels
+from pipeline.conditions.edges import EdgeCondition
+from pipeline.conditions.face import FaceCondition
+from pipeline.conditions.instances import InstanceCondition
+from pipeline.conditions.labels import LabelCondition
 from pipeline.conditions.maps import MapKind, Maps
-from pipeline.conditions.pose import Pose
+from pipeline.conditions.pose import PoseCondition
 from pipeline.io import arrays, palettes
 
 PALETTE = palettes.load("camvid")
@@ -36,9 +36,14 @@ def test_usable_frames_are_the_longest_part_without_a_gap(missing_faces, missing
 @pytest.mark.parametrize(
     ("kind", "channels", "names", "text"),
     [
-        (MapKind(Labels(PALETTE), Instances()), 12, ["label maps"], "labels of palette camvid and instances"),
-        (MapKind(Face()), 15, ["face sketches"], "face sketches"),
-        (MapKind(Edges(), Pose(2)), 19, ["edges", "poses"], "edges and poses of 18 channels"),
+        (
+            MapKind(LabelCondition(PALETTE), InstanceCondition()),
+            12,
+            ["label maps"],
+            "labels of palette camvid and instances",
+        ),
+        (MapKind(FaceCondition()), 15, ["face sketches"], "face sketches"),
+        (MapKind(EdgeCondition(), PoseCondition(2)), 19, ["edges", "poses"], "edges and poses of 18 channels"),
     ],
 )
 def test_map_kinds_have_names_and_can_be_saved_as_json(kind, channels, names, text):
@@ -47,8 +52,8 @@ def test_map_kinds_have_names_and_can_be_saved_as_json(kind, channels, names, te
 
 
 def test_generator_json_has_the_keys_of_the_first_release():
-    assert MapKind(Face()).as_attributes() == {"palette": None, "instances": False, "edges": 15, "pose": 0}
-    assert MapKind(Labels(PALETTE), Instances(), Pose(1)).as_attributes() | {"palette": 1} == {
+    assert MapKind(FaceCondition()).as_attributes() == {"palette": None, "instances": False, "edges": 15, "pose": 0}
+    assert MapKind(LabelCondition(PALETTE), InstanceCondition(), PoseCondition(1)).as_attributes() | {"palette": 1} == {
         "palette": 1,
         "instances": True,
         "edges": 0,

@@ -4,7 +4,7 @@ import numpy as np
 
 from pipeline import paths
 from pipeline.conditions.body_fit import body_points, find_fit
-from pipeline.conditions.pose import Pose
+from pipeline.conditions.pose import PoseCondition
 from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.extraction import backends, pose_map
 from pipeline.extraction.backends.pose import Person, Poses
@@ -42,8 +42,8 @@ def test_a_person_gets_the_height_and_position_of_the_one_in_the_training(projec
     write_pose(project / "new", standing(10, feet=40, height=30))
     (project / "moved").mkdir()
     arrays.write(project / "moved/frames.zip", {"cuts": []})
-    statistics = Pose(1).training_statistics("dance", load_or_released().example("dance").source)
-    assert "scaled by 2.00" in Pose(1).fit(
+    statistics = PoseCondition(1).training_statistics("dance", load_or_released().example("dance").source)
+    assert "scaled by 2.00" in PoseCondition(1).fit(
         arrays.reading(project / "new/pose.zip"), PREPROCESSING, statistics, project / "moved/pose.zip"
     )
     file = arrays.reading(project / "moved/pose.zip")
@@ -60,7 +60,7 @@ def test_the_person_before_a_camera_is_moved_to_where_the_one_in_the_training_st
     poses = Poses(lambda rgb: [[Person(points, None, 1.0)]], keypoints=True, surface=False)
     monkeypatch.setattr(backends, "load", lambda section, device: poses)
     moved = points * (2, 2, 1) + (5, 7, 0)
-    maps, _ = Pose(1).camera(PREPROCESSING, {"body_points": moved[None, BODY, :2].astype(np.float64)})(
+    maps, _ = PoseCondition(1).camera(PREPROCESSING, {"body_points": moved[None, BODY, :2].astype(np.float64)})(
         np.zeros((128, 128, 3), np.uint8)
     )
     np.testing.assert_array_equal(

@@ -2,9 +2,9 @@ import numpy as np
 import pytest
 import torch
 
-from pipeline.conditions.face import Face
+from pipeline.conditions.face import FaceCondition
 from pipeline.conditions.maps import MapKind, Maps
-from pipeline.conditions.pose import Pose
+from pipeline.conditions.pose import PoseCondition
 from pipeline.conditions.tensors import (
     foreground_of,
     frames_to_tensor,
@@ -65,7 +65,7 @@ def test_a_window_has_the_same_values_in_the_layout_of_the_first_layer(tmp_path)
 
 
 def test_the_foreground_of_poses_is_the_area_around_the_body():
-    kind = MapKind(Pose(1))
+    kind = MapKind(PoseCondition(1))
     maps = torch.ones(kind.channels, 50, 60)  # the channels of the position are 1 everywhere
     maps[:3] = 0
     maps[1, 20, 30] = 0.5
@@ -73,7 +73,7 @@ def test_the_foreground_of_poses_is_the_area_around_the_body():
     expected = torch.zeros(1, 50, 60)
     expected[:, 20 - margin : 21 + margin, 30 - margin : 31 + margin] = 1
     torch.testing.assert_close(foreground_of(maps, kind), expected)
-    assert foreground_of(maps, MapKind(Face())) is None
+    assert foreground_of(maps, MapKind(FaceCondition())) is None
 
 
 def test_pictures_show_edges_above_poses_above_labels(tmp_path):

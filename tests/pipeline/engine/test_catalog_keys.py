@@ -1,6 +1,6 @@
 """No entry of the catalog gets other keys, which would compute all its results again.
 
-A key also has the names of the stage function's parameters, and `Item.parameters` with its omissions.
+A key also has the names of the stage function's parameters, and `SourceSequence.parameters` with its omissions.
 catalog_keys.csv has a key for each entry and stage. Add rows, but change one only with the version of its stage.
 """
 
@@ -12,8 +12,8 @@ import pytest
 from PIL import Image
 
 from pipeline import fingerprint, weights
-from pipeline.engine.job_kinds import ItemJobs, Upstream
-from pipeline.engine.keys import Keys
+from pipeline.engine.job_kinds import SequenceJobs, Upstream
+from pipeline.engine.keys import StageKeys
 from pipeline.engine.stages import STAGES, is_unused
 from pipeline.io.store import Store
 from pipeline.io.video import write_mp4
@@ -58,13 +58,13 @@ def keys_of_stages(name: str, project: Path) -> dict[str, str]:
     for file in files:
         write(project / "raw" / file)
     upstream = Upstream({}, {}, raw={file: f"hash of {file}" for file in files})
-    item_inputs = ItemJobs(STAGES["clips"], name, all_params, upstream).inputs()
+    item_inputs = SequenceJobs(STAGES["clips"], name, all_params, upstream).inputs()
     assert item_inputs
     keys = {}
     for stage in STAGES.values():
         if not is_unused(stage.name, name, all_params):
             inputs = item_inputs if stage.name == "clips" else dict.fromkeys(stage.reads())
-            stage_keys = Keys(stage, name, all_params, Store(project / "store"))
+            stage_keys = StageKeys(stage, name, all_params, Store(project / "store"))
             keys[stage.name] = fingerprint.key_of(stage_keys.parts(inputs))[:16]
     return keys
 

@@ -10,7 +10,7 @@ import pytest
 
 from flows.driver import dry_run
 from pipeline import paths
-from pipeline.clips.sources import items_of
+from pipeline.clips.sources import find_sequences
 from pipeline.engine import check_data, duplicates, runner, store_admin
 from pipeline.engine.stages import Target
 from pipeline.io import captions, manifest, video, video_tables
@@ -134,6 +134,6 @@ def test_a_trial_finds_folders_of_the_same_images_without_a_scan(raw):
     shutil.copy(raw / "c/00.png", raw / "c/29.png")
     change(source={"frames": "."})
     source = load(paths.PARAMS).entry("mine").source
-    items = items_of(source, sorted(file.relative_to(raw).as_posix() for file in raw.glob("*/*")))
-    found = duplicates.find("mine", source, items, None)
-    assert [item.name for item in found.used] == ["a", "c"] and found.originals == {"b": "a"}
+    sequences = find_sequences(source, sorted(file.relative_to(raw).as_posix() for file in raw.glob("*/*")))
+    found = duplicates.find("mine", source, sequences, None)
+    assert [sequence.name for sequence in found.used] == ["a", "c"] and found.originals == {"b": "a"}

@@ -10,7 +10,7 @@ from pipeline.errors import InputError
 from pipeline.evaluation import video_scores
 from pipeline.evaluation.real_clips import real_clips
 from pipeline.evaluation.scoring import score
-from pipeline.evaluation.video_fid import VideoNetwork, frechet_distance, preprocess
+from pipeline.evaluation.video_fid import KineticsNetwork, frechet_distance, preprocess
 from tests.pipeline.evaluation.synthesized_clips import EVALUATION, SynthesizedClips
 
 RANDOM = np.random.default_rng(0)
@@ -42,7 +42,7 @@ def test_video_fid_compares_the_windows_of_all_clips(monkeypatch, tmp_path):
         def of_window(self, window: np.ndarray) -> np.ndarray:
             return window.mean(axis=(0, 1, 2))
 
-    monkeypatch.setattr(video_scores, "VideoNetwork", MeanColour)
+    monkeypatch.setattr(video_scores, "KineticsNetwork", MeanColour)
     clips = SynthesizedClips(tmp_path)
     test = real_clips(**clips.folders("clips", "optical_flow", "dataset", "synthesize"))
     real, fake = (
@@ -90,4 +90,4 @@ def test_features_are_the_inputs_of_the_last_layer(name, build, head, tmp_path):
     with torch.inference_mode():
         whole(preprocess(name, torch.from_numpy(frames).movedim(-1, 1))[None])
     p = params.VideoNetwork(name=name, weights=str(tmp_path / "w.pth"), window_frames=10, window_stride=10)
-    np.testing.assert_allclose(VideoNetwork(p, "cpu").of_window(frames), inputs[0].flatten(), rtol=1e-4, atol=1e-5)
+    np.testing.assert_allclose(KineticsNetwork(p, "cpu").of_window(frames), inputs[0].flatten(), rtol=1e-4, atol=1e-5)

@@ -20,7 +20,9 @@ from tests.pipeline.extraction.test_face_sketch import face
 RGB = np.random.default_rng(0).integers(0, 256, (12, 96, 128, 3)).astype(np.uint8)
 
 
-def made(folder: Path, landmarks: np.ndarray, backend: str = "face_sketch_given", **changes: object) -> arrays.Clip:
+def made(
+    folder: Path, landmarks: np.ndarray, backend: str = "face_sketch_given", **changes: object
+) -> arrays.ArrayFile:
     arrays.write(folder / "frames.zip", {}, rgb=RGB)
     arrays.write(folder / "edges.zip", {}, landmarks=landmarks)
     (folder / "out").mkdir()

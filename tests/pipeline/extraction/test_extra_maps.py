@@ -11,7 +11,7 @@ import vid2vid
 from flows import driver
 from pipeline import paths
 from pipeline.__main__ import main
-from pipeline.conditions.extra import Extra
+from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.conditions.maps import MapKind
 from pipeline.conditions.tensors import network_input, window_input
 from pipeline.engine import runner
@@ -46,7 +46,7 @@ def plan():
 
 
 def test_the_generator_sees_more_than_8_bits():
-    kind = MapKind(Extra("heat", low=1000, high=2000))
+    kind = MapKind(ExtraMapCondition("heat", low=1000, high=2000))
     maps = {"heat": torch.tensor([1001, 1002, torch.nan, 3000]).reshape(1, 1, 2, 2, 1)}
     for convert in (network_input, window_input):
         assert convert(maps, kind).flatten().tolist() == pytest.approx([0.001, 0.002, 0, 1])

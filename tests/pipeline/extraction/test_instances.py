@@ -4,7 +4,7 @@ import pytest
 from pipeline import params
 from pipeline.extraction.backends.instances import DetectedObject, Objects
 from pipeline.extraction.backends.instances.given import main_label
-from pipeline.extraction.instances import Tracker, run_clip
+from pipeline.extraction.instances import InstanceTracker, run_clip
 from pipeline.io import arrays, palettes
 from pipeline.io.palettes import Class, Palette
 from pipeline.vision.warping import warped_ids
@@ -69,7 +69,7 @@ def test_if_an_object_splits_the_larger_part_keeps_the_id():
     whole, parts = np.zeros((8, 20), np.uint16), np.zeros((8, 20), np.uint16)
     whole[2:6, 2:16] = 1
     parts[2:6, 2:7], parts[2:6, 8:16] = 1, 2
-    tracker, still = Tracker(), np.zeros((8, 20, 2), np.float32)
+    tracker, still = InstanceTracker(), np.zeros((8, 20, 2), np.float32)
     tracker.update(Objects(whole, {1: DetectedObject(CAR, 0.5)}), still)
     after = tracker.update(Objects(parts, {1: DetectedObject(CAR, 0.5), 2: DetectedObject(CAR, 0.9)}), still)
     assert (after[3, 3], after[3, 10], tracker.things[1].score) == (2, 1, 0.9)

@@ -30,9 +30,9 @@ def scene(seed: int = 0) -> tuple[np.ndarray, torch.Tensor]:
     return truth, torch.from_numpy(features).movedim(-1, 1).float()
 
 
-def views(features: torch.Tensor) -> list[clusters.View]:
+def views(features: torch.Tensor) -> list[clusters.AugmentedView]:
     """The mirrored frames show the same content at other places."""
-    return [clusters.View(t, slice(None), slice(None), features[t] + shift(t)) for t in range(len(features))]
+    return [clusters.AugmentedView(t, slice(None), slice(None), features[t] + shift(t)) for t in range(len(features))]
 
 
 def shift(seed: int) -> torch.Tensor:

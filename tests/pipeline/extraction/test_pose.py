@@ -20,7 +20,7 @@ def someone(x: float, size: float = 20.0) -> np.ndarray:
     return keypoints
 
 
-def made(folder, frames, iuv=None, **changes) -> arrays.Clip:
+def made(folder, frames, iuv=None, **changes) -> arrays.ArrayFile:
     """Runs the stage on a clip that shows these people."""
     clip, out = folder / "walk", folder / "out"
     clip.mkdir()

@@ -8,7 +8,7 @@ from PIL import Image
 
 from pipeline import paths
 from pipeline.clips import raw_files
-from pipeline.clips.sources import SourceFrame, items_of, open_item
+from pipeline.clips.sources import SourceFrame, find_sequences, open_sequence
 from pipeline.io import palettes
 from pipeline.params.file import load
 
@@ -58,8 +58,8 @@ def write(pattern: str, draw, numbers: Iterable[int] = range(20)) -> None:
 def read(name: str = "x") -> dict[str, list[SourceFrame]]:
     """Returns the frames of each sequence, as the stage `clips` gets them."""
     source = load(paths.PARAMS).entry(name).source
-    items = items_of(source, raw_files.names(Path(source.path)))
-    return {item.name: list(open_item(item, Path(source.path)).frames) for item in items}
+    sequences = find_sequences(source, raw_files.names(Path(source.path)))
+    return {sequence.name: list(open_sequence(sequence, Path(source.path)).frames) for sequence in sequences}
 
 
 def assert_labels_fit(numbers: dict[str, Iterable[int]], name: str = "x") -> None:

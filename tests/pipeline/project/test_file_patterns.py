@@ -10,7 +10,7 @@ import pytest
 from pipeline import params, paths
 from pipeline.__main__ import main
 from pipeline.clips import raw_files
-from pipeline.clips.sources import items_of
+from pipeline.clips.sources import find_sequences
 from pipeline.engine import extra_maps, file_roles
 from pipeline.errors import InputError
 from pipeline.io import path_forms, patterns
@@ -37,8 +37,8 @@ def paired(entry):
     files = raw_files.names(Path("raw"))
     given = extra_maps.given(entry, files)
     return {
-        item.files[0]: {name: one.files[0] for (name, sequence), one in given.items() if sequence == item.name}
-        for item in items_of(entry.source, files)
+        sequence.files[0]: {name: one.files[0] for (name, owner), one in given.items() if owner == sequence.name}
+        for sequence in find_sequences(entry.source, files)
     }
 
 
@@ -148,7 +148,7 @@ def test_the_printed_options_choose_one_group(capsys):
     entry = new(f"--task edges {OPTIONS}")
     lines = [line for line in capsys.readouterr().out.splitlines() if line.startswith("  --footage")]
     files = raw_files.names(Path("raw"))
-    assert "all are footage" in next(file_roles.warnings(entry.source, items_of(entry.source, files), files))
+    assert "all are footage" in next(file_roles.warnings(entry.source, find_sequences(entry.source, files), files))
     chosen = []
     for n, line in enumerate(lines):
         main(["new", "raw", "--name", f"y{n}", "--task", "edges", *shlex.split(f"{OPTIONS} {line}")])
@@ -218,9 +218,9 @@ def test_a_run_guesses_nothing_but_names_videos_without_a_pattern():
     source = new(f"--task edges {OPTIONS} --footage {{name}}_src.mp4").source
     videos("a_src", "a_depth_src", "b")
     files = raw_files.names(Path("raw"))
-    items = items_of(source, files)
-    assert [item.name for item in items] == ["a_depth_src", "a_src"]
-    assert [*file_roles.warnings(source, items, files)][-1].endswith("source.footage has them: b.mp4")
+    sequences = find_sequences(source, files)
+    assert [sequence.name for sequence in sequences] == ["a_depth_src", "a_src"]
+    assert [*file_roles.warnings(source, sequences, files)][-1].endswith("source.footage has them: b.mp4")
 
 
 def test_reading_stands_for_settings_that_keep_their_names():

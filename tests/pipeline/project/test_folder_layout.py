@@ -11,7 +11,7 @@ import pytest
 from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.clips import raw_files
-from pipeline.clips.sources import items_of
+from pipeline.clips.sources import find_sequences
 from pipeline.io import palettes
 from pipeline.params.file import load
 from pipeline.progress import notice
@@ -90,7 +90,7 @@ def test_cameras_that_drop_frames_are_paired_by_their_numbers(capsys):
     write("raw/cam1/seg2_{:06d}.png", label, set(range(40)) - {25})
     entry = new()
     assert_labels_fit({"cam0": sorted(set(range(40)) - {12, 25})})
-    assert items_of(entry.source, raw_files.names(Path("raw")))[0].parameters["shots"] == [12, 24]
+    assert find_sequences(entry.source, raw_files.names(Path("raw")))[0].parameters["shots"] == [12, 24]
     assert entry.segmentation.backend == "given" and "2 files are left out" in capsys.readouterr().err
 
 

@@ -10,7 +10,7 @@ from PIL import Image
 
 from pipeline import paths
 from pipeline.clips import raw_files
-from pipeline.clips.sources import items_of, open_item
+from pipeline.clips.sources import find_sequences, open_sequence
 from pipeline.engine import store_admin
 from pipeline.errors import InputError
 from pipeline.io.palettes.colours import of_voc
@@ -59,8 +59,8 @@ def raw(project):
 def labels_read(raw: Path) -> dict[int, list]:
     """Returns the name of the class at each pixel of the labelled frames."""
     new_from_footage.run("mine", raw, "street", quick=True)
-    (item,) = items_of(load(paths.PARAMS).entry("mine").source, raw_files.names(raw))
-    footage = open_item(item, raw)
+    (sequence,) = find_sequences(load(paths.PARAMS).entry("mine").source, raw_files.names(raw))
+    footage = open_sequence(sequence, raw)
     assert footage.num_frames == FRAMES
     names = np.array([one.name for one in footage.palette.classes])
     return {t: names[frame.label].tolist() for t, frame in enumerate(footage.frames) if frame.label is not None}

@@ -16,7 +16,7 @@ from pycocotools import mask as coco_mask
 from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.clips import raw_files
-from pipeline.clips.sources import items_of
+from pipeline.clips.sources import find_sequences
 from pipeline.io import arrays, manifest, palettes
 from pipeline.io.annotations import shape_files
 from pipeline.io.palettes.colours import of_voc
@@ -41,8 +41,11 @@ def of_kinds(values, dtype=np.uint8):
 
 
 def splits(name="x"):
-    items = items_of(load(paths.PARAMS).entry(name).source, raw_files.names(Path("raw")))
-    return {item.name: {0: "train", "all": "test"}.get(item.parameters["test_frames"], "both") for item in items}
+    sequences = find_sequences(load(paths.PARAMS).entry(name).source, raw_files.names(Path("raw")))
+    return {
+        sequence.name: {0: "train", "all": "test"}.get(sequence.parameters["test_frames"], "both")
+        for sequence in sequences
+    }
 
 
 def assert_read(sequence, names, numbers=None, size=(96, 48), t=0):

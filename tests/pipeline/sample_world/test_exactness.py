@@ -10,7 +10,7 @@ from pipeline.sample_world import RenderedFrame, frames_of, labels, street
 from pipeline.sample_world.city import city
 from pipeline.sample_world.light import Light
 from pipeline.sample_world.motion import motion
-from pipeline.sample_world.raster import View
+from pipeline.sample_world.raster import RasterFrame
 from pipeline.sample_world.scene import CAMERA_METRES, Camera, Panel, Prop, World, facing, intrinsics, lying
 
 WIDTH, HEIGHT = 96, 48
@@ -74,9 +74,9 @@ def test_optical_flow_of_a_street_equals_opencvs_projection_of_its_points(seed, 
     monkeypatch.setattr(street, "World", lambda built, *rest: props.extend(built) or World(built, *rest))
     world = street.world(2, seed, 13)
     panels = [(prop, panel) for prop in props for panel in prop.panels]
-    now = View(world, 12, width, height)
+    now = RasterFrame(world, 12, width, height)
     for then in (11, 9, 3):
-        optical_flow, visible = motion(now, View(world, then, width, height))
+        optical_flow, visible = motion(now, RasterFrame(world, then, width, height))
         assert visible.mean() > 0.75
         for number in np.unique(now.owner[1::2, 1::2][visible]):
             rows, columns = np.nonzero((now.owner[1::2, 1::2] == number) & visible)

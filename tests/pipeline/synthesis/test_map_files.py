@@ -7,9 +7,9 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from pipeline.conditions.edges import Edges
-from pipeline.conditions.instances import Instances
-from pipeline.conditions.labels import Labels
+from pipeline.conditions.edges import EdgeCondition
+from pipeline.conditions.instances import InstanceCondition
+from pipeline.conditions.labels import LabelCondition
 from pipeline.conditions.maps import MapKind, Maps
 from pipeline.errors import InputError
 from pipeline.extraction import face_sketch
@@ -20,7 +20,7 @@ from tests.pipeline.dataset.mapped_clips import CAR, PALETTE
 from tests.pipeline.project import streets
 
 SIZE = (32, 48)
-TRAINED_ON = MapKind(Labels(PALETTE), Instances())
+TRAINED_ON = MapKind(LabelCondition(PALETTE), InstanceCondition())
 LANDMARKS = np.stack([np.linspace(8, 40, 68), 14 + 8 * np.sin(np.arange(68))], axis=1).astype(np.float32)
 RGB = np.random.default_rng(0).integers(0, 256, (*SIZE, 3), np.uint8)
 CARS = np.zeros(SIZE, np.uint8)
@@ -128,7 +128,7 @@ def test_bad_files_raise_an_error(tmp_path, files, problem):
         read(tmp_path)
 
 
-STREET = MapKind(Labels(PALETTE), Instances(), Edges())
+STREET = MapKind(LabelCondition(PALETTE), InstanceCondition(), EdgeCondition())
 
 
 @pytest.mark.parametrize(
@@ -163,14 +163,16 @@ def test_without_edges_the_borders_of_the_classes_are_used(tmp_path):
 )
 def test_labels_get_the_ids_of_the_model(tmp_path, given, of_model):
     write(tmp_path, {"labels/0.png": streets.label(0, given)})
-    maps = map_files.store(tmp_path, tmp_path, MapKind(Labels(palettes.load(of_model))), size=None, min_pixels=2)
+    maps = map_files.store(
+        tmp_path, tmp_path, MapKind(LabelCondition(palettes.load(of_model))), size=None, min_pixels=2
+    )
     np.testing.assert_array_equal(maps.read([0])["label"][0], streets.label(0, of_model))
 
 
 def test_the_palette_of_the_model_keeps_the_ids(tmp_path):
     write(tmp_path, {"labels/0.png": (ids := streets.label(0, "cityscapes_train"))})
     maps = map_files.store(
-        tmp_path, tmp_path, MapKind(Labels(palettes.load("cityscapes"))), None, 2, palette="cityscapes"
+        tmp_path, tmp_path, MapKind(LabelCondition(palettes.load("cityscapes"))), None, 2, palette="cityscapes"
     )
     np.testing.assert_array_equal(maps.read([0])["label"][0], ids)
 

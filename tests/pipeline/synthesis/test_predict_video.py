@@ -10,7 +10,7 @@ import pytest
 from models.baselines.map_predictor import MapPredictor
 from pipeline import __main__, params, paths
 from pipeline.conditions import labels
-from pipeline.conditions.instances import Instances
+from pipeline.conditions.instances import InstanceCondition
 from pipeline.conditions.maps import MapKind
 from pipeline.extraction import backends
 from pipeline.extraction.backends.segmentation import Labels
@@ -32,7 +32,7 @@ def run(monkeypatch: pytest.MonkeyPatch, *options: str) -> None:
 def test_predict_writes_the_next_frames(project, monkeypatch):
     shutil.copy(REPOSITORY / "params.yaml", "params.yaml")
     palette = palettes.load("sample_street")
-    kind = MapKind(labels.Labels(palette), Instances())
+    kind = MapKind(labels.LabelCondition(palette), InstanceCondition())
     road, load = Labels(palette, lambda rgb: np.zeros(rgb.shape[:3], np.uint8)), backends.load
     monkeypatch.setattr(
         backends,

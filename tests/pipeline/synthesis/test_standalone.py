@@ -9,7 +9,7 @@ from PIL import Image
 
 from pipeline import __main__, paths
 from pipeline.clips import raw_files
-from pipeline.conditions.face import Face
+from pipeline.conditions.face import FaceCondition
 from pipeline.conditions.maps import MapKind
 from pipeline.io import palettes, video
 from pipeline.params.file import load
@@ -130,7 +130,7 @@ def test_things_look_different_in_each_video_and_the_same_in_all_of_its_frames(s
     ],
 )
 def test_bad_input_raises_an_error_and_leaves_no_files(street, monkeypatch, options, problem):
-    save_untrained(Path("faces"), MapKind(Face()))
+    save_untrained(Path("faces"), MapKind(FaceCondition()))
     save_untrained(Path("deep"), street.kind, downsamplings=5)
     Path("small").mkdir()
     Image.new("RGB", (9, 9)).save("small/0.png")

@@ -8,7 +8,7 @@ import torch
 
 from models.baselines.covst import Covst
 from pipeline import paths
-from pipeline.conditions.face import Face
+from pipeline.conditions.face import FaceCondition
 from pipeline.conditions.maps import MapKind
 from pipeline.conditions.tensors import foreground_of, frames_to_tensor, maps_to_tensor, tensor_to_frames
 from pipeline.errors import InputError
@@ -61,7 +61,7 @@ def test_an_image_generator_makes_each_first_frame_from_its_own_maps(street, tmp
     with torch.no_grad():
         expected = tensor_to_frames(image_generator.network(maps_to_tensor(street.maps, [3, 4])[None]).image[0])
     np.testing.assert_array_equal(generate_first_frames(image_generator, street.maps, range(3, 5), "cpu"), expected)
-    save_untrained_image_generator(tmp_path, MapKind(Face()))
+    save_untrained_image_generator(tmp_path, MapKind(FaceCondition()))
     with pytest.raises(InputError, match="maps are labels .* but the generator was trained on face sketches"):
         generate_first_frames(TrainedImageGenerator(paths.networks(tmp_path), "cpu"), street.maps, range(2), "cpu")
 

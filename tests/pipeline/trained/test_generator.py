@@ -4,14 +4,14 @@ from safetensors.torch import load_file, save_file
 
 from models.image_generator import FrameByFrame
 from models.video_generator import VideoGenerator
-from pipeline.conditions.instances import Instances
-from pipeline.conditions.labels import Labels
+from pipeline.conditions.instances import InstanceCondition
+from pipeline.conditions.labels import LabelCondition
 from pipeline.conditions.maps import MapKind
 from pipeline.errors import InputError
 from pipeline.io import palettes
 from pipeline.trained.generator import TrainedGenerator, TrainedImageGenerator, load_generator_weights, save_generator
 
-KIND = MapKind(Labels(palettes.load("camvid")), Instances())
+KIND = MapKind(LabelCondition(palettes.load("camvid")), InstanceCondition())
 
 
 @pytest.mark.parametrize("local_blocks", [0, 1])

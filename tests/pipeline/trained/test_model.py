@@ -14,10 +14,10 @@ import vid2vid
 from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.conditions import KINDS
-from pipeline.conditions.edges import Edges
-from pipeline.conditions.face import Face
+from pipeline.conditions.edges import EdgeCondition
+from pipeline.conditions.face import FaceCondition
 from pipeline.conditions.maps import MapKind
-from pipeline.conditions.pose import Pose
+from pipeline.conditions.pose import PoseCondition
 from pipeline.errors import InputError
 from pipeline.extraction import backends
 from pipeline.extraction.backends.pose import Person, Poses
@@ -55,7 +55,7 @@ def elsewhere(frames) -> np.ndarray:
 
 
 def test_an_exported_model_finds_edges_as_in_its_training(project):
-    add(MapKind(Edges()), edges={"backend": "canny", "options": {"low": 300.0, "high": 500.0}})
+    add(MapKind(EdgeCondition()), edges={"backend": "canny", "options": {"low": 300.0, "high": 500.0}})
     made = elsewhere(iter(FRAMES))
     model = vid2vid.load("other/model")
     for thresholds, same in (((300, 500), True), ((100, 200), False)):
@@ -68,7 +68,7 @@ def test_an_exported_model_finds_edges_as_in_its_training(project):
 
 @pytest.mark.parametrize(("size", "expected"), [((96, 64), (48, 32)), ((90, 160), (32, 56)), ((200, 50), (128, 32))])
 def test_the_command_keeps_the_shape_and_all_frames_of_a_video(project, size, expected):
-    add(MapKind(Edges()), edges={"backend": "canny"})
+    add(MapKind(EdgeCondition()), edges={"backend": "canny"})
     video.write_mp4(Path("new.mp4"), [cv2.resize(rgb, size) for rgb in FRAMES], "60/1", 18)
     main(["synthesize", "--model", "mine", "--video", "new.mp4", "--out", "out.mp4"])
     assert video.properties(Path("out.mp4")) == video.VideoProperties(4, expected[1], expected[0], "60/1")
@@ -89,7 +89,7 @@ def test_an_exported_model_finds_labels(project):
 
 
 def test_a_person_of_an_upright_video_is_put_into_the_frame_of_the_training_and_held(project, monkeypatch, capsys):
-    add(MapKind(Pose(1)), pose={"backend": "mediapipe", "carry": 0, "missing": "refuse"})
+    add(MapKind(PoseCondition(1)), pose={"backend": "mediapipe", "carry": 0, "missing": "refuse"})
     write_pose(paths.stage("mine", "pose") / "a", standing(30, feet=28, height=20))
     found = iter([[Person(standing(8, 30, 10)[0, 0], None, 1.0)] * (t not in (1, 2)) for t in range(4)])
     monkeypatch.setattr(
@@ -101,7 +101,7 @@ def test_a_person_of_an_upright_video_is_put_into_the_frame_of_the_training_and_
 
 
 def test_a_hidden_face_is_held(project, shared_data, capsys):
-    add(MapKind(Face()), "faceforensics", edges={"backend": "face_sketch"}, clips={"width": 96, "height": 96})
+    add(MapKind(FaceCondition()), "faceforensics", edges={"backend": "face_sketch"}, clips={"width": 96, "height": 96})
     random = np.random.default_rng(0)
     for stage in ("clips", "edges"):
         (paths.stage("mine", stage) / "a").mkdir(parents=True)
@@ -120,7 +120,7 @@ def test_a_hidden_face_is_held(project, shared_data, capsys):
 
 
 def test_an_export_of_an_earlier_release_says_what_it_lacks(project):
-    save_untrained(Path("old"), MapKind(Edges()))
+    save_untrained(Path("old"), MapKind(EdgeCondition()))
     model = vid2vid.load("old")
     assert next(model.generate([FRAMES[0, ..., 0]])).shape == (32, 48, 3)
     with pytest.raises(InputError, match="old does not say how its edges are found in a video .* export it again"):
@@ -137,7 +137,7 @@ def test_an_export_of_an_earlier_release_says_what_it_lacks(project):
     ],
 )
 def test_wrong_maps_are_explained(project, maps, problem):
-    save_untrained(Path("old"), MapKind(Edges()))
+    save_untrained(Path("old"), MapKind(EdgeCondition()))
     with pytest.raises(InputError, match=problem):
         list(vid2vid.load("old").generate(maps))
 

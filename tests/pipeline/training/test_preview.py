@@ -1,7 +1,7 @@
 import torch
 
 from models.video_generator import Generated, State
-from pipeline.conditions.labels import Labels
+from pipeline.conditions.labels import LabelCondition
 from pipeline.conditions.maps import MapKind
 from pipeline.io import palettes
 from pipeline.training.batch import Batch
@@ -19,7 +19,7 @@ def test_the_rows_show_maps_frames_and_optical_flow():
     right = torch.cat([4 * ones, 0 * ones], dim=2)
     batch = Batch(maps, None, real[:, :0], real, -right, ones, {}, [])
     picture = preview(
-        batch, Generated(-real, 0 * real, right, ones, State(None)), MapKind(Labels(palette)), warping=True
+        batch, Generated(-real, 0 * real, right, ones, State(None)), MapKind(LabelCondition(palette)), warping=True
     )
     assert picture.shape == (7 * HEIGHT, MAX_FRAMES * WIDTH, 3)
     assert picture[HEIGHT - 1, -1].tolist() == [128, 64, 128]

@@ -12,6 +12,7 @@ from pipeline.apps.edit.keyframes.alignment import LEAST_GAIN, Misalignment, edg
 from pipeline.apps.edit.keyframes.keyframe import Keyframe, Limit, SavedAs, equal_share, with_margin
 from pipeline.apps.edit.keyframes.strokes import are_strokes
 from pipeline.apps.edit.layers import frames_between
+from pipeline.apps.vision.shots import pixel_hash
 from pipeline.errors import InputError
 from pipeline.io import images
 from pipeline.io.annotations.mask_files import MOST_STRETCHED
@@ -20,7 +21,6 @@ from pipeline.io.images.pixels import Picture, as_levels, resized
 from pipeline.io.recording import Recording, frame_at
 from pipeline.io.video import Video
 from pipeline.progress import track
-from pipeline.vision.shots import pixel_hash
 
 DRAFTS = "drafts.txt"
 """A draft shows the result so far, for people to correct.

@@ -15,9 +15,9 @@ from pipeline.apps.edit.layers import Drawn
 from pipeline.apps.edit.look.blending import Change, FollowedKeyframe, Residual, blend
 from pipeline.apps.edit.look.motion import Correspondence, FlowChain, FlowStep, follow_backwards
 from pipeline.apps.edit.look.parts import Part, parts_of
+from pipeline.apps.vision.shots import Shot
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.progress import track
-from pipeline.vision.shots import Shot
 from pipeline.vision.warping import Flow, Grey, flow_is_right, optical_flow, small_grey, warped
 
 SMOOTHING = 0.7

@@ -25,16 +25,16 @@ from pipeline.apps.edit.page import drawing
 from pipeline.apps.edit.page.drawing import Point
 from pipeline.apps.edit.page.files import FileChanges, setting
 from pipeline.apps.edit.page.logos import LOGOS, Corners, Logo, Opacity, as_json, logo_at, read_logos
-from pipeline.apps.edit.page.preview import Preview
-from pipeline.apps.edit.page.selection import Selection
+from pipeline.apps.edit.page.preview import EditPreview
+from pipeline.apps.edit.page.selection import ClickSelection
 from pipeline.apps.edit.page.so_far import FollowedSoFar
 from pipeline.apps.edit.paint.decal import Decal, Region
+from pipeline.apps.vision.masks import Mask, deepest_point
 from pipeline.errors import InputError
 from pipeline.io import folders, images
 from pipeline.io.file_order import likeliest_numbers
 from pipeline.io.images.files import images_among
 from pipeline.io.images.pixels import as_png
-from pipeline.vision.masks import Mask, deepest_point
 
 Path2D = Annotated[list[Point], Field(min_length=1)]
 Width = Annotated[float, Field(gt=0, le=2000)]
@@ -45,7 +45,7 @@ NAME = re.compile(r"\w([\w .-]{0,58}\w)?")
 
 
 class Changes:
-    def __init__(self, preview: Preview, selection: Selection) -> None:
+    def __init__(self, preview: EditPreview, selection: ClickSelection) -> None:
         self._preview, self._selection, self._files = preview, selection, preview.files
         self._size, self._numbers = preview.footage.recording.size, preview.footage.recording.numbers
 

@@ -20,8 +20,8 @@ from pipeline.apps.edit.page.files import Files
 from pipeline.apps.edit.page.footage import CachedFootage
 from pipeline.apps.edit.page.jobs import Jobs
 from pipeline.apps.edit.page.layers import Context
-from pipeline.apps.edit.page.preview import Preview
-from pipeline.apps.edit.page.selection import Selection
+from pipeline.apps.edit.page.preview import EditPreview
+from pipeline.apps.edit.page.selection import ClickSelection
 from pipeline.apps.edit.page.server import Page
 from pipeline.engine.plan import plan
 from pipeline.engine.stages import STAGES
@@ -96,8 +96,8 @@ def application(dataset: str, folder: Path) -> Starlette:
         "trainingTime": recipes.expected_edit_time(train.model_dump(), len(recording), recording.size),
     }
     context = Context(recording, Jobs(), folder, partial(_trained_look, dataset))
-    preview = Preview(Files(dataset, recording, partial(_set_source, dataset)), footage, context)
-    return Page(preview, Selection(footage, machine), about).application()
+    preview = EditPreview(Files(dataset, recording, partial(_set_source, dataset)), footage, context)
+    return Page(preview, ClickSelection(footage, machine), about).application()
 
 
 def _set_source(dataset: str, settings: dict[str, Any]) -> None:

@@ -11,7 +11,7 @@ from typing import Any
 from pipeline import params, paths
 from pipeline.apps.edit.keyframes.strokes import Strokes, are_strokes, find_strokes, read_strokes
 from pipeline.apps.edit.things.mask_files import read_things
-from pipeline.apps.edit.things.thing import Thing
+from pipeline.apps.edit.things.thing import MarkedThing
 from pipeline.errors import InputError
 from pipeline.io import folders, outputs
 from pipeline.io.file_order import likeliest_numbers
@@ -31,7 +31,7 @@ Versions = dict[Path, tuple[int, int]]
 @dataclass(frozen=True)
 class SavedEdit:
     source: params.Edit
-    things: list[Thing]
+    things: list[MarkedThing]
     strokes: dict[int, Strokes]
     keyframes: Versions
     """Keyframes take longer to read, so that is a job."""

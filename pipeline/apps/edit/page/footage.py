@@ -7,13 +7,13 @@ from pathlib import Path
 from threading import Lock
 
 from pipeline import params, paths
-from pipeline.apps.edit.page.jobs import Job
+from pipeline.apps.edit.page.jobs import PageJob
 from pipeline.apps.edit.survey import files_in, stored_survey
+from pipeline.apps.vision.shots import Shot
 from pipeline.errors import InputError
 from pipeline.io.images.pixels import Picture
 from pipeline.io.recording import Recording
 from pipeline.io.store import Store
-from pipeline.vision.shots import Shot
 
 CACHE_BYTES = 500_000_000
 READERS, NEAR = 4, 30
@@ -66,7 +66,7 @@ class CachedFootage:
         """Stands in for the shots until they are known. Its tracks are not stored."""
         return Shot(range(len(self.recording)), self.read, numbers=self.recording.numbers, device=self._device)
 
-    def shots(self, source: params.Edit, job: Job) -> list[Shot]:
+    def shots(self, source: params.Edit, job: PageJob) -> list[Shot]:
         self.require_same(range(len(self.recording)))
         survey = stored_survey(self.recording, source.scene_threshold, source.ignore_flashes, job.checking)
         self.require_same(range(len(self.recording)))

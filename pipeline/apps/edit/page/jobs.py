@@ -33,7 +33,7 @@ class Cancelled(Exception):
     pass
 
 
-class Job:
+class PageJob:
     def __init__(self, jobs: "Jobs", job_id: Hashable, title: str, priority: Priority) -> None:
         self.id, self.title, self.priority = job_id, title, priority
         self.result: Any = None
@@ -75,20 +75,20 @@ class Jobs:
     def __init__(self) -> None:
         self.finished = 0
         """Counts the jobs that have ended."""
-        self._jobs: dict[Hashable, Job] = {}
+        self._jobs: dict[Hashable, PageJob] = {}
         self._wanted: set[Hashable] = set()
         self._threads: list[Thread] = []
         self._pauses: list[object] = []
         self._quiet_until = 0.0
 
-    def __iter__(self) -> Iterator[Job]:
+    def __iter__(self) -> Iterator[PageJob]:
         return iter([*self._jobs.values()])
 
-    def want(self, job_id: Hashable, title: str, priority: Priority, work: Callable[[Job], Any]) -> Job:
+    def want(self, job_id: Hashable, title: str, priority: Priority, work: Callable[[PageJob], Any]) -> PageJob:
         """Returns the job with this id, and starts it if it is new."""
         self._wanted.add(job_id)
         if job_id not in self._jobs:
-            job = self._jobs[job_id] = Job(self, job_id, title, priority)
+            job = self._jobs[job_id] = PageJob(self, job_id, title, priority)
             self._threads = [
                 *filter(Thread.is_alive, self._threads),
                 Thread(target=self._run, args=(job, work), daemon=True),
@@ -127,12 +127,12 @@ class Jobs:
     def is_paused(self) -> bool:
         return bool(self._pauses)
 
-    def must_wait(self, job: Job) -> bool:
+    def must_wait(self, job: PageJob) -> bool:
         if job.priority > Priority.PAINT and (self.is_paused or time.monotonic() < self._quiet_until):
             return True
         return any(other.is_running and other.priority < job.priority for other in self)
 
-    def _run(self, job: Job, work: Callable[[Job], Any]) -> None:
+    def _run(self, job: PageJob, work: Callable[[PageJob], Any]) -> None:
         try:
             job.result = work(job)
         except Cancelled:

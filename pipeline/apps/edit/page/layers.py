@@ -14,24 +14,24 @@ from typing import Any
 
 import numpy as np
 
-from pipeline.apps.edit.edit import Edit
+from pipeline.apps.edit.edit import ShotEdit
 from pipeline.apps.edit.keyframes.files import with_settings
 from pipeline.apps.edit.keyframes.keyframe import Keyframe, Keyframes
 from pipeline.apps.edit.layers import Drawn, render
 from pipeline.apps.edit.look.layer import Look, Network
 from pipeline.apps.edit.page.files import SavedEdit
-from pipeline.apps.edit.page.jobs import Job, Jobs, Priority
+from pipeline.apps.edit.page.jobs import Jobs, PageJob, Priority
 from pipeline.apps.edit.page.so_far import FollowedSoFar, LookSoFar, padded, rough_fill
 from pipeline.apps.edit.paint.decal import Region
 from pipeline.apps.edit.paint.tracks import follow_outwards
 from pipeline.apps.edit.removal.background import Background, Fill
 from pipeline.apps.edit.things.effects import Mattes
-from pipeline.apps.edit.things.thing import FollowedThing, Thing
+from pipeline.apps.edit.things.thing import FollowedThing, MarkedThing
+from pipeline.apps.vision.masks import distance_to
+from pipeline.apps.vision.shots import Shot, Track, pixel_hash
+from pipeline.apps.vision.tracking.mask_track import MaskTrack
 from pipeline.io.images.pixels import as_png
 from pipeline.io.recording import Recording
-from pipeline.vision.masks import distance_to
-from pipeline.vision.shots import Shot, Track, pixel_hash
-from pipeline.vision.tracking.mask_track import MaskTrack
 
 FRAMES_UNTIL_SURVEYED = 12
 """Until the cuts are known, layers are followed this many frames in each direction."""
@@ -53,7 +53,12 @@ class Context:
 
 class ShotLayers:
     def __init__(
-        self, shot: Shot, saved: SavedEdit, keyframes: Mapping[int, Job], context: Context, earlier: "ShotLayers | None"
+        self,
+        shot: Shot,
+        saved: SavedEdit,
+        keyframes: Mapping[int, PageJob],
+        context: Context,
+        earlier: "ShotLayers | None",
     ) -> None:
         """`keyframes`: the jobs that have read them.
 
@@ -66,13 +71,13 @@ class ShotLayers:
         own = {t: job for t, job in keyframes.items() if t in shot.frames}
         settings = saved.source.model_dump(include={"carry", "carry_at", "places"})
         self.keyframes = {t: with_settings(job.result[t], t, settings, context.recording) for t, job in own.items()}
-        self._split: Job | None = _if_done(
+        self._split: PageJob | None = _if_done(
             self._split_keyframes(tuple((job.id, self.keyframes[t].carry) for t, job in own.items()))
         )
         self.is_split = not own or self._split is not None
         if not self.is_split and earlier:
             self._split = earlier._split
-        self.of_keyframes: Edit = self._split.result if self._split else Edit(shot)
+        self.of_keyframes: ShotEdit = self._split.result if self._split else ShotEdit(shot)
         self._version_of_keyframes = _id_of(self._split), tuple(job.id for job in own.values()), self.is_split
 
         self.edit = self._with_strokes(saved, settings)
@@ -82,7 +87,7 @@ class ShotLayers:
         }
 
         self._removed_ids = self._track_ids(self.edit.things.removed)
-        self._background: Job | None = _if_done(self._find_background()) if self._removed_ids else None
+        self._background: PageJob | None = _if_done(self._find_background()) if self._removed_ids else None
         self._has_background = not self._removed_ids or self._background is not None
         if not self._has_background and earlier and earlier._removed_ids == self._removed_ids:
             self._background = earlier._background
@@ -147,7 +152,7 @@ class ShotLayers:
             self._look.result if self._look else None, self.edit.look_keyframes if self.is_split else self.keyframes
         )
 
-    def _with_strokes(self, saved: SavedEdit, settings: dict[str, Any]) -> Edit:
+    def _with_strokes(self, saved: SavedEdit, settings: dict[str, Any]) -> ShotEdit:
         keyframes = dict(self.keyframes)
         for t in saved.strokes.keys() & self.shot.frames:
             keyframe = keyframes.get(t) or with_settings(
@@ -160,14 +165,14 @@ class ShotLayers:
     def _track_ids(self, some: Sequence[FollowedThing]) -> Hashable:
         return tuple(_id_of(thing.job) for thing in self.things if thing in some)
 
-    def _cancellable_shot(self, job: Job) -> Shot:
+    def _cancellable_shot(self, job: PageJob) -> Shot:
         """Each frame that is read from it lets the job pause or end."""
         return replace(
             self.shot, read=lambda frames: job.checking(self.shot.read(frames)), check_cancelled=job.check_cancelled
         )
 
-    def _thing(self, thing: Thing) -> FollowedSoFar:
-        def follow(job: Job) -> MaskTrack:
+    def _thing(self, thing: MarkedThing) -> FollowedSoFar:
+        def follow(job: PageJob) -> MaskTrack:
             track = job.result = MaskTrack(thing.masks, self._cancellable_shot(job), still=thing.settings.still)
             for done, _ in enumerate(job.checking(track.follow(), len(self.shot.frames))):
                 if not done:  # the stored frames come first
@@ -191,8 +196,8 @@ class ShotLayers:
             thing, self.shot, self._want(job_id, f"Following {thing.name}", priority, follow) if thing.masks else None
         )
 
-    def _paint(self, region: Region) -> Job:
-        def follow(job: Job) -> tuple[range, Track]:
+    def _paint(self, region: Region) -> PageJob:
+        def follow(job: PageJob) -> tuple[range, Track]:
             for frames, track in follow_outwards(region, self._cancellable_shot(job)):
                 job.result, job.progress = (frames, track), len(frames) / len(self.shot.frames)
                 if not self.shot.is_surveyed and len(frames) > FRAMES_UNTIL_SURVEYED:
@@ -203,21 +208,23 @@ class ShotLayers:
             ("paint", self._id, region.t, pixel_hash(region.mask)), "Following paint", Priority.PAINT, follow
         )
 
-    def _after_things(self, job_id: Hashable, title: str, priority: Priority, work: Callable[[Job], Any]) -> Job | None:
+    def _after_things(
+        self, job_id: Hashable, title: str, priority: Priority, work: Callable[[PageJob], Any]
+    ) -> PageJob | None:
         """Returns None until the cuts are known, and the things have been followed."""
         is_ready = self.shot.is_surveyed and all(thing.is_done for thing in self.things)
         return self._want((self._id, job_id), title, priority, work) if is_ready else None
 
-    def _split_keyframes(self, keyframes: tuple[Hashable, ...]) -> Job | None:
-        def split(job: Job) -> Edit:
+    def _split_keyframes(self, keyframes: tuple[Hashable, ...]) -> PageJob | None:
+        def split(job: PageJob) -> ShotEdit:
             unlimited = {t: replace(keyframe, limits=()) for t, keyframe in self.keyframes.items()}
-            return Edit.of(unlimited, self._cancellable_shot(job), things=self.things)
+            return ShotEdit.of(unlimited, self._cancellable_shot(job), things=self.things)
 
         job_id = "split", keyframes, tuple(thing.version for thing in self.things)
         return self._after_things(job_id, "Looking at the keyframes", Priority.READING, split) if keyframes else None
 
-    def _find_background(self) -> Job | None:
-        def find(job: Job) -> Background:
+    def _find_background(self) -> PageJob | None:
+        def find(job: PageJob) -> Background:
             return Background(things.hole(), self._cancellable_shot(job))
 
         things = self.edit.things
@@ -235,10 +242,10 @@ class ShotLayers:
             else None
         )
 
-    def _draw_look(self) -> Job | None:
+    def _draw_look(self) -> PageJob | None:
         """The look cannot be drawn for a single frame, so all of its frames are kept in a folder."""
 
-        def draw(job: Job) -> Path | None:
+        def draw(job: PageJob) -> Path | None:
             if not (network := self._context.trained_look(self.edit.look_keyframes)):
                 return None
             folder = Path(mkdtemp(dir=self._context.folder))
@@ -260,15 +267,15 @@ class ShotLayers:
         return self._want((self._id, job_id), "Drawing the look", Priority.LOOK, draw)
 
 
-def _if_done(job: Job | None) -> Job | None:
+def _if_done(job: PageJob | None) -> PageJob | None:
     return job if job and job.is_done else None
 
 
-def _id_of(job: Job | None) -> Hashable:
+def _id_of(job: PageJob | None) -> Hashable:
     return job.id if job else None
 
 
-def _state_at(paint: Job, t: int) -> Hashable:
+def _state_at(paint: PageJob, t: int) -> Hashable:
     """Returns how a region lies in a frame, or None if it has not been followed there."""
     if not paint.result:
         return None

@@ -24,7 +24,7 @@ from pipeline.apps.edit.layers import Drawn
 from pipeline.apps.edit.page.drawing import outline
 from pipeline.apps.edit.page.files import Files, SavedEdit, Versions
 from pipeline.apps.edit.page.footage import CachedFootage
-from pipeline.apps.edit.page.jobs import Job, Priority
+from pipeline.apps.edit.page.jobs import PageJob, Priority
 from pipeline.apps.edit.page.layers import Context, ShotLayers
 from pipeline.apps.edit.things.pixels import on_chessboard
 from pipeline.errors import InputError
@@ -45,7 +45,7 @@ KEYFRAME_REACH = 12
 """A keyframe that may show another frame is compared with this many on each side. Saving compares it with all."""
 
 
-class Preview:
+class EditPreview:
     def __init__(self, files: Files, footage: CachedFootage, context: Context) -> None:
         self.files, self.footage, self.context, self.jobs = files, footage, context, context.jobs
         self.playhead = 0
@@ -136,7 +136,7 @@ class Preview:
         self._jobs_seen, source = self.jobs.finished, self.saved.source
         settings = source.scene_threshold, source.ignore_flashes
         cuts = self.jobs.want(("cuts", settings), "Finding cuts", Priority.READING, partial(self.footage.shots, source))
-        keyframes, files = dict[int, Job](), dict[int, Path]()
+        keyframes, files = dict[int, PageJob](), dict[int, Path]()
         for file, version in self.saved.keyframes.items():
             job = self.jobs.want(
                 (file, version), f"Reading {file.name}", Priority.PAINT, partial(self._read_keyframe, file)
@@ -159,7 +159,7 @@ class Preview:
         self.notices = [*self._losses, *self.saved.notices, *(line for job in self.jobs for line in job.notices)]
         self._compare()
 
-    def _read_keyframe(self, file: Path, job: Job) -> dict[int, Keyframe]:
+    def _read_keyframe(self, file: Path, job: PageJob) -> dict[int, Keyframe]:
         """Returns nothing for a frame that has not been edited yet."""
         found, notices = find_keyframes(file.parent, [file.name], self.footage.recording, KEYFRAME_REACH)
         job.notices = [line for line in notices if not line.startswith(NOT_EDITED)]

@@ -11,7 +11,7 @@ from threading import Lock, Thread
 
 from pipeline import progress
 from pipeline.apps.edit.page.jobs import Priority
-from pipeline.apps.edit.page.preview import Preview
+from pipeline.apps.edit.page.preview import EditPreview
 from pipeline.errors import InputError
 
 STAGES = ("clips", "train", "synthesize", "evaluate", "report")
@@ -20,7 +20,7 @@ BAR = re.compile(r"(?P<name>[^:]+): (?P<done>\d+)/(?P<total>\d+),.* left")
 
 
 class PipelineRun:
-    def __init__(self, preview: Preview, last_stage: str, after: Callable[[], None]) -> None:
+    def __init__(self, preview: EditPreview, last_stage: str, after: Callable[[], None]) -> None:
         """`last_stage`: train or report. `after` is called when the process has ended."""
         self.last_stage, self.state = last_stage, "running"
         """running, done, failed or cancelled"""

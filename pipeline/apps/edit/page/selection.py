@@ -9,16 +9,16 @@ from typing import TYPE_CHECKING
 from pipeline import launch, params, weights
 from pipeline.apps.edit.page.drawing import Point
 from pipeline.apps.edit.page.footage import CachedFootage
+from pipeline.apps.vision.masks import Mask
+from pipeline.apps.vision.tracking.mask_track import WEIGHTS
 from pipeline.errors import InputError, one_line
-from pipeline.vision.masks import Mask
-from pipeline.vision.tracking.mask_track import WEIGHTS
 from pipeline.weights import downloads
 
 if TYPE_CHECKING:
-    from pipeline.vision.tracking.selector import Selector
+    from pipeline.apps.vision.tracking.selector import Selector
 
 
-class Selection:
+class ClickSelection:
     def __init__(self, footage: CachedFootage, machine: params.Machine) -> None:
         self._footage, self._machine = footage, machine
         self._loading = Thread(target=self._load, daemon=True)
@@ -77,7 +77,7 @@ class Selection:
             return self._at(t).smaller(mask, *point)
 
     def _at(self, t: int) -> "Selector":
-        from pipeline.vision.tracking.selector import Selector
+        from pipeline.apps.vision.tracking.selector import Selector
 
         if not self._selector or self._selector[0] != t:
             self._selector = t, Selector(self._footage.frame(t), self._machine.device)
@@ -89,7 +89,7 @@ class Selection:
             if self._machine.device == "cuda":
                 launch.require_gpus(1)
             launch.make_reproducible(self._machine.device, self._machine.threads)
-            from pipeline.vision.tracking import memory_bank  # imports torch, which takes seconds
+            from pipeline.apps.vision.tracking import memory_bank  # imports torch, which takes seconds
 
             memory_bank.load(self._machine.device)
         except Exception as error:  # such as a GPU without free memory

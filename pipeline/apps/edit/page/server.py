@@ -18,9 +18,9 @@ from starlette.staticfiles import StaticFiles
 from pipeline import paths
 from pipeline.apps.edit.page import state
 from pipeline.apps.edit.page.changes import Changes
-from pipeline.apps.edit.page.preview import REST, Preview
+from pipeline.apps.edit.page.preview import REST, EditPreview
 from pipeline.apps.edit.page.runs import PipelineRun
-from pipeline.apps.edit.page.selection import Selection
+from pipeline.apps.edit.page.selection import ClickSelection
 from pipeline.errors import InputError
 from pipeline.web.local_page import guarded, reading_request
 
@@ -30,7 +30,7 @@ NOT_CACHED = {"Cache-Control": "no-store"}
 
 
 class Page:
-    def __init__(self, preview: Preview, selection: Selection, about: dict[str, Any]) -> None:
+    def __init__(self, preview: EditPreview, selection: ClickSelection, about: dict[str, Any]) -> None:
         self._preview, self._selection, self._about = preview, selection, about
         self._changes, self._changing = Changes(preview, selection), Lock()
         self._run: PipelineRun | None = None

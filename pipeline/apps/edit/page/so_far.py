@@ -9,13 +9,13 @@ import numpy as np
 
 from pipeline.apps.edit.keyframes.keyframe import Keyframes
 from pipeline.apps.edit.layers import Drawn
-from pipeline.apps.edit.page.jobs import Job
-from pipeline.apps.edit.things.thing import FollowedThing, Thing, union
+from pipeline.apps.edit.page.jobs import PageJob
+from pipeline.apps.edit.things.thing import FollowedThing, MarkedThing, union
+from pipeline.apps.vision.masks import Mask, composited
+from pipeline.apps.vision.shots import Shot, Track
+from pipeline.apps.vision.tracking.mask_track import MaskTrack
+from pipeline.apps.vision.tracking.steady_matte import frames_around
 from pipeline.io.images.pixels import Picture, fitting_size, resized
-from pipeline.vision.masks import Mask, composited
-from pipeline.vision.shots import Shot, Track
-from pipeline.vision.tracking.mask_track import MaskTrack
-from pipeline.vision.tracking.steady_matte import frames_around
 
 ROUGH_SIDE = 240
 """In pixels: the longer side at which a hole is filled until its background is known."""
@@ -24,7 +24,7 @@ ROUGH_SIDE = 240
 class FollowedSoFar(FollowedThing):
     """A thing that a job follows. It is nowhere in the frames that the job has not reached."""
 
-    def __init__(self, thing: Thing, shot: Shot, job: Job | None) -> None:
+    def __init__(self, thing: MarkedThing, shot: Shot, job: PageJob | None) -> None:
         """There is no job if it has no mask in this shot."""
         super().__init__(thing, shot)
         self.job = job

@@ -10,14 +10,14 @@ from typing import Any
 from pipeline import paths
 from pipeline.apps.edit.edit import ON_REMOVED
 from pipeline.apps.edit.layers import ALWAYS
-from pipeline.apps.edit.page.jobs import Job
+from pipeline.apps.edit.page.jobs import PageJob
 from pipeline.apps.edit.page.layers import ShotLayers
-from pipeline.apps.edit.page.preview import Preview
+from pipeline.apps.edit.page.preview import EditPreview
 from pipeline.apps.edit.page.runs import STAGES, PipelineRun
-from pipeline.apps.edit.page.selection import Selection
+from pipeline.apps.edit.page.selection import ClickSelection
+from pipeline.apps.vision.shots import LOST
 from pipeline.frame_lists import runs
 from pipeline.vision.boxes import Box
-from pipeline.vision.shots import LOST
 
 RESULTS = {
     "result.mov": "ProRes 4444, with alpha",
@@ -28,7 +28,7 @@ SHOWN_LINES = 4
 """The page shows this many of the last lines of a failed run."""
 
 
-def describe(preview: Preview, selection: Selection, run: PipelineRun | None) -> dict[str, Any]:
+def describe(preview: EditPreview, selection: ClickSelection, run: PipelineRun | None) -> dict[str, Any]:
     revision, shots = preview.revision, preview.shots  # the revision first: the rest is at least as new
     activities = {
         job.title: {"progress": job.progress, "left": _time_left(job)} for job in preview.jobs if job.is_running
@@ -57,7 +57,7 @@ def describe(preview: Preview, selection: Selection, run: PipelineRun | None) ->
     }
 
 
-def _things(preview: Preview, shots: list[ShotLayers]) -> Iterator[dict[str, Any]]:
+def _things(preview: EditPreview, shots: list[ShotLayers]) -> Iterator[dict[str, Any]]:
     for followed in zip(*(layers.things for layers in shots), strict=True):
         thing = followed[0]
         # shots have copies of a still mask
@@ -113,7 +113,7 @@ def _keyframes(layers: ShotLayers) -> Iterator[dict[str, Any]]:
         }
 
 
-def _run(run: PipelineRun, preview: Preview) -> dict[str, Any]:
+def _run(run: PipelineRun, preview: EditPreview) -> dict[str, Any]:
     report, stages = paths.stage(preview.files.dataset, "report"), STAGES[: STAGES.index(run.last_stage) + 1]
     is_saved = run.state == "done" and run.last_stage == "report"
     file = paths.warnings(report)
@@ -136,7 +136,7 @@ def _run(run: PipelineRun, preview: Preview) -> dict[str, Any]:
     }
 
 
-def _time_left(job: Job) -> str:
+def _time_left(job: PageJob) -> str:
     """Returns a rounded estimate, or an empty string during the first tenth of the work."""
     done, left = (job.progress or 0) - job.reused, 1 - (job.progress or 0)
     if left <= 0 or done < 0.1 * (done + left):

@@ -15,9 +15,9 @@ from jaxtyping import Float, Float32, UInt8
 
 from pipeline.apps.edit.paint.decal import difference, hidden_area, light_share, lit, log_grey, ramp, relit, shadow
 from pipeline.apps.edit.paint.mesh import MeshFit, Patch, Plane, Warp, blurred, local_mean, robust_affine
+from pipeline.apps.vision.masks import Colours, Weight, dilated, eroded
 from pipeline.io.images.pixels import Picture, fitting_size, resized
 from pipeline.vision.boxes import Box
-from pipeline.vision.masks import Colours, Weight, dilated, eroded
 from pipeline.vision.warping import Homography, Points, grid, sampled, transformed
 
 Features = tuple[Points, Float32[np.ndarray, "_ 128"]]
@@ -83,7 +83,7 @@ class Observation:
         return self.visible * (1 - self.shadow)
 
 
-class Frame:
+class SurfaceFrame:
     """A frame with what all surfaces need to know of it."""
 
     def __init__(self, t: int, rgb: Picture) -> None:
@@ -167,7 +167,7 @@ def affine_motion(before: Plane, now: Plane, visible: Weight, weight: Weight) ->
     return robust_affine(start, end - start, trust)
 
 
-class Follower:
+class SurfaceTracker:
     """Follows the surface under a mask in one direction of time."""
 
     def __init__(self, source: Picture, mask: UInt8[np.ndarray, "h w"]) -> None:
@@ -193,7 +193,7 @@ class Follower:
     def share(self, weight: Weight) -> float:
         return float((weight * self.support).sum() / self.support.sum())
 
-    def step(self, frame: Frame, camera: Homography) -> None:
+    def step(self, frame: SurfaceFrame, camera: Homography) -> None:
         """Moves `last` on to this frame."""
         last = self.last
         carried = transformed(last.warp.mesh, camera)
@@ -215,7 +215,7 @@ class Follower:
             self._learned(now) if now.is_seen else replace(now, warp=guess, light=last.light, unrest=last.unrest)
         )
 
-    def _retried(self, frame: Frame, guess: Warp, now: Observation) -> Observation:
+    def _retried(self, frame: SurfaceFrame, guess: Warp, now: Observation) -> Observation:
         """Returns a clearly better position, or else `now`.
 
         A surface that the camera follows has stayed where it was in the picture.
@@ -295,7 +295,7 @@ class Follower:
         points, descriptors = find_features(self.source[box.slices])
         return points + np.array([box.left, box.top], np.float32), descriptors
 
-    def _searched(self, frame: Frame, guess: Warp) -> Iterator[Warp]:
+    def _searched(self, frame: SurfaceFrame, guess: Warp) -> Iterator[Warp]:
         """Yields where the surface may be: first by its appearance near the guess, then by its features anywhere."""
         patch = self.patch
         left, top, width, height = Box.of(dilated(self.painted, 12))

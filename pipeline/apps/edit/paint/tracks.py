@@ -16,12 +16,12 @@ import numpy as np
 
 from pipeline import progress
 from pipeline.apps.edit.paint.decal import Decal, Region, edges, log_grey, ramp
-from pipeline.apps.edit.paint.surface import MATCH, Follower, Frame, correlation
+from pipeline.apps.edit.paint.surface import MATCH, SurfaceFrame, SurfaceTracker, correlation
+from pipeline.apps.vision.camera import camera_motion
+from pipeline.apps.vision.masks import dilated
+from pipeline.apps.vision.shots import CHUNK, Shot, Track, code_of, load_arrays, pixel_hash, save_arrays
 from pipeline.fingerprint import key_of
 from pipeline.prefetch import ahead
-from pipeline.vision.camera import camera_motion
-from pipeline.vision.masks import dilated
-from pipeline.vision.shots import CHUNK, Shot, Track, code_of, load_arrays, pixel_hash, save_arrays
 from pipeline.vision.warping import grid, is_inside, sampled
 
 TRACK_VERSION = 2
@@ -55,7 +55,7 @@ def follow_regions(regions: Sequence[Region], shot: Shot) -> dict[str, Track]:
     """
     tracks = {region.name: track for region in regions if (track := load_arrays(shot.store, _cache_key(region, shot)))}
     if missing := [region for region in regions if region.name not in tracks]:
-        runs = _Run(missing, shot, step=-1), _Run(missing, shot, step=1)
+        runs = _TrackingPass(missing, shot, step=-1), _TrackingPass(missing, shot, step=1)
         for run in runs:
             run.advance(len(run.frames), shot.title("following paint"))
         for region, track in zip(missing, _joined(*runs), strict=True):
@@ -72,7 +72,7 @@ def follow_outwards(region: Region, shot: Shot) -> Iterator[tuple[range, Track]]
     if track := load_arrays(shot.store, _cache_key(region, shot)):
         yield shot.frames, track
         return
-    runs, done = (_Run([region], shot, step=-1), _Run([region], shot, step=1)), 0
+    runs, done = (_TrackingPass([region], shot, step=-1), _TrackingPass([region], shot, step=1)), 0
     while any(run.frames for run in runs):
         number = min(max(done, 2), CHUNK + done // 8)
         for run in runs:
@@ -114,7 +114,7 @@ def is_surface(region: Region, track: Track, shot: Shot) -> bool:
     )
 
 
-class _Run:
+class _TrackingPass:
     """Follows regions in one direction of time. Each starts at its keyframe."""
 
     def __init__(self, regions: Sequence[Region], shot: Shot, *, step: int) -> None:
@@ -124,13 +124,13 @@ class _Run:
         )
         """The frames that have not been followed yet."""
         self._keyframes, self._shot = keyframes, shot
-        self._followers = [Follower(region.source, region.mask) for region in regions]
+        self._followers = [SurfaceTracker(region.source, region.mask) for region in regions]
         self._records = [[_record(follower)] for follower in self._followers]
-        self._before: Frame | None = None
+        self._before: SurfaceFrame | None = None
 
     def advance(self, number: int, title: str) -> None:
         frames, self.frames = self.frames[:number], self.frames[number:]
-        for frame in progress.track(ahead(map(Frame, frames, self._shot.in_order(frames))), title, len(frames)):
+        for frame in progress.track(ahead(map(SurfaceFrame, frames, self._shot.in_order(frames))), title, len(frames)):
             camera = np.eye(3) if self._before is None else camera_motion(self._before.small, frame.small, frame.scale)
             for keyframe, follower, record in zip(self._keyframes, self._followers, self._records, strict=True):
                 if (frame.t - keyframe) * frames.step > 0:
@@ -145,12 +145,12 @@ class _Run:
         ]
 
 
-def _joined(backwards: _Run, forwards: _Run) -> list[Track]:
+def _joined(backwards: _TrackingPass, forwards: _TrackingPass) -> list[Track]:
     both = zip(backwards.tracks(), forwards.tracks(), strict=True)
     return [{name: np.concatenate([one[name][:0:-1], other[name]]) for name in one} for one, other in both]
 
 
-def _record(follower: Follower) -> Track:
+def _record(follower: SurfaceTracker) -> Track:
     now, patch, painted = follower.last, follower.patch, follower.painted
     hidden = dilated(now.inside - now.visible, 2) if now.is_seen else np.ones_like(now.inside)
     is_outside = is_inside(now.warp.to_frame(patch.pixels), follower.source.shape)[painted > 0].mean() < 0.5

@@ -9,10 +9,10 @@ import cv2
 import numpy as np
 from jaxtyping import Float32
 
+from pipeline.apps.vision.camera import camera_flow
+from pipeline.apps.vision.inpainting import smooth_fill
+from pipeline.apps.vision.masks import Area, grown
 from pipeline.io.images.pixels import Picture, resized
-from pipeline.vision.camera import camera_flow
-from pipeline.vision.inpainting import smooth_fill
-from pipeline.vision.masks import Area, grown
 from pipeline.vision.warping import Flow, Grey, optical_flow, similarity, stays_inside, warped
 
 PARALLAX = 0.6
@@ -28,7 +28,7 @@ SAME_LIGHT = 0.04
 
 
 @dataclass(frozen=True)
-class Motion:
+class BackgroundMotion:
     flow: Flow
     """Leads from this frame to the other one."""
     moving: Area
@@ -39,7 +39,7 @@ class Motion:
     """The flow of each pixel, also of what moves. It is only right where both frames show the pixel."""
 
 
-def background_motion(rgb: Picture, other: Picture, *, hidden: Area, other_hidden: Area) -> Motion:
+def background_motion(rgb: Picture, other: Picture, *, hidden: Area, other_hidden: Area) -> BackgroundMotion:
     grey, other_grey = (cv2.cvtColor(one, cv2.COLOR_RGB2GRAY) for one in (rgb, other))
     camera = camera_flow(grey, other_grey, hidden | other_hidden)
     visible = ~hidden & (warped(other_hidden.astype(np.uint8), camera) == 0) & stays_inside(camera)
@@ -51,12 +51,12 @@ def background_motion(rgb: Picture, other: Picture, *, hidden: Area, other_hidde
     moving = visible & (cv2.magnitude(*cv2.split(residual)) > PARALLAX + PARALLAX_SHARE * speed)
     measured = residual + warped(camera, residual)
     if not camera.any():
-        return Motion(camera, moving, gain, measured)
+        return BackgroundMotion(camera, moving, gain, measured)
     weight = (
         _texture(grey) * similarity(grey, warped(aligned, residual), blur=2, levels=12) * ~grown(moving | ~visible, 3)
     )
     residual = _continued(residual, weight)
-    return Motion(residual + warped(camera, residual), moving, gain, measured)
+    return BackgroundMotion(residual + warped(camera, residual), moving, gain, measured)
 
 
 def _texture(grey: Grey) -> np.ndarray:

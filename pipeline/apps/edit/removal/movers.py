@@ -10,12 +10,12 @@ import cv2
 import numpy as np
 from jaxtyping import Float
 
-from pipeline.apps.edit.removal.background_motion import Motion
+from pipeline.apps.edit.removal.background_motion import BackgroundMotion
 from pipeline.apps.edit.removal.scratch import PerFrame
-from pipeline.apps.edit.removal.source_map import SourceMap, View
+from pipeline.apps.edit.removal.source_map import SmallFrame, SourceMap
+from pipeline.apps.vision.inpainting import smooth_fill
+from pipeline.apps.vision.masks import Area, grown
 from pipeline.io.images.pixels import resized
-from pipeline.vision.inpainting import smooth_fill
-from pipeline.vision.masks import Area, grown
 from pipeline.vision.warping import Flow, Grey, Homography, is_inside, pixel_grid, similarity, transformed, warped
 
 REACH = 40
@@ -46,7 +46,7 @@ class Mover:
     """Where this frame and the one before show enough to tell the mover from the background."""
 
 
-def find_mover(view: View, before: View, motion: Motion) -> Mover | None:
+def find_mover(view: SmallFrame, before: SmallFrame, motion: BackgroundMotion) -> Mover | None:
     if not (view.hole.any() and before.hole.any()):
         return None
     grey, grey_before = (cv2.cvtColor(one.rgb, cv2.COLOR_RGB2GRAY) for one in (view, before))

@@ -9,10 +9,10 @@ from jaxtyping import Float32
 
 from pipeline.apps.edit.removal.scratch import Crops
 from pipeline.apps.edit.removal.source_map import DIFFERENT, NOWHERE, SourceMap
+from pipeline.apps.vision.inpainting import smooth_fill
+from pipeline.apps.vision.masks import Area, Colours, Weight, distance_to, mixed
 from pipeline.io.images.pixels import Picture, as_levels, resized, strength
 from pipeline.vision.boxes import Box
-from pipeline.vision.inpainting import smooth_fill
-from pipeline.vision.masks import Area, Colours, Weight, distance_to, mixed
 from pipeline.vision.warping import pixel_grid, sampled
 
 GROWTH = 1 / 170
@@ -75,7 +75,7 @@ class Window:
 
 
 @dataclass(frozen=True)
-class Estimate:
+class BackgroundEstimate:
     """The background in a window, according to one map of sources."""
 
     colours: Colours
@@ -87,7 +87,7 @@ class Estimate:
 
 def estimate(
     t: int, window: Window, *, sources: SourceMap, crops: Crops, wanted: Area, light: Float32[np.ndarray, "3"]
-) -> Estimate:
+) -> BackgroundEstimate:
     points = pixel_grid(*window.frame_shape)[window.box.slices]
     scale = np.divide(window.frame_shape[::-1], sources.frame.shape[::-1])
     small_points = cv2.transform(points, np.column_stack([np.diag(1 / scale), 0.5 / scale - 0.5]))
@@ -95,10 +95,10 @@ def estimate(
     frame[~wanted] = NOWHERE
     colours = crops.colours(frame, points + cv2.transform(offset, np.diag(scale)), light)
     doubtful = sampled(sources.doubtful.astype(np.uint8), small_points, cv2.INTER_NEAREST) > 0
-    return Estimate(colours, frame != NOWHERE, np.maximum(np.abs(frame - t), 1), doubtful)
+    return BackgroundEstimate(colours, frame != NOWHERE, np.maximum(np.abs(frame - t), 1), doubtful)
 
 
-def merged(earlier: Estimate, later: Estimate, *, wanted: Area, fade: int) -> Colours:
+def merged(earlier: BackgroundEstimate, later: BackgroundEstimate, *, wanted: Area, fade: int) -> Colours:
     """Fades from the earlier to the later source over time, and over `fade` pixels where one of them ends."""
     odds = (earlier.age / later.age) ** AGE_POWER * np.exp(
         np.float32(np.log(DOUBT)) * _doubt_of_later(earlier, later, fade)
@@ -109,7 +109,7 @@ def merged(earlier: Estimate, later: Estimate, *, wanted: Area, fade: int) -> Co
     return mixed(earlier.colours, later.colours, later_weight / np.maximum(earlier_weight + later_weight, 1e-12))
 
 
-def _doubt_of_later(earlier: Estimate, later: Estimate, blur: int) -> Float32[np.ndarray, "h w"]:
+def _doubt_of_later(earlier: BackgroundEstimate, later: BackgroundEstimate, blur: int) -> Float32[np.ndarray, "h w"]:
     """From 1 where the later source is wrong, to -1 where the earlier one is.
     It changes gradually, so that the fill does not jump.
 
@@ -125,7 +125,9 @@ def _doubt_of_later(earlier: Estimate, later: Estimate, blur: int) -> Float32[np
     return disagreement * np.where(earlier.doubtful & later.doubtful, later_is_darker, only_later)
 
 
-def with_mover(background: Colours, earlier: Estimate, later: Estimate, *, wanted: Area, fade: int) -> Colours:
+def with_mover(
+    background: Colours, earlier: BackgroundEstimate, later: BackgroundEstimate, *, wanted: Area, fade: int
+) -> Colours:
     """Takes the estimates of a mover.
 
     It covers the background where one of them has found it, and neither is doubtful.

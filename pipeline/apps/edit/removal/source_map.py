@@ -10,8 +10,8 @@ import cv2
 import numpy as np
 from jaxtyping import Float32
 
+from pipeline.apps.vision.masks import Area, Colours, distance_to, grown
 from pipeline.io.images.pixels import Picture, strength
-from pipeline.vision.masks import Area, Colours, distance_to, grown
 from pipeline.vision.warping import Flow, pixel_grid, sampled, stays_inside, warped
 
 NOWHERE = -1
@@ -109,7 +109,7 @@ class SourceMap:
 
 
 @dataclass(frozen=True)
-class View:
+class SmallFrame:
     """A small frame."""
 
     rgb: Picture
@@ -122,9 +122,9 @@ class View:
     """How many times brighter it is than the first frame."""
 
 
-def sweep(steps: Iterable[tuple[int, View, Flow]]) -> Iterator[tuple[int, SourceMap]]:
+def sweep(steps: Iterable[tuple[int, SmallFrame, Flow]]) -> Iterator[tuple[int, SourceMap]]:
     """Yields what the frames before each frame know of its background. Each step's flow leads to the step before."""
-    before: View | None = None
+    before: SmallFrame | None = None
     known: np.ndarray  # the colours of the sources; they get blurred, so they only serve to judge new frames
     sharpness: np.ndarray
     for t, view, flow in steps:
@@ -148,7 +148,7 @@ def sweep(steps: Iterable[tuple[int, View, Flow]]) -> Iterator[tuple[int, Source
         before = view
 
 
-def _judge(view: View, known: Colours, sources: SourceMap) -> tuple[Area, Area]:
+def _judge(view: SmallFrame, known: Colours, sources: SourceMap) -> tuple[Area, Area]:
     """Returns where a frame shows the background, and where that is doubtful.
 
     `known` is the background as it was last seen.
@@ -174,7 +174,7 @@ def _shadow_zone(hole: Area) -> Area:
     return distance_to(lower_halves) < SHADOW_REACH * np.sqrt(hole.sum())
 
 
-def _sharpness(view: View) -> float:
+def _sharpness(view: SmallFrame) -> float:
     """The mean curvature of the brightness, in the light of the first frame. It falls when the camera shakes."""
     curvature = np.abs(cv2.Laplacian(view.rgb[..., 1], cv2.CV_32F))
     return cv2.mean(curvature, (~view.hidden).view(np.uint8))[0] / float(view.light[1])

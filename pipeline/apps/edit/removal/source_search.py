@@ -13,10 +13,10 @@ from pipeline.apps.edit.removal.background_motion import background_motion
 from pipeline.apps.edit.removal.movers import Mover, find_mover, mover_sources
 from pipeline.apps.edit.removal.patches import Window
 from pipeline.apps.edit.removal.scratch import PerFrame
-from pipeline.apps.edit.removal.source_map import SourceMap, View, sweep
+from pipeline.apps.edit.removal.source_map import SmallFrame, SourceMap, sweep
+from pipeline.apps.vision.masks import Area, grown
 from pipeline.io.images.pixels import fitting_size, resized
 from pipeline.vision.boxes import Box
-from pipeline.vision.masks import Area, grown
 from pipeline.vision.warping import SIDE, Flow, inverse
 
 AROUND_HOLE = 7
@@ -28,7 +28,7 @@ AROUND_SOURCES = 4
 class SourceSearch:
     def __init__(self, frames: range, folder: Path) -> None:
         self.frames = frames
-        self.views = PerFrame[View](folder / "views")
+        self.views = PerFrame[SmallFrame](folder / "views")
         self.earlier = PerFrame[SourceMap](folder / "earlier")
         self.later = PerFrame[SourceMap](folder / "later")
         self.mover_sources = PerFrame[list[SourceMap]](folder / "mover_sources")
@@ -41,7 +41,7 @@ class SourceSearch:
         """For each frame: the range of x and y of the points that are a source."""
 
     def measure_motion(self, whole_frames: Iterable[tuple[int, Window]]) -> None:
-        before: View | None = None
+        before: SmallFrame | None = None
         for t, whole in whole_frames:
             view = _small_view(whole)
             if before:
@@ -106,7 +106,7 @@ class SourceSearch:
             np.maximum.at(self._most[axis], index, positions)
 
 
-def _small_view(whole: Window) -> View:
+def _small_view(whole: Window) -> SmallFrame:
     size = fitting_size(whole.frame_shape[::-1], SIDE)
     reach = int(np.ceil(whole.margins.solid * size[0] / whole.frame_shape[1])) + 1
 
@@ -116,6 +116,6 @@ def _small_view(whole: Window) -> View:
     hole = grown(touched(whole.mask), reach)
     painted = ~touched(~whole.painted)
     hidden = (hole | grown(touched(whole.others), reach)) & ~painted
-    return View(
+    return SmallFrame(
         resized(whole.rgb, size), hole, hidden, painted, moving=np.zeros_like(hole), light=np.ones(3, np.float32)
     )

@@ -16,9 +16,9 @@ from pipeline.apps.edit.layers import Drawn
 from pipeline.apps.edit.removal.background import Fill
 from pipeline.apps.edit.removal.patches import Margins
 from pipeline.apps.edit.things.pixels import blur_margin, blurred_inside, blurred_outside, with_lut
-from pipeline.apps.edit.things.thing import FollowedThing, Thing, union
+from pipeline.apps.edit.things.thing import FollowedThing, MarkedThing, union
 from pipeline.apps.edit.things.warnings import title
-from pipeline.vision.masks import Mask, within_distance
+from pipeline.apps.vision.masks import Mask, within_distance
 
 
 @dataclass(frozen=True)
@@ -78,7 +78,7 @@ class Blur:
 
 
 @dataclass(frozen=True)
-class CutOut:
+class CutOutLayer:
     things: Sequence[FollowedThing]
 
     def draw(self, t: int, frame: Drawn) -> Drawn:
@@ -91,7 +91,7 @@ class CutOut:
         return replace(frame, alpha=alpha)
 
 
-def hidden_by(things: Sequence[Thing], mattes: Mapping[str, Mask], t: int) -> Bool[np.ndarray, "h w"] | None:
+def hidden_by(things: Sequence[MarkedThing], mattes: Mapping[str, Mask], t: int) -> Bool[np.ndarray, "h w"] | None:
     """Returns where frame t is blurred, removed or cut away, or None if no thing does that."""
     active = [thing for thing in things if t in thing.frames]
     areas = []

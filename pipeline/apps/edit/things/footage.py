@@ -11,7 +11,7 @@ import numpy as np
 from jaxtyping import UInt8
 
 from pipeline.apps.edit.keyframes.keyframe import READER_ERROR
-from pipeline.apps.edit.things.thing import Thing, from_json, masks_of, to_json
+from pipeline.apps.edit.things.thing import MarkedThing, from_json, masks_of, to_json
 from pipeline.errors import InputError
 
 THUMBNAIL = 32, 32
@@ -24,7 +24,7 @@ Thumbnails = UInt8[np.ndarray, "_ 32 32 3"]
 
 @dataclass(frozen=True)
 class MarkedFootage:
-    things: Sequence[Thing]
+    things: Sequence[MarkedThing]
     thumbnails: Thumbnails
     """Of all frames."""
     shots: Sequence[range]

@@ -6,12 +6,12 @@ from typing import Any
 
 from pipeline import params
 from pipeline.apps.edit.layers import frames_between
-from pipeline.apps.edit.things.thing import Thing
+from pipeline.apps.edit.things.thing import MarkedThing
+from pipeline.apps.vision.masks import Mask
 from pipeline.errors import InputError
 from pipeline.io.annotations.mask_files import read_masks
 from pipeline.io.file_order import likeliest_numbers
 from pipeline.io.recording import Recording
-from pipeline.vision.masks import Mask
 
 SUSPICIOUS = 0.75
 """A mask that covers more of the frame gets a notice. It is below 1 to allow for letterbox bars."""
@@ -19,7 +19,7 @@ SUSPICIOUS = 0.75
 
 def read_things(
     folder: Path, files: Sequence[str], settings: Mapping[str, Any], recording: Recording
-) -> tuple[list[Thing], list[str]]:
+) -> tuple[list[MarkedThing], list[str]]:
     """Returns the things of `source.things`, and notices.
 
     `files` are the images in the folder, which has a subfolder for each thing.
@@ -36,7 +36,7 @@ def read_things(
                 f"source.things.{name}.frames has none of the frames, which are {numbers[0]} to {numbers[-1]}"
             )
         masks = read_masks(by_frame(own, recording), recording.size)
-        things.append(Thing(name, checked, masks, frames))
+        things.append(MarkedThing(name, checked, masks, frames))
         notices += too_large(masks, name)
     for name in sorted({file.partition("/")[0] for file in files} - settings.keys()):
         advice = (

@@ -10,16 +10,16 @@ import numpy as np
 
 from pipeline import params
 from pipeline.apps.edit.layers import ALWAYS
+from pipeline.apps.vision.masks import Mask
+from pipeline.apps.vision.shots import Shot
+from pipeline.apps.vision.tracking.mask_track import MaskTrack
+from pipeline.apps.vision.tracking.steady_matte import SteadyMattes
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.progress import track
-from pipeline.vision.masks import Mask
-from pipeline.vision.shots import Shot
-from pipeline.vision.tracking.mask_track import MaskTrack
-from pipeline.vision.tracking.steady_matte import SteadyMattes
 
 
 @dataclass(frozen=True)
-class Thing:
+class MarkedThing:
     name: str
     settings: params.Thing
     masks: Mapping[int, Mask]
@@ -27,7 +27,7 @@ class Thing:
     frames: range = ALWAYS
     """Where something is done with it."""
 
-    def within(self, shot: range) -> "Thing":
+    def within(self, shot: range) -> "MarkedThing":
         """Returns the thing with only the masks of this shot.
 
         Without any, it is not in the shot. A still mask also holds across cuts.
@@ -37,7 +37,7 @@ class Thing:
             masks = {shot.start: self.masks[min(self.masks, key=lambda t: min(abs(t - shot[0]), abs(t - shot[-1])))]}
         return replace(self, masks=masks)
 
-    def moved(self, offset: int, size: tuple[int, ...]) -> "Thing":
+    def moved(self, offset: int, size: tuple[int, ...]) -> "MarkedThing":
         """Returns the thing in a copy of its footage that has another start and size."""
         masks = {t + offset: resized(mask, size) for t, mask in self.masks.items()}
         return replace(self, masks=masks, frames=range(self.frames.start + offset, self.frames.stop + offset))
@@ -46,7 +46,7 @@ class Thing:
 class FollowedThing:
     """A thing in one shot, with its mask in each frame."""
 
-    def __init__(self, thing: Thing, shot: Shot) -> None:
+    def __init__(self, thing: MarkedThing, shot: Shot) -> None:
         self.name, self.settings, self.frames, self.shot = thing.name, thing.settings, thing.frames, shot
         self.masks = thing.within(shot.frames).masks
         """Those that were given. Without any, it is not in this shot."""
@@ -105,7 +105,7 @@ def union(things: Sequence[FollowedThing], t: int) -> Mask:
     return reduce(cv2.max, (thing.mask(t) for thing in things))
 
 
-def to_json(things: Sequence[Thing]) -> list[dict[str, Any]]:
+def to_json(things: Sequence[MarkedThing]) -> list[dict[str, Any]]:
     """Returns all but the pixels, as JSON values."""
     return [
         {
@@ -118,15 +118,15 @@ def to_json(things: Sequence[Thing]) -> list[dict[str, Any]]:
     ]
 
 
-def masks_of(things: Sequence[Thing]) -> list[Mask]:
+def masks_of(things: Sequence[MarkedThing]) -> list[Mask]:
     return [mask for one in things for mask in one.masks.values()]
 
 
-def from_json(descriptions: Sequence[dict[str, Any]], masks: Iterable[Mask]) -> list[Thing]:
+def from_json(descriptions: Sequence[dict[str, Any]], masks: Iterable[Mask]) -> list[MarkedThing]:
     """Undoes `to_json` and `masks_of`."""
     masks = iter(masks)
     return [
-        Thing(
+        MarkedThing(
             one["name"],
             params.Thing.model_validate(one["settings"]),
             {t: next(masks) for t in one["masks"]},

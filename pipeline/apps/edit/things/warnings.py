@@ -5,8 +5,8 @@ from collections.abc import Iterator, Sequence
 
 from pipeline.apps.edit.layers import Drawn
 from pipeline.apps.edit.things.thing import FollowedThing
+from pipeline.apps.vision.shots import LOST
 from pipeline.frame_lists import format_frames
-from pipeline.vision.shots import LOST
 
 ORIGINALS = (
     "only the result is blurred: "

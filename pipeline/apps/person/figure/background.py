@@ -10,10 +10,10 @@ from jaxtyping import Bool, Float32, UInt8
 
 from pipeline.apps.person.figure import ground
 from pipeline.apps.person.figure.skeleton import Skeleton
+from pipeline.apps.vision import shadows
+from pipeline.apps.vision.inpainting import tiled_fill
+from pipeline.apps.vision.masks import Area, grown
 from pipeline.io.images.pixels import Picture, resized
-from pipeline.vision import shadows
-from pipeline.vision.inpainting import tiled_fill
-from pipeline.vision.masks import Area, grown
 
 Sample = tuple[Picture, Float32[np.ndarray, "h w"]]
 
@@ -27,7 +27,7 @@ ROWS = 64
 
 
 @dataclass(frozen=True)
-class View:
+class BoxView:
     """A picture of the box, and what is known of it before the outline."""
 
     rgb: Picture

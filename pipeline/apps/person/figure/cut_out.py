@@ -12,6 +12,8 @@ from jaxtyping import Float, Float32
 from pipeline.apps.person.figure import boxes, identity, screen, skeleton
 from pipeline.apps.person.figure.background import background
 from pipeline.apps.person.figure.identity import Marked, Sighting
+from pipeline.apps.vision.camera import Stabilizer, shown, stabilized
+from pipeline.apps.vision.masks import Area
 from pipeline.clips.sources import Footage
 from pipeline.errors import InputError
 from pipeline.frame_lists import format_frames
@@ -19,8 +21,6 @@ from pipeline.io.images.pixels import Picture, resized
 from pipeline.io.keypoints import POINTS
 from pipeline.prefetch import ahead
 from pipeline.progress import notice, track
-from pipeline.vision.camera import Stabilizer, shown, stabilized
-from pipeline.vision.masks import Area
 from pipeline.vision.warping import Homography, transformed
 from pipeline.weights.mediapipe import Square, network
 
@@ -163,7 +163,7 @@ class CutOut:
         return zip(frames, track(ahead(self.footage.pictures_at(frames)), title, len(frames)), strict=True)
 
     @cached_property
-    def scene(self) -> screen.Scene:
+    def scene(self) -> screen.Backdrop:
         around, colours = self.boxes, [np.zeros((1, 3), np.uint8)]
         # others may show a part of them
         with_person = np.flatnonzero([one.keypoints.any() for one in self.seen[: self.train_frames]])
@@ -180,7 +180,9 @@ class CutOut:
                 )
                 yield stabilized(rgb, homography, rgb), distance * shown(homography, size)
 
-        return screen.Scene(background(frames()), screen.screen_for(np.concatenate(colours)), around, self.footage.bars)
+        return screen.Backdrop(
+            background(frames()), screen.screen_for(np.concatenate(colours)), around, self.footage.bars
+        )
 
     def in_boxes(self) -> Iterator[InBox]:
         yield from self.in_all_frames(self._before_screen, self.used, self.scene.screen)

@@ -14,6 +14,7 @@ from jaxtyping import Float, Float32
 
 from pipeline.apps.person.figure import skeleton
 from pipeline.apps.person.figure.skeleton import END, NEEDED, RADIUS, START, Skeleton
+from pipeline.apps.vision.masks import Mask
 from pipeline.clips import tracking
 from pipeline.clips.body_tracking import MIN_SCORE, People
 from pipeline.clips.sources import Footage
@@ -23,7 +24,6 @@ from pipeline.io.images.pixels import Picture
 from pipeline.io.keypoints import MIDDLE_OF_HIPS, NECK
 from pipeline.prefetch import ahead
 from pipeline.progress import track
-from pipeline.vision.masks import Mask
 
 SURVEYED = 30
 """The number of frames in a first look at a video."""
@@ -70,7 +70,7 @@ class Sighting:
 
     @property
     def points(self) -> Float[np.ndarray, "n 2"]:
-        """See `tracking.Detection`."""
+        """See `tracking.DetectedPoints`."""
         places = self.keypoints[NEEDED, :2]
         return np.stack([places.min(axis=0), places.max(axis=0), *places])
 

@@ -7,11 +7,11 @@ import numpy as np
 
 from pipeline.apps.person.figure import boxes
 from pipeline.apps.person.figure.cut_out import EVERY, LARGEST, CutOut
+from pipeline.apps.vision.camera import Stabilizer, stabilized
 from pipeline.clips.body_tracking import People
 from pipeline.io.keypoints import BODY, POINTS
 from pipeline.prefetch import ahead
 from pipeline.progress import track
-from pipeline.vision.camera import Stabilizer, stabilized
 from pipeline.vision.warping import Homography
 
 

@@ -8,15 +8,15 @@ import numpy as np
 import torch
 from jaxtyping import UInt8
 
-from pipeline.apps.person.figure.background import View
+from pipeline.apps.person.figure.background import BoxView
 from pipeline.apps.person.figure.skeleton import END, HEAD, OF_HEAD, START, Skeleton
+from pipeline.apps.vision import shadows
+from pipeline.apps.vision.masks import Area, dilated, eroded, grown
+from pipeline.apps.vision.tracking.coarse_mask import CoarseMask
+from pipeline.apps.vision.tracking.matte import without_specks
+from pipeline.apps.vision.tracking.memory_bank import MemoryBank, load, resized_by_side
 from pipeline.io.images.pixels import Picture
-from pipeline.vision import shadows
 from pipeline.vision.boxes import Box
-from pipeline.vision.masks import Area, dilated, eroded, grown
-from pipeline.vision.tracking.coarse_mask import CoarseMask
-from pipeline.vision.tracking.matte import without_specks
-from pipeline.vision.tracking.memory_bank import MemoryBank, load, resized_by_side
 
 SIZE = 576, 768
 """Width and height at which SAM sees the picture of the first mask."""
@@ -51,7 +51,7 @@ def first_mask(rgb: Picture, person: Skeleton, device: str) -> tuple[float, Area
     return float((logits[best] > SURE).sum() / max(1, (logits[best] > -SURE).sum())), masks[best]
 
 
-def held_against(mask: Area, view: View) -> Area:
+def held_against(mask: Area, view: BoxView) -> Area:
     """Corrects a mask: what never moves is not the person, and what moves at their bones is."""
     difference, depth, radius = view.difference, view.depth, _radius(view)
     still = _thick(mask & view.is_known & (difference < STILL) & (depth > -2 * THINNEST), radius)
@@ -60,7 +60,7 @@ def held_against(mask: Area, view: View) -> Area:
 
 
 def followed(
-    marked: Picture, mask: Area, views: Iterable[tuple[int, View]], device: str, *, without_still: bool
+    marked: Picture, mask: Area, views: Iterable[tuple[int, BoxView]], device: str, *, without_still: bool
 ) -> Iterator[CoarseMask]:
     """Yields the outline in each frame. Its coverage is 0 if it does not fit the pose, and else 1.
 
@@ -94,7 +94,7 @@ def _without_area(logits: np.ndarray, area: Area) -> np.ndarray:
     return np.minimum(smaller, without_specks(smaller))
 
 
-def taken_in(mask: Area, view: View, worn: UInt8[np.ndarray, "n 3"]) -> Area:
+def taken_in(mask: Area, view: BoxView, worn: UInt8[np.ndarray, "n 3"]) -> Area:
     """Returns the still background in a mask. `worn`: the pixels of the person in another frame.
 
     Clothes can look like the background.
@@ -110,7 +110,7 @@ def _colour_bins(rgb: np.ndarray) -> np.ndarray:
     return (rgb // (256 // BINS)) @ np.array([BINS**2, BINS, 1])
 
 
-def _missed(mask: Area, view: View) -> Area:
+def _missed(mask: Area, view: BoxView) -> Area:
     """Returns the moving pieces outside the mask that lie mostly on the bones, such as a head with a cap."""
     moving = _thick(~mask & view.is_known & (view.difference > MOVING) & (view.depth < REACH), _radius(view))
     return _mostly_in(moving, view.depth < 0)
@@ -123,7 +123,7 @@ def _mostly_in(area: Area, other: Area) -> Area:
     return is_inside[pieces] & area
 
 
-def _radius(view: View) -> int:
+def _radius(view: BoxView) -> int:
     return max(1, round(THINNEST * view.person.height))
 
 

@@ -102,7 +102,7 @@ def laid_over(background: Picture, rgb: Picture, box: boxes.PersonBox, screen: C
 
 
 @dataclass(frozen=True)
-class Scene:
+class Backdrop:
     """What a clip of a cut-out person needs to become whole frames again."""
 
     background: Picture
@@ -113,7 +113,7 @@ class Scene:
     """They are outside of the background."""
 
     @classmethod
-    def of(cls, clip: Path) -> "Scene | None":
+    def of(cls, clip: Path) -> "Backdrop | None":
         """Returns None for other clips."""
         if not (clip / FILE).is_file():
             return None
@@ -154,7 +154,7 @@ def statistics(dataset: str, source: params.Source) -> dict[str, np.ndarray]:
     """
     folder = paths.stage(dataset, "clips")
     clips = [folder / row["clip"] for row in manifest.clips(folder, "train")]
-    scene = Scene.of(clips[0])
+    scene = Backdrop.of(clips[0])
     if not scene:
         return {}
     all_boxes = np.concatenate([arrays.reading(clip / FILE).attributes["boxes"] for clip in clips])
@@ -175,7 +175,7 @@ def real_frames(clip: Path) -> arrays.ArrayView:
 
 def before_background(clip: Path, times: range, margin: int) -> Iterator[Picture]:
     """Yields the box of each frame with the real background, wider by `margin` pixels on both sides."""
-    scene, frames = Scene.of(clip), arrays.reading(clip / "frames.zip")["rgb"]
+    scene, frames = Backdrop.of(clip), arrays.reading(clip / "frames.zip")["rgb"]
     assert scene
     height, width = frames.shape[1:3]
     for t in times:

@@ -20,27 +20,27 @@ import numpy as np
 from jaxtyping import Float32
 
 from pipeline.apps.person.figure import OUTLINE, boxes, ground, screen, skeleton
-from pipeline.apps.person.figure.background import View, median, without_shadows
+from pipeline.apps.person.figure.background import BoxView, median, without_shadows
 from pipeline.apps.person.figure.cut_out import BACKGROUND_FRAMES, LOOSE, CutOut, InBox
 from pipeline.apps.person.figure.skeleton import Skeleton
+from pipeline.apps.vision.camera import shown, stabilized
+from pipeline.apps.vision.cut_outs import as_rgba
+from pipeline.apps.vision.inpainting import textured_fill
+from pipeline.apps.vision.masks import Area, Mask, distance_to
+from pipeline.apps.vision.tracking.coarse_mask import CoarseMask
+from pipeline.apps.vision.tracking.matte import matte
 from pipeline.errors import InputError
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture, as_levels
 from pipeline.progress import notice, track
 from pipeline.vision.boxes import Box
-from pipeline.vision.camera import shown, stabilized
-from pipeline.vision.cut_outs import as_rgba
-from pipeline.vision.inpainting import textured_fill
-from pipeline.vision.masks import Area, Mask, distance_to
-from pipeline.vision.tracking.coarse_mask import CoarseMask
-from pipeline.vision.tracking.matte import matte
 
 TRIALS = 6
 """SAM is asked for the first mask in the frame with the most usual colours of so many periods.
 The surest mask counts."""
 
 
-class Tracked:
+class TrackedCutOut:
     def __init__(self, person: CutOut, device: str) -> None:
         self._person, self._device = person, device
         self._unwritten = person.read(person.used)
@@ -110,9 +110,9 @@ class Tracked:
         rgb, is_known = median((rgb, self._distance(self._body(t, LOOSE), t)) for t, rgb in self._samples.items())
         return rgb, is_known * np.uint8(255)
 
-    def _view(self, rgb: Picture, t: int) -> View:
+    def _view(self, rgb: Picture, t: int) -> BoxView:
         picture, background, is_known = (self._in_box(one, t) for one in (rgb, *self._rough_background))
-        return View(picture, self._skeleton_in_box(t), background, is_known > 254)
+        return BoxView(picture, self._skeleton_in_box(t), background, is_known > 254)
 
     def _first_mask(self) -> tuple[Picture, Area]:
         """Returns a picture of the box, and the person in it."""
@@ -167,7 +167,7 @@ class Tracked:
         return {t: found[t] for t in found.keys() - {*wrong}}
 
     @cached_property
-    def _scene(self) -> screen.Scene:
+    def _scene(self) -> screen.Backdrop:
         shape = self._person.box_size[::-1]
         masks = {t: self._outlines[t].pixels(shape) for t in self._samples if t in self._outlines}
         colours = np.concatenate([self._in_box(self._samples[t], t)[mask][::80] for t, mask in masks.items()])
@@ -178,7 +178,7 @@ class Tracked:
         background, is_known = median(without_shadows(frames, [self._skeletons[t] for t in masks]))
         if not is_known.all():
             background = as_levels(textured_fill(background.astype(np.float32), ~is_known, is_known))
-        return screen.Scene(background, screen.screen_for(colours), self._person.boxes, self._person.footage.bars)
+        return screen.Backdrop(background, screen.screen_for(colours), self._person.boxes, self._person.footage.bars)
 
     def _read(self, chosen: set[int], title: str) -> Iterator[tuple[int, Picture]]:
         return ((t, self._stabilized(t, rgb)) for t, rgb in self._person.read(sorted(chosen), title))

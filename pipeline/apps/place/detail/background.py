@@ -16,7 +16,7 @@ from pipeline.apps.place.detail.guides import (
     OBJECTS,
     SHAPES,
     Guide,
-    Layout,
+    GuideLayout,
     blurred,
     enlarged,
     ramp,
@@ -24,10 +24,10 @@ from pipeline.apps.place.detail.guides import (
 )
 from pipeline.apps.place.detail.patches import PatchSearch
 from pipeline.apps.place.detail.pieces import PieceSearch
-from pipeline.apps.place.detail.references import References
+from pipeline.apps.place.detail.references import PlaceReferences
+from pipeline.apps.vision.masks import Area, Colours, Weight, grown, mixed
 from pipeline.io.images.pixels import Picture, as_levels, resized
 from pipeline.vision.boxes import Box
-from pipeline.vision.masks import Area, Colours, Weight, grown, mixed
 from pipeline.vision.warping import Flow, is_inside, sampled, stays_inside, warped
 
 MOST_REGIONS, SMALLEST_REGION = 10, 150
@@ -47,15 +47,15 @@ COLOUR_SIGMA = 5.0
 That hides the seams between references."""
 COLOUR_SHARE = 0.45
 PATCH_PENALTY = 1.8
-"""The extra cost of patches, as a multiple of `References.generator_error`. It favours whole pieces."""
+"""The extra cost of patches, as a multiple of `PlaceReferences.generator_error`. It favours whole pieces."""
 FRESH_SIGMA = 2.4
 """Patches of a single frame only add what is finer than this. The generated frame is steadier than they are."""
 
 
 @dataclass(frozen=True)
-class Keyframe:
+class BackgroundKeyframe:
     picture: Picture
-    layout: Layout
+    layout: GuideLayout
     """Without its objects."""
     shown: Guide
     """The guide of the real pixels in the picture."""
@@ -65,7 +65,7 @@ class Keyframe:
 
 
 @dataclass(frozen=True)
-class Candidate:
+class PixelCandidate:
     """Real pixels that a part of the keyframe could take."""
 
     guide: Guide
@@ -79,12 +79,14 @@ class Candidate:
 class Compositor:
     """Puts real pixels together, for one film."""
 
-    def __init__(self, references: References) -> None:
+    def __init__(self, references: PlaceReferences) -> None:
         self.references = references
         self._pieces, self._patches = PieceSearch(references), PatchSearch(references)
         self._may_fall_back = has_learned(references)
 
-    def keyframe(self, layout: Layout, last: Keyframe | None = None, flow: Flow | None = None) -> Keyframe:
+    def keyframe(
+        self, layout: GuideLayout, last: BackgroundKeyframe | None = None, flow: Flow | None = None
+    ) -> BackgroundKeyframe:
         """`flow` leads from this frame to the `last` keyframe."""
         visible = (~layout.near_objects).astype(np.float32)  # behind objects, any background will do
         layout = layout.background()
@@ -98,7 +100,7 @@ class Compositor:
         patches = self._patches.cover(wanted, np.ones_like(layout.objects))
         of_patches = patches.large(self.references)
         candidates.append(
-            Candidate(patches.small(self.references.guides), PATCH_COST, lambda box: of_patches[box.slices])
+            PixelCandidate(patches.small(self.references.guides), PATCH_COST, lambda box: of_patches[box.slices])
         )
 
         weights = _choose(candidates, wanted, visible, PATCH_PENALTY * self.references.generator_error)
@@ -109,9 +111,9 @@ class Compositor:
         wrong = resized(blurred(wrong_class(shown, wanted, visible).astype(np.float32), 0.8), self.references.size)
         picture = mixed(picture, enlarged(layout.rgb, self.references.size), wrong)
         unknown = self._may_fall_back and is_unknown(shown, wanted, visible, was_unknown=bool(last and last.is_unknown))
-        return Keyframe(as_levels(picture), layout, shown, warp_blur, unknown)
+        return BackgroundKeyframe(as_levels(picture), layout, shown, warp_blur, unknown)
 
-    def patched(self, picture: Colours, layout: Layout, opacity: Weight) -> Colours:
+    def patched(self, picture: Colours, layout: GuideLayout, opacity: Weight) -> Colours:
         """Lays patches over a large frame. Where they do not fit, it is the enlarged frame."""
         if not opacity.any():
             return picture
@@ -125,7 +127,7 @@ class Compositor:
         fresh = mixed(enlarged(layout.rgb, size), fresh, resized(ramp(misfit, 2 * FRESH_MISFIT, FRESH_MISFIT), size))
         return mixed(picture, fresh, resized(opacity, size))
 
-    def _piece_candidates(self, wanted: Guide, layout: Layout, visible: Area) -> list[Candidate]:
+    def _piece_candidates(self, wanted: Guide, layout: GuideLayout, visible: Area) -> list[PixelCandidate]:
         regions, candidates = [region for region in _regions(layout) if (region & visible).any()], []
         for region, piece in zip(
             regions, self._pieces.best(wanted, [region & visible for region in regions]), strict=True
@@ -134,11 +136,13 @@ class Compositor:
             usable = grown(region, 3) & is_inside(points, region.shape)
             guide = sampled(self.references.guides[piece.reference], points)
             candidates.append(
-                Candidate(guide, np.where(usable, 1, np.inf).astype(np.float32), partial(piece.large, self.references))
+                PixelCandidate(
+                    guide, np.where(usable, 1, np.inf).astype(np.float32), partial(piece.large, self.references)
+                )
             )
         return candidates
 
-    def _composed(self, candidates: list[Candidate], weights: Float32[np.ndarray, "n h w"]) -> Colours:
+    def _composed(self, candidates: list[PixelCandidate], weights: Float32[np.ndarray, "n h w"]) -> Colours:
         picture = np.zeros(self.references.pictures[0].shape, np.float32)
         for candidate, small in zip(candidates, weights, strict=True):
             if small.any():
@@ -147,13 +151,13 @@ class Compositor:
                 picture[box.slices] += candidate.large(box) * weight[box.slices][..., None]
         return picture
 
-    def _missing(self, picture: Colours, layout: Layout, used: Weight, sigma: float) -> Colours:
+    def _missing(self, picture: Colours, layout: GuideLayout, used: Weight, sigma: float) -> Colours:
         """Returns the blurred difference of the generated frame and a large picture. `used`: where both are valid."""
         missing = (layout.rgb - resized(picture, self.references.guide_size)) * used[..., None]
         return enlarged(blurred(missing, sigma) / (blurred(used, sigma)[..., None] + 0.01), self.references.size)
 
 
-def _regions(layout: Layout) -> list[Area]:
+def _regions(layout: GuideLayout) -> list[Area]:
     """Returns the whole frame, and the largest connected areas of one class."""
     regions = []
     for label in np.unique(layout.label):
@@ -165,10 +169,10 @@ def _regions(layout: Layout) -> list[Area]:
     return [np.ones_like(layout.objects), *(grown(region, 2) for region in largest)]
 
 
-def _carried(last: Keyframe, flow: Flow) -> Candidate:
+def _carried(last: BackgroundKeyframe, flow: Flow) -> PixelCandidate:
     warp_blur = warped(last.warp_blur, flow) + BLUR_PER_KEYFRAME + BLUR_PER_ZOOM * zoom_of(flow)
     factor = np.where(stays_inside(flow), CARRIED_COST * np.exp(np.minimum(warp_blur, 10)), np.inf).astype(np.float32)
-    return Candidate(
+    return PixelCandidate(
         warped(last.shown, flow), factor, lambda box: warped(last.picture, flow, cv2.INTER_CUBIC)[box.slices], warp_blur
     )
 
@@ -183,7 +187,7 @@ def zoom_of(flow: Flow) -> Float32[np.ndarray, "h w"]:
 
 
 def _choose(
-    candidates: list[Candidate], wanted: Guide, visible: Weight, patch_penalty: float
+    candidates: list[PixelCandidate], wanted: Guide, visible: Weight, patch_penalty: float
 ) -> Float32[np.ndarray, "n h w"]:
     """Returns the weight of each candidate; patches are the last.
 

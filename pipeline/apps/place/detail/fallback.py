@@ -7,8 +7,8 @@ A pixel shows one or the other. A mix of both has each wheel and window twice.
 import numpy as np
 
 from pipeline.apps.place.detail.guides import CLASS_LEVELS, CLASSES, SHAPES, Guide, blurred, squared_difference
-from pipeline.apps.place.detail.references import References
-from pipeline.vision.masks import Area, Colours, Weight
+from pipeline.apps.place.detail.references import PlaceReferences
+from pipeline.apps.vision.masks import Area, Colours, Weight
 
 KNOWN, UNKNOWN = 0.22, 0.25
 """A place is unknown above the second misfit, and known again below the first. So detail does not come and go.
@@ -21,7 +21,7 @@ VISIBLE = 2.0
 Classes that were found in the footage can look alike."""
 
 
-def has_learned(references: References) -> bool:
+def has_learned(references: PlaceReferences) -> bool:
     """Whether the generator explains half of the variance of its own training frames.
 
     Otherwise, any real pixels look better.

@@ -15,13 +15,13 @@ import numpy as np
 from jaxtyping import Float32
 
 from pipeline.apps.place.detail import motion
-from pipeline.apps.place.detail.background import Compositor, Keyframe, zoom_of
-from pipeline.apps.place.detail.guides import Layout, SmallFrame, blurred, enlarged, ramp, squared_difference
-from pipeline.apps.place.detail.objects import Objects
-from pipeline.apps.place.detail.references import References
+from pipeline.apps.place.detail.background import BackgroundKeyframe, Compositor, zoom_of
+from pipeline.apps.place.detail.guides import GuideLayout, SmallFrame, blurred, enlarged, ramp, squared_difference
+from pipeline.apps.place.detail.objects import ObjectPainter
+from pipeline.apps.place.detail.references import PlaceReferences
+from pipeline.apps.vision.masks import Colours, Weight, grown, mixed
 from pipeline.io.images.pixels import Picture, as_levels, resized
 from pipeline.progress import notice
-from pipeline.vision.masks import Colours, Weight, grown, mixed
 from pipeline.vision.warping import Flow, inverse, stays_inside, warped
 
 KEYFRAME_EVERY = 6
@@ -37,9 +37,9 @@ A marking on asphalt does, but no window among windows."""
 
 
 @dataclass(frozen=True)
-class Step:
+class GeneratedStep:
     generated: Picture
-    layout: Layout
+    layout: GuideLayout
     flow: Flow
     """The optical flow of the background, from this frame to the one before."""
 
@@ -53,18 +53,18 @@ class Warped:
     """1 where it is wrong, because the flow has missed something."""
 
     @classmethod
-    def of(cls, keyframe: Keyframe) -> "Warped":
+    def of(cls, keyframe: BackgroundKeyframe) -> "Warped":
         return cls(keyframe.picture.astype(np.float32), np.zeros_like(keyframe.warp_blur))
 
 
-def film(references: References, frames: Iterable[SmallFrame]) -> Iterator[Picture]:
+def film(references: PlaceReferences, frames: Iterable[SmallFrame]) -> Iterator[Picture]:
     """Yields a frame at the size of the references for each small one."""
     steps = _steps(references, frames)
     if not (first := next(steps, None)):
         return
-    compositor, objects = Compositor(references), Objects(references)
+    compositor, objects = Compositor(references), ObjectPainter(references)
 
-    def finished(step: Step, background: Warped) -> Picture:
+    def finished(step: GeneratedStep, background: Warped) -> Picture:
         without_view = ramp(blurred(objects.place(step.layout).astype(np.float32), 0.8), 0.1, 0.5)
         fresh = np.maximum(background.occlusion * ~step.layout.near_objects, without_view)
         picture = compositor.patched(background.picture, step.layout, fresh)
@@ -88,7 +88,9 @@ def film(references: References, frames: Iterable[SmallFrame]) -> Iterator[Pictu
         last, waiting = following, []
 
 
-def _backgrounds(group: list[Step], last: Keyframe, following: Keyframe, to_last: list[Flow]) -> Iterator[Warped]:
+def _backgrounds(
+    group: list[GeneratedStep], last: BackgroundKeyframe, following: BackgroundKeyframe, to_last: list[Flow]
+) -> Iterator[Warped]:
     to_next = list(accumulate((inverse(step.flow) for step in group[:0:-1]), _chained))[::-1]
     for n, step in enumerate(group[:-1]):
         share = (n + 1) / len(group)
@@ -96,9 +98,9 @@ def _backgrounds(group: list[Step], last: Keyframe, following: Keyframe, to_last
     yield Warped.of(following)
 
 
-def _steps(references: References, frames: Iterable[SmallFrame]) -> Iterator[Step]:
-    camera = motion.Camera(references.motion)
-    before: tuple[SmallFrame, Layout] | None = None
+def _steps(references: PlaceReferences, frames: Iterable[SmallFrame]) -> Iterator[GeneratedStep]:
+    camera = motion.LabelFlow(references.motion)
+    before: tuple[SmallFrame, GuideLayout] | None = None
     for frame in frames:
         layout = references.layout(frame)
         if not before:
@@ -107,7 +109,7 @@ def _steps(references: References, frames: Iterable[SmallFrame]) -> Iterator[Ste
             flow = camera.flow(layout, before[1])
         else:
             flow = motion.measured(frame.filmed, before[0].filmed, layout.objects | before[1].objects)
-        yield Step(frame.rgb, layout, flow)
+        yield GeneratedStep(frame.rgb, layout, flow)
         before = frame, layout
 
 
@@ -115,7 +117,7 @@ def _chained(further: Flow, first: Flow) -> Flow:
     return first + warped(further, first)
 
 
-def _between(layout: Layout, *sides: tuple[Keyframe, Flow, float]) -> Warped:
+def _between(layout: GuideLayout, *sides: tuple[BackgroundKeyframe, Flow, float]) -> Warped:
     """Mixes two keyframes, each with the flow to it and its share.
 
     The one that fits better, and is stretched less, counts more.
@@ -137,7 +139,7 @@ def _between(layout: Layout, *sides: tuple[Keyframe, Flow, float]) -> Warped:
     return Warped(picture, occlusion)
 
 
-def _thin(layout: Layout) -> Float32[np.ndarray, "h w"]:
+def _thin(layout: GuideLayout) -> Float32[np.ndarray, "h w"]:
     """Returns how much lighter or darker each pixel is than most of those around it.
 
     That is 0 at the border of a large area.
@@ -146,7 +148,7 @@ def _thin(layout: Layout) -> Float32[np.ndarray, "h w"]:
     return grey.astype(np.float32) - cv2.medianBlur(grey, 7)
 
 
-def _texture(layout: Layout) -> Float32[np.ndarray, "h w"]:
+def _texture(layout: GuideLayout) -> Float32[np.ndarray, "h w"]:
     """In levels: the median of the fine detail around each pixel. A single line does not raise it."""
     grey = layout.rgb.mean(axis=-1)
     return cv2.medianBlur(as_levels(4 * np.abs(grey - blurred(grey, 1))), 21) / np.float32(4)

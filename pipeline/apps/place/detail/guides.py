@@ -13,9 +13,9 @@ import cv2
 import numpy as np
 from jaxtyping import Float32, Integer, UInt8
 
+from pipeline.apps.vision.inpainting import smooth_fill
+from pipeline.apps.vision.masks import Area, Colours, grown
 from pipeline.io.images.pixels import Picture, resized
-from pipeline.vision.inpainting import smooth_fill
-from pipeline.vision.masks import Area, Colours, grown
 
 SIDE = 224
 """Frames are compared with at most this many pixels a side.
@@ -49,7 +49,7 @@ class SmallFrame:
 
 
 @dataclass(frozen=True)
-class Layout:
+class GuideLayout:
     """A small frame at the size of the guides."""
 
     rgb: Colours
@@ -58,7 +58,7 @@ class Layout:
     objects: Area
 
     @classmethod
-    def of(cls, frame: SmallFrame, size: tuple[int, int], object_classes: Sequence[int]) -> "Layout":
+    def of(cls, frame: SmallFrame, size: tuple[int, int], object_classes: Sequence[int]) -> "GuideLayout":
         ids = frame.label, np.zeros_like(frame.label) if frame.instance is None else frame.instance
         label, instance = (cv2.resize(one, size, interpolation=cv2.INTER_NEAREST_EXACT) for one in ids)
         return cls(resized(frame.rgb, size).astype(np.float32), label, instance, np.isin(label, object_classes))
@@ -67,7 +67,7 @@ class Layout:
     def near_objects(self) -> Area:
         return grown(self.objects, OBJECT_MARGIN)
 
-    def background(self) -> "Layout":
+    def background(self) -> "GuideLayout":
         """Returns the frame without its objects. The nearest class and a smooth colour fill their places."""
         hidden = self.near_objects
         if hidden.all() or not hidden.any():
@@ -76,7 +76,7 @@ class Layout:
             hidden.astype(np.uint8), cv2.DIST_L2, 3, labelType=cv2.DIST_LABEL_PIXEL
         )
         label = self.label[~hidden][nearest - 1]
-        return Layout(smooth_fill(self.rgb, ~hidden), label, np.zeros_like(self.instance), np.zeros_like(hidden))
+        return GuideLayout(smooth_fill(self.rgb, ~hidden), label, np.zeros_like(self.instance), np.zeros_like(hidden))
 
     @cached_property
     def shapes(self) -> Colours:

@@ -8,10 +8,10 @@ import numpy as np
 from jaxtyping import Float32, UInt8
 
 from pipeline.apps.place.detail import alignment
-from pipeline.apps.place.detail.guides import Layout, blurred, enlarged
+from pipeline.apps.place.detail.guides import GuideLayout, blurred, enlarged
+from pipeline.apps.vision.inpainting import smooth_fill
+from pipeline.apps.vision.masks import Area, grown
 from pipeline.io.images.pixels import Picture, resized
-from pipeline.vision.inpainting import smooth_fill
-from pipeline.vision.masks import Area, grown
 from pipeline.vision.warping import Flow, optical_flow
 
 SMOOTHING = 2.0
@@ -50,7 +50,7 @@ class MeanFlow:
     """The last one is for all other classes."""
 
     @classmethod
-    def of(cls, examples: Iterable[tuple[Layout, Flow, Picture]]) -> "MeanFlow":
+    def of(cls, examples: Iterable[tuple[GuideLayout, Flow, Picture]]) -> "MeanFlow":
         """Takes frames with their flow and their real pixels.
 
         The flow counts where they have texture, which is where it can be seen.
@@ -74,7 +74,7 @@ class MeanFlow:
         return blurred(np.take_along_axis(self.flows, index[label][None, ..., None], axis=0)[0], SMOOTHING)
 
 
-class Camera:
+class LabelFlow:
     """Finds the flow from labels alone.
 
     It is the mean flow, at the speed and with the turn that the borders of the classes show.
@@ -84,7 +84,7 @@ class Camera:
         self._mean = mean
         self._change: np.ndarray | None = None
 
-    def flow(self, frame: Layout, before: Layout) -> Flow:
+    def flow(self, frame: GuideLayout, before: GuideLayout) -> Flow:
         now, earlier = frame.background(), before.background()
         mean = self._mean.for_labels(now.label)
         visible = ~(frame.near_objects | before.near_objects)

@@ -11,11 +11,11 @@ import cv2
 import numpy as np
 from jaxtyping import Float, Float32
 
-from pipeline.apps.place.detail.guides import Layout, blurred, ramp
+from pipeline.apps.place.detail.guides import GuideLayout, blurred, ramp
 from pipeline.apps.place.detail.pieces import Piece
-from pipeline.apps.place.detail.references import References
+from pipeline.apps.place.detail.references import PlaceReferences
+from pipeline.apps.vision.masks import Area, Colours, Weight, dilated, eroded, grown, mixed
 from pipeline.vision.boxes import Box
-from pipeline.vision.masks import Area, Colours, Weight, dilated, eroded, grown, mixed
 from pipeline.vision.warping import sampled
 
 SMALLEST = 12
@@ -35,7 +35,7 @@ RIGID_GAIN = 0.3
 
 
 @dataclass(frozen=True)
-class Fit:
+class FitLimits:
     """How well a view must fit an outline."""
 
     overlap: float
@@ -46,8 +46,8 @@ class Fit:
     """The largest share of whole cells of the thumbnail that only one outline has, such as a raised leg."""
 
 
-NEW_FIT = {"upright": Fit(0.72, 1.3, limbs=0.06), "rigid": Fit(0.65, 1.3)}
-KEPT_FIT = {"upright": Fit(0.6, 1.5, limbs=0.1), "rigid": Fit(0.45, 2.2)}
+NEW_FIT = {"upright": FitLimits(0.72, 1.3, limbs=0.06), "rigid": FitLimits(0.65, 1.3)}
+KEPT_FIT = {"upright": FitLimits(0.6, 1.5, limbs=0.1), "rigid": FitLimits(0.45, 2.2)}
 """Looser limits for keeping the view of the frame before.
 They are loosest for cars, whose outlines mostly change by label errors."""
 SLIVER = {"upright": 1, "rigid": 3}
@@ -103,7 +103,7 @@ class Outline:
 
 
 @dataclass(frozen=True)
-class View:
+class ObjectView:
     """An object in a reference, with its real colours."""
 
     reference: int
@@ -113,10 +113,10 @@ class View:
 @dataclass(frozen=True)
 class Placed:
     outline: Outline
-    view: View
+    view: ObjectView
 
 
-def outlines(layout: Layout, rgb: Colours) -> Iterator[Outline]:
+def outlines(layout: GuideLayout, rgb: Colours) -> Iterator[Outline]:
     ids = np.where(layout.objects, layout.label.astype(np.int64) << 32 | layout.instance, -1)
     for one in np.unique(ids[layout.objects]).tolist():
         area = ids == one
@@ -126,18 +126,18 @@ def outlines(layout: Layout, rgb: Colours) -> Iterator[Outline]:
         )
 
 
-class Objects:
+class ObjectPainter:
     """The objects of one film. It remembers their views from frame to frame."""
 
-    def __init__(self, references: References) -> None:
+    def __init__(self, references: PlaceReferences) -> None:
         self._references = references
-        self._views: dict[int, list[View]] = {}
+        self._views: dict[int, list[ObjectView]] = {}
         for n, (layout, colours) in enumerate(zip(references.layouts, references.colours, strict=True)):
             for outline in outlines(layout, colours):
-                self._views.setdefault(outline.label, []).append(View(n, outline))
+                self._views.setdefault(outline.label, []).append(ObjectView(n, outline))
         self._placed = list[Placed]()
 
-    def place(self, layout: Layout) -> Area:
+    def place(self, layout: GuideLayout) -> Area:
         """Chooses the views for the next frame.
 
         Returns the objects that no view fits, and the parts that their views lack.
@@ -203,18 +203,18 @@ class Objects:
         distances = [np.abs(one.outline.corners - outline.corners).max() for one in same]
         return same[np.argmin(distances)] if same and min(distances) < outline.size.max() else None
 
-    def _drawn(self, picture: Colours, box: Box, outline: Outline, view: View) -> Colours:
+    def _drawn(self, picture: Colours, box: Box, outline: Outline, view: ObjectView) -> Colours:
         opacity = np.minimum(self._matte(outline, view), _soft(grown(outline.area, 2)))
         large = cv2.resize(opacity, self._references.size)[box.slices]
         return mixed(picture[box.slices], _piece(outline, view).large(self._references, box).astype(np.float32), large)
 
     @staticmethod
-    def _matte(outline: Outline, view: View) -> Weight:
+    def _matte(outline: Outline, view: ObjectView) -> Weight:
         """Returns where the view is, once it is laid on the outline."""
         return sampled(_soft(view.outline.area), _piece(outline, view).points(*outline.area.shape))
 
 
-def _piece(outline: Outline, view: View) -> Piece:
+def _piece(outline: Outline, view: ObjectView) -> Piece:
     """Lays the box of a view on that of the outline."""
     zoom = view.outline.size / outline.size
     return Piece(
@@ -228,7 +228,7 @@ def _soft(area: Area) -> Weight:
     return ramp(blurred(area.astype(np.float32), 0.8), 0.15, 0.5)
 
 
-def _cost(view: View, outline: Outline, current: View | None) -> float:
+def _cost(view: ObjectView, outline: Outline, current: ObjectView | None) -> float:
     """Infinite if the view does not fit."""
     real, is_kept = view.outline, view is current
     needed = (KEPT_FIT if is_kept else NEW_FIT)[outline.kind]

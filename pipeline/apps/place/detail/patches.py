@@ -11,8 +11,8 @@ from jaxtyping import Float32, Int
 from numpy.lib.stride_tricks import sliding_window_view
 
 from pipeline.apps.place.detail.guides import Guide, squared_difference
-from pipeline.apps.place.detail.references import References
-from pipeline.vision.masks import Area, Colours
+from pipeline.apps.place.detail.references import PlaceReferences
+from pipeline.apps.vision.masks import Area, Colours
 
 PATCH, STEP = 8, 4
 """The side of a patch, and the distance between two."""
@@ -65,12 +65,12 @@ class Patches:
     def small(self, images: np.ndarray) -> np.ndarray:
         return self.laid(images, np.ones(2))
 
-    def large(self, references: References) -> Colours:
+    def large(self, references: PlaceReferences) -> Colours:
         return self.laid(references.pictures, references.scale)
 
 
 class PatchSearch:
-    def __init__(self, references: References) -> None:
+    def __init__(self, references: PlaceReferences) -> None:
         windows = sliding_window_view(references.guides, (PATCH, PATCH), axis=(1, 2))
         some = windows[:, ::7, ::11].reshape(-1, windows[0, 0, 0].size)
         self._basis = np.linalg.eigh(np.cov(some, rowvar=False, dtype=np.float32))[1][:, -COMPONENTS:].copy()

@@ -12,9 +12,9 @@ from scipy import fft
 
 from pipeline.apps.place.detail import alignment
 from pipeline.apps.place.detail.guides import OBJECT_LEVELS, OBJECTS, Guide
-from pipeline.apps.place.detail.references import References
+from pipeline.apps.place.detail.references import PlaceReferences
+from pipeline.apps.vision.masks import Area
 from pipeline.vision.boxes import Box
-from pipeline.vision.masks import Area
 from pipeline.vision.warping import Points, pixel_grid, sampled
 
 Affine = Float[np.ndarray, "2 3"]
@@ -40,7 +40,7 @@ class Piece:
         """Returns the point of the reference for each pixel of the frame."""
         return cv2.transform(pixel_grid(height, width), self.affine)
 
-    def large(self, references: References, box: Box) -> np.ndarray:
+    def large(self, references: PlaceReferences, box: Box) -> np.ndarray:
         """Returns this part of the large frame."""
         to_large = np.diag([*references.scale, 1.0])
         to_large[:2, 2] = (references.scale - 1) / 2  # whole numbers are the centres of pixels
@@ -58,7 +58,7 @@ class PieceSearch:
     which the FFT computes.
     """
 
-    def __init__(self, references: References) -> None:
+    def __init__(self, references: PlaceReferences) -> None:
         self._references = references
         height, width = cv2.pyrDown(references.guides[0]).shape[:2]
         self._shape = [

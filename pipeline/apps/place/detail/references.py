@@ -10,14 +10,14 @@ import numpy as np
 from jaxtyping import Float32, UInt8
 
 from pipeline.apps.place.detail import motion
-from pipeline.apps.place.detail.guides import SIDE, Layout, SmallFrame, squared_difference
+from pipeline.apps.place.detail.guides import SIDE, GuideLayout, SmallFrame, squared_difference
 from pipeline.apps.place.detail.motion import MeanFlow
 from pipeline.errors import unreadable
 from pipeline.io.images.pixels import Picture, decoded, encoded, fitting_size, resized
 
 
 @dataclass(frozen=True)
-class Example:
+class TrainingFrame:
     """A frame of the training."""
 
     picture: Picture
@@ -28,7 +28,7 @@ class Example:
 
 
 @dataclass(frozen=True)
-class References:
+class PlaceReferences:
     pictures: list[Picture]
     frames: list[SmallFrame]
     object_classes: list[int]
@@ -36,10 +36,10 @@ class References:
     motion: MeanFlow
 
     @classmethod
-    def of(cls, examples: Iterable[Example], object_classes: Sequence[int]) -> "References":
+    def of(cls, examples: Iterable[TrainingFrame], object_classes: Sequence[int]) -> "PlaceReferences":
         pictures, frames, moving = [], [], []
         for example in examples:
-            layout = Layout.of(example.frame, fitting_size(example.frame.label.shape[::-1], SIDE), object_classes)
+            layout = GuideLayout.of(example.frame, fitting_size(example.frame.label.shape[::-1], SIDE), object_classes)
             before, after = example.moving
             moving.append((layout, motion.measured(after, before, layout.objects), after))
             pictures.append(example.picture)
@@ -64,11 +64,11 @@ class References:
         """Large pixels for one of a guide, across and down."""
         return np.divide(self.size, self.guide_size, dtype=np.float32)
 
-    def layout(self, frame: SmallFrame) -> Layout:
-        return Layout.of(frame, self.guide_size, self.object_classes)
+    def layout(self, frame: SmallFrame) -> GuideLayout:
+        return GuideLayout.of(frame, self.guide_size, self.object_classes)
 
     @cached_property
-    def layouts(self) -> list[Layout]:
+    def layouts(self) -> list[GuideLayout]:
         return [self.layout(frame) for frame in self.frames]
 
     @cached_property
@@ -78,7 +78,7 @@ class References:
 
     @cached_property
     def guides(self) -> Float32[np.ndarray, "n h w 11"]:
-        return np.stack(list(map(Layout.guide, self.layouts, self.colours)))
+        return np.stack(list(map(GuideLayout.guide, self.layouts, self.colours)))
 
     @cached_property
     def generator_error(self) -> float:
@@ -103,7 +103,7 @@ class References:
         np.savez_compressed(file, **values)
 
     @classmethod
-    def load(cls, file: Path) -> "References":
+    def load(cls, file: Path) -> "PlaceReferences":
         with unreadable(f"{file} is damaged: train or export the model again"), np.load(file) as stored:
             frames = list(map(SmallFrame, stored["generated"], stored["label"], stored["instance"]))
             pictures = [decoded(stored[f"jpeg_{n}"]) for n in range(len(frames))]

@@ -38,5 +38,5 @@ def build(predictor_weights: str, enlarge: Literal[0, 1, 2, 3] = 0) -> LandmarkD
     return LandmarkDetector(locate)
 
 
-def _face(box: dlib.rectangle) -> face_tracking.Face:
-    return face_tracking.Face(*map(float, (box.left(), box.top(), box.right(), box.bottom())))
+def _face(box: dlib.rectangle) -> face_tracking.FaceBox:
+    return face_tracking.FaceBox(*map(float, (box.left(), box.top(), box.right(), box.bottom())))

@@ -107,7 +107,7 @@ class Body:
 
 
 @dataclass
-class Track:
+class BoxTrack:
     """One person from a keyframe to the next. Frames count from the one after the first keyframe, which is -1."""
 
     bodies: dict[int, Body]
@@ -134,7 +134,7 @@ class Track:
 def follow_people(frames: Iterable[Frame], detect: Detect) -> Iterator[list[Person]]:
     """Yields the people in each frame of a shot. Holds only the frames between two keyframes."""
     frames = iter(frames)
-    tracks: list[Track] = []
+    tracks: list[BoxTrack] = []
     window = list(islice(frames, 1))
     while window:
         last = len(window) - 1
@@ -148,11 +148,11 @@ def follow_people(frames: Iterable[Frame], detect: Detect) -> Iterator[list[Pers
         ending = [track for track in tracks if last not in track.outside]
         for t, rgb in enumerate(window):
             yield [track.person(rgb, t) for track in _distinct(confirmed + ending, t)]
-        tracks = [Track({-1: track.bodies[last]}, {-1: track.outside[last]}) for track in _distinct(confirmed, last)]
+        tracks = [BoxTrack({-1: track.bodies[last]}, {-1: track.outside[last]}) for track in _distinct(confirmed, last)]
         window = list(islice(frames, KEYFRAME_EVERY))
 
 
-def _match_boxes(tracks: list[Track], rgb: Frame, t: int, detected: Float32[np.ndarray, "n 5"]) -> list[Track]:
+def _match_boxes(tracks: list[BoxTrack], rgb: Frame, t: int, detected: Float32[np.ndarray, "n 5"]) -> list[BoxTrack]:
     """Confirms the tracks that agree with a box in the keyframe `t`. Returns new tracks for the other boxes."""
     detected = detected[detected[:, 4] >= CONFIRMS]
     boxes, scores = detected[:, :4], detected[:, 4]
@@ -166,7 +166,7 @@ def _match_boxes(tracks: list[Track], rgb: Frame, t: int, detected: Float32[np.n
         if overlaps[row, column] >= MIN_OVERLAP:
             present[row].outside[t] = present[row].bodies[t].outside(boxes[column])
             is_new[column] = False
-    return [Track({t: body}, {t: body.outside(box)}) for box in boxes[is_new] if (body := _body_in(rgb, box))]
+    return [BoxTrack({t: body}, {t: body.outside(box)}) for box in boxes[is_new] if (body := _body_in(rgb, box))]
 
 
 def _body_in(rgb: Frame, box: Corners) -> Body | None:
@@ -189,9 +189,9 @@ def _first_regions(rgb: Frame, box: Corners) -> Iterator[Square]:
         yield Square.between(hips + offset, circle + offset, BODY_MARGIN)
 
 
-def _distinct(tracks: list[Track], t: int) -> list[Track]:
+def _distinct(tracks: list[BoxTrack], t: int) -> list[BoxTrack]:
     """Returns the tracks that have a body in this frame. Of those that show one person, the first stays."""
-    kept: list[Track] = []
+    kept: list[BoxTrack] = []
     for track in tracks:
         if t in track.bodies and not any(other.bodies[t].is_same(track.bodies[t]) for other in kept):
             kept.append(track)

@@ -6,12 +6,12 @@ import cv2
 import numpy as np
 import pytest
 
-from pipeline.apps.edit.edit import Edit
+from pipeline.apps.edit.edit import ShotEdit
 from pipeline.apps.edit.keyframes.keyframe import Keyframe
 from pipeline.apps.edit.paint import tracks
+from pipeline.apps.vision.shots import Shot
 from pipeline.io.images.pixels import as_levels
 from pipeline.io.store import Store
-from pipeline.vision.shots import Shot
 from tests.pipeline.apps.edit.scene import painted, passing, wall
 
 LENGTH = 6
@@ -36,8 +36,8 @@ def vignetted(rgb: np.ndarray) -> np.ndarray:
     return as_levels(rgb * np.linspace(0.5, 1, rgb.shape[1])[:, None])
 
 
-def edit_of(pictures: dict[int, np.ndarray], carry: str = "auto", shot: Shot = SHOT) -> Edit:
-    return Edit.of(
+def edit_of(pictures: dict[int, np.ndarray], carry: str = "auto", shot: Shot = SHOT) -> ShotEdit:
+    return ShotEdit.of(
         {
             t: replace(Keyframe.of(FILMED[t], passing(picture, LENGTH)[t]), carry=carry)
             for t, picture in pictures.items()
@@ -117,7 +117,7 @@ def test_a_trimmed_copy_keeps_the_grade_of_a_keyframe_that_is_cut_off():
     grade, word = (
         replace(Keyframe.of(FILMED[0], passing(one, 1)[0]), carry="auto") for one in (graded(WALL), painted(WALL))
     )
-    (drawn,) = Edit.of({0: word}, SHOT, cut_off=[grade]).render(no_network, range(3, 4))
+    (drawn,) = ShotEdit.of({0: word}, SHOT, cut_off=[grade]).render(no_network, range(3, 4))
     assert cv2.PSNR(drawn.rgb, passing(graded(painted(WALL)), 4)[3]) > 38
 
 

@@ -6,8 +6,8 @@ import pytest
 
 from pipeline.apps.edit.grade import LUT, NODES, SIZE, Grade, at_full_depth
 from pipeline.apps.edit.layers import render
+from pipeline.apps.vision.shots import Shot
 from pipeline.io.images.pixels import as_levels
-from pipeline.vision.shots import Shot
 
 SEEN = np.random.default_rng(0).uniform(40, 200, (1500, 3)).round()
 ALL = np.random.default_rng(1).uniform(20, 230, (30, 30, 3)).astype(np.float32)

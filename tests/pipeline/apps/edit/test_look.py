@@ -10,7 +10,7 @@ from pipeline.apps.edit.keyframes.keyframe import Keyframe
 from pipeline.apps.edit.layers import render
 from pipeline.apps.edit.look.layer import Look
 from pipeline.apps.edit.look.network import LookNetwork
-from pipeline.vision.shots import Shot
+from pipeline.apps.vision.shots import Shot
 from tests.pipeline.apps.edit.scene import painted, passing, wall
 
 LENGTH = 12

@@ -11,11 +11,11 @@ from pipeline import params
 from pipeline.apps.edit.layers import Drawn, render
 from pipeline.apps.edit.paint.decal import hidden_area
 from pipeline.apps.edit.paint.layer import Paint, Region
-from pipeline.apps.edit.paint.surface import Follower, Frame
+from pipeline.apps.edit.paint.surface import SurfaceFrame, SurfaceTracker
 from pipeline.apps.edit.paint.tracks import follow_regions, is_surface
-from pipeline.apps.edit.things.thing import FollowedThing, Thing
-from pipeline.vision import shots
-from pipeline.vision.shots import Shot
+from pipeline.apps.edit.things.thing import FollowedThing, MarkedThing
+from pipeline.apps.vision import shots
+from pipeline.apps.vision.shots import Shot
 
 HEIGHT, WIDTH = 96, 160
 RED, BLUE = (230, 20, 20), (20, 20, 230)
@@ -202,7 +202,7 @@ def test_the_matte_of_a_thing_hides_paint_that_is_not_on_it(is_on_the_thing: boo
     filmed, right = panned(wall(), [0, 0]), panned(with_dot(wall()), [0, 0])
     regions, shot, matte = [region_of(filmed, right)], shot_of(filmed), np.zeros((HEIGHT, WIDTH), np.uint8)
     matte[:, 80:] = 255
-    thing = FollowedThing(Thing("board", params.Thing(do="blur"), {0: matte * is_on_the_thing}), shot)
+    thing = FollowedThing(MarkedThing("board", params.Thing(do="blur"), {0: matte * is_on_the_thing}), shot)
     result = Paint(regions, follow_regions(regions, shot), shot, [thing]).draw(
         1, Drawn(filmed[1], filmed[1], mattes={"board": matte})
     )
@@ -218,8 +218,8 @@ def with_door(picture: np.ndarray) -> np.ndarray:
 
 def test_paint_does_not_slide_along_a_door_that_the_camera_follows() -> None:
     rgb = with_door(wall()[:, :WIDTH])
-    follower = Follower(rgb, region_of([rgb], [with_dot(rgb)]).mask)
-    follower.step(Frame(1, rgb), camera=np.array([[1.0, 0, 40], [0, 1, 0], [0, 0, 1]]))
+    follower = SurfaceTracker(rgb, region_of([rgb], [with_dot(rgb)]).mask)
+    follower.step(SurfaceFrame(1, rgb), camera=np.array([[1.0, 0, 40], [0, 1, 0], [0, 0, 1]]))
     assert np.abs(follower.last.warp.mesh - follower.patch.nodes).max() < 1
 
 

@@ -15,9 +15,9 @@ import vid2vid
 from flows.run import run as flows_run
 from pipeline import paths, visualize
 from pipeline.__main__ import main
+from pipeline.apps.vision.tracking import mask_track
 from pipeline.errors import InputError
 from pipeline.io import video
-from pipeline.vision.tracking import mask_track
 from tests.conftest import IN_PROCESS, change_params
 from tests.gpu_cases import run
 from tests.pipeline.apps.edit.scene import passing, save, wall

@@ -7,7 +7,7 @@ import pytest
 from pipeline.apps.person.bending import film
 from pipeline.apps.person.choice import choose
 from pipeline.apps.person.figure import ground, screen
-from pipeline.apps.person.references import References
+from pipeline.apps.person.references import PersonReferences
 from pipeline.errors import InputError
 from pipeline.io import arrays
 from tests.pipeline.apps.person.puppet import HEIGHT, SHAPE, drawn, pose
@@ -23,7 +23,7 @@ def filmed(folder, people, pictures=None, rate="1/1"):
     shadows = np.zeros((len(people), *ground.SIZE[::-1]), np.uint8)
     arrays.write(folder / screen.PERSON_FILE, about, rgba=pictures, points=points, shadow=shadows)
     arrays.write(folder / "frames.zip", {"frames_per_second": rate})
-    return References.of([folder])
+    return PersonReferences.of([folder])
 
 
 def over(behind, rgba):
@@ -32,7 +32,7 @@ def over(behind, rgba):
 
 def made(references, person, generated_pose=None):
     """Returns the result, the soft generated person, and the right picture."""
-    scene = screen.Scene(GREY, screen.SCREENS[0], np.array([[89.5, 119.5, 240]]))
+    scene = screen.Backdrop(GREY, screen.SCREENS[0], np.array([[89.5, 119.5, 240]]))
     generated = cv2.resize(over(scene.screen, drawn(generated_pose or person)), (60, 80), interpolation=cv2.INTER_AREA)
     (result,) = film(references, scene, [person], choose(references, [person]), [generated])
     return result, scene.whole(generated, 0), over(GREY, drawn(person))
@@ -84,7 +84,7 @@ def test_the_last_second_gives_no_references(tmp_path):
 
 def test_references_are_stored_and_damage_is_reported(tmp_path):
     filmed(tmp_path, [pose()]).save(tmp_path / "references.npz")
-    references = References.load(tmp_path / "references.npz")
+    references = PersonReferences.load(tmp_path / "references.npz")
     assert cv2.PSNR(references.picture(0), drawn(pose())) > 35
     with pytest.raises(InputError, match="damaged"):
         replace(references, colours=[np.zeros(9, np.uint8)]).picture(0)

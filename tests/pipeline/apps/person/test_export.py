@@ -1,8 +1,8 @@
 import numpy as np
 
-from pipeline.apps.person.figure.screen import SCREENS, Scene
+from pipeline.apps.person.figure.screen import SCREENS, Backdrop
 from pipeline.conditions.maps import Maps
-from pipeline.dataset.export.clips import Clip
+from pipeline.dataset.export.clips import ExportClip
 from pipeline.io import arrays
 
 
@@ -11,7 +11,7 @@ def test_other_trainers_get_the_real_background_also_beside_the_box(tmp_path):
     box = np.full((40, 30, 3), SCREENS[0])
     box[10:30, 10:20] = 128
     arrays.write(tmp_path / "frames.zip", {}, rgb=[box])
-    Scene(background, SCREENS[0], np.array([[49.5, 29.5, 40]])).write(tmp_path, range(1))
-    (frame,) = Clip({}, range(1), tmp_path, Maps()).with_background(margin=15)
+    Backdrop(background, SCREENS[0], np.array([[49.5, 29.5, 40]])).write(tmp_path, range(1))
+    (frame,) = ExportClip({}, range(1), tmp_path, Maps()).with_background(margin=15)
     background[20:40, 45:55] = 128
     np.testing.assert_array_equal(frame, background[10:50, 20:80])

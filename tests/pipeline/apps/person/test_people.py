@@ -17,7 +17,7 @@ import vid2vid
 from pipeline import paths, weights
 from pipeline.__main__ import main
 from pipeline.apps.person.figure import tracked
-from pipeline.apps.person.figure.screen import Scene, share_of
+from pipeline.apps.person.figure.screen import Backdrop, share_of
 from pipeline.clips.body_tracking import People
 from pipeline.clips.fit import with_bars
 from pipeline.engine import check_data
@@ -80,7 +80,7 @@ def test_a_person_is_cut_out_and_put_back(project, monkeypatch, real_pixels):
 
     clips = paths.stage("ben", "clips")
     clip = clips / manifest.clips(clips, "test")[0]["clip"]
-    scene, last = Scene.of(clip), arrays.reading(clip / "frames.zip")["rgb"][-1]
+    scene, last = Backdrop.of(clip), arrays.reading(clip / "frames.zip")["rgb"][-1]
     assert cv2.PSNR(scene.background, np.median(filmed, axis=0).astype(np.uint8)) > 30
     assert cv2.PSNR(scene.whole(last, -1)[16:-8], filmed[-1]) > cv2.PSNR(scene.background, filmed[-1]) + 1
     assert json.loads((paths.stage("ben", "evaluate") / "metrics.json").read_text())["vid2vid"]["psnr"] > 18

@@ -11,7 +11,7 @@ from models.portrait_network import SIDE as SMALL
 from models.portrait_network import PortraitNetwork
 from pipeline.apps.portrait import training_frames
 from pipeline.apps.portrait.animation import Animation
-from pipeline.apps.portrait.references import References
+from pipeline.apps.portrait.references import PortraitReferences
 from pipeline.apps.portrait.whole_frame import in_whole_frame
 from pipeline.conditions.maps import Maps
 from pipeline.conditions.tensors import tensor_to_frames
@@ -25,10 +25,10 @@ def clear(root, index) -> training_frames.TrainingFrames:
 
 
 @pytest.fixture(scope="module")
-def references(tmp_path_factory) -> References:
+def references(tmp_path_factory) -> PortraitReferences:
     root = tmp_path_factory.mktemp("portrait")
-    References.of(clear(root, write_clips(root, {"train": filmed()}))).save(root)
-    return References.load(root)
+    PortraitReferences.of(clear(root, write_clips(root, {"train": filmed()}))).save(root)
+    return PortraitReferences.load(root)
 
 
 def test_a_flow_leads_each_landmark_to_the_other_face():
@@ -85,7 +85,9 @@ def test_the_whole_frame_has_no_seam(references):
 
 def test_the_whole_frame_gets_its_bars_back(references, tmp_path):
     replace(references, bars=np.array([2, 4, 6, 8])).save(tmp_path)
-    (plain,), (whole,) = (in_whole_frame([references.still], one) for one in (references, References.load(tmp_path)))
+    (plain,), (whole,) = (
+        in_whole_frame([references.still], one) for one in (references, PortraitReferences.load(tmp_path))
+    )
     assert np.array_equal(whole, np.pad(plain, ((2, 4), (6, 8), (0, 0))))
 
 

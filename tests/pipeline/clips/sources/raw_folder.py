@@ -9,7 +9,7 @@ import numpy as np
 from PIL import Image
 
 from pipeline import params
-from pipeline.clips.sources import Footage, Item, items_of, open_item
+from pipeline.clips.sources import Footage, SourceSequence, find_sequences, open_sequence
 from pipeline.io import folders
 from pipeline.io.annotations import keypoint_files
 
@@ -47,13 +47,13 @@ def sizes(root: Path) -> dict[str, int]:
     return {name: (root / name).stat().st_size for name in folders.files(root)}
 
 
-def items(source: params.Source, root: Path) -> dict[str, Item]:
-    return {item.name: item for item in items_of(source, list(sizes(root)))}
+def sequences_by_name(source: params.Source, root: Path) -> dict[str, SourceSequence]:
+    return {sequence.name: sequence for sequence in find_sequences(source, list(sizes(root)))}
 
 
 def footage(source: params.Source, root: Path) -> dict[str, Footage]:
-    return {name: open_item(item, root) for name, item in items(source, root).items()}
+    return {name: open_sequence(sequence, root) for name, sequence in sequences_by_name(source, root).items()}
 
 
 def split_of(source: params.Source, root: Path) -> dict[str, Any]:
-    return {name: item.parameters["test_frames"] for name, item in items(source, root).items()}
+    return {name: sequence.parameters["test_frames"] for name, sequence in sequences_by_name(source, root).items()}

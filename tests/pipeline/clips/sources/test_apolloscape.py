@@ -3,10 +3,10 @@ from pathlib import Path
 import numpy as np
 
 from pipeline import params
-from pipeline.clips.sources import open_item
+from pipeline.clips.sources import open_sequence
 from pipeline.clips.sources.apolloscape import PUBLISHED_IDS
 from pipeline.io import palettes
-from tests.pipeline.clips.sources.raw_folder import footage, grey, ids, items, split_of, write
+from tests.pipeline.clips.sources.raw_folder import footage, grey, ids, sequences_by_name, split_of, write
 
 SOURCE = params.Apolloscape(kind="apolloscape", path=".")
 TIMES = ["061559861", "061600000", "061600139", "061603000"]
@@ -87,5 +87,5 @@ def test_label_ids():
 def test_other_files_are_ignored(tmp_path):
     write(tmp_path, {"road01_ins/ColorImage/Record001/Camera 5/copy.jpg": grey(0)})
     write_record(tmp_path, "Record001/Camera 5")
-    (item,) = items(SOURCE, tmp_path).values()
-    assert open_item(item, tmp_path).num_frames == len(TIMES)
+    (sequence,) = sequences_by_name(SOURCE, tmp_path).values()
+    assert open_sequence(sequence, tmp_path).num_frames == len(TIMES)

@@ -4,11 +4,11 @@ import numpy as np
 import pytest
 
 from pipeline import params
-from pipeline.clips.sources import open_item
+from pipeline.clips.sources import open_sequence
 from pipeline.clips.sources.cityscapes import DEMO, TRAIN, VAL
 from pipeline.errors import InputError
 from pipeline.io import palettes
-from tests.pipeline.clips.sources.raw_folder import grey, ids, items, split_of, write
+from tests.pipeline.clips.sources.raw_folder import grey, ids, sequences_by_name, split_of, write
 
 SOURCE = params.Cityscapes(kind="cityscapes", path=".")
 CAR = 26
@@ -54,7 +54,7 @@ def test_snippets_are_named_after_their_annotated_frame(official):
 
 
 def test_the_20th_frame_has_labels_and_single_objects(official):
-    frames = list(open_item(items(SOURCE, official)["hamburg_000000_046109"], official).frames)
+    frames = list(open_sequence(sequences_by_name(SOURCE, official)["hamburg_000000_046109"], official).frames)
     assert [frame.rgb[0, 0, 0] for frame in frames] == [n % 200 for n in range(46090, 46120)]
     assert [t for t, frame in enumerate(frames) if frame.label is not None] == [19]
     assert frames[19].label[:2, 0].tolist() == [CAR, 7]
@@ -64,12 +64,12 @@ def test_the_20th_frame_has_labels_and_single_objects(official):
 def test_incomplete_snippet_raises(tmp_path):
     write_frames(tmp_path, TRAIN, "ulm_000000", range(29))
     write_snippet(tmp_path, TRAIN, "ulm_000001", 0)
-    broken, whole = items(SOURCE, tmp_path).values()
+    broken, whole = sequences_by_name(SOURCE, tmp_path).values()
     assert (whole.name, whole.problem) == ("ulm_000001_000019", "")
     with pytest.raises(
         InputError, match=r"ulm_000000_000000_leftImg8bit\.png: this snippet has 29 frames instead of 30"
     ):
-        open_item(broken, tmp_path)
+        open_sequence(broken, tmp_path)
 
 
 def test_palettes_have_35_ids_and_19_learned_classes():

@@ -2,13 +2,13 @@ import numpy as np
 import pytest
 
 from pipeline import params, paths
-from pipeline.clips.clips import run_item
-from pipeline.clips.face_tracking import Face
-from pipeline.clips.sources import items_of
+from pipeline.clips.clips import run_sequence
+from pipeline.clips.face_tracking import FaceBox
+from pipeline.clips.sources import find_sequences
 from pipeline.clips.sources.faceforensics import is_for_testing, person
 from pipeline.errors import InputError
 from pipeline.io import arrays, manifest, video
-from tests.pipeline.clips.sources.raw_folder import items, write
+from tests.pipeline.clips.sources.raw_folder import sequences_by_name, write
 
 FOLDER = "original_sequences/youtube/c23/videos"
 
@@ -42,23 +42,23 @@ def test_only_videos_in_the_chosen_folders_are_used(tmp_path):
             "manipulated_sequences/x/000_003.mp4": "",
         },
     )
-    assert [item.files for item in items(source(), tmp_path).values()] == [(f"{FOLDER}/000.mp4",)]
+    assert [sequence.files for sequence in sequences_by_name(source(), tmp_path).values()] == [(f"{FOLDER}/000.mp4",)]
     with pytest.raises(InputError, match=r"source\.folders: manipulated_sequences/x has manipulated videos"):
-        items(source(folders=["manipulated_sequences/x"]), tmp_path)
+        sequences_by_name(source(folders=["manipulated_sequences/x"]), tmp_path)
     with pytest.raises(InputError, match=rf"there are no videos in train/original; there are some in .*{FOLDER}"):
-        items(source(folders=["train/original"]), tmp_path)
+        sequences_by_name(source(folders=["train/original"]), tmp_path)
 
 
 def test_videos_of_the_same_name_in_several_folders(tmp_path):
     write(tmp_path, {"monday/a.mp4": "", "tuesday/a.mp4": "", "tuesday/b.mp4": ""})
-    assert list(items(source(folders=["monday", "tuesday"]), tmp_path)) == ["monday-a", "tuesday-a", "b"]
+    assert list(sequences_by_name(source(folders=["monday", "tuesday"]), tmp_path)) == ["monday-a", "tuesday-a", "b"]
 
 
 def test_split_does_not_depend_on_other_videos():
     """The sha256 of 010 and 023 begins with 0x13 and 0x16, which is less than 0.1 * 0xff."""
     files = [f"{FOLDER}/{n:03d}.mp4" for n in range(40)]
-    found = items_of(source(test_share=0.1), files)
-    assert [item.name for item in found if item.parameters["test_frames"] == "all"] == ["010", "023"]
+    found = find_sequences(source(test_share=0.1), files)
+    assert [sequence.name for sequence in found if sequence.parameters["test_frames"] == "all"] == ["010", "023"]
     assert 70 <= sum(is_for_testing(f"{n:03d}.mp4", 0.1) for n in range(1000)) <= 130
 
 
@@ -81,11 +81,11 @@ def test_clips_are_cropped_to_the_face(tmp_path, monkeypatch, follow):
     frames = [np.zeros((100, 200, 3), np.uint8) for _ in range(30)]
     for t, frame in enumerate(frames):
         frame[40:60, 20 + 3 * t : 40 + 3 * t] = 250
-    seen = {t: [Face(20.0 + 3 * t, 40.0, 40.0 + 3 * t, 60.0)] if t < 25 else [] for t in range(0, 30, 5)}
+    seen = {t: [FaceBox(20.0 + 3 * t, 40.0, 40.0 + 3 * t, 60.0)] if t < 25 else [] for t in range(0, 30, 5)}
     monkeypatch.setattr("pipeline.clips.face_tracking.detect_faces", lambda frames, every: seen)
     video.write_mp4(tmp_path / "000.mp4", frames, "30/1", crf=10)
-    (item,) = items(source(folders=["."], face_follow=follow), tmp_path).values()
-    run_item(item, tmp_path, tmp_path, params.Clips(width=50, height=50, crop=None, frames=15, stride=None), {})
+    (sequence,) = sequences_by_name(source(folders=["."], face_follow=follow), tmp_path).values()
+    run_sequence(sequence, tmp_path, tmp_path, params.Clips(width=50, height=50, crop=None, frames=15, stride=None), {})
     (left_out,) = manifest.table(paths.clips_left_out(tmp_path))
     assert (left_out["clip"], left_out["reason"]) == (
         "000_000015",

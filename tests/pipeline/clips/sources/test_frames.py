@@ -6,9 +6,9 @@ import pytest
 from PIL import Image
 
 from pipeline import params
-from pipeline.clips.sources import items_of, open_item
+from pipeline.clips.sources import find_sequences, open_sequence
 from pipeline.errors import InputError
-from tests.pipeline.clips.sources.raw_folder import footage, grey, ids, items, split_of, write
+from tests.pipeline.clips.sources.raw_folder import footage, grey, ids, sequences_by_name, split_of, write
 
 
 def source(**changes: object) -> params.Frames:
@@ -45,15 +45,15 @@ def test_splits_of_folders(tmp_path):
         write(tmp_path, {f"images/{name}/{t}.png": grey(t) for t in range(3)})
     assert split_of(source(labels=None, test_frames=1, test_sequences=["b"]), tmp_path) == {"a": 1, "b": "all"}
     with pytest.raises(InputError, match=r"source\.test_sequences: there is no folder c in images; there are a, b"):
-        items(source(labels=None, test_sequences=["c"]), tmp_path)
+        sequences_by_name(source(labels=None, test_sequences=["c"]), tmp_path)
 
 
 def test_sequences_may_share_labels_by_a_link_but_not_frames(tmp_path):
     write(tmp_path, {"images/day/0.png": grey(0), "images/night/0.png": grey(1), "labels/day/0.png": ids(1)})
     for link in ("images/latest", "labels/latest", "labels/night"):
         (tmp_path / link).symlink_to("day")
-    found = items(source(path=str(tmp_path)), tmp_path)
-    assert {name: item.truth["label"] for name, item in found.items()} == {
+    found = sequences_by_name(source(path=str(tmp_path)), tmp_path)
+    assert {name: sequence.truth["label"] for name, sequence in found.items()} == {
         "day": {0: "labels/day/0.png"},
         "night": {0: "labels/night/0.png"},
     }
@@ -61,7 +61,7 @@ def test_sequences_may_share_labels_by_a_link_but_not_frames(tmp_path):
 
 def test_a_notice_names_images_that_are_left_out(tmp_path, capsys):
     write(tmp_path, {"images/0.png": grey(0), "images/1.pgm": "", "notes.gif": ""})
-    assert items(source(labels=None), tmp_path)["images"].files == ("images/0.png",)
+    assert sequences_by_name(source(labels=None), tmp_path)["images"].files == ("images/0.png",)
     assert capsys.readouterr().err == "images: left out images/1.pgm: convert these images to PNG\n"
 
 
@@ -109,9 +109,9 @@ TWO_SIZES = {"images": grey(0), "labels": ids(0)}
 )
 def test_mismatched_files_raise(tmp_path, files, problem):
     write(tmp_path, files)
-    (item,) = items(source(), tmp_path).values()
+    (sequence,) = sequences_by_name(source(), tmp_path).values()
     with pytest.raises(InputError, match=problem):
-        list(open_item(item, tmp_path).frames)
+        list(open_sequence(sequence, tmp_path).frames)
 
 
 @pytest.mark.parametrize("scale", [2, 4])
@@ -152,20 +152,20 @@ def test_each_page_is_a_frame(tmp_path, ending):
 def test_a_single_stack_is_footage(tmp_path):
     """Microscopes write one file for each recording."""
     write_pages(tmp_path / "mine.tif", range(5))
-    (item,) = items_of(source(path=str(tmp_path / "mine.tif"), frames=".", labels=None), ["mine.tif"])
-    assert [frame.rgb[0, 0, 0] for frame in open_item(item, tmp_path).frames] == [*range(5)]
+    (sequence,) = find_sequences(source(path=str(tmp_path / "mine.tif"), frames=".", labels=None), ["mine.tif"])
+    assert [frame.rgb[0, 0, 0] for frame in open_sequence(sequence, tmp_path).frames] == [*range(5)]
 
 
 def test_pages_of_a_file_with_labels_are_refused(tmp_path):
     """There are labels for only one of them."""
     write_pages(tmp_path / "images/0.tif", range(5))
     write(tmp_path, {"labels/0.png": ids(0)})
-    (item,) = items(source(path=str(tmp_path)), tmp_path).values()
-    assert item.parameters["conversion"] == {"pages": 5}
+    (sequence,) = sequences_by_name(source(path=str(tmp_path)), tmp_path).values()
+    assert sequence.parameters["conversion"] == {"pages": 5}
     with pytest.raises(
         InputError, match=r"0\.tif: has 5 pages, but must be a single image here: save each page as a file of its own"
     ):
-        list(open_item(item, tmp_path).frames)
+        list(open_sequence(sequence, tmp_path).frames)
 
 
 def test_cuts_in_image_sequences(tmp_path):
@@ -179,7 +179,7 @@ def test_recordings_in_one_folder_do_not_share_a_clip(tmp_path):
     write(tmp_path, {f"images/drive{n}_{t:04d}.png": grey(t) for n in (1, 2) for t in range(3)})
     (found,) = footage(source(labels=None), tmp_path).values()
     assert found.shots == (3,)
-    with_every_second_frame = items(source(labels=None, take_every=2), tmp_path)["images"]
+    with_every_second_frame = sequences_by_name(source(labels=None, take_every=2), tmp_path)["images"]
     assert with_every_second_frame.parameters["shots"] == [2]
 
 
@@ -196,9 +196,11 @@ def test_only_items_with_converted_images_have_the_parameter(tmp_path):
     write(tmp_path, {"plain/0.png": grey(0), "deep/0.png": ids(300, np.uint16), "shallow/0.png": ids(200, np.uint16)})
     write(tmp_path, {"clear/0.png": clear, "opaque/0.png": opaque, "turned/0.jpg": grey(0)})
     Image.fromarray(grey(0)).save(tmp_path / "turned/0.jpg", exif=exif)
-    found = items(source(path=str(tmp_path), frames=".", labels=None), tmp_path)
+    found = sequences_by_name(source(path=str(tmp_path), frames=".", labels=None), tmp_path)
     conversions = {
-        name: item.parameters["conversion"] for name, item in found.items() if "conversion" in item.parameters
+        name: sequence.parameters["conversion"]
+        for name, sequence in found.items()
+        if "conversion" in sequence.parameters
     }
     assert conversions == {
         "clear": {"orientation": 1, "mode": "RGBA"},
@@ -209,9 +211,9 @@ def test_only_items_with_converted_images_have_the_parameter(tmp_path):
 
 def test_photos_in_other_formats_are_refused_if_there_is_no_copy(tmp_path):
     write(tmp_path, {"images/0.png": grey(0), "images/0.HEIC": "", "labels/0.png": ids(0)})
-    assert items(source(), tmp_path)["images"].files == ("images/0.png",)
+    assert sequences_by_name(source(), tmp_path)["images"].files == ("images/0.png",)
     write(tmp_path, {"images/1.HEIC": ""})
     with pytest.raises(
         InputError, match=r"images/1\.HEIC: this format cannot be read: convert the photos to JPEG or PNG"
     ):
-        items(source(), tmp_path)
+        sequences_by_name(source(), tmp_path)

@@ -2,8 +2,8 @@ import numpy as np
 import pytest
 
 from pipeline import params
-from pipeline.clips.clips import run_item
-from pipeline.clips.sources import open_item
+from pipeline.clips.clips import run_sequence
+from pipeline.clips.sources import open_sequence
 from pipeline.errors import InputError
 from pipeline.io import arrays
 from tests.pipeline.clips.sources.raw_folder import (
@@ -12,7 +12,7 @@ from tests.pipeline.clips.sources.raw_folder import (
     footage,
     grey,
     ids,
-    items,
+    sequences_by_name,
     split_of,
     write,
     write_openpose,
@@ -78,7 +78,7 @@ def test_sequence_with_missing_files_has_a_problem(tmp_path, missing, problem):
             write(tmp_path, {f"train_B/{sequence}/{t}.png": grey(t), f"train_A/{sequence}/{t}.png": ids(0)})
     for file in missing:
         (tmp_path / file).unlink()
-    found = items(source(), tmp_path)
+    found = sequences_by_name(source(), tmp_path)
     assert problem in found["train-s"].problem
     assert found["train-t"].problem == ""
 
@@ -86,7 +86,7 @@ def test_sequence_with_missing_files_has_a_problem(tmp_path, missing, problem):
 def test_other_folder_names_raise(tmp_path):
     write(tmp_path, {"frames/0.png": grey(0)})
     with pytest.raises(InputError, match="there is no train_B, test_B, train_img or test_img with images"):
-        items(source(), tmp_path)
+        sequences_by_name(source(), tmp_path)
 
 
 def test_landmarks_and_poses(tmp_path):
@@ -102,9 +102,9 @@ def test_landmarks_and_poses(tmp_path):
         np.savetxt(tmp_path / f"train_keypoints/{t}.txt", face + t, delimiter=",")
         write(tmp_path, {f"train_openpose/{t}_keypoints.json": ""})
         write_openpose(tmp_path / f"train_openpose/{t}_keypoints.json", people[: 2 * t])
-    (item,) = items(source(None), tmp_path).values()
+    (sequence,) = sequences_by_name(source(None), tmp_path).values()
     p = params.Clips.model_construct(width=WIDTH, height=HEIGHT, crop=None, frames=2, stride=None)
-    run_item(item, tmp_path, tmp_path, p, {})
+    run_sequence(sequence, tmp_path, tmp_path, p, {})
     edges, pose = (arrays.reading(tmp_path / "train_000000" / f"{name}.zip") for name in ("edges", "pose"))
     np.testing.assert_array_equal(edges["landmarks"][:], [face, face + 1])
     np.testing.assert_array_equal(pose["keypoints"][:], [0 * people, people])  # nobody in the first frame
@@ -113,9 +113,9 @@ def test_landmarks_and_poses(tmp_path):
 
 def test_densepose_image_of_wrong_size_raises(tmp_path):
     write(tmp_path, {"train_img/0.png": grey(0), "train_densepose/0.png": grey(0)[1:]})
-    (item,) = items(source(None), tmp_path).values()
+    (sequence,) = sequences_by_name(source(None), tmp_path).values()
     with pytest.raises(InputError, match=r"0\.png: is 8x5, but the frame is 8x6"):
-        list(open_item(item, tmp_path).frames)
+        list(open_sequence(sequence, tmp_path).frames)
 
 
 def test_only_items_with_poses_in_fractions_have_a_parameter(tmp_path):
@@ -125,6 +125,6 @@ def test_only_items_with_poses_in_fractions_have_a_parameter(tmp_path):
     for name, found in {"pixels": 8 * people, "fractions": people, "empty": people[:0]}.items():
         write(tmp_path, {f"train_img/{name}/0.png": grey(0), f"train_openpose/{name}/0.json": ""})
         write_openpose(tmp_path / f"train_openpose/{name}/0.json", found)
-    found = items(source(None).model_copy(update={"path": str(tmp_path)}), tmp_path)
-    conversions = {name: item.parameters.get("conversion") for name, item in found.items()}
+    found = sequences_by_name(source(None).model_copy(update={"path": str(tmp_path)}), tmp_path)
+    conversions = {name: sequence.parameters.get("conversion") for name, sequence in found.items()}
     assert conversions == {"train-empty": None, "train-fractions": {"keypoints": 0}, "train-pixels": None}

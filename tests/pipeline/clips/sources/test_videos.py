@@ -9,14 +9,14 @@ import numpy as np
 import pytest
 
 from pipeline import params
-from pipeline.clips.sources import Item, items_of, open_item
+from pipeline.clips.sources import SourceSequence, find_sequences, open_sequence
 from pipeline.clips.sources.videos import rate_to_use
 from pipeline.engine import preflight
 from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.params.file import load
 from tests.conftest import REPOSITORY
-from tests.pipeline.clips.sources.raw_folder import footage, items, split_of, write
+from tests.pipeline.clips.sources.raw_folder import footage, sequences_by_name, split_of, write
 
 STEP = 8
 
@@ -118,8 +118,8 @@ def test_items_change_only_for_videos_that_the_first_release_showed_wrongly(tmp_
     encode(tmp_path / "sd.mp4", numbered(1))
     encode(tmp_path / "hd.mp4", numbered(1, 720, 64))
     encode(tmp_path / "grey hd.mkv", numbered(1, 720, 64), "ffv1", "gray")
-    found = items_of(source(path=str(tmp_path)), ["hd.mp4", "sd.mp4", "grey hd.mkv"])
-    alone = items_of(source(path=str(tmp_path / "hd.mp4")), ["hd.mp4"])
+    found = find_sequences(source(path=str(tmp_path)), ["hd.mp4", "sd.mp4", "grey hd.mkv"])
+    alone = find_sequences(source(path=str(tmp_path / "hd.mp4")), ["hd.mp4"])
     common = {"test_frames": 0, "frames_per_second": None, "scene_threshold": None}
     assert [one.parameters for one in (*found, *alone)] == [
         {**common, "conversion": {"colours": "BT.709"}},
@@ -171,7 +171,7 @@ def test_test_videos_can_be_files_or_folders(tmp_path):
     with pytest.raises(
         InputError, match=r"source\.test_videos: there is no sec in \.; there are d\.avi, first/a b\.mp4"
     ):
-        items(source(test_videos=["sec"]), tmp_path)
+        sequences_by_name(source(test_videos=["sec"]), tmp_path)
 
 
 @pytest.mark.parametrize(
@@ -182,30 +182,31 @@ def test_a_recording_behind_a_link_counts_once(tmp_path, test_videos, found):
     (tmp_path / "latest").symlink_to("day")
     (tmp_path / "newest.mp4").symlink_to("day/a.mp4")
     chosen = source(path=str(tmp_path), test_videos=test_videos, test_frames=5)
-    items = items_of(chosen, ["day/a.mp4", "latest/a.mp4", "newest.mp4"])
-    assert {item.name: item.parameters["test_frames"] for item in items} == found
+    sequences = find_sequences(chosen, ["day/a.mp4", "latest/a.mp4", "newest.mp4"])
+    assert {sequence.name: sequence.parameters["test_frames"] for sequence in sequences} == found
 
 
 def test_videos_with_equal_clip_names_get_the_hash_of_their_path():
     files = ["a b.mp4", "a_b.mp4"]
     expected = [f"a_b-{sha256(file.encode()).hexdigest()[:6]}" for file in files]
-    assert [item.name for item in items_of(source(), files)] == expected
+    assert [sequence.name for sequence in find_sequences(source(), files)] == expected
 
 
 def test_sequences_that_still_have_equal_names_raise():
     with pytest.raises(InputError, match="2 sequences would be called a_b"):
-        preflight.check_items(items_of(source(), ["a_b.mp4"]) * 2, "smoke", load(REPOSITORY / "params.yaml"))
+        preflight.check_sequences(find_sequences(source(), ["a_b.mp4"]) * 2, "smoke", load(REPOSITORY / "params.yaml"))
 
 
 def test_names_that_fit_into_a_report_stay():
-    assert items_of(source(), [f"{'a' * 232}.mp4"])[0].name == "a" * 232
+    assert find_sequences(source(), [f"{'a' * 232}.mp4"])[0].name == "a" * 232
 
 
 @pytest.mark.parametrize("letter", ["a", "舞"])
 def test_long_names_leave_room_for_the_names_of_clips(letter):
     longest = letter * (251 // len(letter.encode()))
     names = [
-        item.name for item in items_of(source(), [f"{longest}.mp4", f"{longest}/{longest}.mp4", f"{letter * 70}.mp4"])
+        sequence.name
+        for sequence in find_sequences(source(), [f"{longest}.mp4", f"{longest}/{longest}.mp4", f"{letter * 70}.mp4"])
     ]
     assert names[2] == letter * 70 and len({*names}) == 3
     assert all(
@@ -225,11 +226,11 @@ def test_cuts_in_videos(tmp_path):
 @pytest.mark.parametrize("accurate", [False, True])
 def test_only_the_setting_accurate_colours_changes_frames_and_keys(tmp_path, accurate):
     encode(tmp_path / "a.mp4", numbered(20))
-    (item,) = items_of(source(path=str(tmp_path), accurate_colours=accurate), ["a.mp4"])
-    assert item.parameters.keys() - {"test_frames", "frames_per_second", "scene_threshold"} == (
+    (sequence,) = find_sequences(source(path=str(tmp_path), accurate_colours=accurate), ["a.mp4"])
+    assert sequence.parameters.keys() - {"test_frames", "frames_per_second", "scene_threshold"} == (
         {"accurate_colours"} if accurate else set()
     )
-    read = [frame.rgb for frame in open_item(item, tmp_path).frames]
+    read = [frame.rgb for frame in open_sequence(sequence, tmp_path).frames]
     assert np.array_equal(read, list(video.frames(tmp_path / "a.mp4", accurate=accurate)))
     assert not np.array_equal(read, list(video.frames(tmp_path / "a.mp4", accurate=not accurate)))
 
@@ -244,9 +245,12 @@ def test_chosen_frames_of_a_range_are_those_of_the_whole_video(tmp_path, rate):
         "accurate_colours": True,
         "frame_range": [10, 120],
     }
-    footage, chosen = open_item(Item("a", "videos", ("a.mp4",), parameters), tmp_path), [0, 1, 5, 90, 91, 110]
+    footage, chosen = (
+        open_sequence(SourceSequence("a", "videos", ("a.mp4",), parameters), tmp_path),
+        [0, 1, 5, 90, 91, 110],
+    )
     whole = np.stack([*video.frames(tmp_path / "a.mp4", rate)])[10:121]
     assert np.array_equal([frame.rgb for frame in footage.frames], whole) and footage.numbers == [*range(10, 121)]
     assert np.array_equal([*footage.pictures_at(chosen)], whole[chosen])
     with pytest.raises(InputError, match=r"frame_range is .500, 600., but the frames are 0 to"):
-        open_item(Item("a", "videos", ("a.mp4",), parameters | {"frame_range": [500, 600]}), tmp_path)
+        open_sequence(SourceSequence("a", "videos", ("a.mp4",), parameters | {"frame_range": [500, 600]}), tmp_path)

@@ -86,7 +86,7 @@ def raft_weights(tmp_path_factory) -> Path:
     return file
 
 
-def made_twice(clip: Path, modality: str, run: Callable[[Path], None]) -> arrays.Clip:
+def made_twice(clip: Path, modality: str, run: Callable[[Path], None]) -> arrays.ArrayFile:
     """Runs the stage twice, compares the bytes, and returns the result."""
     files = []
     for name in ("first", "second"):

@@ -11,12 +11,12 @@ import torch
 
 from pipeline import paths
 from pipeline.trained.appearances import appearance_tables
-from pipeline.trained.examples import Example
+from pipeline.trained.examples import ExampleMaps
 from pipeline.trained.generate import generate, read_one_by_one
 from pipeline.trained.generator import TrainedGenerator
 from pipeline.trained.onnx import export
 from pipeline.trained.onnx.run_model import Model
-from pipeline.trained.onnx.step_module import Step, StepByStep
+from pipeline.trained.onnx.step_module import StepByStep, StepModule
 from tests.pipeline.dataset.mapped_clips import MappedClips
 from tests.pipeline.synthesis.untrained import save_untrained, save_untrained_with_looks
 
@@ -69,7 +69,7 @@ SLOW = pytest.mark.slow  # an export takes half a minute
 def exported(tmp_path_factory, request) -> tuple[Path, Trained]:
     root = tmp_path_factory.mktemp("exported")
     trained = Trained(root, {"labels"}, flow_from_maps=request.param, norm="instance" if request.param else "paper")
-    export.write(trained.generator, Example(trained.maps), root / "onnx", {"name": "street"})
+    export.write(trained.generator, ExampleMaps(trained.maps), root / "onnx", {"name": "street"})
     return root / "onnx", trained
 
 
@@ -86,7 +86,7 @@ def test_onnx_runtime_makes_the_frames_of_pytorch(exported):
     with torch.inference_mode():
         for t in range(FRAMES):
             maps = {name: values[t] for name, values in trained.maps.items()}
-            step = Step(generator, first=not state)
+            step = StepModule(generator, first=not state)
             inputs = [torch.from_numpy({**maps, **state}[name]) for name in step.inputs()]
             after = [value.numpy() for value in step(*inputs)[1:]]
             model.frame(**maps)
@@ -109,7 +109,7 @@ def test_the_script_in_the_folder_makes_the_example(exported, tmp_path):
 def test_looks_give_things_their_appearance(tmp_path):
     """Cars have one of two appearances."""
     trained = Trained(tmp_path, {"labels"}, looks=True)
-    step = Step(trained.generator, first=True)
+    step = StepModule(trained.generator, first=True)
     given = {name: torch.from_numpy(values[0]) for name, values in trained.maps.items()}
     tables = torch.from_numpy(appearance_tables(trained.generator.mixtures, trained.generator.kind.num_labels, 6))
     with torch.inference_mode():

@@ -12,7 +12,7 @@ from pipeline.io.palettes import Class
 from pipeline.params.file import load
 from pipeline.sample_world import RenderedFrame, render
 from pipeline.web.label import pictures, server
-from pipeline.web.label.footage import Frames
+from pipeline.web.label.footage import FootageFrames
 from pipeline.web.label.pictures import Pictures
 from tests.conftest import REPOSITORY
 
@@ -109,7 +109,7 @@ def test_any_frame_can_be_added_and_gets_the_classes_of_the_page(
     source = shared.example("camvid").source.model_copy(
         update={"path": str(tmp_path), "frames": ".", "labels": None, "palette": None}
     )
-    frames = Frames(
+    frames = FootageFrames(
         source.model_copy(update={"test_sequences": []}),
         shared.shared(params.Clips).model_copy(update={"width": 208, "height": 104}),
     )

@@ -23,7 +23,7 @@ from pipeline.web.label.pictures import Pictures
     ],
 )
 def test_pages_of_other_sites_cannot_save_labels(monkeypatch, headers, status):
-    monkeypatch.setattr(server, "Follower", lambda _: None)  # takes seconds, and saving does not use it
+    monkeypatch.setattr(server, "LabelPropagator", lambda _: None)  # takes seconds, and saving does not use it
     saved = []
     pictures = Pictures(
         np.zeros((1, 32, 32, 3), np.uint8), np.zeros((1, 32, 32), np.uint8), (Class(0, "road", (1, 2, 3)),)
@@ -36,7 +36,7 @@ def test_pages_of_other_sites_cannot_save_labels(monkeypatch, headers, status):
 
 @pytest.mark.parametrize("address", ["/save", "/labels"])
 def test_a_malformed_request_gets_a_sentence(monkeypatch, address):
-    monkeypatch.setattr(server, "Follower", lambda _: None)
+    monkeypatch.setattr(server, "LabelPropagator", lambda _: None)
     pictures = Pictures(
         np.zeros((1, 32, 32, 3), np.uint8), np.zeros((1, 32, 32), np.uint8), (Class(0, "road", (1, 2, 3)),)
     )

@@ -23,12 +23,12 @@ from starlette.staticfiles import StaticFiles
 
 from pipeline import params
 from pipeline.conditions import objects
-from pipeline.conditions.edges import Edges
-from pipeline.conditions.face import Face
+from pipeline.conditions.edges import EdgeCondition
+from pipeline.conditions.face import FaceCondition
 from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.io import video
 from pipeline.synthesis import saved_maps
-from pipeline.trained.examples import Example
+from pipeline.trained.examples import ExampleMaps
 from pipeline.trained.onnx.export import write
 from pipeline.trained.onnx.run_model import Model, stored
 from pipeline.training.augmentation import without_edges
@@ -50,7 +50,7 @@ FILM = "() => document.getElementById('film').toDataURL()"
 def exported(root: Path, has: set[str], scales: int = 1, **about: object) -> Path:
     """The page is the same for any number of scales, and a single one is exported faster."""
     trained = Trained(root, has, foreground=False, scales=scales)
-    example = Example(
+    example = ExampleMaps(
         trained.maps, frames_per_second=15.0, objects=objects.choose([trained.maps] if "labels" in has else [], PALETTE)
     )
     write(trained.generator, example, root / "model", {"name": "mine", **about})
@@ -256,7 +256,7 @@ def moving_square(path: Path) -> Path:
 def test_a_video_file_drives_the_model_like_a_camera(chromium, outlines, serve, tmp_path):
     canny = params.Edges(backend="canny", options={}, carry=0, missing="cut", smooth=0.0)
     preprocessing = Preprocessing(width=WIDTH, height=HEIGHT, face_crop=None, stages={"edges": canny.model_dump()})
-    page = opened(chromium, serve(application(outlines, Edges().camera(preprocessing, {}))))
+    page = opened(chromium, serve(application(outlines, EdgeCondition().camera(preprocessing, {}))))
     film = page.evaluate(FILM)
     page.locator("#video-file").set_input_files(moving_square(tmp_path / "square.mp4"))
     page.wait_for_function(CHANGED, arg=film)
@@ -269,7 +269,7 @@ def test_a_video_file_drives_the_model_like_a_camera(chromium, outlines, serve, 
 
 
 def test_a_page_that_cannot_use_a_camera_says_so(chromium, serve, tmp_path):
-    face = np.zeros((1, 32, 32, Face().channels), np.uint8)
+    face = np.zeros((1, 32, 32, FaceCondition().channels), np.uint8)
     (tmp_path / "edge.bin").write_bytes(zlib.compress(face.tobytes()))
     about = {
         "steps": [],

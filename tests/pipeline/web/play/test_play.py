@@ -10,7 +10,7 @@ import uvicorn
 from starlette.testclient import TestClient
 
 from pipeline import paths
-from pipeline.conditions.edges import Edges
+from pipeline.conditions.edges import EdgeCondition
 from pipeline.conditions.maps import MapKind
 from pipeline.errors import InputError
 from pipeline.trained import examples
@@ -91,7 +91,7 @@ def test_wrong_arguments_are_explained(started):
 
 def test_each_training_of_a_data_set_is_exported(project):
     """Without --onnx, which is only for vid2vid's own generator."""
-    kind = MapKind(Edges())
+    kind = MapKind(EdgeCondition())
     shutil.copy(REPOSITORY / "params.yaml", paths.PARAMS)
     with pytest.raises(InputError, match="smoke has no trained model yet: `vid2vid run smoke` trains one"):
         play.export("smoke", Path("0"), onnx=False, size=None)
@@ -125,7 +125,7 @@ def test_the_included_street_begins_with_a_rendered_one():
     """
     folder = REPOSITORY / "pretrained/street"
     included, rendered = (
-        examples.Example.load(folder),
+        examples.ExampleMaps.load(folder),
         examples.without_dataset(TrainedModel(str(folder), None).kind, *examples.SIZE),
     )
     for one, other in ((included.maps, rendered.maps), (included.objects, rendered.objects)):

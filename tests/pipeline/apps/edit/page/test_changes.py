@@ -19,7 +19,7 @@ from pipeline import paths, visualize
 from pipeline.apps.edit import survey as edit_shots
 from pipeline.apps.edit.page import command as edit_page
 from pipeline.apps.edit.page import state
-from pipeline.apps.edit.page.jobs import Job, Jobs, Priority
+from pipeline.apps.edit.page.jobs import Jobs, PageJob, Priority
 from pipeline.apps.edit.removal import background
 from pipeline.io import manifest
 from pipeline.io.images.pixels import as_png
@@ -143,8 +143,8 @@ def test_a_run_that_cannot_start_ends_as_failed(client, monkeypatch):
 
 
 def test_the_estimate_leaves_out_frames_that_are_reused(monkeypatch):
-    job = Job(Jobs(), "key", "Following", Priority.THING)
-    monkeypatch.setattr(Job, "seconds", 10.0)
+    job = PageJob(Jobs(), "key", "Following", Priority.THING)
+    monkeypatch.setattr(PageJob, "seconds", 10.0)
     job.reused, job.progress = 0.5, 0.625
     assert state._time_left(job) == "30 s"
 
@@ -166,7 +166,7 @@ def test_the_stages_use_the_cuts_and_the_background_of_the_page(client, monkeypa
     state_when(client, lambda found: found["revision"] >= revision and is_finished(found))
     shown = np.asarray(Image.open(io.BytesIO(client.get("/frames/1.jpg").content)))
     monkeypatch.delattr(background, "_patches")
-    monkeypatch.delattr(edit_shots.Survey, "of")
+    monkeypatch.delattr(edit_shots.FootageSurvey, "of")
     change_params(paths.PARAMS, {"machine": IN_PROCESS})
     made = result()
     assert cv2.PSNR(made[1], shown) > 30 and not np.array_equal(made[1], EMPTY[1])

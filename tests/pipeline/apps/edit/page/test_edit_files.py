@@ -17,12 +17,12 @@ from pipeline.apps.edit.page.jobs import Jobs, Priority
 from pipeline.apps.edit.paint.decal import Region
 from pipeline.apps.edit.paint.tracks import follow_outwards, follow_regions
 from pipeline.apps.edit.survey import stored_survey
+from pipeline.apps.vision.shots import Shot
 from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.io.images.pixels import as_png
 from pipeline.params import yaml_file
 from pipeline.project.edit_params import put_nested
-from pipeline.vision.shots import Shot
 from tests.conftest import IN_PROCESS, change_params
 from tests.pipeline.apps.edit.scene import painted, save
 from tests.pipeline.apps.edit.test_edits import result

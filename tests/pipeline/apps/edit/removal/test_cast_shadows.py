@@ -4,7 +4,7 @@ import pytest
 
 from pipeline.apps.edit.removal import cast_shadows
 from pipeline.apps.edit.removal.background import Background, Hole
-from pipeline.vision.shots import Shot
+from pipeline.apps.vision.shots import Shot
 
 LENGTH, TREE, BIRD = 16, np.s_[76:88, 60:100], np.s_[2:12]
 GROUND = cv2.resize(

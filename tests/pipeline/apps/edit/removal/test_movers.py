@@ -4,7 +4,7 @@ import cv2
 import numpy as np
 
 from pipeline.apps.edit.removal.background import Background, Hole
-from pipeline.vision.shots import Shot
+from pipeline.apps.vision.shots import Shot
 
 FRAMES, HEIGHT, WIDTH = 12, 144, 256
 

@@ -13,8 +13,8 @@ import numpy as np
 import pytest
 
 from pipeline.apps.edit.removal.background import Background, Hole
+from pipeline.apps.vision.shots import Shot
 from pipeline.io.store import Store
-from pipeline.vision.shots import Shot
 from tests.pipeline.apps.edit.scene import HEIGHT, RED, WIDTH, passing, wall
 
 FRAMES = 10

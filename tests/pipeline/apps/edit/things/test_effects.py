@@ -10,28 +10,28 @@ from PIL import Image
 from pydantic import ValidationError
 
 from pipeline import params
-from pipeline.apps.edit.edit import Edit
+from pipeline.apps.edit.edit import ShotEdit
 from pipeline.apps.edit.keyframes.keyframe import Keyframe
 from pipeline.apps.edit.keyframes.strokes import with_strokes
 from pipeline.apps.edit.layers import ALWAYS
-from pipeline.apps.edit.things.thing import FollowedThing, Thing
+from pipeline.apps.edit.things.thing import FollowedThing, MarkedThing
 from pipeline.apps.edit.things.warnings import Warnings
+from pipeline.apps.vision.cut_outs import as_rgba
+from pipeline.apps.vision.masks import within_distance
+from pipeline.apps.vision.shots import Shot
 from pipeline.io.annotations.mask_files import read_mask, read_masks
-from pipeline.vision.cut_outs import as_rgba
-from pipeline.vision.masks import within_distance
-from pipeline.vision.shots import Shot
 from tests.pipeline.apps.edit.things.square import EMPTY, FILMED, LENGTH, MASKS
 
 
 def edited(settings, keyframes=None, frames=ALWAYS, masks=None, filmed=FILMED):
     shot = Shot(range(LENGTH), lambda span: (filmed[t] for t in span))
-    thing = Thing(
+    thing = MarkedThing(
         "square", params.Thing.model_validate(settings), dict(enumerate(MASKS)) if masks is None else masks, frames
     )
     keyframes = {
         t: Keyframe(filmed[t], rgb, Keyframe.of(filmed[t], rgb).changed, "auto") for t, rgb in (keyframes or {}).items()
     }
-    edit = Edit.of(keyframes, shot, things=[FollowedThing(thing, shot)])
+    edit = ShotEdit.of(keyframes, shot, things=[FollowedThing(thing, shot)])
     return edit, [drawn.rgb for drawn in edit.render(lambda rgb: np.zeros(rgb.shape, np.float32), shot.frames)]
 
 
@@ -213,9 +213,11 @@ def test_a_translucent_stroke_lies_on_the_lower_layers_in_its_own_frame_too():
     filmed, everywhere = [FILMED[0]] * 3, cv2.rectangle(0 * MASKS[0], (60, 5), (150, 90), 255, -1)
     shot, strokes = Shot(range(3), lambda span: (filmed[t] for t in span)), np.zeros((*everywhere.shape, 4), np.uint8)
     strokes[30:60, 90:120] = 255, 255, 255, 69
-    thing = FollowedThing(Thing("wall", params.Thing(do="colour", colour="#2060ff", still=True), {0: everywhere}), shot)
-    below = next(Edit.of({}, shot, things=[thing]).render(np.zeros_like, shot.frames)).rgb
-    edit = Edit.of({1: replace(Keyframe.unedited(filmed[1]), strokes=strokes)}, shot, things=[thing])
+    thing = FollowedThing(
+        MarkedThing("wall", params.Thing(do="colour", colour="#2060ff", still=True), {0: everywhere}), shot
+    )
+    below = next(ShotEdit.of({}, shot, things=[thing]).render(np.zeros_like, shot.frames)).rgb
+    edit = ShotEdit.of({1: replace(Keyframe.unedited(filmed[1]), strokes=strokes)}, shot, things=[thing])
     for drawn in edit.render(np.zeros_like, shot.frames):
         assert cv2.absdiff(drawn.rgb, with_strokes(below, strokes))[33:57, 93:117].max() <= 3
 
@@ -229,8 +231,8 @@ def test_few_frames_are_in_memory_at_once():
             yield frame
 
     shot = Shot(range(70), read)
-    thing = FollowedThing(Thing("square", params.Thing(do="blur", still=True), {0: MASKS[0]}), shot)
-    for _ in Edit.of({}, shot, things=[thing]).render(np.zeros_like, shot.frames):
+    thing = FollowedThing(MarkedThing("square", params.Thing(do="blur", still=True), {0: MASKS[0]}), shot)
+    for _ in ShotEdit.of({}, shot, things=[thing]).render(np.zeros_like, shot.frames):
         most = max(most, len(alive))
     assert most <= 5
 

@@ -3,16 +3,16 @@
 import numpy as np
 
 from pipeline import params
-from pipeline.apps.edit.page.jobs import Job, Jobs, Priority
+from pipeline.apps.edit.page.jobs import Jobs, PageJob, Priority
 from pipeline.apps.edit.page.so_far import FollowedSoFar
-from pipeline.apps.edit.things.thing import FollowedThing, Thing
-from pipeline.vision.shots import Shot
-from pipeline.vision.tracking.mask_track import MaskTrack
+from pipeline.apps.edit.things.thing import FollowedThing, MarkedThing
+from pipeline.apps.vision.shots import Shot
+from pipeline.apps.vision.tracking.mask_track import MaskTrack
 from tests.pipeline.apps.edit.things.square import FILMED, LENGTH, MASKS
 
 STILL = [FILMED[0]] * LENGTH
 JITTERING = [np.roll(MASKS[0], t % 2, axis=1) for t in range(LENGTH)]
-THING = Thing("square", params.Thing(do="cut_out", steady=True), {0: MASKS[0]})
+THING = MarkedThing("square", params.Thing(do="cut_out", steady=True), {0: MASKS[0]})
 
 
 def track_of(single):
@@ -38,7 +38,7 @@ def test_an_edge_stops_flickering_in_any_order_of_frames():
     np.testing.assert_array_equal(steady[0], MASKS[0])
     np.testing.assert_array_equal(mattes(STILL, JITTERING, order=[5, 6, 1, 7, 0, 4, 3, 2]), steady)
     np.testing.assert_array_equal(
-        mattes(STILL, JITTERING, thing=Thing("old", params.Thing(do="cut_out"), THING.masks)), JITTERING
+        mattes(STILL, JITTERING, thing=MarkedThing("old", params.Thing(do="cut_out"), THING.masks)), JITTERING
     )
 
 
@@ -49,7 +49,7 @@ def test_a_moving_thing_leaves_no_trail():
 
 
 def test_the_page_waits_for_the_frames_around_and_then_shows_the_same():
-    job = Job(Jobs(), "square", "Following", Priority.THING)
+    job = PageJob(Jobs(), "square", "Following", Priority.THING)
     job.result = track_of(JITTERING[:5])
     shown = FollowedSoFar(THING, shot_of(STILL), job)
     assert shown.is_known(1) and not shown.is_known(2)

@@ -3,9 +3,9 @@ import numpy as np
 import pytest
 
 from pipeline.apps.person.figure import background, boxes, screen
+from pipeline.apps.vision.camera import Stabilizer
+from pipeline.apps.vision.inpainting import tiled_fill
 from pipeline.io.keypoints import POINTS
-from pipeline.vision.camera import Stabilizer
-from pipeline.vision.inpainting import tiled_fill
 from pipeline.vision.warping import transformed
 
 WALL = cv2.resize(
@@ -82,8 +82,8 @@ def test_the_box_holds_a_walker_and_glides_through_a_gap():
 def test_the_bars_come_back_and_cover_the_person(tmp_path):
     grey, white = np.full((40, 30, 3), 100, np.uint8), np.full((80, 60, 3), 255, np.uint8)
     larger_than_the_frame = np.array([[15.0, 20.0, 80.0]])
-    screen.Scene(grey, screen.SCREENS[0], larger_than_the_frame, bars=(2, 4, 6, 8)).write(tmp_path, range(1))
-    scene, expected = screen.Scene.of(tmp_path), np.pad(white[:40, :30], ((2, 4), (6, 8), (0, 0)))
+    screen.Backdrop(grey, screen.SCREENS[0], larger_than_the_frame, bars=(2, 4, 6, 8)).write(tmp_path, range(1))
+    scene, expected = screen.Backdrop.of(tmp_path), np.pad(white[:40, :30], ((2, 4), (6, 8), (0, 0)))
     assert np.array_equal(scene.whole(white, 0), expected) and np.array_equal(scene.on_black(white, 0), expected)
 
 

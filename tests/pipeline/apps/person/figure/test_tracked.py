@@ -7,10 +7,10 @@ import pytest
 from pipeline import visualize
 from pipeline.apps.person.clips import given_mask
 from pipeline.apps.person.figure import background, ground, outline, skeleton
+from pipeline.apps.vision.masks import distance_to
 from pipeline.clips.sources import Footage
 from pipeline.errors import InputError
 from pipeline.io import video
-from pipeline.vision.masks import distance_to
 from tests.pipeline.apps.person.puppet import COLOURS, HEIGHT, drawn, keypoints, pose
 
 FLOOR = cv2.resize(
@@ -33,7 +33,7 @@ def test_a_still_cloth_leaves_the_first_mask_and_a_moving_head_joins_it():
     rgb, person, _ = in_the_sun(150.0)
     wrong = person.copy()
     wrong[:45], wrong[40:90, 100:135] = False, True
-    held = outline.held_against(wrong, background.View(rgb, pose(x=150.0), FLOOR, np.ones_like(person)))
+    held = outline.held_against(wrong, background.BoxView(rgb, pose(x=150.0), FLOOR, np.ones_like(person)))
     assert (held & person).sum() / (held | person).sum() > 0.95 > 0.8 > (wrong & person).sum() / (wrong | person).sum()
     assert pose(x=150.0).fits(held) and not pose(x=150.0).fits(wrong)
 
@@ -86,7 +86,7 @@ def test_still_background_leaves_every_outline_but_clothes_of_its_colour_stay():
     wall, cloth = FLOOR.copy(), np.zeros_like(person)
     wall[120:210, 120:180], cloth[40:90, 100:135] = COLOURS[-1], True  # the wall has the colour of the trousers
     wall[cloth] = 250
-    view = background.View(np.where(person[..., None], rgb, wall), pose(x=150.0), wall, np.ones_like(person))
+    view = background.BoxView(np.where(person[..., None], rgb, wall), pose(x=150.0), wall, np.ones_like(person))
     taken = outline.taken_in(person | cloth, view, rgb[person])
     beside = cloth & (distance_to(person) > 2 * outline.THINNEST * HEIGHT)  # thinner slivers stay
     assert taken[beside].all() and not taken[person].any()

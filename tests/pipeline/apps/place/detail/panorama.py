@@ -4,7 +4,7 @@ import cv2
 import numpy as np
 
 from pipeline.apps.place.detail.guides import SmallFrame
-from pipeline.apps.place.detail.references import Example, References
+from pipeline.apps.place.detail.references import PlaceReferences, TrainingFrame
 
 WIDTH, HEIGHT, SCALE = 64, 40, 4
 SKY, GROUND, HOUSE, CAR, UNSEEN = range(5)
@@ -46,5 +46,5 @@ def references(*, car=None):
     examples = []
     for left in range(2, 60, 8):
         (before, _), (large, frame) = view(left - 1, car=car), view(left, car=car)
-        examples.append(Example(large, frame, np.stack([before, large])))
-    return References.of(examples, [CAR])
+        examples.append(TrainingFrame(large, frame, np.stack([before, large])))
+    return PlaceReferences.of(examples, [CAR])

@@ -9,8 +9,8 @@ import pytest
 from pipeline.apps.place.detail.background import Compositor
 from pipeline.apps.place.detail.film import KEYFRAME_EVERY, _between, film
 from pipeline.apps.place.detail.guides import SmallFrame, enlarged
-from pipeline.apps.place.detail.motion import Camera
-from pipeline.apps.place.detail.references import References
+from pipeline.apps.place.detail.motion import LabelFlow
+from pipeline.apps.place.detail.references import PlaceReferences
 from pipeline.errors import InputError
 from tests.pipeline.apps.place.detail.panorama import CAR, HEIGHT, SCALE, WIDTH, YELLOW, references, view
 
@@ -39,7 +39,7 @@ def test_a_known_place_gets_its_real_pixels_also_between_keyframes(filmed):
 @pytest.mark.parametrize("speed", [0, 1, 2, -1])
 def test_labels_alone_give_the_speed_of_the_camera(street, speed):
     before, now = (street.layout(view(left)[1]) for left in (30, 30 + speed))
-    assert np.median(Camera(street.motion).flow(now, before), axis=(0, 1)) == pytest.approx([speed, 0], abs=0.2)
+    assert np.median(LabelFlow(street.motion).flow(now, before), axis=(0, 1)) == pytest.approx([speed, 0], abs=0.2)
 
 
 def test_a_fast_car_is_sharp_where_its_label_is_and_nowhere_else(street):
@@ -74,10 +74,10 @@ def test_it_reads_no_further_than_the_next_keyframe(street):
 def test_stored_references_give_the_same_film_and_a_damaged_file_is_named(street, tmp_path):
     street.save(file := tmp_path / "references.npz")
     frames = [view(30, car=20)[1]]
-    assert error(*film(References.load(file), frames), *film(street, frames)) < 2
+    assert error(*film(PlaceReferences.load(file), frames), *film(street, frames)) < 2
     file.write_bytes(file.read_bytes()[:5000])
     with pytest.raises(InputError, match=r"references\.npz is damaged"):
-        References.load(file)
+        PlaceReferences.load(file)
 
 
 @pytest.mark.parametrize("contrast", [0.25, 1.0])

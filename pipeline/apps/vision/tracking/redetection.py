@@ -9,10 +9,10 @@ import cv2
 import numpy as np
 from jaxtyping import Bool, Float
 
+from pipeline.apps.vision.tracking import memory_bank
+from pipeline.apps.vision.tracking.coarse_mask import CoarseMask
 from pipeline.io.images.pixels import Picture
 from pipeline.vision.boxes import Box
-from pipeline.vision.tracking import memory_bank
-from pipeline.vision.tracking.coarse_mask import CoarseMask
 
 GROWTH, ROOM, FRAME_ROOM = 1.25, 0.2, 0.08
 """A side of a window is GROWTH times the object's, plus ROOM times its longer side, plus FRAME_ROOM times the frame's
@@ -34,7 +34,7 @@ Frames are at least halved, which limits the time."""
 
 
 @dataclass(frozen=True)
-class Candidate:
+class MaskCandidate:
     window: Box
     prediction: memory_bank.Prediction
     pixels: Bool[np.ndarray, "h w"]
@@ -56,12 +56,14 @@ def window_around(box: Box, shape: Sequence[int]) -> Box:
     return Box.around(box.centre, window_size(box, shape), shape)
 
 
-def detect(memory: memory_bank.MemoryBank, rgb: Picture, window: Box, *, least_score: float = 0.0) -> Candidate | None:
+def detect(
+    memory: memory_bank.MemoryBank, rgb: Picture, window: Box, *, least_score: float = 0.0
+) -> MaskCandidate | None:
     prediction = memory.predict(rgb[window.slices])
     if prediction.object_score <= least_score:
         return None
     pixels = CoarseMask.of(window, prediction.logits, 1.0).pixels(rgb.shape)
-    return Candidate(window, prediction, pixels, Box.of(pixels)) if pixels.any() else None
+    return MaskCandidate(window, prediction, pixels, Box.of(pixels)) if pixels.any() else None
 
 
 class Template:
@@ -112,7 +114,7 @@ class Redetector:
         self._windows = cycle([window for n in range(0, len(tiles), 3) for window in (last_place, *tiles[n : n + 3])])
         self._rejected = deque[np.ndarray](maxlen=REJECTED)
 
-    def find(self, rgb: Picture) -> Candidate | None:
+    def find(self, rgb: Picture) -> MaskCandidate | None:
         self.best_confidence = 0.0
         for window in self._likely_windows(rgb):
             found = detect(self.memory, rgb, window)

@@ -11,12 +11,19 @@ from dataclasses import dataclass, replace
 import numpy as np
 from jaxtyping import Bool, Float
 
+from pipeline.apps.vision.shots import LOST
+from pipeline.apps.vision.tracking import memory_bank
+from pipeline.apps.vision.tracking.coarse_mask import CoarseMask
+from pipeline.apps.vision.tracking.redetection import (
+    MaskCandidate,
+    Redetector,
+    Template,
+    detect,
+    window_around,
+    window_size,
+)
 from pipeline.io.images.pixels import Picture
 from pipeline.vision.boxes import Box
-from pipeline.vision.shots import LOST
-from pipeline.vision.tracking import memory_bank
-from pipeline.vision.tracking.coarse_mask import CoarseMask
-from pipeline.vision.tracking.redetection import Candidate, Redetector, Template, detect, window_around, window_size
 
 SHRINKING = 0.93
 """A window keeps at least this share of its size from frame to frame, because the object may be partly hidden."""
@@ -49,7 +56,7 @@ class TrackerState:
     full_size: Float[np.ndarray, "2"]
     """The largest recent width and height of the box."""
 
-    def after(self, found: Candidate) -> "TrackerState":
+    def after(self, found: MaskCandidate) -> "TrackerState":
         """Unsure frames are not remembered: they would teach SAM the wrong object."""
         memory = self.memory.after(found.prediction) if found.confidence >= LOST else self.memory
         velocity = (self.velocity + found.box.centre - self.box.centre) / 2
@@ -78,7 +85,7 @@ class TrackerState:
         return bool((distance > (box.size + self.box.size) / 2).any() or box.size.prod() > JUMP * self.full_size.prod())
 
 
-class Tracker:
+class MaskTracker:
     def __init__(self, rgb: Picture, pixels: Bool[np.ndarray, "h w"], device: str) -> None:
         self._shape = pixels.shape
         self._frame = Box(0, 0, pixels.shape[1], pixels.shape[0])
@@ -106,21 +113,21 @@ class Tracker:
         """Returns the masks that are still due after the last frame."""
         return [coarse for _, coarse in self._waiting]
 
-    def _track(self, state: TrackerState, rgb: Picture) -> Candidate | None:
+    def _track(self, state: TrackerState, rgb: Picture) -> MaskCandidate | None:
         found = detect(state.memory, rgb, state.next_window(self._shape))
         # the window cuts it off
         if found and ((found.box.gaps(found.window) == 0) & (found.window.gaps(self._frame) > 0)).any():
             return detect(state.memory, rgb, window_around(found.box, self._shape)) or found
         return found
 
-    def _accept(self, rgb: Picture, found: Candidate) -> CoarseMask:
+    def _accept(self, rgb: Picture, found: MaskCandidate) -> CoarseMask:
         coverage = UNSURE if self._state.is_jump(found.box) else found.confidence
         self._state = self._state.after(found)
         if coverage >= LOST and found.box.size.prod() >= WHOLE * self._state.full_size.prod():
             self._whole = self._state.memory, Template(rgb, found.pixels)
         return found.as_mask(coverage)
 
-    def _resume(self, memory: memory_bank.MemoryBank, found: Candidate) -> list[CoarseMask]:
+    def _resume(self, memory: memory_bank.MemoryBank, found: MaskCandidate) -> list[CoarseMask]:
         """Goes on with an object that was found again.
 
         It may be another one, so the frames in which it comes back are unsure.

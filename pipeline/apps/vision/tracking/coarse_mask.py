@@ -7,8 +7,8 @@ import cv2
 import numpy as np
 from jaxtyping import Bool, Float, Int8
 
+from pipeline.apps.vision.shots import Track
 from pipeline.vision.boxes import Box
-from pipeline.vision.shots import Track
 
 STEPS = 8
 """Logits are stored in steps of 1/8. So int8 holds up to 16, which is far from any edge."""

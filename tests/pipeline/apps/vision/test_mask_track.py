@@ -11,12 +11,12 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from pipeline.apps.vision.shots import CHUNK, LOST, Shot
+from pipeline.apps.vision.tracking import mask_track
+from pipeline.apps.vision.tracking.coarse_mask import CoarseMask
+from pipeline.apps.vision.tracking.mask_track import MaskTrack
 from pipeline.io.store import Store
 from pipeline.vision.boxes import Box
-from pipeline.vision.shots import CHUNK, LOST, Shot
-from pipeline.vision.tracking import mask_track
-from pipeline.vision.tracking.coarse_mask import CoarseMask
-from pipeline.vision.tracking.mask_track import MaskTrack
 
 HEIGHT, WIDTH = 8, 80
 EMPTY = np.zeros((HEIGHT, WIDTH), np.uint8)

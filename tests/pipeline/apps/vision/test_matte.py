@@ -2,9 +2,9 @@ import cv2
 import numpy as np
 import pytest
 
+from pipeline.apps.vision.tracking.coarse_mask import CoarseMask
+from pipeline.apps.vision.tracking.matte import matte, without_specks
 from pipeline.vision.boxes import Box
-from pipeline.vision.tracking.coarse_mask import CoarseMask
-from pipeline.vision.tracking.matte import matte, without_specks
 
 HEIGHT, WIDTH, CELL = 120, 960, 8
 THING, WALL = np.array([220, 40, 40]), np.array([30, 90, 200])

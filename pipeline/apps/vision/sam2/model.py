@@ -8,14 +8,14 @@ import torch
 from jaxtyping import Float
 from torch import Tensor, nn
 
+from pipeline.apps.vision.sam2.image_encoder import ImageEncoder
+from pipeline.apps.vision.sam2.layers import Conv2d
+from pipeline.apps.vision.sam2.mask_decoder import ImageFeatures, MaskCandidates, MaskDecoder, mlp
+from pipeline.apps.vision.sam2.memory_attention import MemoryAttention, MemoryTokens
+from pipeline.apps.vision.sam2.memory_encoder import MemoryEncoder
+from pipeline.apps.vision.sam2.position_encodings import sine_encoding_1d, sine_encoding_2d
+from pipeline.apps.vision.sam2.prompt_encoder import Click, PromptEncoder
 from pipeline.io.images.pixels import Picture
-from pipeline.vision.sam2.image_encoder import ImageEncoder
-from pipeline.vision.sam2.layers import Conv2d
-from pipeline.vision.sam2.mask_decoder import ImageFeatures, MaskCandidates, MaskDecoder, mlp
-from pipeline.vision.sam2.memory_attention import MemoryAttention, MemoryTokens
-from pipeline.vision.sam2.memory_encoder import MemoryEncoder
-from pipeline.vision.sam2.position_encodings import sine_encoding_1d, sine_encoding_2d
-from pipeline.vision.sam2.prompt_encoder import Click, PromptEncoder
 
 __all__ = ["MAX_POINTERS", "MEAN", "STD", "Click", "ImageFeatures", "MaskCandidates", "Sam2"]
 

@@ -8,7 +8,7 @@ from jaxtyping import Float
 from torch import Tensor, nn
 from torch.nn import functional as F
 
-from pipeline.vision.sam2.layers import Conv2d, Int8Linear, apply_2d, sequential
+from pipeline.apps.vision.sam2.layers import Conv2d, Int8Linear, apply_2d, sequential
 
 STAGES = {96: (8,), 192: (8, 4), 384: (4, 14, 0, 14, 0, 14, 0), 768: (14, 7)}
 """The channels of each stage, and the side of the attention windows in each of its blocks, in tokens.

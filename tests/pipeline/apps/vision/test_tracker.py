@@ -7,11 +7,11 @@ import numpy as np
 import pytest
 import torch
 
-from pipeline.vision.sam2.model import ImageFeatures
-from pipeline.vision.shots import LOST
-from pipeline.vision.tracking import memory_bank
-from pipeline.vision.tracking.coarse_mask import CoarseMask
-from pipeline.vision.tracking.tracker import LOOK_BACK, Tracker
+from pipeline.apps.vision.sam2.model import ImageFeatures
+from pipeline.apps.vision.shots import LOST
+from pipeline.apps.vision.tracking import memory_bank
+from pipeline.apps.vision.tracking.coarse_mask import CoarseMask
+from pipeline.apps.vision.tracking.tracker import LOOK_BACK, MaskTracker
 
 HEIGHT, WIDTH, SIDE = 180, 320, 10
 Place = tuple[int, int] | None
@@ -40,7 +40,7 @@ def frame(place: Place) -> np.ndarray:
 def unsure_frames(places: Sequence[Place]) -> list[int]:
     """Also checks that the square is found in all frames that show it."""
     first, *frames = map(frame, places)
-    tracker = Tracker(first, first[..., 0] > 0, "cpu")
+    tracker = MaskTracker(first, first[..., 0] > 0, "cpu")
     found: list[CoarseMask] = [coarse for rgb in frames for coarse in tracker.step(rgb)] + tracker.finish()
     for rgb, coarse in zip(frames, found, strict=True):
         assert np.array_equal(coarse.pixels(rgb.shape), rgb[..., 0] > 0)

@@ -15,16 +15,16 @@ import numpy as np
 from jaxtyping import Bool
 
 from pipeline import weights
+from pipeline.apps.vision.masks import Mask
+from pipeline.apps.vision.shots import CHUNK, LOST, Shot, code_of, load_arrays, pixel_hash, save_arrays
+from pipeline.apps.vision.tracking.coarse_mask import CoarseMask, packed, unpacked
+from pipeline.apps.vision.tracking.matte import matte
 from pipeline.fingerprint import key_of
 from pipeline.io.images.pixels import Picture
-from pipeline.vision.masks import Mask
-from pipeline.vision.shots import CHUNK, LOST, Shot, code_of, load_arrays, pixel_hash, save_arrays
-from pipeline.vision.tracking.coarse_mask import CoarseMask, packed, unpacked
-from pipeline.vision.tracking.matte import matte
 
 TRACK_VERSION = 1
 """Rises when following gives other results, so that stored tracks are not used any more."""
-TRACKER, WEIGHTS = "pipeline.vision.tracking.tracker", "sam2.1-hiera-tiny"
+TRACKER, WEIGHTS = "pipeline.apps.vision.tracking.tracker", "sam2.1-hiera-tiny"
 
 DROPPED = 0.25
 """The coverage of a frame in which something was seen, but left out because an empty mask is near."""

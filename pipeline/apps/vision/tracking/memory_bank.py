@@ -13,9 +13,9 @@ from torch import Tensor
 from torch.nn import functional as F
 
 from pipeline import weights
+from pipeline.apps.vision.sam2.model import MAX_POINTERS, ImageFeatures, Sam2
+from pipeline.apps.vision.tracking.mask_track import WEIGHTS
 from pipeline.io.images.pixels import Picture
-from pipeline.vision.sam2.model import MAX_POINTERS, ImageFeatures, Sam2
-from pipeline.vision.tracking.mask_track import WEIGHTS
 
 SIDE = 384
 """In pixels: both sides of a window, as SAM sees it. SAM was trained with whole frames at 1024."""

@@ -4,7 +4,7 @@ import torch
 from jaxtyping import Float
 from torch import Tensor, nn
 
-from pipeline.vision.sam2.layers import Conv2d, Int8Linear, sequential
+from pipeline.apps.vision.sam2.layers import Conv2d, Int8Linear, sequential
 
 
 class MemoryEncoder(nn.Module):

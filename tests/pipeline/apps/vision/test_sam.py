@@ -9,13 +9,13 @@ import torch
 from safetensors.torch import load_file
 
 from pipeline import weights
+from pipeline.apps.vision.sam2 import layers
+from pipeline.apps.vision.sam2.model import MEAN, STD
+from pipeline.apps.vision.shots import LOST, Shot
+from pipeline.apps.vision.tracking import memory_bank
+from pipeline.apps.vision.tracking.mask_track import MaskTrack
+from pipeline.apps.vision.tracking.selector import Selector
 from pipeline.io.video import Video
-from pipeline.vision.sam2 import layers
-from pipeline.vision.sam2.model import MEAN, STD
-from pipeline.vision.shots import LOST, Shot
-from pipeline.vision.tracking import memory_bank
-from pipeline.vision.tracking.mask_track import MaskTrack
-from pipeline.vision.tracking.selector import Selector
 from tests.pipeline.apps.edit.scene import RED, wall
 
 pytestmark = pytest.mark.slow

@@ -7,8 +7,8 @@ import torch
 from jaxtyping import Float
 from torch import Tensor, nn
 
-from pipeline.vision.sam2.layers import Conv2d, embedding, sequential
-from pipeline.vision.sam2.position_encodings import grid
+from pipeline.apps.vision.sam2.layers import Conv2d, embedding, sequential
+from pipeline.apps.vision.sam2.position_encodings import grid
 
 Click = tuple[float, float, bool]
 """x and y as fractions of the image's width and height, and whether that point is inside the object."""

@@ -7,8 +7,8 @@ import torch
 from jaxtyping import Float
 from torch import Tensor, nn
 
-from pipeline.vision.sam2.layers import Int8Linear
-from pipeline.vision.sam2.position_encodings import rope, sine_encoding_2d
+from pipeline.apps.vision.sam2.layers import Int8Linear
+from pipeline.apps.vision.sam2.position_encodings import rope, sine_encoding_2d
 
 
 @dataclass(frozen=True)

@@ -7,7 +7,7 @@ from jaxtyping import Float
 from torch import Tensor, nn
 from torch.nn import functional as F
 
-from pipeline.vision.sam2.layers import apply_2d, embedding, sequential
+from pipeline.apps.vision.sam2.layers import apply_2d, embedding, sequential
 
 Tokens = Float[Tensor, "n 256"]
 ImageTokens = Float[Tensor, "m 256"]
