@@ -9,8 +9,8 @@ import cv2
 import numpy as np
 from jaxtyping import Float, Float32, Integer, UInt8
 
-from pipeline.apps.vision.masks import Area, Weight
 from pipeline.io.images.pixels import Picture, fitting_size, resized
+from pipeline.vision.masks import Area, Weight
 
 Grey = UInt8[np.ndarray, "_ _"]
 Flow = Float32[np.ndarray, "_ _ 2"]

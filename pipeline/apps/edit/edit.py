@@ -23,10 +23,10 @@ from pipeline.apps.edit.removal.background import Background, Fill
 from pipeline.apps.edit.things.effects import Blur, Colour, CutOutLayer, Mattes, Remove
 from pipeline.apps.edit.things.in_keyframes import Things
 from pipeline.apps.edit.things.thing import FollowedThing
-from pipeline.apps.vision.masks import Mask
 from pipeline.apps.vision.shots import Shot, Track
 from pipeline.io.images.pixels import Picture, as_levels
 from pipeline.vision.boxes import Box
+from pipeline.vision.masks import Mask
 
 SAME_GRADE = 0.5
 """In levels of 255.

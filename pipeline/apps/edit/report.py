@@ -17,7 +17,6 @@ from pipeline.apps.edit.layers import Drawn
 from pipeline.apps.edit.look.parts import worst_covered
 from pipeline.apps.edit.result import EditResult
 from pipeline.apps.edit.things import warnings
-from pipeline.apps.vision.masks import Mask
 from pipeline.apps.vision.shots import LOST
 from pipeline.frame_lists import format_frames
 from pipeline.io.images.pixels import Picture, fitting_size, resized
@@ -27,6 +26,7 @@ from pipeline.io.video.writing import lost_in_picture, writing_video
 from pipeline.prefetch import behind
 from pipeline.report import page
 from pipeline.report.report import about_scores, about_training
+from pipeline.vision.masks import Mask
 
 SHOWN_SIDE = 1280
 """The footage before the edit and the single frames are shrunk to this size. The result keeps its own."""

@@ -30,8 +30,8 @@ from pipeline.apps.person.figure.skeleton import (
 )
 from pipeline.apps.person.mannequin import Layer, Mannequin
 from pipeline.apps.person.references import PersonReferences
-from pipeline.apps.vision.masks import Colours, Weight, dilated, eroded
 from pipeline.io.images.pixels import Picture, as_levels, resized
+from pipeline.vision.masks import Colours, Weight, dilated, eroded
 from pipeline.vision.warping import sampled
 
 ASTRAY = 0.016

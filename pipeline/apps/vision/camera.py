@@ -11,8 +11,8 @@ import cv2
 import numpy as np
 from jaxtyping import Float, UInt8
 
-from pipeline.apps.vision.masks import Area, grown
 from pipeline.io.images.pixels import Picture, fitting_size, resized
+from pipeline.vision.masks import Area, grown
 from pipeline.vision.warping import Flow, Grey, Homography, grid, pixel_grid, transformed
 
 POINTS_A_ROW = 32

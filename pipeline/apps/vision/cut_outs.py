@@ -4,9 +4,9 @@ import cv2
 import numpy as np
 from jaxtyping import Float32
 
-from pipeline.apps.vision.masks import Mask
 from pipeline.io.images.pixels import Picture, as_levels, resized
 from pipeline.vision.boxes import Box
+from pipeline.vision.masks import Mask
 
 EDGE_REACH = 0.006
 """As a share of the longer side. The colours of a soft edge are estimated from this far around it."""

@@ -5,8 +5,8 @@ import numpy as np
 from jaxtyping import Float32
 from numpy.lib.stride_tricks import sliding_window_view
 
-from pipeline.apps.vision.masks import Area, Colours, distance_to
 from pipeline.io.images.pixels import Picture, resized
+from pipeline.vision.masks import Area, Colours, distance_to
 
 PATCH = 16
 """In pixels of the shrunk image in which patches are compared: the side of a patch."""

@@ -3,8 +3,8 @@
 import cv2
 import numpy as np
 
-from pipeline.apps.vision.masks import Area, Weight
 from pipeline.io.images.pixels import Picture
+from pipeline.vision.masks import Area, Weight
 
 BLACK = 8.0
 """In levels. It is added to both pictures, so that noise in dark areas does not count."""

@@ -9,8 +9,8 @@ from jaxtyping import Bool, Float32
 
 from pipeline.apps.edit.grade import LUT
 from pipeline.apps.edit.keyframes.keyframe import GLOBAL_EDIT_SHARE, Keyframe, above_noise, with_margin
-from pipeline.apps.vision.masks import Mask
 from pipeline.io.images.pixels import Picture, as_levels, strength
+from pipeline.vision.masks import Mask
 
 SAMPLES, REFINING_SAMPLES = 4000, 120_000
 """The numbers of pixels to which a LUT is fitted, and with which it is then refined."""

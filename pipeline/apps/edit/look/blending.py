@@ -15,8 +15,8 @@ from jaxtyping import Float32, Int16
 
 from pipeline.apps.edit.keyframes.keyframe import Keyframe
 from pipeline.apps.edit.look.motion import Correspondence, unstretched
-from pipeline.apps.vision.masks import Weight
 from pipeline.io.images.pixels import Picture, as_levels, resized, strength
+from pipeline.vision.masks import Weight
 from pipeline.vision.warping import small_grey, warped
 
 Change = Float32[np.ndarray, "_ _ 3"]

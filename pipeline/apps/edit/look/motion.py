@@ -11,8 +11,8 @@ from tempfile import TemporaryDirectory
 import cv2
 import numpy as np
 
-from pipeline.apps.vision.masks import Weight
 from pipeline.progress import track
+from pipeline.vision.masks import Weight
 from pipeline.vision.warping import Flow, Grey, optical_flow, pixel_grid, similarity, warped
 
 STRETCH = 0.28

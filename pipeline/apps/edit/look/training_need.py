@@ -4,8 +4,8 @@ import cv2
 import numpy as np
 from jaxtyping import Float32
 
-from pipeline.apps.vision.masks import Weight
 from pipeline.io.images.pixels import Picture, resized
+from pipeline.vision.masks import Weight
 from pipeline.vision.warping import Grey, optical_flow, similarity, small_grey, warped
 
 NEIGHBOURS = (-25, -12, 12, 25)

@@ -29,12 +29,12 @@ from pipeline.apps.edit.page.preview import EditPreview
 from pipeline.apps.edit.page.selection import ClickSelection
 from pipeline.apps.edit.page.so_far import FollowedSoFar
 from pipeline.apps.edit.paint.decal import Decal, Region
-from pipeline.apps.vision.masks import Mask, deepest_point
 from pipeline.errors import InputError
 from pipeline.io import folders, images
 from pipeline.io.file_order import likeliest_numbers
 from pipeline.io.images.files import images_among
 from pipeline.io.images.pixels import as_png
+from pipeline.vision.masks import Mask, deepest_point
 
 Path2D = Annotated[list[Point], Field(min_length=1)]
 Width = Annotated[float, Field(gt=0, le=2000)]

@@ -10,9 +10,9 @@ import numpy as np
 from jaxtyping import Float32
 
 from pipeline.apps.edit.keyframes.strokes import Strokes
-from pipeline.apps.vision.masks import Mask
 from pipeline.errors import InputError
 from pipeline.io.images.pixels import as_levels, resized
+from pipeline.vision.masks import Mask
 
 Point = tuple[float, float]
 

@@ -27,11 +27,11 @@ from pipeline.apps.edit.paint.tracks import follow_outwards
 from pipeline.apps.edit.removal.background import Background, Fill
 from pipeline.apps.edit.things.effects import Mattes
 from pipeline.apps.edit.things.thing import FollowedThing, MarkedThing
-from pipeline.apps.vision.masks import distance_to
 from pipeline.apps.vision.shots import Shot, Track, pixel_hash
 from pipeline.apps.vision.tracking.mask_track import MaskTrack
 from pipeline.io.images.pixels import as_png
 from pipeline.io.recording import Recording
+from pipeline.vision.masks import distance_to
 
 FRAMES_UNTIL_SURVEYED = 12
 """Until the cuts are known, layers are followed this many frames in each direction."""

@@ -14,9 +14,9 @@ from pydantic import Base64Bytes, BaseModel, Field, TypeAdapter, ValidationError
 from pipeline.apps.edit.keyframes.strokes import Strokes
 from pipeline.apps.edit.page import drawing
 from pipeline.apps.edit.page.drawing import Point
-from pipeline.apps.vision.masks import Mask
 from pipeline.io.images.pixels import as_levels, as_png
 from pipeline.vision.boxes import Box
+from pipeline.vision.masks import Mask
 
 LOGOS = ".logos"
 """This folder among the keyframes has a JSON file for each frame with logos. Only the page reads it."""

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING
 from pipeline import launch, params, weights
 from pipeline.apps.edit.page.drawing import Point
 from pipeline.apps.edit.page.footage import CachedFootage
-from pipeline.apps.vision.masks import Mask
 from pipeline.apps.vision.tracking.mask_track import WEIGHTS
 from pipeline.errors import InputError, one_line
+from pipeline.vision.masks import Mask
 from pipeline.weights import downloads
 
 if TYPE_CHECKING:

@@ -11,11 +11,11 @@ from pipeline.apps.edit.keyframes.keyframe import Keyframes
 from pipeline.apps.edit.layers import Drawn
 from pipeline.apps.edit.page.jobs import PageJob
 from pipeline.apps.edit.things.thing import FollowedThing, MarkedThing, union
-from pipeline.apps.vision.masks import Mask, composited
 from pipeline.apps.vision.shots import Shot, Track
 from pipeline.apps.vision.tracking.mask_track import MaskTrack
 from pipeline.apps.vision.tracking.steady_matte import frames_around
 from pipeline.io.images.pixels import Picture, fitting_size, resized
+from pipeline.vision.masks import Mask, composited
 
 ROUGH_SIDE = 240
 """In pixels: the longer side at which a hole is filled until its background is known."""

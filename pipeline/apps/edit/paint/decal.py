@@ -10,10 +10,10 @@ import numpy as np
 
 from pipeline.apps.edit.layers import ALWAYS, Drawn
 from pipeline.apps.edit.paint.mesh import Patch, Plane, Warp, blurred, local_mean
-from pipeline.apps.vision.masks import Colours, Mask, Weight, dilated, eroded
 from pipeline.apps.vision.shots import Track
 from pipeline.io.images.pixels import Picture
 from pipeline.vision.boxes import Box, Slices
+from pipeline.vision.masks import Colours, Mask, Weight, dilated, eroded
 from pipeline.vision.warping import Points, grid, sampled
 
 BLACK = 12.0

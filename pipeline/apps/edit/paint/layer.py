@@ -14,10 +14,10 @@ from pipeline.apps.edit.layers import Drawn
 from pipeline.apps.edit.paint.decal import Decal, Region, grey, pixels_of, ramp
 from pipeline.apps.edit.paint.mesh import Mesh, Warp, blurred
 from pipeline.apps.edit.things.thing import FollowedThing
-from pipeline.apps.vision.masks import Weight
 from pipeline.apps.vision.shots import Shot, Track
 from pipeline.io.images.pixels import Picture, as_levels
 from pipeline.vision.boxes import Box
+from pipeline.vision.masks import Weight
 from pipeline.vision.warping import is_inside, sampled
 
 SAME_REGION, SAME_PAINT = 0.4, 0.7

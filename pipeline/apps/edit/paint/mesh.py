@@ -10,8 +10,8 @@ import cv2
 import numpy as np
 from jaxtyping import Float, Float32, UInt8
 
-from pipeline.apps.vision.masks import Weight
 from pipeline.vision.boxes import Box
+from pipeline.vision.masks import Weight
 from pipeline.vision.warping import Points, grid, is_inside, pixel_grid, sampled, transformed
 
 Plane = Float32[np.ndarray, "_ _"]

@@ -15,9 +15,9 @@ from jaxtyping import Float, Float32, UInt8
 
 from pipeline.apps.edit.paint.decal import difference, hidden_area, light_share, lit, log_grey, ramp, relit, shadow
 from pipeline.apps.edit.paint.mesh import MeshFit, Patch, Plane, Warp, blurred, local_mean, robust_affine
-from pipeline.apps.vision.masks import Colours, Weight, dilated, eroded
 from pipeline.io.images.pixels import Picture, fitting_size, resized
 from pipeline.vision.boxes import Box
+from pipeline.vision.masks import Colours, Weight, dilated, eroded
 from pipeline.vision.warping import Homography, Points, grid, sampled, transformed
 
 Features = tuple[Points, Float32[np.ndarray, "_ 128"]]

@@ -18,10 +18,10 @@ from pipeline import progress
 from pipeline.apps.edit.paint.decal import Decal, Region, edges, log_grey, ramp
 from pipeline.apps.edit.paint.surface import MATCH, SurfaceFrame, SurfaceTracker, correlation
 from pipeline.apps.vision.camera import camera_motion
-from pipeline.apps.vision.masks import dilated
 from pipeline.apps.vision.shots import CHUNK, Shot, Track, code_of, load_arrays, pixel_hash, save_arrays
 from pipeline.fingerprint import key_of
 from pipeline.prefetch import ahead
+from pipeline.vision.masks import dilated
 from pipeline.vision.warping import grid, is_inside, sampled
 
 TRACK_VERSION = 2

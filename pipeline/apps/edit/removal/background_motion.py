@@ -11,8 +11,8 @@ from jaxtyping import Float32
 
 from pipeline.apps.vision.camera import camera_flow
 from pipeline.apps.vision.inpainting import smooth_fill
-from pipeline.apps.vision.masks import Area, grown
 from pipeline.io.images.pixels import Picture, resized
+from pipeline.vision.masks import Area, grown
 from pipeline.vision.warping import Flow, Grey, optical_flow, similarity, stays_inside, warped
 
 PARALLAX = 0.6

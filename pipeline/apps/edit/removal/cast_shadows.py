@@ -18,10 +18,10 @@ from jaxtyping import Float32
 
 from pipeline.apps.edit.removal.background_motion import background_motion
 from pipeline.apps.edit.removal.scratch import PerFrame
-from pipeline.apps.vision.masks import Area, Weight, dilated, distance_to, eroded, grown
 from pipeline.apps.vision.shadows import darkening, touching
 from pipeline.io.images.pixels import Picture, as_levels, fitting_size, resized
 from pipeline.vision.boxes import Box
+from pipeline.vision.masks import Area, Weight, dilated, distance_to, eroded, grown
 from pipeline.vision.warping import Flow, inverse, pixel_grid, sampled, stays_inside
 
 SIDE = 320

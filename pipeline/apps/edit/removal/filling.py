@@ -15,9 +15,9 @@ from pipeline.apps.edit.removal.scratch import Crops, PerFrame
 from pipeline.apps.edit.removal.source_map import SourceMap
 from pipeline.apps.edit.removal.source_search import AROUND_HOLE, SourceSearch
 from pipeline.apps.vision.inpainting import textured_fill
-from pipeline.apps.vision.masks import Area, Colours, grown, mixed
 from pipeline.io.images.pixels import Picture, as_levels
 from pipeline.vision.boxes import Box
+from pipeline.vision.masks import Area, Colours, grown, mixed
 
 CONTEXT = 5
 """Invented texture is taken from up to this many times as far from the mask as the ring reaches."""

@@ -14,8 +14,8 @@ from pipeline.apps.edit.removal.background_motion import BackgroundMotion
 from pipeline.apps.edit.removal.scratch import PerFrame
 from pipeline.apps.edit.removal.source_map import SmallFrame, SourceMap
 from pipeline.apps.vision.inpainting import smooth_fill
-from pipeline.apps.vision.masks import Area, grown
 from pipeline.io.images.pixels import resized
+from pipeline.vision.masks import Area, grown
 from pipeline.vision.warping import Flow, Grey, Homography, is_inside, pixel_grid, similarity, transformed, warped
 
 REACH = 40

@@ -10,9 +10,9 @@ from jaxtyping import Float32
 from pipeline.apps.edit.removal.scratch import Crops
 from pipeline.apps.edit.removal.source_map import DIFFERENT, NOWHERE, SourceMap
 from pipeline.apps.vision.inpainting import smooth_fill
-from pipeline.apps.vision.masks import Area, Colours, Weight, distance_to, mixed
 from pipeline.io.images.pixels import Picture, as_levels, resized, strength
 from pipeline.vision.boxes import Box
+from pipeline.vision.masks import Area, Colours, Weight, distance_to, mixed
 from pipeline.vision.warping import pixel_grid, sampled
 
 GROWTH = 1 / 170

@@ -10,8 +10,8 @@ import cv2
 import numpy as np
 from jaxtyping import Float32
 
-from pipeline.apps.vision.masks import Area, Colours, distance_to, grown
 from pipeline.io.images.pixels import Picture, strength
+from pipeline.vision.masks import Area, Colours, distance_to, grown
 from pipeline.vision.warping import Flow, pixel_grid, sampled, stays_inside, warped
 
 NOWHERE = -1

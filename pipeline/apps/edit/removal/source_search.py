@@ -14,9 +14,9 @@ from pipeline.apps.edit.removal.movers import Mover, find_mover, mover_sources
 from pipeline.apps.edit.removal.patches import Window
 from pipeline.apps.edit.removal.scratch import PerFrame
 from pipeline.apps.edit.removal.source_map import SmallFrame, SourceMap, sweep
-from pipeline.apps.vision.masks import Area, grown
 from pipeline.io.images.pixels import fitting_size, resized
 from pipeline.vision.boxes import Box
+from pipeline.vision.masks import Area, grown
 from pipeline.vision.warping import SIDE, Flow, inverse
 
 AROUND_HOLE = 7

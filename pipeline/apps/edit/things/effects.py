@@ -18,7 +18,7 @@ from pipeline.apps.edit.removal.patches import Margins
 from pipeline.apps.edit.things.pixels import blur_margin, blurred_inside, blurred_outside, with_lut
 from pipeline.apps.edit.things.thing import FollowedThing, MarkedThing, union
 from pipeline.apps.edit.things.warnings import title
-from pipeline.apps.vision.masks import Mask, within_distance
+from pipeline.vision.masks import Mask, within_distance
 
 
 @dataclass(frozen=True)

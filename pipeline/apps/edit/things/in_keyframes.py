@@ -16,9 +16,9 @@ from pipeline.apps.edit.keyframes.splitting import fit_lut
 from pipeline.apps.edit.removal.background import Hole
 from pipeline.apps.edit.things.pixels import blurred_inside, blurred_outside, tint, with_lut
 from pipeline.apps.edit.things.thing import FollowedThing, union
-from pipeline.apps.vision.masks import Area, Mask, within_distance
 from pipeline.errors import InputError
 from pipeline.io.images.pixels import LUMA, Picture, as_levels
+from pipeline.vision.masks import Area, Mask, within_distance
 
 REACH = 0.02
 """As a share of the longer side.

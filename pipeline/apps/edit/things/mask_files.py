@@ -7,11 +7,11 @@ from typing import Any
 from pipeline import params
 from pipeline.apps.edit.layers import frames_between
 from pipeline.apps.edit.things.thing import MarkedThing
-from pipeline.apps.vision.masks import Mask
 from pipeline.errors import InputError
 from pipeline.io.annotations.mask_files import read_masks
 from pipeline.io.file_order import likeliest_numbers
 from pipeline.io.recording import Recording
+from pipeline.vision.masks import Mask
 
 SUSPICIOUS = 0.75
 """A mask that covers more of the frame gets a notice. It is below 1 to allow for letterbox bars."""

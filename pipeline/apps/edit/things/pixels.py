@@ -5,9 +5,9 @@ import numpy as np
 
 from pipeline.apps.edit.grade import LUT, NODES
 from pipeline.apps.vision.cut_outs import mean_around, smooth
-from pipeline.apps.vision.masks import Mask, composited
 from pipeline.io.images.pixels import LUMA, Picture, as_levels
 from pipeline.vision.boxes import Box
+from pipeline.vision.masks import Mask, composited
 
 BLUR, BLUR_MARGIN = 1 / 6, 1 / 16
 """As shares of a thing's size, the root of its area: the Gaussian that hides it, and how far that reaches beyond its

@@ -10,12 +10,12 @@ import numpy as np
 
 from pipeline import params
 from pipeline.apps.edit.layers import ALWAYS
-from pipeline.apps.vision.masks import Mask
 from pipeline.apps.vision.shots import Shot
 from pipeline.apps.vision.tracking.mask_track import MaskTrack
 from pipeline.apps.vision.tracking.steady_matte import SteadyMattes
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.progress import track
+from pipeline.vision.masks import Mask
 
 
 @dataclass(frozen=True)

@@ -12,8 +12,8 @@ from pipeline.apps.person.figure import ground
 from pipeline.apps.person.figure.skeleton import Skeleton
 from pipeline.apps.vision import shadows
 from pipeline.apps.vision.inpainting import tiled_fill
-from pipeline.apps.vision.masks import Area, grown
 from pipeline.io.images.pixels import Picture, resized
+from pipeline.vision.masks import Area, grown
 
 Sample = tuple[Picture, Float32[np.ndarray, "h w"]]
 

@@ -13,7 +13,6 @@ from pipeline.apps.person.figure import boxes, identity, screen, skeleton
 from pipeline.apps.person.figure.background import background
 from pipeline.apps.person.figure.identity import Marked, Sighting
 from pipeline.apps.vision.camera import Stabilizer, shown, stabilized
-from pipeline.apps.vision.masks import Area
 from pipeline.clips.sources import Footage
 from pipeline.errors import InputError
 from pipeline.frame_lists import format_frames
@@ -21,6 +20,7 @@ from pipeline.io.images.pixels import Picture, resized
 from pipeline.io.keypoints import POINTS
 from pipeline.prefetch import ahead
 from pipeline.progress import notice, track
+from pipeline.vision.masks import Area
 from pipeline.vision.warping import Homography, transformed
 from pipeline.weights.mediapipe import Square, network
 

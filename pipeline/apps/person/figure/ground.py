@@ -10,8 +10,8 @@ from jaxtyping import Float, UInt8
 from pipeline.apps.person.figure.skeleton import FEET, Skeleton, pixels_of
 from pipeline.apps.vision import shadows
 from pipeline.apps.vision.inpainting import smooth_fill
-from pipeline.apps.vision.masks import Area, Weight, grown
 from pipeline.io.images.pixels import Picture, as_levels
+from pipeline.vision.masks import Area, Weight, grown
 
 Shadow = UInt8[np.ndarray, "_ _"]
 """255 = all light is taken."""

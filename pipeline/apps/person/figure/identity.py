@@ -14,7 +14,6 @@ from jaxtyping import Float, Float32
 
 from pipeline.apps.person.figure import skeleton
 from pipeline.apps.person.figure.skeleton import END, NEEDED, RADIUS, START, Skeleton
-from pipeline.apps.vision.masks import Mask
 from pipeline.clips import tracking
 from pipeline.clips.body_tracking import MIN_SCORE, People
 from pipeline.clips.sources import Footage
@@ -24,6 +23,7 @@ from pipeline.io.images.pixels import Picture
 from pipeline.io.keypoints import MIDDLE_OF_HIPS, NECK
 from pipeline.prefetch import ahead
 from pipeline.progress import track
+from pipeline.vision.masks import Mask
 
 SURVEYED = 30
 """The number of frames in a first look at a video."""

@@ -11,12 +11,12 @@ from jaxtyping import UInt8
 from pipeline.apps.person.figure.background import BoxView
 from pipeline.apps.person.figure.skeleton import END, HEAD, OF_HEAD, START, Skeleton
 from pipeline.apps.vision import shadows
-from pipeline.apps.vision.masks import Area, dilated, eroded, grown
 from pipeline.apps.vision.tracking.coarse_mask import CoarseMask
 from pipeline.apps.vision.tracking.matte import without_specks
 from pipeline.apps.vision.tracking.memory_bank import MemoryBank, load, resized_by_side
 from pipeline.io.images.pixels import Picture
 from pipeline.vision.boxes import Box
+from pipeline.vision.masks import Area, dilated, eroded, grown
 
 SIZE = 576, 768
 """Width and height at which SAM sees the picture of the first mask."""

@@ -11,9 +11,9 @@ import numpy as np
 import scipy  # loads ndimage on first use, which is slow
 from jaxtyping import Complex64, Float32, UInt8
 
-from pipeline.apps.vision.masks import Area
 from pipeline.clips.body_tracking import MIN_SCORE
 from pipeline.io.keypoints import BODY, EARS, EYES, MIDDLE_OF_HIPS, NECK, NOSE
+from pipeline.vision.masks import Area
 from pipeline.vision.warping import sampled
 
 HEAD, TORSO, RIGHT_ARM, LEFT_ARM, RIGHT_LEG, LEFT_LEG = PARTS = range(6)

@@ -26,7 +26,6 @@ from pipeline.apps.person.figure.skeleton import Skeleton
 from pipeline.apps.vision.camera import shown, stabilized
 from pipeline.apps.vision.cut_outs import as_rgba
 from pipeline.apps.vision.inpainting import textured_fill
-from pipeline.apps.vision.masks import Area, Mask, distance_to
 from pipeline.apps.vision.tracking.coarse_mask import CoarseMask
 from pipeline.apps.vision.tracking.matte import matte
 from pipeline.errors import InputError
@@ -34,6 +33,7 @@ from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture, as_levels
 from pipeline.progress import notice, track
 from pipeline.vision.boxes import Box
+from pipeline.vision.masks import Area, Mask, distance_to
 
 TRIALS = 6
 """SAM is asked for the first mask in the frame with the most usual colours of so many periods.

@@ -4,7 +4,7 @@ import numpy as np
 from jaxtyping import Float, Float32
 
 from pipeline.apps.place.detail.guides import blurred
-from pipeline.apps.vision.masks import Area
+from pipeline.vision.masks import Area
 from pipeline.vision.warping import Points, sampled
 
 MOST_POINTS = 3000

@@ -25,9 +25,9 @@ from pipeline.apps.place.detail.guides import (
 from pipeline.apps.place.detail.patches import PatchSearch
 from pipeline.apps.place.detail.pieces import PieceSearch
 from pipeline.apps.place.detail.references import PlaceReferences
-from pipeline.apps.vision.masks import Area, Colours, Weight, grown, mixed
 from pipeline.io.images.pixels import Picture, as_levels, resized
 from pipeline.vision.boxes import Box
+from pipeline.vision.masks import Area, Colours, Weight, grown, mixed
 from pipeline.vision.warping import Flow, is_inside, sampled, stays_inside, warped
 
 MOST_REGIONS, SMALLEST_REGION = 10, 150

@@ -8,7 +8,7 @@ import numpy as np
 
 from pipeline.apps.place.detail.guides import CLASS_LEVELS, CLASSES, SHAPES, Guide, blurred, squared_difference
 from pipeline.apps.place.detail.references import PlaceReferences
-from pipeline.apps.vision.masks import Area, Colours, Weight
+from pipeline.vision.masks import Area, Colours, Weight
 
 KNOWN, UNKNOWN = 0.22, 0.25
 """A place is unknown above the second misfit, and known again below the first. So detail does not come and go.

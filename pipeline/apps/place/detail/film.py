@@ -19,9 +19,9 @@ from pipeline.apps.place.detail.background import BackgroundKeyframe, Compositor
 from pipeline.apps.place.detail.guides import GuideLayout, SmallFrame, blurred, enlarged, ramp, squared_difference
 from pipeline.apps.place.detail.objects import ObjectPainter
 from pipeline.apps.place.detail.references import PlaceReferences
-from pipeline.apps.vision.masks import Colours, Weight, grown, mixed
 from pipeline.io.images.pixels import Picture, as_levels, resized
 from pipeline.progress import notice
+from pipeline.vision.masks import Colours, Weight, grown, mixed
 from pipeline.vision.warping import Flow, inverse, stays_inside, warped
 
 KEYFRAME_EVERY = 6

@@ -14,8 +14,8 @@ import numpy as np
 from jaxtyping import Float32, Integer, UInt8
 
 from pipeline.apps.vision.inpainting import smooth_fill
-from pipeline.apps.vision.masks import Area, Colours, grown
 from pipeline.io.images.pixels import Picture, resized
+from pipeline.vision.masks import Area, Colours, grown
 
 SIDE = 224
 """Frames are compared with at most this many pixels a side.

@@ -10,8 +10,8 @@ from jaxtyping import Float32, UInt8
 from pipeline.apps.place.detail import alignment
 from pipeline.apps.place.detail.guides import GuideLayout, blurred, enlarged
 from pipeline.apps.vision.inpainting import smooth_fill
-from pipeline.apps.vision.masks import Area, grown
 from pipeline.io.images.pixels import Picture, resized
+from pipeline.vision.masks import Area, grown
 from pipeline.vision.warping import Flow, optical_flow
 
 SMOOTHING = 2.0

@@ -14,8 +14,8 @@ from jaxtyping import Float, Float32
 from pipeline.apps.place.detail.guides import GuideLayout, blurred, ramp
 from pipeline.apps.place.detail.pieces import Piece
 from pipeline.apps.place.detail.references import PlaceReferences
-from pipeline.apps.vision.masks import Area, Colours, Weight, dilated, eroded, grown, mixed
 from pipeline.vision.boxes import Box
+from pipeline.vision.masks import Area, Colours, Weight, dilated, eroded, grown, mixed
 from pipeline.vision.warping import sampled
 
 SMALLEST = 12

@@ -12,7 +12,7 @@ from numpy.lib.stride_tricks import sliding_window_view
 
 from pipeline.apps.place.detail.guides import Guide, squared_difference
 from pipeline.apps.place.detail.references import PlaceReferences
-from pipeline.apps.vision.masks import Area, Colours
+from pipeline.vision.masks import Area, Colours
 
 PATCH, STEP = 8, 4
 """The side of a patch, and the distance between two."""

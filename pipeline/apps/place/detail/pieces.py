@@ -13,8 +13,8 @@ from scipy import fft
 from pipeline.apps.place.detail import alignment
 from pipeline.apps.place.detail.guides import OBJECT_LEVELS, OBJECTS, Guide
 from pipeline.apps.place.detail.references import PlaceReferences
-from pipeline.apps.vision.masks import Area
 from pipeline.vision.boxes import Box
+from pipeline.vision.masks import Area
 from pipeline.vision.warping import Points, pixel_grid, sampled
 
 Affine = Float[np.ndarray, "2 3"]

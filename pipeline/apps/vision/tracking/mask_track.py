@@ -15,12 +15,12 @@ import numpy as np
 from jaxtyping import Bool
 
 from pipeline import weights
-from pipeline.apps.vision.masks import Mask
 from pipeline.apps.vision.shots import CHUNK, LOST, Shot, code_of, load_arrays, pixel_hash, save_arrays
 from pipeline.apps.vision.tracking.coarse_mask import CoarseMask, packed, unpacked
 from pipeline.apps.vision.tracking.matte import matte
 from pipeline.fingerprint import key_of
 from pipeline.io.images.pixels import Picture
+from pipeline.vision.masks import Mask
 
 TRACK_VERSION = 1
 """Rises when following gives other results, so that stored tracks are not used any more."""

@@ -13,10 +13,10 @@ import cv2
 import numpy as np
 from jaxtyping import Bool, Float
 
-from pipeline.apps.vision.masks import Mask
 from pipeline.apps.vision.tracking.coarse_mask import CoarseMask
 from pipeline.io.images.pixels import Picture
 from pipeline.vision.boxes import Box
+from pipeline.vision.masks import Mask
 
 SPECK = 0.01
 """A part or a hole is a speck if it has less than this share of the object's area."""

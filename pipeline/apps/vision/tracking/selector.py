@@ -6,13 +6,13 @@ import torch
 from jaxtyping import Bool, Float
 from torch import Tensor
 
-from pipeline.apps.vision.masks import Mask, deepest_point
 from pipeline.apps.vision.sam2.model import Click
 from pipeline.apps.vision.tracking.coarse_mask import CoarseMask
 from pipeline.apps.vision.tracking.matte import matte, without_specks
 from pipeline.apps.vision.tracking.memory_bank import load, resized_by_side
 from pipeline.io.images.pixels import Picture
 from pipeline.vision.boxes import Box
+from pipeline.vision.masks import Mask, deepest_point
 
 SELECTION_PIXELS = 1024 * 576
 """The size at which SAM sees a frame for clicks. With less, it misses a distant face."""

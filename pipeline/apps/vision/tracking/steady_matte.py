@@ -13,10 +13,10 @@ from threading import Lock
 import cv2
 import numpy as np
 
-from pipeline.apps.vision.masks import Mask
 from pipeline.apps.vision.shots import Shot
 from pipeline.io.images.pixels import Picture, as_levels
 from pipeline.vision.boxes import Box
+from pipeline.vision.masks import Mask
 
 NEIGHBOURS = 3
 """So many frames on each side count."""

@@ -17,9 +17,9 @@ from pipeline.apps.edit.layers import ALWAYS
 from pipeline.apps.edit.things.thing import FollowedThing, MarkedThing
 from pipeline.apps.edit.things.warnings import Warnings
 from pipeline.apps.vision.cut_outs import as_rgba
-from pipeline.apps.vision.masks import within_distance
 from pipeline.apps.vision.shots import Shot
 from pipeline.io.annotations.mask_files import read_mask, read_masks
+from pipeline.vision.masks import within_distance
 from tests.pipeline.apps.edit.things.square import EMPTY, FILMED, LENGTH, MASKS
 
 

@@ -7,10 +7,10 @@ import pytest
 from pipeline import visualize
 from pipeline.apps.person.clips import given_mask
 from pipeline.apps.person.figure import background, ground, outline, skeleton
-from pipeline.apps.vision.masks import distance_to
 from pipeline.clips.sources import Footage
 from pipeline.errors import InputError
 from pipeline.io import video
+from pipeline.vision.masks import distance_to
 from tests.pipeline.apps.person.puppet import COLOURS, HEIGHT, drawn, keypoints, pose
 
 FLOOR = cv2.resize(
