@@ -25,7 +25,7 @@ import vid2vid
 from benchmarks.measure import median_seconds, print_table
 from flows import environment
 from pipeline import paths, weights
-from pipeline.engine.disk_space import size_of
+from pipeline.engine.disk_space import folder_bytes
 from pipeline.io.video import stored
 from pipeline.project import edit_params
 from pipeline.project.for_diffusion import FRAMES
@@ -165,7 +165,7 @@ def whole_clips(name: str) -> Any:
 
 
 def megabytes(name: str) -> float:
-    return size_of(paths.stage(name, "clips")) / 1e6
+    return folder_bytes(paths.stage(name, "clips")) / 1e6
 
 
 def row(title: str, ours: float, other: float, unit: str, aim: str) -> list[str]:

@@ -28,7 +28,7 @@ class Artifacts:
         self._preview_name = ""
 
     def show_table(self, *name: str, rows: list[dict[str, object]], description: str) -> None:
-        """Each of `rows` has the same keys, the columns."""
+        """Shows a table. Each of `rows` has the same keys, the columns."""
         self._create("table", name, json.dumps(rows), description)
 
     def show_label_scores(self, dataset: str) -> None:
@@ -52,9 +52,10 @@ class Artifacts:
         """Links to the page in this folder on the reports server, or to the file if there is no such server."""
         page = folder / "index.html"
         server = os.environ.get(environment.REPORTS_URL)
-        link = (
-            f"{server.rstrip('/')}/{page.relative_to(paths.REPORTS).as_posix()}" if server else page.absolute().as_uri()
-        )
+        if server:
+            link = f"{server.rstrip('/')}/{page.relative_to(paths.REPORTS).as_posix()}"
+        else:
+            link = page.absolute().as_uri()
         self._create("markdown", name, f"[{text}]({link})")
 
     def show_preview(self, name: str, training: Path) -> None:
@@ -77,8 +78,5 @@ class Artifacts:
         artifact = ArtifactCreate(type=kind, key=key, data=data, description=description, flow_run_id=self._flow_run)
         # The client's own methods for artifacts start a thread, for which the process would wait at its end if the
         # server has stopped.
-        return UUID(
-            self._client.request(
-                "POST", "/artifacts/", json=artifact.model_dump(mode="json", exclude_unset=True)
-            ).json()["id"]
-        )
+        body = artifact.model_dump(mode="json", exclude_unset=True)
+        return UUID(self._client.request("POST", "/artifacts/", json=body).json()["id"])

@@ -15,7 +15,10 @@ IMPATIENT = {"client.max_retries": 1, "api.request_timeout": 10.0, "client.serve
 
 @contextmanager
 def client(url: str) -> Iterator[SyncPrefectClient]:
-    """The password, the key and the certificates are those of Prefect's settings."""
+    """Yields a client for the server at `url`.
+
+    The password, the key and the certificates are those of Prefect's settings.
+    """
     with temporary_settings({"api.url": url, **IMPATIENT}), get_client(sync_client=True) as connected:
         yield connected
 
@@ -26,11 +29,11 @@ def check(url: str) -> str:
         with client(url) as connected:
             connected.read_flows(limit=1)
     except Exception as error:
-        return problem(url, error)
+        return describe_error(url, error)
     return ""
 
 
-def problem(url: str, error: BaseException) -> str:
+def describe_error(url: str, error: BaseException) -> str:
     """Returns the message for the error of a request."""
     if isinstance(error, httpx.TransportError):
         return f"no Prefect server answers at {url}" + (f" ({one_line(error)})" if "SSL" in str(error) else "")
@@ -46,7 +49,9 @@ def problem(url: str, error: BaseException) -> str:
 
 
 def is_busy(error: BaseException, attempt: int) -> bool:
-    """A server with SQLite answers 503 while another request writes.
+    """Returns whether the server is only busy, so that the request should be repeated at once.
+
+    A server with SQLite answers 503 while another request writes.
 
     So does a proxy whose server is gone, but without Prefect's message. That counts only at the first attempt.
     """
@@ -55,7 +60,7 @@ def is_busy(error: BaseException, attempt: int) -> bool:
     return isinstance(error, httpx.ReadTimeout)
 
 
-def may_pass(error: BaseException) -> bool:
+def is_temporary(error: BaseException) -> bool:
     """Returns whether the same request may succeed later."""
     return isinstance(error, httpx.TransportError) or (
         isinstance(error, httpx.HTTPStatusError) and error.response.is_server_error

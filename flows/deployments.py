@@ -37,7 +37,7 @@ from pipeline.engine.dry_run import StageForecast, table
 from pipeline.engine.plan import job_maker
 from pipeline.engine.runner import StageSummary
 from pipeline.engine.stages import STAGES, Target, has_own_model, is_unused, with_upstream
-from pipeline.errors import InputError
+from pipeline.errors import InputError, with_unit
 from pipeline.fingerprint import reached
 from pipeline.io.manifest import WHOLE, Row
 from pipeline.io.store import Store
@@ -60,7 +60,7 @@ logging.getLogger("prefect.flow_runs").addFilter(  # Prefect logs a failed state
 
 
 @dataclass(frozen=True)
-class Ending:
+class StageEnding:
     """How a stage has ended."""
 
     result: Literal["ran", "unchanged", "failed", "not run"]
@@ -70,7 +70,7 @@ class Ending:
     errors: str = ""
 
     @classmethod
-    def of(cls, summary: StageSummary | None) -> "Ending":
+    def from_summary(cls, summary: StageSummary | None) -> "StageEnding":
         if summary is None:
             return cls("unchanged")
         errors = "\n".join(summary.errors().splitlines()[-MAX_ERROR_LINES:])
@@ -112,18 +112,18 @@ def run_up_to(stages: list[str], dataset: str, path: str | None = None, trial: b
         if trial:
             return _rehearse(stages, dataset)
         prepared = driver.prepare([Target(stage, dataset) for stage in stages])
-        for line in prepared.repetitions():
+        for line in prepared.rerun_messages():
             get_run_logger().info("%s", line)
-        rows = _rows(prepared, _run_all(prepared) if prepared.steps else {})
+        rows = _stage_table(prepared, _run_all(prepared) if prepared.steps else {})
     except InputError as error:
         return Failed(message=str(error))
-    _show(rows, prepared.targets[0])
+    _show_artifacts(rows, prepared.targets[0])
     if failed := [f"{row['stage']}: {row['why']}" for row in rows.values() if row["result"] == "failed"]:
         return Failed(message="\n".join(failed))
     if prepared.steps:
-        prepared.succeeded()
+        prepared.remember_success()
     results = Counter(row["result"] for row in rows.values())
-    ran = f"{results['ran']} stage{'s' * (results['ran'] != 1)} ran"
+    ran = f"{with_unit(results['ran'], 'stage')} ran"
     unchanged = f"{results['unchanged']} {'was' if results['unchanged'] == 1 else 'were'} up to date"
     return Completed(message=f"{ran}, {unchanged}")
 
@@ -141,7 +141,7 @@ def _rehearse(stages: list[str], dataset: str) -> State[Any]:
     return Failed(message="\n".join(findings.failures)) if findings.failures else Completed(message=findings.summary())
 
 
-def _show(rows: dict[Target, Row], last: Target) -> None:
+def _show_artifacts(rows: dict[Target, Row], last: Target) -> None:
     """Shows the table of stages, and the pages and scores that they have made."""
     artifacts = Artifacts(get_client(sync_client=True), UUID(flow_run.id))
     artifacts.show_table(*last, "stages", rows=list(rows.values()), description=f"Stages up to {last}")
@@ -164,19 +164,23 @@ def _end_at_once(*_: object) -> None:
     os._exit(0)
 
 
-def _run_all(prepared: driver.PipelineRun) -> dict[Target, Ending]:
+def _run_all(prepared: driver.PreparedRun) -> dict[Target, StageEnding]:
     """Runs each stage as a task, after the stages that it reads."""
     signal.signal(signal.SIGTERM, _end_at_once)
     futures: dict[_StageTask, PrefectFuture[Any]] = {}
     with _printing_to_log() as output, prepared.running(output):
-        for one in _tasks(prepared):
-            earlier = [futures[other] for other in one.waits_for]
-            futures[one] = run_stages.submit(
-                one.name, quote((prepared, one.steps)), return_state=False, wait_for=earlier
+        for stage_task in _tasks(prepared):
+            earlier = [futures[other] for other in stage_task.waits_for]
+            futures[stage_task] = run_stages.submit(
+                stage_task.name, quote((prepared, stage_task.steps)), return_state=False, wait_for=earlier
             )
         for future in futures.values():
             future.wait()
-    return {step.target: _ending(step.target, future.state) for one, future in futures.items() for step in one.steps}
+    return {
+        step.target: _ending(step.target, future.state)
+        for stage_task, future in futures.items()
+        for step in stage_task.steps
+    }
 
 
 @dataclass(eq=False)
@@ -185,11 +189,11 @@ class _StageTask:
     steps: list[StageForecast]
     waits_for: list["_StageTask"]
 
-    def all_before(self) -> set["_StageTask"]:
-        return reached(self.waits_for, lambda one: one.waits_for)
+    def ancestors(self) -> set["_StageTask"]:
+        return reached(self.waits_for, lambda earlier: earlier.waits_for)
 
 
-def _tasks(prepared: driver.PipelineRun) -> list[_StageTask]:
+def _tasks(prepared: driver.PreparedRun) -> list[_StageTask]:
     """Returns a task for each stage with work to do, in an order in which they can run.
 
     The stages that are up to date share the first task. One that is not used joins the task that it waits for.
@@ -198,7 +202,7 @@ def _tasks(prepared: driver.PipelineRun) -> list[_StageTask]:
     up_to_date, task_of = _StageTask("check the stages that are up to date", [], []), dict[Target, _StageTask]()
     for step in prepared.steps:
         read = list(dict.fromkeys(task_of[target] for target in step.target.reads(prepared.all_params)))
-        last = [one for one in read if not any(one in other.all_before() for other in read)]
+        last = [earlier for earlier in read if not any(earlier in other.ancestors() for other in read)]
         if outdated.isdisjoint(with_upstream([step.target], prepared.all_params)):
             task_of[step.target] = up_to_date
         elif not step.is_used and len(last) == 1:
@@ -229,11 +233,11 @@ def _printing_to_log() -> Iterator[Connection]:
         thread.join(LAST_LINES_SECONDS)
 
 
-def _ending(target: Target, state: State[Any]) -> Ending:
+def _ending(target: Target, state: State[Any]) -> StageEnding:
     endings = state.result(raise_on_failure=False) if state.is_final() else {}
     if not isinstance(endings, dict):  # an exception
-        return Ending("failed", errors=state.message or "")
-    return endings.get(target, Ending("not run"))
+        return StageEnding("failed", errors=state.message or "")
+    return endings.get(target, StageEnding("not run"))
 
 
 @task(
@@ -244,18 +248,18 @@ def _ending(target: Target, state: State[Any]) -> Ending:
     cache_policy=NO_CACHE,
     persist_result=False,
 )
-def run_stages(name: str, work: Any) -> State[dict[Target, Ending]]:
-    """`work`: a run, and some of its steps. They run in their order, until one fails."""
+def run_stages(name: str, work: Any) -> State[dict[Target, StageEnding]]:
+    """Runs some stages in their order, until one fails. `work`: the prepared run, and their forecasts."""
     prepared, steps = work
-    endings: dict[Target, Ending] = {}
+    endings: dict[Target, StageEnding] = {}
     for step in steps:
         state = "Failed"
         try:
             with GPUS if step.missing and _uses_gpus(*step.target) else nullcontext():
                 summary = prepared.run_stage(step, environment.api_urls()[0], UUID(flow_run.id))
-            endings[step.target] = Ending.of(summary)
+            endings[step.target] = StageEnding.from_summary(summary)
         except InputError as error:
-            endings[step.target] = Ending("failed", errors=str(error))
+            endings[step.target] = StageEnding("failed", errors=str(error))
             state = BUSY if isinstance(error, FilesInUse) else state
         if endings[step.target].result == "failed":
             return Failed(name=state, message=endings[step.target].errors, data=endings)
@@ -272,14 +276,19 @@ def _uses_gpus(stage: str, dataset: str) -> bool:
     return False
 
 
-def _rows(prepared: driver.PipelineRun, ended: dict[Target, Ending]) -> dict[Target, Row]:
+def _stage_table(prepared: driver.PreparedRun, ended: dict[Target, StageEnding]) -> dict[Target, Row]:
     """Returns the table in the UI, with a row for each stage that is used or has failed."""
     causes = {step.target: table.why(step) for step in prepared.steps}
     rows = {}
     for stage in with_upstream(prepared.targets, prepared.all_params):
-        one = ended.get(stage, Ending("unchanged"))
-        if one.result == "failed":
-            rows[stage] = {"stage": str(stage), "result": "failed", "clips": one.counts, "why": one.errors}
+        ending = ended.get(stage, StageEnding("unchanged"))
+        if ending.result == "failed":
+            rows[stage] = {"stage": str(stage), "result": "failed", "clips": ending.counts, "why": ending.errors}
         elif not is_unused(*stage, prepared.all_params):
-            rows[stage] = {"stage": str(stage), "result": one.result, "clips": one.counts, "why": causes.get(stage, "")}
+            rows[stage] = {
+                "stage": str(stage),
+                "result": ending.result,
+                "clips": ending.counts,
+                "why": causes.get(stage, ""),
+            }
     return rows

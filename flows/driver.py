@@ -51,16 +51,18 @@ def require_added(dataset: str, path: Path | None, option: str) -> None:
 
 
 @dataclass(frozen=True)
-class PipelineRun:
+class PreparedRun:
+    """A run that `prepare` has planned."""
+
     targets: list[Target]
     all_params: Params
     last_run: LastRun
     steps: list[StageForecast] = field(default_factory=list)
     """In an order in which they can run. Empty if nothing has changed since the same run."""
 
-    def repetitions(self) -> list[str]:
+    def rerun_messages(self) -> list[str]:
         """Returns a sentence with the cause for each stage that is computed again."""
-        return [line for step in self.steps if (line := table.repetition(step))]
+        return [line for step in self.steps if (line := table.rerun_message(step))]
 
     @cached_property
     def _recorder(self) -> "Recorder":
@@ -70,7 +72,9 @@ class PipelineRun:
 
     @contextmanager
     def running(self, output: Connection | None = None) -> Iterator[None]:
-        """Within the block, `run_stage` can be called. `output` gets what the workers print.
+        """Starts the workers and DVC for the block.
+
+        Within the block, `run_stage` can be called. `output` gets what the workers print.
 
         Raises InputError first if a stage that has work to do would stop.
         """
@@ -78,8 +82,9 @@ class PipelineRun:
             with _preflight_in_worker(self.steps, self.all_params):
                 recorder = self._recorder
             try:
-                for dataset in sorted({step.target.dataset for step in self.steps} if is_in_project(SCAN) else ()):
-                    recorder.record(Target(SCAN, dataset))
+                if is_in_project(SCAN):
+                    for dataset in sorted({step.target.dataset for step in self.steps}):
+                        recorder.record(Target(SCAN, dataset))
                 yield
             finally:
                 recorder.write()
@@ -105,7 +110,7 @@ class PipelineRun:
         self._recorder.write()
         return summary
 
-    def succeeded(self) -> None:
+    def remember_success(self) -> None:
         """Lets the same run end at once next time, unless somebody has deleted outputs meanwhile."""
         if all(stage_outputs.is_whole(STAGES[step.target.stage], step.target.dataset) for step in self.steps):
             self.last_run.remember()
@@ -115,18 +120,19 @@ class _StageFailed(Exception):
     """Keeps a stage from being recorded."""
 
 
-def prepare(targets: list[Target]) -> PipelineRun:
+def prepare(targets: list[Target]) -> PreparedRun:
     """Scans the raw files, and finds what is out of date."""
     all_params = load(paths.PARAMS)
     stages = with_upstream(targets, all_params)
     preflight.require_in_project([stage.stage for stage in stages])
     datasets = sorted({stage.dataset for stage in stages})
-    if any(STAGES[one.stage].dvc_file != paths.DVC_YAML for one in targets) and not paths.TABLES_DVC_YAML.exists():
+    needs_tables = any(STAGES[target.stage].dvc_file != paths.DVC_YAML for target in targets)
+    if needs_tables and not paths.TABLES_DVC_YAML.exists():
         stage_files.write(paths.TABLES_DVC_YAML)
     files = {dataset: store_admin.list_raw_files(dataset) for dataset in datasets}
     last_run = LastRun("+".join(map(str, targets)), datasets)
     if last_run.is_current():
-        return PipelineRun(targets, all_params, last_run)
+        return PreparedRun(targets, all_params, last_run)
 
     for dataset in datasets:
         stage_outputs.adopt_outputs(dataset)
@@ -138,7 +144,7 @@ def prepare(targets: list[Target]) -> PipelineRun:
     for step in steps:
         if step.record:  # results from `dvc pull` have none yet
             step.record.save(STAGES[step.target.stage], step.target.dataset, Store(paths.store()))
-    return PipelineRun(targets, all_params, last_run, steps)
+    return PreparedRun(targets, all_params, last_run, steps)
 
 
 @contextmanager
@@ -148,9 +154,9 @@ def _preflight_in_worker(steps: list[StageForecast], all_params: Params) -> Iter
     That imports back-ends, which the worker needs anyway, and the driver does not.
     """
     with_work = [step.target for step in steps if step.missing]
-    stages = {dataset: {one.stage for one in with_work if one.dataset == dataset} for _, dataset in with_work}
+    stages = {dataset: {target.stage for target in with_work if target.dataset == dataset} for _, dataset in with_work}
     has_own_code = any(section.own_file for name in stages for section in backends.chosen(all_params.entry(name)))
-    with pool.borrowed_worker(pool.gpu_of(0, all_params.machine), (), is_reusable=not has_own_code) as worker:
+    with pool.borrowed_worker(pool.visible_gpu(0, all_params.machine), (), is_reusable=not has_own_code) as worker:
         sys.stdout.flush()  # before the worker prints
         checks = [worker.submit(preflight.check_stages, stages[name], name, all_params) for name in stages]
         yield

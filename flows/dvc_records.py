@@ -28,7 +28,7 @@ class FilesInUse(InUse):
 
 
 class Recorder:
-    """Several threads may use it. Its errors are InputErrors."""
+    """Adds finished stages to dvc.lock. Several threads may use it. Its errors are InputErrors."""
 
     def __init__(self) -> None:
         logging.getLogger("dvc").setLevel(logging.CRITICAL)  # it logs advice, and errors that it also raises

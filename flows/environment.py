@@ -41,14 +41,15 @@ QUIET = {
 """Settings of Prefect and DVC, without telemetry, prompts and temporary servers."""
 
 
-def keep_quiet() -> None:
+def disable_telemetry() -> None:
     """Applies QUIET to this process. Prefect reads its settings when it is imported."""
     os.environ.update({**QUIET, **os.environ})
 
 
 def variables(**more: str) -> dict[str, str]:
-    """Variables for a subprocess: the current ones, with this Python first on PATH, without those of the current flow
-    run.
+    """Returns the variables for a subprocess.
+
+    These are the current ones, with this Python first on PATH, and without those of the current flow run.
     """
     # these describe the flow run
     inherited = {name: value for name, value in os.environ.items() if not name.startswith("PREFECT__")}
@@ -60,8 +61,7 @@ def variables(**more: str) -> dict[str, str]:
 
 
 def api_urls() -> list[str]:
-    """Returns the addresses in Prefect's settings, in its order: environment, .env, prefect.toml, pyproject.toml,
-    active profile.
+    """Returns the addresses in Prefect's settings: environment, .env, prefect.toml, pyproject.toml, active profile.
 
     Prefect uses the first. It is not asked itself, because importing it would add seconds to every stage.
     """
@@ -75,8 +75,8 @@ def api_urls() -> list[str]:
         notice(f"warning: {problem}")
         profiles = {}
     profile = profiles.get("profiles", {}).get(os.environ.get("PREFECT_PROFILE") or profiles.get("active"), {})
-    found = [variables.get(API_URL), *(file.get("api", {}).get("url") for file in files), profile.get(API_URL)]
-    return [str(url) for url in (*found, DEFAULT_API_URL) if url is not None]
+    urls = [variables.get(API_URL), *(file.get("api", {}).get("url") for file in files), profile.get(API_URL)]
+    return [str(url) for url in (*urls, DEFAULT_API_URL) if url is not None]
 
 
 def _toml(path: Path) -> dict[str, Any]:
@@ -95,7 +95,7 @@ def url_for_display() -> str:
 
 
 def server_answers(api_url: str) -> bool:
-    """Whether a Prefect server runs at this address."""
+    """Returns whether a Prefect server runs at this address."""
     try:
         with urllib.request.urlopen(f"{api_url.rstrip('/')}/health", timeout=3) as response:
             return bool(response.read(10) == b"true")  # another program may use the port

@@ -29,13 +29,16 @@ DOWNLOADS = 8
 
 @outputs.cleaning_up()
 def run(repository: str, dataset: str, rev: str, out: Path | None, remote: str | None, subfolder: str = "") -> None:
-    """Replaces a version that was fetched before, but no other folder."""
+    """Fetches the data set to `out`.
+
+    Replaces a version that was fetched before, but no other folder.
+    """
     check_name(dataset, dataset)
     out = out or paths.DATA / dataset
     _require_replaceable(out)
     logging.getLogger("dvc").setLevel(logging.CRITICAL)
     shown = re.sub(r"(?<=://)[^/@]*@", "", repository)  # without a password
-    with _explained(f"{shown} cannot be opened at {rev}: check its address, and that this revision is pushed"):
+    with _as_input_errors(f"{shown} cannot be opened at {rev}: check its address, and that this revision is pushed"):
         projects = _projects(repository, rev, remote, subfolder)
         finished = {folder: _datasets(project) for folder, project in projects.items()}
     having = [folder for folder in finished if dataset in finished[folder]]
@@ -49,7 +52,7 @@ def run(repository: str, dataset: str, rev: str, out: Path | None, remote: str |
     commit = project.get_rev()
     with outputs.replacing(out) as new:
         advice = "run `dvc push` there, or give the address of its remote with --remote"
-        with _explained(f"{shown}: the files of {dataset} cannot be fetched: {advice}"):
+        with _as_input_errors(f"{shown}: the files of {dataset} cannot be fetched: {advice}"):
             _download(DVCFileSystem(repo=project), dataset, new)
         counts = [f"{len(Finished(new).clips(split))} {split}" for split in SPLITS]
         origin = {"repository": shown, "subfolder": having[0], "dataset": dataset, "rev": rev, "commit": commit}
@@ -65,24 +68,24 @@ def run(repository: str, dataset: str, rev: str, out: Path | None, remote: str |
 
 def _projects(repository: str, rev: str, remote: str | None, subfolder: str) -> dict[str, Any]:
     """Returns the DVC projects of a git repository by their folders; only one if it is named."""
-    top = DVCFileSystem(repository, rev=rev, **_remote(remote)).repo
+    top = DVCFileSystem(repository, rev=rev, **_remote_arguments(remote)).repo
     local = Path(repository, subfolder).resolve()
     if (local / Repo.DVC_DIR).is_dir() and local.is_relative_to(top.scm.root_dir):
         subfolder = local.relative_to(top.scm.root_dir).as_posix()
-    found = [folder[1:] or "." for folder, children, _ in top.fs.walk("/") if Repo.DVC_DIR in children]
-    chosen = [folder for folder in found if not subfolder or Path(folder) == Path(subfolder)]
-    if found and not chosen:
+    folders = [folder[1:] or "." for folder, children, _ in top.fs.walk("/") if Repo.DVC_DIR in children]
+    chosen = [folder for folder in folders if not subfolder or Path(folder) == Path(subfolder)]
+    if folders and not chosen:
         raise InputError(
-            f"there is no project in {subfolder} at {rev}: with --subfolder, name one of {', '.join(found)}"
+            f"there is no project in {subfolder} at {rev}: with --subfolder, name one of {', '.join(folders)}"
         )
-    return {folder: top if folder == "." else _in_subfolder(top, folder, remote) for folder in chosen}
+    return {folder: top if folder == "." else _open_subfolder(top, folder, remote) for folder in chosen}
 
 
-def _in_subfolder(top: Any, folder: str, remote: str | None) -> Any:
+def _open_subfolder(top: Any, folder: str, remote: str | None) -> Any:
     on_disk = Path(top.scm.root_dir, folder, Repo.DVC_DIR)
     # Read the config from the disk, so that a remote with a relative path is found.
     config = {"remote": Config(str(on_disk))["remote"]} if on_disk.is_dir() else None
-    return Repo(f"/{folder}", fs=top.fs, scm=top.scm, **{"config": config} | _remote(remote))
+    return Repo(f"/{folder}", fs=top.fs, scm=top.scm, **{"config": config} | _remote_arguments(remote))
 
 
 def _datasets(project: Any) -> set[str]:
@@ -92,8 +95,8 @@ def _datasets(project: Any) -> set[str]:
     return {name for name in names if all(paths.stage(name, stage) in made for stage in REQUIRED)}
 
 
-def _remote(remote: str | None) -> dict[str, Any]:
-    """Takes the name of a remote, its address, or its folder. A remote may have moved since a version was tagged."""
+def _remote_arguments(remote: str | None) -> dict[str, Any]:
+    """Returns DVC's arguments for the name, address or folder of a remote, which may have moved since a tag."""
     if not remote or "/" not in remote:
         return {"remote": remote}
     url = remote if "://" in remote else str(Path(remote).expanduser().resolve())
@@ -103,9 +106,8 @@ def _remote(remote: str | None) -> dict[str, Any]:
 def _require_replaceable(out: Path) -> None:
     if out.exists() and not (out / ORIGIN).is_file():
         raise InputError(f"{out} exists already, and get-dataset did not create it: choose a new folder with --out")
-    if own := sorted(
-        entry for entry in out.glob("*") if entry.name not in (*STAGES, ORIGIN, ".gitignore", ".DS_Store")
-    ):
+    replaceable = (*STAGES, ORIGIN, ".gitignore", ".DS_Store")
+    if own := sorted(entry for entry in out.glob("*") if entry.name not in replaceable):
         raise InputError(f"{own[0]} would be lost: move it away, or choose a new folder with --out")
 
 
@@ -121,7 +123,7 @@ def _download(project: Any, dataset: str, out: Path) -> None:
         path = out / Path(file).relative_to(top)
         path.parent.mkdir(parents=True, exist_ok=True)
         project.get_file(file, str(path))
-        _make_own(path)
+        _replace_link(path)
         with path.open("rb") as fetched:
             md5 = hashlib.file_digest(fetched, lambda: hashlib.md5(usedforsecurity=False)).hexdigest()
         if md5 != (pushed := project.info(file)["dvc_info"]["md5"]):
@@ -135,15 +137,15 @@ def _download(project: Any, dataset: str, out: Path) -> None:
             pass
 
 
-def _make_own(path: Path) -> None:
-    """From a local cache, DVC makes a link. Replaces it by a copy."""
+def _replace_link(path: Path) -> None:
+    """Replaces a link by a copy. DVC makes links if it fetches from a local cache."""
     if path.is_symlink() or path.stat().st_nlink > 1:
         copy = shutil.copyfile(path, path.with_name(f"{path.name}.copy"))
         copy.replace(path)
 
 
 @contextmanager
-def _explained(problem: str) -> Iterator[None]:
+def _as_input_errors(problem: str) -> Iterator[None]:
     """Converts errors of DVC, git and remotes to an InputError that names their root cause."""
     try:
         yield

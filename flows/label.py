@@ -13,14 +13,11 @@ from pipeline.project.recipes import expected_time
 
 
 def run(dataset: str, port: int | None, browser: bool) -> int:
-    """Finds the labels first, if that has not been done. Returns the exit status."""
+    """Opens the page, after finding the labels if that has not been done. Returns the exit status."""
     all_params = load(paths.PARAMS)
     _require_found_labels(dataset, all_params)
-    clips, model, own = (
-        paths.stage(dataset, "clips"),
-        paths.stage(dataset, "segmentation_model"),
-        paths.own_labels(dataset),
-    )
+    clips, model = paths.stage(dataset, "clips"), paths.stage(dataset, "segmentation_model")
+    own = paths.own_labels(dataset)
     if not paths.manifest(model).is_file() and (status := run_stages(dataset, "segmentation_model")):
         return status
 
@@ -37,7 +34,7 @@ def run(dataset: str, port: int | None, browser: bool) -> int:
     entry, frames = all_params.entry(dataset), None
     if isinstance(entry.source, params.Videos | params.Frames) and Path(entry.source.path).expanduser().exists():
         frames = footage.FootageFrames(entry.source, entry.clips)
-    page = server.application(dataset, shown, _after(dataset, all_params), save, frames)
+    page = server.application(dataset, shown, _describe_next_run(dataset, all_params), save, frames)
     local_page.serve(page, listener, f"shows the labels of {dataset}", browser)
     return 0
 
@@ -67,7 +64,7 @@ def _require_found_labels(dataset: str, all_params: Params) -> None:
         raise InputError("the stages of this project are those of an older release: run `vid2vid update` first")
 
 
-def _after(dataset: str, all_params: Params) -> str:
+def _describe_next_run(dataset: str, all_params: Params) -> str:
     """Says what `vid2vid run` does after saving."""
     frames = sum(row["num_frames"] for row in manifest.clips(paths.stage(dataset, "clips")))
     again = " again" if paths.manifest(paths.stage(dataset, "train")).is_file() else ""

@@ -21,32 +21,34 @@ LOCK_FILES = [file.with_suffix(".lock") for file in STAGE_FILES]
 
 class LastRun:
     def __init__(self, name: str, datasets: list[str]) -> None:
-        """Looks at settings, code and weights now, because somebody may edit them during the run."""
+        """Reads the state of settings, code and weights now, because somebody may edit them during the run."""
         self._file = paths.store() / "scans" / f"{name}.run"
         self._datasets = datasets
         files = [paths.PARAMS, *STAGE_FILES, *map(paths.files_table, datasets), fingerprint.RELEASED]
         self._settings = [
             *(fingerprint.file_sha256(file) for file in files if file.is_file()),
             fingerprint.edited(fingerprint.all_modules()),
-            _state(str(file) for dataset in datasets for file in _named_files(load(paths.PARAMS).entry(dataset))),
+            _hash_of_states(
+                str(file) for dataset in datasets for file in _named_files(load(paths.PARAMS).entry(dataset))
+            ),
         ]
 
     def is_current(self) -> bool:
         with suppress(OSError, ValueError):
             settings, watched, state = json.loads(self._file.read_text())
-            return bool(settings == self._settings and state == _state(watched))
+            return bool(settings == self._settings and state == _hash_of_states(watched))
         return False
 
     def remember(self) -> None:
-        """Watches all dependencies and outputs that DVC has recorded, except those of other data sets."""
+        """Saves the state of all dependencies and outputs in dvc.lock, except those of other data sets."""
         watched = set(map(str, LOCK_FILES))
         for lock in filter(Path.is_file, LOCK_FILES):
             for name, stage in yaml_file.read(lock).get("stages", {}).items():
                 if name.partition("@")[2] in ("", *self._datasets):
-                    watched.update(one["path"] for one in (*stage.get("deps", []), *stage.get("outs", [])))
+                    watched.update(file["path"] for file in (*stage.get("deps", []), *stage.get("outs", [])))
         watched -= {str(paths.files_table(name)) for name in self._datasets}  # each scan writes them again
         with suppress(OSError), outputs.replacing(self._file) as new:
-            new.write_text(json.dumps([self._settings, sorted(watched), _state(sorted(watched))]))
+            new.write_text(json.dumps([self._settings, sorted(watched), _hash_of_states(sorted(watched))]))
 
 
 def _named_files(entry: params.Entry) -> Iterator[Path]:
@@ -54,18 +56,18 @@ def _named_files(entry: params.Entry) -> Iterator[Path]:
     return (file for section in params.Entry.model_fields for _, file in named_files(entry, section))
 
 
-def _state(watched: Iterable[str]) -> str:
-    return fingerprint.key_of({path: sorted(_versions(Path(path))) for path in watched if Path(path).exists()})
+def _hash_of_states(watched: Iterable[str]) -> str:
+    return fingerprint.key_of({path: sorted(_file_states(Path(path))) for path in watched if Path(path).exists()})
 
 
-def _versions(entry: Path | os.DirEntry[str]) -> Iterator[tuple[str, int, int, int]]:
-    """No program can set back the time of a file's last change.
+def _file_states(entry: Path | os.DirEntry[str]) -> Iterator[tuple[str, int, int, int]]:
+    """Yields the path, inode, size and time of last change of each file.
 
-    It also changes if the store or DVC's cache loses its hard link.
+    No program can set back that time. It also changes if the store or DVC's cache loses its hard link.
     """
     if not entry.is_dir():
         state = entry.stat()
         yield os.fspath(entry), state.st_ino, state.st_size, state.st_ctime_ns
     elif entry.name != "__pycache__":
         for child in list(os.scandir(entry)):
-            yield from _versions(child)
+            yield from _file_states(child)

@@ -59,12 +59,12 @@ def _show_dry_run(target: Target) -> int:
     return 0
 
 
-def _run_stages(prepared: driver.PipelineRun) -> list[StageSummary]:
+def _run_stages(prepared: driver.PreparedRun) -> list[StageSummary]:
     """Runs one stage after the other, until one fails. Returns the summaries of those that were not up to date.
 
     After Ctrl-C or SIGTERM, a training first saves its state.
     """
-    for line in prepared.repetitions():
+    for line in prepared.rerun_messages():
         print(line)
     server, summaries = _usable_server(), []
     try:
@@ -77,7 +77,7 @@ def _run_stages(prepared: driver.PipelineRun) -> list[StageSummary]:
     except (KeyboardInterrupt, SystemExit):
         print("Interrupted; finished work is kept. To continue, run the same command again.", file=progress.STDERR)
         raise
-    prepared.succeeded()
+    prepared.remember_success()
     return summaries
 
 
@@ -97,7 +97,7 @@ def _show_result(target: Target) -> None:
 def _usable_server() -> str:
     """Returns the address of the Prefect server that shows the stages, or an empty string."""
     if url := environment.url_for_display():
-        environment.keep_quiet()
+        environment.disable_telemetry()
         from flows import connection  # imports Prefect
 
         if problem := connection.check(url):

@@ -56,7 +56,7 @@ CRASH_DETECTION = AutomationCore(
 
 
 @dataclass(frozen=True)
-class Names:
+class DeploymentNaming:
     """How the deployments of this project are told from others."""
 
     prefix: str = ""
@@ -64,7 +64,7 @@ class Names:
     """Whether the server may have deployments of other projects."""
 
 
-async def serve(names: Names, command: str) -> None:
+async def serve(names: DeploymentNaming, command: str) -> None:
     """Creates the deployments and runs them until Ctrl-C or SIGTERM.
 
     `command` is how the user calls Prefect for this server.
@@ -91,12 +91,11 @@ async def serve(names: Names, command: str) -> None:
         raise
 
 
-async def deploy_new(runner: Runner, deployed: list[str], names: Names) -> None:
+async def deploy_new(runner: Runner, deployed: list[str], names: DeploymentNaming) -> None:
     """Creates deployments for the data sets that are not in `deployed` yet, and adds them there."""
     all_params = load(paths.PARAMS)
-    new = [
-        dataset for dataset in dict.fromkeys([*all_params.datasets(), *all_params.catalog()]) if dataset not in deployed
-    ]
+    datasets = dict.fromkeys([*all_params.datasets(), *all_params.catalog()])
+    new = [dataset for dataset in datasets if dataset not in deployed]
     if new and names.is_shared:
         await _require_own([names.prefix + dataset for dataset in new])
     for dataset in new:
@@ -112,10 +111,10 @@ async def _require_own(names: list[str]) -> None:
     """
     flows = FlowFilter(name=FlowFilterName(any_=[flow.name for flow in FLOWS]))
     async with get_client() as client:
-        found = await client.read_deployments(
+        deployments = await client.read_deployments(
             flow_filter=flows, deployment_filter=DeploymentFilter(name=DeploymentFilterName(any_=names))
         )
-    for deployment in found:
+    for deployment in deployments:
         if _owner() not in (deployment.description or ""):
             raise InputError(
                 f"another project has deployments named {deployment.name} on this server: "
@@ -127,7 +126,7 @@ def _owner() -> str:
     return f"Runs in `{Path.cwd()}` on `{socket.gethostname()}`."
 
 
-async def watch_params(runner: Runner, deployed: list[str], names: Names) -> None:
+async def watch_params(runner: Runner, deployed: list[str], names: DeploymentNaming) -> None:
     """Creates deployments for data sets that are added to params.yaml. Prints a problem only once while it lasts."""
     last_problem = ""
     while True:
@@ -143,7 +142,10 @@ async def watch_params(runner: Runner, deployed: list[str], names: Names) -> Non
 
 
 def _deployment(flow: Flow[..., Any], dataset: str, name: str) -> RunnerDeployment:
-    """`freeze` fixes the parameter `dataset`: the form in the UI shows it, and the server refuses any other value."""
+    """Returns the deployment of a flow for one data set.
+
+    `freeze` fixes the parameter `dataset`: the form in the UI shows it, and the server refuses any other value.
+    """
     tags, parameters = [environment.TAG, f"dataset:{dataset}"], {"dataset": freeze(dataset)}
     description = f"{flow.description}\n\n{_owner()}"
     created = flow.to_deployment(name, parameters=parameters, tags=tags, description=description, concurrency_limit=1)

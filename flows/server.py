@@ -36,9 +36,7 @@ MAX_START_SECONDS = 300.0
 
 
 def serve(port: int, host: str, existing: bool = False, prefix: str = "") -> None:
-    """Runs Prefect on `port`, unless an `existing` server is used, and the web server for the reports on
-    the next port.
-    """
+    """Runs Prefect on `port`, unless an `existing` server is used, and serves the reports on the next port."""
     if not re.fullmatch(r"[\w.-]*", prefix):
         raise InputError(f"--prefix {prefix}: use only letters, digits, dots, dashes and underscores")
     load(paths.PARAMS)  # before the server takes a minute to start
@@ -66,7 +64,7 @@ def serve(port: int, host: str, existing: bool = False, prefix: str = "") -> Non
             daemon=True,
         ).start()
         command = "prefect" if is_in_files else f"{environment.API_URL}={url} prefect"
-        asyncio.run(run_deployments.serve(run_deployments.Names(prefix, is_shared=existing), command))
+        asyncio.run(run_deployments.serve(run_deployments.DeploymentNaming(prefix, is_shared=existing), command))
 
 
 def _require_free(port: int) -> None:
@@ -103,8 +101,9 @@ def _prefect_server(port: int, host: str) -> Iterator[None]:
 
 
 def _reports() -> Starlette:
-    """Serves reports/. Starlette supports range requests, which browsers need to seek in videos;
-    http.server does not.
+    """Returns an application that serves reports/.
+
+    Starlette supports range requests, which browsers need to seek in videos; http.server does not.
     """
     # There may be no reports yet, and their files may be links into DVC's cache.
     files = StaticFiles(directory=paths.REPORTS, html=True, check_dir=False, follow_symlink=True)

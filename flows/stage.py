@@ -72,11 +72,11 @@ def run_and_report(
     with launch.fast_imports():
         from pipeline.engine import runner
     if server:
-        environment.keep_quiet()
+        environment.disable_telemetry()
         with launch.fast_imports():
             from flows import stage_flow
 
-        with stage_flow.displayed(target, server, flow_run) as display:
+        with stage_flow.open_display(target, server, flow_run) as display:
             if abandoned:
                 launch.terminate_when(lambda: abandoned() or display.is_cancelled())
             summary = display.summary = runner.run(*target, display, is_checked=is_checked)

@@ -47,11 +47,11 @@ LAST_UPDATES_SECONDS = 60.0
 
 
 OPEN_DISPLAYS: "set[PrefectDisplay]" = set()
-"""Those of the stages that run now."""
+"""The displays of the stages that run now."""
 
 
 @contextmanager
-def displayed(target: Target, url: str, parent: UUID | None) -> Iterator["PrefectDisplay"]:
+def open_display(target: Target, url: str, parent: UUID | None) -> Iterator["PrefectDisplay"]:
     """Shows the block as a flow run on this server. The block sets `summary`. `parent`: the run of a deployment."""
     display = PrefectDisplay(*target, url, parent)
     OPEN_DISPLAYS.add(display)
@@ -80,7 +80,10 @@ class JobGroup:
 
 
 class PrefectDisplay(Observer):
-    """Public methods queue updates. All others run in the thread, which repeats an update that has failed."""
+    """Sends the progress of one stage to a Prefect server.
+
+    Public methods queue updates. All others run in the thread, which repeats an update that has failed.
+    """
 
     _client: SyncPrefectClient
     _id: UUID
@@ -91,7 +94,7 @@ class PrefectDisplay(Observer):
         self._name = f"{stage}@{dataset}"
         self._parent = parent
         self.summary: StageSummary | None = None
-        self._batch_of: dict[str, JobGroup] = {}
+        self._group_of: dict[str, JobGroup] = {}
         self._training: Job | None = None
         self._next_poll = self._next_heartbeat = 0.0
         self._updates: deque[Callable[[], None]] = deque([self._create, partial(self._set_state, Running())])
@@ -101,22 +104,20 @@ class PrefectDisplay(Observer):
         self._thread.start()
 
     def planned(self, jobs: list[Job]) -> None:
-        if (
-            jobs[0].key_parts and jobs[0].name in self._batch_of
-        ):  # the job starts again after its parts, and is shown already
-            return
+        if jobs[0].key_fields and jobs[0].name in self._group_of:
+            return  # the job starts again after its subjobs, and is shown already
         size = ceil(len(jobs) / MAX_TASKS)
         for start in range(0, len(jobs), size):
-            batch = JobGroup([job.name for job in jobs[start : start + size]])
-            self._batch_of |= dict.fromkeys(batch.names, batch)
+            group = JobGroup([job.name for job in jobs[start : start + size]])
+            self._group_of |= dict.fromkeys(group.names, group)
         if len(jobs) == 1 and jobs[0].stage.takes("work"):
             self._training = jobs[0]
 
     def started(self, name: str) -> None:
-        self._updates.append(partial(self._show_start, self._batch_of[name], name))
+        self._updates.append(partial(self._show_start, self._group_of[name], name))
 
     def ended(self, outcome: Outcome) -> None:
-        self._updates.append(partial(self._show_end, self._batch_of[outcome.name], outcome))
+        self._updates.append(partial(self._show_end, self._group_of[outcome.name], outcome))
 
     def is_cancelled(self) -> bool:
         return self.cancelled.is_set()
@@ -139,8 +140,8 @@ class PrefectDisplay(Observer):
                     if connection.is_busy(error, attempt):
                         time.sleep(1)
                         continue
-                    progress.notice(f"{connection.problem(self._url, error)}: {self._name} runs without it")
-                    if self._closed.is_set() or not connection.may_pass(error):
+                    progress.notice(f"{connection.describe_error(self._url, error)}: {self._name} runs without it")
+                    if self._closed.is_set() or not connection.is_temporary(error):
                         return
                     self._closed.wait(POLL_SECONDS)
 
@@ -160,9 +161,8 @@ class PrefectDisplay(Observer):
         task_run = None
         if self._parent:  # as in any subflow, the parent has a task run that stands for the child
             child = Task(runner.run, name=self._name)
-            task_run = self._client.create_task_run(
-                child, self._parent, uuid4().hex, name=self._name, state=Pending()
-            ).id
+            created = self._client.create_task_run(child, self._parent, uuid4().hex, name=self._name, state=Pending())
+            task_run = created.id
         parameters = {"stage": self._stage, "dataset": self._dataset}
         tags = [environment.TAG, *(f"{key}:{value}" for key, value in parameters.items())]
         self._id = self._client.create_flow_run(flow, self._name, parameters, tags=tags, parent_task_run_id=task_run).id
@@ -172,7 +172,8 @@ class PrefectDisplay(Observer):
         self._client.set_flow_run_state(self._id, state, force=True)
 
     def _poll(self) -> None:
-        states = [state for one in (self._id, self._parent) if one and (state := self._client.read_flow_run(one).state)]
+        runs = [self._client.read_flow_run(run_id) for run_id in (self._id, self._parent) if run_id]
+        states = [run.state for run in runs if run.state]
         if any(state.is_cancelling() or state.is_cancelled() for state in states):
             self._set_state(Cancelled())
             print(f"{self._name}: cancelled; finished work is kept", file=progress.STDERR)
@@ -192,31 +193,31 @@ class PrefectDisplay(Observer):
         if self._training:
             self._artifacts.show_preview(self._name, self._training.store.work_path(self._training.key))
 
-    def _task_run(self, batch: JobGroup) -> UUID:
+    def _task_run(self, group: JobGroup) -> UUID:
         """Creates the task run at the first call.
 
         It is named after its clip, or after the first and the last of several.
         """
-        if batch.task_run is None:
-            name = " .. ".join(dict.fromkeys([batch.names[0], batch.names[-1]])).replace(WHOLE, self._stage)
+        if group.task_run is None:
+            name = " .. ".join(dict.fromkeys([group.names[0], group.names[-1]])).replace(WHOLE, self._stage)
             task = Task(worker.compute, name="compute_clips")
-            batch.task_run = self._client.create_task_run(task, self._id, batch.key, name=name, state=Running()).id
-        return batch.task_run
+            group.task_run = self._client.create_task_run(task, self._id, group.key, name=name, state=Running()).id
+        return group.task_run
 
-    def _show_start(self, batch: JobGroup, name: str) -> None:
-        task_run = self._task_run(batch)
-        if name in batch.begun and name not in batch.outcomes:  # Dask may report a start after the end
+    def _show_start(self, group: JobGroup, name: str) -> None:
+        task_run = self._task_run(group)
+        if name in group.begun and name not in group.outcomes:  # Dask may report a start after the end
             self._client.set_task_run_state(task_run, Retrying(), force=True)
-        batch.begun.add(name)
+        group.begun.add(name)
 
-    def _show_end(self, batch: JobGroup, outcome: Outcome) -> None:
-        task_run = self._task_run(batch)
-        batch.outcomes[outcome.name] = outcome
+    def _show_end(self, group: JobGroup, outcome: Outcome) -> None:
+        task_run = self._task_run(group)
+        group.outcomes[outcome.name] = outcome
         if outcome.state == "failed":
             self._log(logging.ERROR, f"{outcome}\n{outcome.trace}", task_run)
-        if len(batch.outcomes) == len(batch.names):
-            errors = "\n".join(str(one) for one in batch.outcomes.values() if one.state == "failed")
-            state: State[Any] = Failed(message=errors) if errors else Completed(message=f"{len(batch.names)} computed")
+        if len(group.outcomes) == len(group.names):
+            errors = "\n".join(str(ended) for ended in group.outcomes.values() if ended.state == "failed")
+            state: State[Any] = Failed(message=errors) if errors else Completed(message=f"{len(group.names)} computed")
             self._client.set_task_run_state(task_run, state, force=True)
 
     def _log(self, level: int, message: str, task_run: UUID | None = None) -> None:
@@ -228,15 +229,15 @@ class PrefectDisplay(Observer):
 
     def _show_summary(self, summary: StageSummary) -> None:
         self._log(logging.INFO, str(summary))
-        self._artifacts.show_table(self._stage, self._dataset, rows=_rows(summary), description=str(summary))
+        self._artifacts.show_table(self._stage, self._dataset, rows=_summary_table(summary), description=str(summary))
         if self._training:
             self._artifacts.show_preview(self._name, self._training.store.path(self._training.key))
         if self._stage in PAGES and not summary.failed:
             self._artifacts.show_page(self._stage, self._dataset)
 
 
-def _rows(summary: StageSummary) -> list[dict[str, object]]:
-    """The table in the UI: first the number of clips with each result, then those that failed or were left out."""
+def _summary_table(summary: StageSummary) -> list[dict[str, object]]:
+    """Returns the table for the UI: the number of clips with each result, then those that failed or were left out."""
     left_out = summary.left_out + len(summary.bad_footage)
     counts = {
         "computed": summary.computed,

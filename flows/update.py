@@ -12,7 +12,7 @@ from pipeline.project import create, edit_params, stage_files
 
 
 def run() -> int:
-    """Returns the exit status."""
+    """Raises the versions in params.yaml, rewrites dvc.yaml, and records what stays valid. Returns the exit status."""
     if paths.PARAMS.resolve().parent != paths.CHECKOUT:  # there, `git pull` updates these files
         all_params = load(paths.PARAMS)
         for name, stage in STAGES.items():

@@ -1,9 +1,9 @@
-"""What the applications in pipeline/apps/ do in place of the pipeline's own way.
-The pipeline reaches them only through this table.
+"""The hooks of the applications in pipeline/apps/: functions that replace the pipeline's own.
 
-A row with the name of a stage replaces the function of that stage.
+The pipeline reaches an application only through this table.
+A hook with the name of a stage replaces the function of that stage.
 Its parameters say what it needs: see engine/stages.py.
-With `**others`, it also gets all arguments of the pipeline's function, to pass them on. The other rows:
+With `**others`, it also gets all arguments of the pipeline's function, to pass them on. The other hooks:
 
 new           `vid2vid new`
 demo          adds the data set of a demo, if `new` is not enough
@@ -80,23 +80,27 @@ class Needs:
     So the device and the threads only count in the keys of data sets that use it."""
 
 
-def name_of(application: str | None, row: str) -> str | None:
+def name_of(application: str | None, hook: str) -> str | None:
     """Returns `module:function`, or None if the application does this as the pipeline does."""
-    name = TABLE.get(application, {}).get(row)
-    return name and f"pipeline.apps.{application}.{name}".replace(".:", ":")
+    name = TABLE.get(application, {}).get(hook)
+    return f"pipeline.apps.{application}.{name}".replace(".:", ":") if name else None
 
 
-def module_of(application: str | None, row: str) -> str | None:
-    name = name_of(application, row)
-    return name and name.partition(":")[0]
+def module_of(application: str | None, hook: str) -> str | None:
+    name = name_of(application, hook)
+    return name.partition(":")[0] if name else None
 
 
-def function(application: str | None, row: str) -> Callable[..., Any] | None:
-    module, _, name = (name_of(application, row) or "").partition(":")
+def function(application: str | None, hook: str) -> Callable[..., Any] | None:
+    """Imports and returns the function of a hook, or None if the application has no such hook."""
+    module, _, name = (name_of(application, hook) or "").partition(":")
     return getattr(import_module(module), name) if module else None
 
 
 def needs(application: str | None, source: object) -> Needs:
-    """`source`: the settings of the data set's source."""
+    """Returns the weights and networks that the application needs beyond those of the pipeline.
+
+    `source`: the settings of the data set's source.
+    """
     own = function(application, "needs")
     return own(source) if own else Needs()

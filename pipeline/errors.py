@@ -109,5 +109,11 @@ def exceeds_cuda_index(error: BaseException) -> bool:
     return "32-bit index math" in str(error)
 
 
+def with_unit(number: int, unit: str) -> str:
+    """Returns `1 clip` or `2 clips`."""
+    return f"{number} {unit}" if number == 1 else f"{number} {unit}s"
+
+
 def some_names(names: Sequence[str], most: int = 5) -> str:
+    """Lists the first names for a message: `a, b and 7 more`."""
     return ", ".join(names[:most]) + (f" and {len(names) - most} more" if len(names) > most else "")

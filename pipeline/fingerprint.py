@@ -44,15 +44,15 @@ COMPUTING |= {"scenedetect": "scenedetect-headless", "transformers": "transforme
 """Import name -> package, for all libraries whose version can change a result."""
 
 
-def key_of(parts: dict[str, Any]) -> str:
-    """Returns the sha256 of the parts as JSON."""
-    return hashlib.sha256(_as_json(parts)).hexdigest()
+def key_of(fields: dict[str, Any]) -> str:
+    """Returns the sha256 of the fields as JSON."""
+    return hashlib.sha256(_as_json(fields)).hexdigest()
 
 
-def keys_with(parts: dict[str, Any], name: str, numbers: Iterable[int]) -> Iterator[str]:
-    """Yields `key_of({**parts, name: number})` for each number. What stands before the number is hashed only once."""
+def keys_with(fields: dict[str, Any], name: str, numbers: Iterable[int]) -> Iterator[str]:
+    """Yields `key_of({**fields, name: number})` for each number. The text before the number is hashed only once."""
     marker = "\0number"
-    before, _, after = _as_json({**parts, name: marker}).rpartition(_as_json(marker))
+    before, _, after = _as_json({**fields, name: marker}).rpartition(_as_json(marker))
     start = hashlib.sha256(before)
     for number in numbers:
         whole = start.copy()
@@ -71,14 +71,14 @@ def file_sha256(path: Path) -> str:
 
 def reached(starts: Iterable[T], following: Callable[[T], Iterable[T]]) -> set[T]:
     """Returns all nodes of a graph that can be reached from `starts`, including `starts`."""
-    found: set[T] = set()
+    visited: set[T] = set()
     todo = list(starts)
     while todo:
         node = todo.pop()
-        if node not in found:
-            found.add(node)
+        if node not in visited:
+            visited.add(node)
             todo += following(node)
-    return found
+    return visited
 
 
 def reached_modules(*roots: str) -> list[str]:
@@ -94,7 +94,7 @@ def reached_modules(*roots: str) -> list[str]:
 def edited(modules: Iterable[str]) -> dict[str, str]:
     """Returns the modules that differ from the released ones, with their hashes."""
     released = _released()
-    return {module: found for module in modules if (found := module_hash(module)) != released.get(module)}
+    return {module: code_hash for module in modules if (code_hash := module_hash(module)) != released.get(module)}
 
 
 def module_hash(module: str) -> str:
@@ -110,8 +110,9 @@ class _ModuleSummary:
 
 @cache
 def _summary(module: str) -> _ModuleSummary:
-    """Parsing a hundred modules would take a second in each stage, so the summary is kept in __pycache__, if that can
-    be written.
+    """Returns the hash and the imports of a module.
+
+    Parsing a hundred modules would take a second in each stage, so this is cached in __pycache__, if possible.
     """
     data = {file.name: file_sha256(file) for file in data_files(module)}
     key = key_of({"source": _source(module), "data": data, "context": _context()})
@@ -128,9 +129,7 @@ def _summary(module: str) -> _ModuleSummary:
 
 @cache
 def _context() -> str:
-    """Returns a hash of what a summary depends on besides its module: this file, which modules there are, and the
-    settings.
-    """
+    """Returns a hash of what a summary depends on besides its module: this code, the list of modules, the settings."""
     modules = all_modules()
     settings = [_source(module) for module in modules if module.startswith("pipeline.params.")]
     return key_of({"fingerprint": file_sha256(Path(__file__)), "modules": modules, "settings": settings})
@@ -200,7 +199,10 @@ def edited_since_read(modules: Iterable[str]) -> list[str]:
 
 
 def remember_imported_code() -> None:
-    """From now on, `module_hash` is that of the code which this process has imported, whatever is edited later."""
+    """Reads the source of each module when it is imported.
+
+    From now on, `module_hash` is that of the code which this process has imported, whatever is edited later.
+    """
     for module in list(sys.modules):
         _ImportWatcher.find_spec(module)
     sys.meta_path.insert(0, _ImportWatcher)
@@ -250,23 +252,24 @@ def _imports(module: str) -> frozenset[str]:
 
 @cache
 def _settings() -> dict[str, str]:
-    """Maps each name in `pipeline.params` to its module, so that an edited setting of one stage does not count in
-    others.
-    """
-    found: dict[str, str] = {}
+    """Maps each name in `pipeline.params` to its module, so that an edited setting counts only in its own stages."""
+    modules: dict[str, str] = {}
     for file in (ROOT / "pipeline" / "params").glob("[!_]*.py"):
         module = f"pipeline.params.{file.stem}"
         for node in syntax_tree(module).body:
             if isinstance(node, ast.ClassDef | ast.FunctionDef):
-                found[node.name] = module
+                modules[node.name] = module
             elif isinstance(node, ast.Assign | ast.AnnAssign):
                 targets = node.targets if isinstance(node, ast.Assign) else [node.target]
-                found |= {target.id: module for target in targets if isinstance(target, ast.Name)}
-    return found
+                modules |= {target.id: module for target in targets if isinstance(target, ast.Name)}
+    return modules
 
 
 def _imported_from(module: str, names: list[str]) -> set[str]:
-    """Both `from pipeline.io import arrays` and `from pipeline.io.arrays import reading` import pipeline.io.arrays."""
+    """Returns the modules that `from module import names` imports.
+
+    Both `from pipeline.io import arrays` and `from pipeline.io.arrays import reading` import pipeline.io.arrays.
+    """
     if module.split(".")[0] not in OWN_PACKAGES:
         return {module}
     submodules = {f"{module}.{name}" for name in names if module_file(f"{module}.{name}") is not None}
@@ -274,9 +277,7 @@ def _imported_from(module: str, names: list[str]) -> set[str]:
 
 
 def _without_comments(node: object) -> object:
-    """Converts a syntax tree to lists, without docstrings and empty fields: newer versions of Python add
-    such fields.
-    """
+    """Converts a syntax tree to lists, without docstrings and empty fields, which newer Pythons add."""
     if isinstance(node, list):
         return [_without_comments(child) for child in node if not _is_docstring(child)]
     if isinstance(node, ast.AST):

@@ -44,11 +44,9 @@ class Process:
 def this_process() -> Process:
     """Reads the variables that torchrun sets. Without them, this process trains alone."""
     names = ("RANK", "WORLD_SIZE", "LOCAL_WORLD_SIZE")
-    return (
-        Process(*(int(os.environ[name]) for name in names))
-        if all(name in os.environ for name in names)
-        else Process(0, 1, 1)
-    )
+    if not all(name in os.environ for name in names):
+        return Process(rank=0, world_size=1, local_world_size=1)
+    return Process(*(int(os.environ[name]) for name in names))
 
 
 def torchrun(processes: int, threads: int, arguments: list[str]) -> bool:
@@ -129,9 +127,13 @@ def require_gpus(number: int) -> None:
     import torch
 
     if not torch.cuda.is_available():
+        if torch.__version__.endswith("+cpu"):
+            raise InputError(
+                "this build of torch is for CPUs: run `make install TORCH=cuda`, or set machine.device to cpu"
+            )
         raise InputError("torch finds no GPU with a working driver: set machine.device to cpu")
-    if (found := torch.cuda.device_count()) < number:
-        raise InputError(f"machine.devices is {number}, but torch finds {found} GPUs")
+    if (available := torch.cuda.device_count()) < number:
+        raise InputError(f"machine.devices is {number}, but torch finds {available} GPUs")
     gpu = int(os.environ.get("LOCAL_RANK", 0))
     try:  # is_available() is also true for a GPU that this build of torch has no kernels for
         torch.ones(1, device=f"cuda:{gpu}").add(1).item()
@@ -140,7 +142,7 @@ def require_gpus(number: int) -> None:
 
 
 def require_gpus_for_others(number: int) -> None:
-    """Like `require_gpus`, but in a process that ends, so that no context stays on the GPU.
+    """Checks as `require_gpus` does, but in a process that ends, so that no context stays on the GPU.
 
     In the compute mode "exclusive process", a context would lock the workers out.
     """
@@ -192,7 +194,7 @@ def _why_unusable(gpu: int, error: str) -> str:
 
 
 def make_reproducible(device: str, threads: int) -> None:
-    """Results may depend on the number of threads."""
+    """Makes torch deterministic, and sets its number of threads, on which results may depend."""
     import torch
 
     keep_memory()
@@ -206,7 +208,7 @@ def make_reproducible(device: str, threads: int) -> None:
 
 @contextmanager
 def reproducible_torch(device: str, threads: int) -> Iterator[None]:
-    """Like `make_reproducible`, but does not import torch.
+    """Applies `make_reproducible` for the block, without importing torch.
 
     If the block imports it, it is set up as a part of that import.
     """

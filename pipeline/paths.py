@@ -52,7 +52,10 @@ def here_or_included(name: str | Path) -> Path:
 
 
 def store() -> Path:
-    """`dvc exp run --temp` runs in a copy of the project. DVC_ROOT is the original project, so both share a store."""
+    """Returns the folder of the store.
+
+    `dvc exp run --temp` runs in a copy of the project. DVC_ROOT is the original project, so both share a store.
+    """
     return Path(os.environ.get("V2V_STORE") or Path(os.environ.get("DVC_ROOT", ".")) / ".store").resolve()
 
 
@@ -66,15 +69,16 @@ def raw(setting: str) -> Path:
 
 
 def as_setting(path: Path) -> Path:
-    """Returns a path as params.yaml should have it: relative inside the project, so that it holds in a clone, and else
-    absolute.
+    """Returns a path for params.yaml: relative inside the project, so that it holds in a clone, and else absolute.
 
     A file keeps its name. It may be a link into a cache, where it has another.
     """
     path = path.expanduser()
     real = path.resolve() if path.is_dir() else path.parent.resolve() / path.name
     as_typed = [] if ".." in path.parts else [path.absolute()]  # a link in the project may lead to another disk
-    return next((one.relative_to(Path.cwd()) for one in (*as_typed, real) if Path.cwd() in one.parents), real)
+    return next(
+        (candidate.relative_to(Path.cwd()) for candidate in (*as_typed, real) if Path.cwd() in candidate.parents), real
+    )
 
 
 def weights() -> Path:
@@ -83,63 +87,63 @@ def weights() -> Path:
 
 
 def files_table(dataset: str) -> Path:
-    """Raw files."""
+    """Returns the table of raw files."""
     return DATA / f"{dataset}.files.csv"
 
 
 def file_hashes(dataset: str) -> Path:
-    """Weights, back-ends and other files that the settings name."""
+    """Returns the file with the hashes of weights, back-ends and other files that the settings name."""
     return DATA / f"{dataset}.hashes.yaml"
 
 
 def own_labels(dataset: str) -> Path:
-    """Pictures that somebody has labelled, as `images/`, `labels/` and `palette.yaml`."""
+    """Returns the folder of pictures that somebody has labelled, as `images/`, `labels/` and `palette.yaml`."""
     return DATA / f"{dataset}.labels"
 
 
 def palette(dataset: str) -> Path:
-    """The classes that `vid2vid new` has taken from the files of a labelling tool."""
+    """Returns the file of classes that `vid2vid new` has taken from the files of a labelling tool."""
     return DATA / f"{dataset}.palette.yaml"
 
 
 def sequences(dataset: str) -> Path:
-    """The split of each sequence, and why some are left out."""
+    """Returns the table with the split of each sequence, and why some are left out."""
     return DATA / f"{dataset}.sequences.csv"
 
 
 def caption(video: Path) -> Path | None:
-    """The text file beside a video, if there is one."""
+    """Returns the text file beside a video, if there is one."""
     return next(filter(Path.is_file, map(video.with_suffix, (".txt", ".TXT"))), None)
 
 
 def keys(dataset: str) -> Path:
-    """The frames that somebody edits."""
+    """Returns the folder of the keyframes, which somebody edits."""
     return DATA / f"{dataset}.keys"
 
 
 def things(dataset: str) -> Path:
-    """A folder of masks for each thing."""
+    """Returns the folder that has a folder of masks for each thing."""
     return DATA / f"{dataset}.things"
 
 
 def warnings(report: Path) -> Path:
-    """What people must check in the result. `vid2vid run` prints it, also if nothing was out of date."""
+    """Returns the file that lists what people must check. `vid2vid run` prints it, also if nothing was out of date."""
     return report / "please-check.txt"
 
 
 def clip_list(dataset: str) -> Path:
-    """All clips of a data set, for the user and git. The stages read the manifest instead."""
+    """Returns the table of all clips, for the user and git. The stages read the manifest instead."""
     return DATA / f"{dataset}.clips.csv"
 
 
 def stage(dataset: str, name: str) -> Path:
-    """The output folder of a stage. Web pages are in reports/, everything else in data/."""
+    """Returns the output folder of a stage. Web pages are in reports/, everything else in data/."""
     pages = {"report": dataset, "quality_page": f"{dataset}.quality", "tables": f"{dataset}.tables"}
     return REPORTS / pages[name] if name in pages else DATA / dataset / name
 
 
 def trial_page(dataset: str) -> Path:
-    """The folder that `vid2vid run --trial` and `check --backends` write."""
+    """Returns the folder that `vid2vid run --trial` and `check --backends` write."""
     return REPORTS / f"{dataset}.backends"
 
 
@@ -148,22 +152,22 @@ def manifest(stage_folder: Path) -> Path:
 
 
 def clips_table(sequence_folder: Path) -> Path:
-    """Clips of one sequence."""
+    """Returns the table of the clips of one sequence."""
     return sequence_folder / "clips.csv"
 
 
-def clips_left_out(part_folder: Path) -> Path:
-    """Clips of one sequence or split that cannot be used, with the reasons."""
-    return part_folder / "clips_left_out.csv"
+def clips_left_out(job_folder: Path) -> Path:
+    """Returns the table of the clips of one sequence or split that cannot be used, with the reasons."""
+    return job_folder / "clips_left_out.csv"
 
 
 def left_out(stage_folder: Path) -> Path:
-    """Clips of all sequences or splits that cannot be used."""
+    """Returns the table of the clips of all sequences or splits that cannot be used."""
     return stage_folder / "left_out.csv"
 
 
 def networks(train_folder: Path) -> Path:
-    """The trained model."""
+    """Returns the folder of the trained model."""
     return train_folder / "networks"
 
 
@@ -172,7 +176,7 @@ def losses(train_folder: Path) -> Path:
 
 
 def previews(train_folder: Path) -> Path:
-    """Images generated during the training."""
+    """Returns the folder of the images generated during the training."""
     return train_folder / "previews"
 
 
@@ -181,27 +185,27 @@ def preview(train_folder: Path, step: int) -> Path:
 
 
 def training_validation(train_folder: Path) -> Path:
-    """Loss terms on held-out clips during the training."""
+    """Returns the table of loss terms on held-out clips during the training."""
     return networks(train_folder) / "validation.csv"
 
 
 def checkpoints(train_folder: Path) -> Path:
-    """Copies of the generator at earlier steps."""
+    """Returns the folder with copies of the generator at earlier steps."""
     return networks(train_folder) / "checkpoints"
 
 
 def best(work_folder: Path) -> Path:
-    """The generator with the best validation so far."""
+    """Returns the folder of the generator with the best validation so far."""
     return work_folder / "best"
 
 
 def training_state(work_folder: Path) -> Path:
-    """Checkpoint of an unfinished training."""
+    """Returns the checkpoint of an unfinished training."""
     return work_folder / "state.pt"
 
 
 def watch(dataset: str, stage_name: str, key: str) -> Path:
-    """Curves of a training. A resumed training uses the same folder."""
+    """Returns the folder for the curves of a training. A resumed training uses the same one."""
     return (Path(os.environ.get("DVC_ROOT", ".")) / RUNS / f"{stage_name}-{dataset}-{key[:8]}").resolve()
 
 

@@ -7,20 +7,20 @@ from contextlib import contextmanager
 from itertools import repeat, takewhile
 from typing import Any, TypeVar
 
-SourceSequence = TypeVar("SourceSequence")
+Item = TypeVar("Item")
 T = TypeVar("T")
 
 MAX_WAITING = 2
 """How many values of each thread may wait in memory until they are used or written."""
 
 
-def map_ahead(do: Callable[[SourceSequence], T], sequences: Iterable[SourceSequence], threads: int) -> Iterator[T]:
-    """Yields `do(item)` for each item, in order. Threads compute the next ones while the caller works."""
+def map_ahead(function: Callable[[Item], T], items: Iterable[Item], threads: int) -> Iterator[T]:
+    """Yields `function(item)` for each item, in order. Threads compute the next ones while the caller works."""
     waiting: deque[Future[T]] = deque()
     pool = ThreadPoolExecutor(threads)
     try:
-        for sequence in sequences:
-            waiting.append(pool.submit(do, sequence))
+        for item in items:
+            waiting.append(pool.submit(function, item))
             if len(waiting) > MAX_WAITING * threads:
                 yield waiting.popleft().result()
         while waiting:
@@ -37,17 +37,17 @@ def ahead(values: Iterable[T]) -> Iterator[T]:
 
 
 @contextmanager
-def behind(do: Callable[..., None]) -> Iterator[Callable[..., None]]:
-    """Yields a function that calls `do` in a thread and returns at once. All calls have finished when the block ends.
+def behind(function: Callable[..., None]) -> Iterator[Callable[..., None]]:
+    """Yields a function that calls `function` in a thread and returns at once. The end of the block waits for all.
 
-    An exception in `do` is raised by a later call or at the end of the block.
+    An exception in `function` is raised by a later call or at the end of the block.
     """
     waiting: deque[Future[None]] = deque()
 
     def later(*arguments: Any) -> None:
         if len(waiting) == MAX_WAITING:
             waiting.popleft().result()
-        waiting.append(writer.submit(do, *arguments))
+        waiting.append(writer.submit(function, *arguments))
 
     with ThreadPoolExecutor(max_workers=1) as writer:
         yield later

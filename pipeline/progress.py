@@ -68,7 +68,7 @@ def notice_all(lines: Iterable[str]) -> None:
 
 
 def as_bytes(number: float) -> str:
-    """For example 1.20 TB."""
+    """Formats a number of bytes, such as 1.20 TB."""
     return re.sub(r"(?=[a-zA-Z])", " ", tqdm.format_sizeof(number, "B"), count=1)
 
 
@@ -77,7 +77,9 @@ class Bar(tqdm):  # type: ignore[misc]  # tqdm has no types
     """Set it if later items take longer than earlier ones. Otherwise, it is computed from the speed."""
 
     def __init__(self, name: str, total: int | None, done: int = 0, unit: str = "it") -> None:
-        """`done` items were finished by an earlier run; they do not count for the speed.
+        """Starts a bar with a name.
+
+        `done` items were finished by an earlier run; they do not count for the speed.
 
         The unit B, for bytes, is shown as kB or MB.
         """
@@ -103,13 +105,9 @@ class Bar(tqdm):  # type: ignore[misc]  # tqdm has no types
         """What BAR and LINE show."""
         shown: dict[str, Any] = super().format_dict
         speed = shown["rate"] or (self.n - self.initial) / (shown["elapsed"] or 1)
-        seconds = (
-            self.seconds_left
-            if self.seconds_left is not None
-            else (self.total - self.n) / speed
-            if speed and self.total
-            else None
-        )
+        seconds = self.seconds_left
+        if seconds is None and speed and self.total:
+            seconds = (self.total - self.n) / speed
         return {**shown, "left": "?" if seconds is None else tqdm.format_interval(seconds)}
 
     @staticmethod

@@ -50,12 +50,9 @@ def optical_flow_colours(optical_flow: Float[np.ndarray, "h w 2"], full: int) ->
 
 
 def full_length(optical_flow: Float[np.ndarray, "h w 2"], confidence: UInt8[np.ndarray, "h w"]) -> int:
-    """Returns a value for `full` in `optical_flow_colours`: the 98th percentile of the lengths where the flow is
-    reliable.
-    """
-    lengths = np.hypot(optical_flow[..., 0].astype(np.float64), optical_flow[..., 1].astype(np.float64))[
-        confidence >= CONFIDENT
-    ]
+    """Returns the 98th percentile of the lengths of reliable flow, as `full` for `optical_flow_colours`."""
+    reliable = optical_flow[confidence >= CONFIDENT].astype(np.float64)
+    lengths = np.hypot(reliable[:, 0], reliable[:, 1])
     return max(1, int(np.ceil(np.quantile(lengths, 0.98)))) if lengths.size else 1
 
 

@@ -78,10 +78,10 @@ def pytest_collection() -> Iterator[None]:
         return (yield)
 
 
-def pytest_itemcollected(sequence: pytest.SourceSequence) -> None:
+def pytest_itemcollected(item: pytest.Item) -> None:
     """Most tests of the applications render videos. `make test` does not even import them."""
-    if sequence.path.is_relative_to(REPOSITORY / "tests/pipeline/apps"):
-        sequence.add_marker(pytest.mark.slow)
+    if item.path.is_relative_to(REPOSITORY / "tests/pipeline/apps"):
+        item.add_marker(pytest.mark.slow)
 
 
 def pytest_collection_finish() -> None:

@@ -13,7 +13,7 @@ import pytest
 import vid2vid
 from docs import settings_table
 from pipeline import params
-from pipeline.__main__ import _parser
+from pipeline.cli.main import build_parser
 from pipeline.conditions.edges import EdgeCondition
 from pipeline.conditions.instances import InstanceCondition
 from pipeline.conditions.labels import LabelCondition
@@ -46,14 +46,14 @@ def test_commands_and_their_arguments_are_known(document):
     for line in "".join(examples(document, "sh")).replace("\\\n", "").splitlines():
         program, *arguments = shlex.split(line, comments=True) or [""]
         if program == "vid2vid":
-            assert _parser().parse_args(arguments).run
+            assert build_parser().parse_args(arguments).run
         elif program == "make":
             assert arguments[0] in targets
 
 
 def test_the_help_lists_each_command_in_one_group():
-    commands = next(action.choices for action in _parser()._actions if action.choices)
-    assert sorted(re.findall(r"^  (\w[\w-]*) ", _parser().epilog, re.MULTILINE)) == sorted(commands)
+    commands = next(action.choices for action in build_parser()._actions if action.choices)
+    assert sorted(re.findall(r"^  (\w[\w-]*) ", build_parser().epilog, re.MULTILINE)) == sorted(commands)
 
 
 @pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: path.name)

@@ -22,7 +22,7 @@ import vid2vid
 from pipeline import paths
 from pipeline.conditions import extra
 from pipeline.engine import stage_outputs, store_admin, worker
-from pipeline.engine.job_kinds import kind_of
+from pipeline.engine.job_kinds import job_kind
 from pipeline.engine.plan import Job, plan
 from pipeline.engine.stages import STAGES
 from pipeline.io import arrays, captions, manifest
@@ -157,7 +157,7 @@ def test_results_are_those_of_the_same_version(project, stored, stage):
         out = project / f"job{number}"
         out.mkdir()
         worker.call(job, out)
-        place = kind_of(STAGES[stage]).folder(folder, job.name)
+        place = job_kind(STAGES[stage]).folder(folder, job.name)
         computed |= {place / file.relative_to(out): file for file in out.rglob("*")}
     slack = TINY_NETWORKS if stage in ("train", "train_image_generator") and stored != STREETS else 1.0
     if (str(stored), stage) == ("0.4.0-person", "clips"):

@@ -11,7 +11,7 @@ from pipeline.clips.sources import SourceSequence, find_sequences
 from pipeline.engine import duplicates, extra_maps, file_roles, preflight, split_leaks, store_admin
 from pipeline.engine.stages import STAGES
 from pipeline.engine.trial import check_backends
-from pipeline.errors import BadFootage, InputError, named
+from pipeline.errors import BadFootage, InputError, named, with_unit
 from pipeline.params.file import load
 
 SHOWN = 10
@@ -34,26 +34,22 @@ def run(dataset: str, backends: bool = False) -> int:
     used = {file for sequence in sequences for file in sequence.all_files}
     names = {sequence.name for sequence in sequences}
     given = extra_maps.given(entry, list(sizes))
-    used |= {file for (_, sequence_name), one in given.items() if sequence_name in names for file in one.files}
+    used |= {file for (_, name), given_map in given.items() if name in names for file in given_map.files}
     empty = {file for file in used if sizes[file] == 0}
+    readable = [sequence for sequence in sequences if empty.isdisjoint(sequence.files)]
+    usable, errors = plan_sequences(readable, root, entry)
+    map_problems = list(_problems_of_maps([plan.sequence for plan in usable], entry, given))
     problems = [f"{file}: is empty" for file in sorted(empty)]
-    usable, errors = plan_sequences(
-        [sequence for sequence in sequences if empty.isdisjoint(sequence.files)], root, entry
-    )
     problems += [named(name, str(error)) for name, error in errors.items()]
-    only_bad_footage = all(isinstance(error, BadFootage) for error in errors.values())
-    if of_maps := list(_problems_of_maps([plan.sequence for plan in usable], entry, given)):
-        problems += of_maps
-        only_bad_footage = False
+    problems += map_problems
     for problem in problems[:SHOWN]:
         print(problem)
     if len(problems) > SHOWN:
         print(f"and {len(problems) - SHOWN} more")
     file_roles.show(entry, sequences, sorted(sizes))
-    print(
-        f"{len(sequences)} {'sequence' if len(sequences) == 1 else 'sequences'}"
-        + f", from {len(used)} of {len(sizes)} files" * bool(sizes)
-    )
+    count = with_unit(len(sequences), "sequence")
+    print(f"{count}, from {len(used)} of {len(sizes)} files" if sizes else count)
+    only_bad_footage = not map_problems and all(isinstance(error, BadFootage) for error in errors.values())
     if problems and only_bad_footage and entry.clips.may_leave_out(len(sequences) - len(usable), len(sequences)):
         print("A run goes on without the sequences with these problems: see clips.max_left_out")
     preflight.check_sequences(sequences, dataset, all_params)
@@ -72,8 +68,8 @@ def _problems_of_maps(sequences: list[SourceSequence], entry: params.Entry, give
     names = [name for name, p in entry.extra_maps.items() if p.backend == "given"]
     for sequence, name in product(sequences, names):
         try:
-            one = extra_maps.require_given(given, name, sequence.name)
-            if one.files:
-                given_maps.paired(sequence, one.root, one.files)
+            given_map = extra_maps.require_given(given, name, sequence.name)
+            if given_map.files:
+                given_maps.paired(sequence, given_map.root, given_map.files)
         except InputError as error:
             yield named(sequence.name, str(error))

@@ -62,7 +62,7 @@ def compute_all(
     folder.mkdir(exist_ok=True)
     variables = {name: value for name, value in os.environ.items() if name.startswith("V2V_") or name == "DVC_ROOT"}
     with NamedTemporaryFile(dir=folder) as marker, _client(pool.num_workers(jobs, machine)) as client:
-        run = ClusterRun(machine, Path.cwd(), Path(marker.name), variables, _code())
+        run = ClusterRun(machine, Path.cwd(), Path(marker.name), variables, _code_hash())
         client.subscribe_topic(run.marker.name, lambda event: on_start(event[1]))
         client.subscribe_topic(run.notices, lambda event: notice(event[1]))
         job_of = {
@@ -88,7 +88,10 @@ def compute_all(
 
 
 def _as_completed(futures: list[Any], is_cancelled: Callable[[], bool]) -> Iterator[Any]:
-    """Raises InputError if the stage is cancelled. Dask then cancels its tasks, because their client ends."""
+    """Yields the futures as they end.
+
+    Raises InputError if the stage is cancelled. Dask then cancels its tasks, because their client ends.
+    """
     ended: SimpleQueue[Any] = SimpleQueue()
     for future in futures:
         future.add_done_callback(ended.put)
@@ -118,7 +121,7 @@ def _client(num_workers: int) -> Iterator[Any]:
         yield client
 
 
-class _Slot(local):
+class _ThreadWorker(local):
     """The process of one thread of a Dask worker."""
 
     def __init__(self) -> None:
@@ -139,9 +142,9 @@ class _Slot(local):
                 self.worker.close()
             _require_project(job, run)
             index = self._claim_index(job) if job.uses_gpu else 0
-            if problem := _crowded(index, run.machine.devices):
+            if problem := _shared_gpu_notice(index, run.machine.devices):
                 dask_worker.log_event(run.notices, problem)
-            self.worker = Worker(pool.gpu_of(index, run.machine), run.project, run.variables)
+            self.worker = Worker(pool.visible_gpu(index, run.machine), run.project, run.variables)
             self.run = run
         try:
             attempt = partial(self.worker.compute, run.machine.stall_seconds, self._is_cancelled)
@@ -162,15 +165,15 @@ class _Slot(local):
             index += 1
 
     def _is_cancelled(self) -> bool:
-        """Dask cancels the tasks of a stage that has ended, but does not interrupt them."""
+        """Returns whether Dask has cancelled the task. It does so when a stage ends, but does not interrupt it."""
         task = distributed.get_worker().state.tasks.get(self.key)
         return task is None or task.state == "cancelled"
 
 
-_slot = _Slot()
+_thread_worker = _ThreadWorker()
 
 
-def _crowded(index: int, devices: int) -> str:
+def _shared_gpu_notice(index: int, devices: int) -> str:
     """Returns a notice if the worker with this index shares a GPU, although it may see free ones."""
     visible = os.environ.get("CUDA_VISIBLE_DEVICES")
     if index < devices or (visible is not None and len(visible.split(",")) <= devices):
@@ -180,7 +183,7 @@ def _crowded(index: int, devices: int) -> str:
 
 def _compute(job: Job, run: ClusterRun) -> Outcome:
     multiprocessing.current_process().daemon = False  # Dask's workers are daemons, which may not start processes
-    return _slot.compute(job, run)
+    return _thread_worker.compute(job, run)
 
 
 def _require_project(job: Job, run: ClusterRun) -> None:
@@ -194,13 +197,13 @@ def _require_project(job: Job, run: ClusterRun) -> None:
             raise InputError(
                 f"{worker} does not see {folder}: put it on a shared file system, at the same path on all machines"
             )
-    if _code() != run.code:
+    if _code_hash() != run.code:
         raise InputError(
             f"{worker} has other code of vid2vid than this machine: "
             "install the same version, and start the worker again"
         )
 
 
-def _code() -> str:
+def _code_hash() -> str:
     released = fingerprint.file_sha256(fingerprint.RELEASED)
     return fingerprint.key_of({"released": released, "edited": fingerprint.edited(fingerprint.all_modules())})

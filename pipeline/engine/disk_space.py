@@ -11,8 +11,11 @@ from pipeline.progress import as_bytes, notice
 FIRST_CLIPS = 8
 
 
-class Forecast:
-    """Assumes that a result grows with the files that it is made of: the raw files, or the frames of the clip."""
+class DiskForecast:
+    """Forecasts the size of a stage's output.
+
+    It assumes that a result grows with the files that it is made of: the raw files, or the frames of the clip.
+    """
 
     def __init__(self, title: str, jobs: list[Job], out: Path) -> None:
         self._title, self._out = title, out
@@ -22,13 +25,13 @@ class Forecast:
         """Bytes of the result and of the input, for each finished job."""
 
     def add(self, name: str) -> None:
-        """Takes an ended job. Raises InputError if the rest does not fit even at the best rate so far.
+        """Counts a job that has ended. Raises InputError if the rest does not fit even at the best rate so far.
 
         Warns at the mean rate.
         """
         job = self._waiting.pop(name)
         if len(self._sizes) < FIRST_CLIPS and job.is_stored():
-            self._sizes.append((size_of(self._store.path(job.key)), _input_bytes(job)))
+            self._sizes.append((folder_bytes(self._store.path(job.key)), _input_bytes(job)))
             if len(self._sizes) == FIRST_CLIPS:
                 self._check()
 
@@ -43,9 +46,8 @@ class Forecast:
             f"{self._title} needs about {as_bytes(likely)} more, but the drive of {folder} has {as_bytes(free)} free"
         )
         # The size of a video says little about that of its frames.
-        has_videos = any(
-            len(job.arguments["sequence"].files) == 1 for job in self._waiting.values() if "sequence" in job.arguments
-        )
+        sequences = [job.arguments["sequence"] for job in self._waiting.values() if "sequence" in job.arguments]
+        has_videos = any(len(sequence.files) == 1 for sequence in sequences)
         if least > free and not has_videos:
             raise InputError(f"{problem}: free some, or see Disk space in docs/guide/paper.md; finished work is kept")
         if likely > free:
@@ -60,10 +62,10 @@ def _input_bytes(job: Job) -> int:
     return max(1, sum(file.stat().st_size for file in files if file.is_file()))
 
 
-def size_of(folder: Path) -> int:
+def folder_bytes(folder: Path) -> int:
     return sum(file.stat().st_size for file in files_in(folder))
 
 
 def free_bytes(folder: Path) -> int:
-    """The folder need not exist yet."""
-    return shutil.disk_usage(next(one for one in (folder, *folder.parents) if one.exists())).free
+    """Returns the free space on the drive of a folder, which need not exist yet."""
+    return shutil.disk_usage(next(path for path in (folder, *folder.parents) if path.exists())).free

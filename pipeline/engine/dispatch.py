@@ -9,22 +9,22 @@ from pathlib import Path
 
 from pipeline import launch, params, paths, progress
 from pipeline.engine import pool, ranks
-from pipeline.engine.disk_space import Forecast
+from pipeline.engine.disk_space import DiskForecast
 from pipeline.engine.plan import Job
-from pipeline.engine.worker import Outcome, PartsMissing
+from pipeline.engine.worker import Outcome, SubjobsMissing
 
 
 class Observer:
-    """Is told what a stage does, and ignores it. flows/ has one that shows it in the Prefect UI."""
+    """Receives the events of a stage, and ignores them. flows/ has a subclass that shows them in the Prefect UI."""
 
     def planned(self, jobs: list[Job]) -> None:
-        """These jobs will be computed."""
+        """Is called with the jobs that will be computed."""
 
     def started(self, name: str) -> None:
-        """An attempt at a job begins. It may be called from any thread."""
+        """Is called before each attempt at a job, from any thread."""
 
     def ended(self, outcome: Outcome) -> None:
-        """The last attempt at a job has ended."""
+        """Is called after the last attempt at a job."""
 
     def is_cancelled(self) -> bool:
         """Returns whether the stage is to end without its remaining jobs."""
@@ -34,15 +34,15 @@ class Observer:
 def compute(
     title: str, jobs: list[Job], machine: params.Machine, observer: Observer, reused: int, out: Path | None = None
 ) -> list[Outcome]:
-    """Returns the outcomes by name. `reused`: the number of further jobs, for the bar.
+    """Computes the jobs, and first the subjobs that they ask for. Returns the outcomes, sorted by name.
 
-    `out`: where the results will be linked to.
+    `reused`: the number of further jobs, for the progress bar. `out`: where the results will be linked to.
     """
     while True:
         try:
             return _compute(title, jobs, machine, observer, reused, out)
-        except PartsMissing as missing:
-            outcomes = _compute(missing.title, missing.parts, machine, observer, 0, None)
+        except SubjobsMissing as missing:
+            outcomes = _compute(missing.title, missing.subjobs, machine, observer, 0, None)
             if failed := [outcome for outcome in outcomes if outcome.state == "failed"]:
                 return [Outcome(jobs[0].name, "failed", "\n".join(map(str, failed)))]
 
@@ -53,7 +53,7 @@ def _compute(
     if not jobs:
         return []
     observer.planned(jobs)
-    forecast = Forecast(title, jobs, out) if out and jobs[0].stage.clip_by_clip else None
+    forecast = DiskForecast(title, jobs, out) if out and jobs[0].stage.clip_by_clip else None
     tracebacks = paths.RUNS / f"{time.strftime('%Y%m%d-%H%M%S')}-{re.sub('[@ ]', '-', title)}-{os.getpid()}"
     outcomes = []
     num_failed = num_bad = 0
@@ -65,23 +65,24 @@ def _compute(
                 _write_traceback(tracebacks, outcome)
             num_bad += outcome.is_bad_footage
             num_failed += outcome.state == "failed" and not outcome.is_bad_footage
-            bar.advance(f"{reused} reused, {num_failed} failed" + f", {num_bad} unusable" * (num_bad > 0))
+            note = f"{reused} reused, {num_failed} failed"
+            bar.advance(f"{note}, {num_bad} unusable" if num_bad else note)
             if forecast:
                 forecast.add(outcome.name)
     return sorted(outcomes, key=lambda outcome: outcome.name)
 
 
 def start(jobs: list[Job], machine: params.Machine, observer: Observer) -> Generator[Outcome, None, None]:
-    """Yields the outcomes in the order in which the jobs end."""
+    """Hands the jobs to Dask or to the local pool, and yields the outcomes in the order in which the jobs end."""
     if jobs[0].processes > 1:
-        jobs = [ranks.on_devices(job) for job in jobs]
+        jobs = [ranks.wrap_in_torchrun(job) for job in jobs]
     process = launch.this_process()
-    stays_here = jobs[0].key_parts or jobs[0].processes > 1 or process.world_size > 1
+    stays_here = jobs[0].key_fields or jobs[0].processes > 1 or process.world_size > 1
     if machine.task_runner == "dask" and not stays_here:
         from pipeline.engine import cluster  # Dask is optional
 
         return cluster.compute_all(jobs, machine, observer.started, observer.is_cancelled)
-    if jobs[0].uses_gpu and "torch" in jobs[0].libraries and not jobs[0].key_parts:
+    if jobs[0].uses_gpu and "torch" in jobs[0].libraries and not jobs[0].key_fields:
         require = launch.require_gpus if pool.computes_here(jobs, machine) else launch.require_gpus_for_others
         require(max(process.local_world_size, min(machine.devices, pool.num_workers(jobs, machine))))
     if jobs[0].uses_gpu and machine.workers < min(machine.devices, len(jobs)):

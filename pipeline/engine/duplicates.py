@@ -45,19 +45,18 @@ def find(
     if not isinstance(source, params.Frames | params.VideoFiles):  # the others have a fixed layout
         return Duplicates([*sequences], {}, are_left_out=False)
     root = raw_files.root(paths.raw(source.path))
-    known = (
-        _hashes_of_equal_sizes(sequences, root, raw_files.names(paths.raw(source.path))) if hashes is None else hashes
-    )
+    if hashes is None:
+        hashes = _hashes_of_equal_sizes(sequences, root, raw_files.names(paths.raw(source.path)))
     hashed = [
         sequence
         for sequence in sequences
-        if sequence.files and NOT_COMPARED.isdisjoint(known[file] for file in sequence.files)
+        if sequence.files and NOT_COMPARED.isdisjoint(hashes[file] for file in sequence.files)
     ]
     originals: dict[str, str] = {}
-    if groups := _alike(hashed, known.__getitem__):
-        worth = _worth(dataset, root, [*known])
+    if groups := _group_equal(hashed, hashes.__getitem__):
+        priority = _keep_priority(dataset, root, [*hashes])
         for group in groups:
-            best = max(group, key=worth)
+            best = max(group, key=priority)
             originals |= {sequence.name: best.name for sequence in group if sequence is not best}
     if not source.reading:
         return Duplicates([*sequences], originals, are_left_out=False)
@@ -67,11 +66,13 @@ def find(
     return Duplicates(used, originals, are_left_out=True)
 
 
-def _alike(sequences: Sequence[SourceSequence], of_file: Callable[[str], Hashable]) -> list[list[SourceSequence]]:
+def _group_equal(
+    sequences: Sequence[SourceSequence], file_value: Callable[[str], Hashable]
+) -> list[list[SourceSequence]]:
     """Returns the groups of several sequences whose files have the same values, in the same order."""
     groups: dict[tuple[Hashable, ...], list[SourceSequence]] = {}
     for sequence in sequences:
-        groups.setdefault(tuple(map(of_file, sequence.files)), []).append(sequence)
+        groups.setdefault(tuple(map(file_value, sequence.files)), []).append(sequence)
     return [group for group in groups.values() if len(group) > 1]
 
 
@@ -79,12 +80,12 @@ def _hashes_of_equal_sizes(sequences: Sequence[SourceSequence], root: Path, file
     """Returns a hash for each file. It is empty if the sizes show that the file belongs to no copy."""
     hashes = dict.fromkeys(files, "")
     with suppress(OSError):  # whatever opens the footage reports it
-        for group in _alike(sequences, lambda file: (root / file).stat().st_size):
+        for group in _group_equal(sequences, lambda file: (root / file).stat().st_size):
             hashes |= {file: file_sha256(root / file) for sequence in group for file in sequence.files}
     return hashes
 
 
-def _worth(dataset: str, root: Path, files: list[str]) -> Callable[[SourceSequence], tuple[int, ...]]:
+def _keep_priority(dataset: str, root: Path, files: list[str]) -> Callable[[SourceSequence], tuple[int, ...]]:
     """Returns a function whose value is highest for the copy that stays.
 
     A sequence that has clips already goes before one with a caption, so a new copy or caption changes no key.
@@ -94,10 +95,10 @@ def _worth(dataset: str, root: Path, files: list[str]) -> Callable[[SourceSequen
     with suppress(InputError):  # before the first run
         has_clips = {row["sequence"] for row in manifest.table(paths.clip_list(dataset))}
 
-    def worth(sequence: SourceSequence) -> tuple[int, ...]:
+    def priority(sequence: SourceSequence) -> tuple[int, ...]:
         is_for_testing = sequence.parameters["test_frames"] == "all"
         num_labels = sum(map(len, sequence.truth.values()))
         has_caption = sequence.files[0] in in_tables or paths.caption(root / sequence.files[0]) is not None
         return is_for_testing, num_labels, sequence.name in has_clips, has_caption, -len(sequence.name)
 
-    return worth
+    return priority

@@ -20,16 +20,16 @@ def given(entry: params.Entry, files: Sequence[str]) -> Given:
     sequences = {sequence.name: sequence for sequence in find_sequences(entry.source, sorted(files))} if words else {}
     root = raw_files.root(params.raw_path(entry.source) or Path()).resolve()
     return {
-        (name, sequence_name): GivenMap(name, sequences[sequence_name], root, own, entry.clips)
+        (name, sequence_name): GivenMap(name, sequences[sequence_name], root, map_files, entry.clips)
         for name, word in words.items()
-        for sequence_name, own in files_of(str(word), entry.source, [*sequences.values()], root, files).items()
+        for sequence_name, map_files in files_of(str(word), entry.source, [*sequences.values()], root, files).items()
     }
 
 
-def require_given(found: Given, name: str, sequence: str) -> GivenMap:
-    if (name, sequence) not in found:
+def require_given(given_maps: Given, name: str, sequence: str) -> GivenMap:
+    if (name, sequence) not in given_maps:
         raise InputError(
             f"extra_maps.{name}.backend is given, but {sequence} is footage and has no such map of its own: "
             "add its files, check the patterns in source.footage and source.maps, or choose another back-end"
         )
-    return found[name, sequence]
+    return given_maps[name, sequence]

@@ -21,16 +21,21 @@ CODE = "edited_code"
 
 
 def write(dataset: str, entry: params.Entry) -> None:
-    """A file that is missing here keeps its hash, because its results may have been pulled."""
+    """Writes the hashes of a data set, if they have changed.
+
+    A file that is missing here keeps its hash, because its results may have been pulled.
+    """
     table = paths.file_hashes(dataset)
     before = yaml_file.read(table) if table.is_file() else None
     hashes: dict[str, dict[str, str]] = {}
     for stage in STAGES.values():
         known = (before or {}).get(stage.name) or {}
         files = {name: file for section in stage.settings() for name, file in named_files(entry, section)}
-        found = {name: _sha256(file) if file.exists() else known.get(name) for name, file in files.items()}
+        current = {name: _sha256(file) if file.exists() else known.get(name) for name, file in files.items()}
         # those with a name in weights.csv are checked against it
-        hashes[stage.name] = {name: sha256 for name, sha256 in found.items() if sha256 and name not in weights.table()}
+        hashes[stage.name] = {
+            name: sha256 for name, sha256 in current.items() if sha256 and name not in weights.table()
+        }
     if Path.cwd() != paths.CHECKOUT:
         hashes[CODE] = fingerprint.edited(fingerprint.all_modules())
     if hashes != before:
@@ -43,7 +48,8 @@ def write(dataset: str, entry: params.Entry) -> None:
 
 def named_files(entry: params.Entry, section: str) -> Iterator[tuple[str, Path]]:
     """Yields the weights, own back-ends and palette that a section names: as they are written, and where they are."""
-    for settings in entry.extra_maps.values() if section == "extra_maps" else [getattr(entry, section)]:
+    sections = entry.extra_maps.values() if section == "extra_maps" else [getattr(entry, section)]
+    for settings in sections:
         for _, name in weights_in(section, settings.model_dump()):
             known = weights.table().get(name)
             yield name, known.file if known else paths.here_or_included(name).expanduser()
@@ -54,7 +60,7 @@ def named_files(entry: params.Entry, section: str) -> Iterator[tuple[str, Path]]
 
 
 def _sha256(path: Path) -> str:
-    """Takes a file or a folder. It is read again only after a change."""
+    """Returns the hash of a file or folder. It is read again only after a change."""
     files = sorted(filter(Path.is_file, path.rglob("*"))) if path.is_dir() else [path]
     hashes = raw_files.remembered(lambda: {"files": [*map(fingerprint.file_sha256, files)]}, files, "sha256")
     return fingerprint.key_of(hashes) if path.is_dir() else hashes["files"][0]

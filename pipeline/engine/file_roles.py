@@ -47,13 +47,14 @@ def show(
     if not isinstance(source, Source) or not paths.raw(source.path).is_dir():
         return
     files = [file for file in files if not file.startswith("/")]
-    roles = roles_of(entry, source, sequences, files)
+    roles = assign_roles(entry, source, sequences, files)
     names = _names(source, [*roles.get(FOOTAGE, ()), *roles.get(LEFT_OUT, ())])
-    rows = [
-        (group[0] if len(group) == 1 and role in (LEFT_OUT, UNUSED) else pattern, f"{len(group):,}", role)
-        for role, own in roles.items()
-        for pattern, group in path_forms.at_most(path_forms.forms(own, names), MOST_LINES.get(role, 3)).items()
-    ]
+    rows = []
+    for role, role_files in roles.items():
+        groups = path_forms.at_most(path_forms.forms(role_files, names), MOST_LINES.get(role, 3))
+        for pattern, group in groups.items():
+            shows_file = len(group) == 1 and role in (LEFT_OUT, UNUSED)
+            rows.append((group[0] if shows_file else pattern, f"{len(group):,}", role))
     widths = [max((len(row[column]) for row in rows), default=0) for column in (0, 1)]
     print(f"The files in {source.path}:")
     for pattern, count, role in rows:
@@ -96,18 +97,18 @@ def warnings(source: params.Source, sequences: Sequence[SourceSequence], files: 
         yield f"These videos are not used, because no pattern in source.footage has them: {some_names(others, 3)}"
 
 
-def roles_of(entry: params.Entry, source: Source, sequences: Sequence[SourceSequence], files: list[str]) -> Roles:
+def assign_roles(entry: params.Entry, source: Source, sequences: Sequence[SourceSequence], files: list[str]) -> Roles:
     """Gives each file its first role."""
     remaining, roles = dict.fromkeys(files), Roles()
-    for role, own in chain(_claims(entry, source, sequences, files), [(UNUSED, files)]):
-        for file in own:
+    for role, role_files in chain(_files_by_role(entry, source, sequences, files), [(UNUSED, files)]):
+        for file in role_files:
             if file in remaining:
                 del remaining[file]
                 roles.setdefault(role, []).append(file)
     return roles
 
 
-def _claims(
+def _files_by_role(
     entry: params.Entry, source: Source, sequences: Sequence[SourceSequence], files: list[str]
 ) -> Iterator[tuple[str, Iterable[str]]]:
     root = raw_files.root(paths.raw(source.path))
@@ -121,13 +122,14 @@ def _claims(
     if isinstance(source, params.VideoFiles):
         stems = [without_ending(sequence.files[0]) for sequence in sequences]
         yield "captions", (stem + ending for stem in stems for ending in (".txt", ".TXT"))
-        yield "captions", sorted(video_tables.read(root, files).tables) if source.caption_tables else ()
+        if source.caption_tables:
+            yield "captions", sorted(video_tables.read(root, files).tables)
     yield "the split", [source.splits or ""]
     if source.sequences:
         media = [file for file in files if file.lower().endswith((*VIDEOS, *IMAGES))]
         yield "the split", sorted(published_splits.used_lists(root, files, media))
-    for word, own in maps_in(source, sequences, root, files).items():
-        yield f"{word} maps, which are not used", chain.from_iterable(own.values())
+    for word, map_files in maps_in(source, sequences, root, files).items():
+        yield f"{word} maps, which are not used", chain.from_iterable(map_files.values())
 
 
 def _all_footage(source: Source, files: list[str]) -> Iterator[str]:
@@ -159,11 +161,9 @@ def _twin_options(videos: Iterable[str]) -> dict[str, str]:
     file_like = {kind + PurePosixPath(file).suffix.lower(): file for kind, file in example.items()}
     options = {}
     for pattern in file_like:
-        also = [
-            other for other, file in file_like.items() if other != pattern and patterns.maps_among([file], [pattern])
-        ]
-        chosen = [pattern, *(f"!{other}" for other in also)]
-        options[pattern] = " ".join(f"--footage {shlex.quote(one)}" for one in chosen)
+        matched = [other for other, file in file_like.items() if patterns.maps_among([file], [pattern])]
+        chosen = [pattern, *(f"!{other}" for other in matched if other != pattern)]
+        options[pattern] = " ".join(f"--footage {shlex.quote(choice)}" for choice in chosen)
     return options
 
 

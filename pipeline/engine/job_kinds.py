@@ -76,7 +76,7 @@ class JobKind(ABC):
 
     def arguments(self, name: str, inputs: Inputs) -> dict[str, Any]:
         """Returns what the job offers to the function of the stage, which takes only some of it."""
-        return self._of_whole_data_set
+        return self._shared_arguments
 
     @staticmethod
     def folder(output: Path, name: str) -> Path:
@@ -102,7 +102,7 @@ class JobKind(ABC):
         return []
 
     @cached_property
-    def _of_whole_data_set(self) -> dict[str, Any]:
+    def _shared_arguments(self) -> dict[str, Any]:
         folders = self.upstream.folders
         extra = {name: folders["extra_maps"] / name for name in self.entry.extra_inputs if "extra_maps" in folders}
         picture = None if self.entry.has_maps else folders.get("clips")
@@ -116,17 +116,17 @@ class JobKind(ABC):
     def _earlier_keys(self) -> dict[str, dict[str, str]]:
         """Returns the keys of each stage that is read, by the names of its results."""
         manifests = dict(self.upstream.manifests)
-        of_maps = manifests.pop("extra_maps", None)
+        map_rows = manifests.pop("extra_maps", None)
         keys = {read: {row["clip"]: row["key"] for row in rows} for read, rows in manifests.items()}
-        if of_maps is not None and self.stage.takes("all_maps"):
-            keys["extra_maps"] = MapJobs.keys_of_pictures(of_maps, self.entry)
-        elif of_maps is not None and self.entry.extra_inputs:
-            keys["extra_maps"] = MapJobs.keys_of_clips(of_maps)
+        if map_rows is not None and self.stage.takes("all_maps"):
+            keys["extra_maps"] = MapJobs.keys_of_pictures(map_rows, self.entry)
+        elif map_rows is not None and self.entry.extra_inputs:
+            keys["extra_maps"] = MapJobs.keys_of_clips(map_rows)
         return keys
 
 
 class SequenceJobs(JobKind):
-    """One for each video or folder of images. Its result has a folder for each clip, and the manifest lists these."""
+    """A job for each video or folder of images. Its result has a folder for each clip, which the manifest lists."""
 
     unit = "sequence"
     reads_raw_files = True
@@ -161,7 +161,7 @@ class SequenceJobs(JobKind):
                 "name": name,
                 "files": [hashes[file] for file in sequence.files],
                 "truth": {
-                    kind: {t: hashes[file] for t, file in found.items()} for kind, found in sequence.truth.items()
+                    kind: {t: hashes[file] for t, file in files.items()} for kind, files in sequence.truth.items()
                 },
                 "parameters": sequence.parameters,
                 "problem": sequence.problem,
@@ -177,7 +177,10 @@ class SequenceJobs(JobKind):
         return output
 
     def rows(self, results: list[Row], store: Store) -> list[Row]:
-        """The key of a clip is derived from that of its sequence, unless it has its own."""
+        """Returns a row for each clip.
+
+        The key of a clip is derived from that of its sequence, unless it has its own.
+        """
         rows = []
         for item_key in (result["key"] for result in results):
             for row in manifest.table(paths.clips_table(store.path(item_key))):
@@ -201,6 +204,8 @@ class SequenceJobs(JobKind):
 
 
 class ClipJobs(JobKind):
+    """A job for each clip."""
+
     unit = "clip"
 
     def inputs(self) -> dict[str, Inputs]:
@@ -208,15 +213,17 @@ class ClipJobs(JobKind):
         if self.entry.segmentation.backend == "given":
             keys.pop("segmentation_model", None)  # given labels do not depend on the model
         clips = [row["clip"] for row in self.upstream.clips if row["split"] == "test" or not self.stage.only_test]
-        return {clip: {read: self._of_clip(clip, read, keys[read]) for read in keys} for clip in clips}
+        return {clip: {read: self._key_of_clip(clip, read, keys[read]) for read in keys} for clip in clips}
 
     def arguments(self, name: str, inputs: Inputs) -> dict[str, Any]:
-        of_clip = {read: folder / name for read, folder in self.upstream.folders.items() if STAGES[read].clip_by_clip}
-        maps = {kind: self._of_whole_data_set[kind].of(name) for kind in ("maps", "all_maps")}
-        return self._of_whole_data_set | of_clip | maps
+        clip_folders = {
+            read: folder / name for read, folder in self.upstream.folders.items() if STAGES[read].clip_by_clip
+        }
+        maps = {kind: self._shared_arguments[kind].of(name) for kind in ("maps", "all_maps")}
+        return self._shared_arguments | clip_folders | maps
 
     @staticmethod
-    def _of_clip(clip: str, read: str, keys: dict[str, str]) -> str | dict[str, str]:
+    def _key_of_clip(clip: str, read: str, keys: dict[str, str]) -> str | dict[str, str]:
         if not STAGES[read].clip_by_clip:
             return keys
         if clip not in keys:
@@ -226,7 +233,7 @@ class ClipJobs(JobKind):
 
 
 class MapJobs(JobKind):
-    """One called NAME/CLIP for each extra map and clip.
+    """A job called NAME/CLIP for each extra map and clip.
 
     The manifest also has the column `use`, with the settings that change later results but not the stored values.
     """
@@ -237,11 +244,11 @@ class MapJobs(JobKind):
     @cached_property
     def _given(self) -> dict[str, GivenMap]:
         """The maps among the raw files, by the name of the job."""
-        found = extra_maps.given(self.entry, list(self.upstream.raw))
+        given_maps = extra_maps.given(self.entry, list(self.upstream.raw))
         names = [name for name, p in sorted(self.entry.extra_maps.items()) if p.backend == "given"]
         clips = [row for row in self.upstream.clips if "sequence" in row]  # the placeholders of a dry run have none
         return {
-            f"{name}/{row['clip']}": extra_maps.require_given(found, name, row["sequence"])
+            f"{name}/{row['clip']}": extra_maps.require_given(given_maps, name, row["sequence"])
             for name, row in product(names, clips)
         }
 
@@ -250,11 +257,11 @@ class MapJobs(JobKind):
             f"{name}/{row['clip']}": {"map": name, "clips": row["key"]}
             for name, row in product(sorted(self.entry.extra_maps), self.upstream.clips)
         }
-        of_files: dict[tuple[str, str], str] = {}  # all clips of a sequence have the same, and it may have thousands
+        file_hashes: dict[tuple[str, str], str] = {}  # all clips of a sequence have the same, and it may have thousands
         for job, given in self._given.items():
-            if (sequence := (given.name, given.sequence.name)) not in of_files:
-                of_files[sequence] = key_of({file: self.upstream.raw[file] for file in given.files})
-            inputs[job]["given"] = of_files[sequence]
+            if (sequence := (given.name, given.sequence.name)) not in file_hashes:
+                file_hashes[sequence] = key_of({file: self.upstream.raw[file] for file in given.files})
+            inputs[job]["given"] = file_hashes[sequence]
         return inputs
 
     def arguments(self, name: str, inputs: Inputs) -> dict[str, Any]:
@@ -274,7 +281,7 @@ class MapJobs(JobKind):
 
     @staticmethod
     def keys_of_clips(rows: list[Row]) -> dict[str, str]:
-        """Takes the manifest. Returns a key for each clip, of only those maps that the generator sees."""
+        """Returns a key for each clip in the manifest, of only those maps that the generator sees."""
         seen: dict[str, dict[str, Any]] = {}
         for row in rows:
             name, _, clip = row["clip"].partition("/")
@@ -284,7 +291,7 @@ class MapJobs(JobKind):
 
     @staticmethod
     def keys_of_pictures(rows: list[Row], entry: params.Entry) -> dict[str, str]:
-        """Takes the manifest. Returns a key for each clip, of all its maps and the settings by which they are drawn."""
+        """Returns a key for each clip in the manifest, of all its maps and the settings by which they are drawn."""
         drawn = {name: p.model_dump(exclude={"input", "mirror"}) for name, p in entry.extra_maps.items()}
         shown: dict[str, dict[str, Any]] = {}
         for row in rows:
@@ -294,17 +301,19 @@ class MapJobs(JobKind):
 
 
 class SplitJobs(JobKind):
+    """A job for the training split, and one for the test split."""
+
     unit = "split"
 
     def inputs(self) -> dict[str, Inputs]:
         keys, inputs = self._earlier_keys(), {}
         for split in ("train", "test"):
             clips = {row["clip"] for row in self.upstream.clips if row["split"] == split}
-            inputs[split] = {**_only(clips, keys), "split": split}
+            inputs[split] = {**_select_keys(clips, keys), "split": split}
         return inputs
 
     def arguments(self, name: str, inputs: Inputs) -> dict[str, Any]:
-        return self._of_whole_data_set | {"split": name}
+        return self._shared_arguments | {"split": name}
 
     @staticmethod
     def folder(output: Path, name: str) -> Path:
@@ -316,19 +325,19 @@ class SplitJobs(JobKind):
 
 
 class MethodJobs(JobKind):
-    """One called METHOD-SEED for each training that the tables compare."""
+    """A job called METHOD-SEED for each training that the tables compare."""
 
     unit = "training"
 
     def inputs(self) -> dict[str, Inputs]:
         keys, tables, inputs = self._earlier_keys(), self.entry.tables, {}
         models = {name: keys.pop(name) for name in self.stage.models(self.entry)}
-        of_all = _only(_clips_and_splits(self.upstream.clips), keys)
+        shared = _select_keys(_clips_and_splits(self.upstream.clips), keys)
         for method, seed in product(tables.methods, tables.seeds):
             start: Inputs = {name: models[name] for name in self.entry.models_for(method, seed)}
             if tables.from_train and params.continues_frames(method):
                 start["first_frame"] = self.entry.synthesize.first_frame
-            inputs[f"{method}-{seed}"] = {**of_all, "method": method, "seed": seed, **start}
+            inputs[f"{method}-{seed}"] = {**shared, "method": method, "seed": seed, **start}
         return inputs
 
     def arguments(self, name: str, inputs: Inputs) -> dict[str, Any]:
@@ -336,11 +345,11 @@ class MethodJobs(JobKind):
         own = {"method": method, "seed": seed}
         if self.entry.tables.from_train:
             own["models"] = {read: self.upstream.folders[read] for read in self.entry.models_for(method, seed)}
-        return self._of_whole_data_set | own
+        return self._shared_arguments | own
 
 
 class DatasetJob(JobKind):
-    """A single one, for the whole data set."""
+    """A single job for the whole data set."""
 
     unit = "data set"
 
@@ -349,7 +358,7 @@ class DatasetJob(JobKind):
         train = [row for row in clips if row["split"] == "train"]
         used = {"all": clips, "train": train, "labelled": [row for row in train if row["labelled"]] or train}
         # A result has the name of its clip, split or method, or WHOLE.
-        inputs = _only({WHOLE, *_clips_and_splits(used[self.stage.uses]), *keys.get("methods", ())}, keys)
+        inputs = _select_keys({WHOLE, *_clips_and_splits(used[self.stage.uses]), *keys.get("methods", ())}, keys)
         if self.upstream.own_labels and self.stage.takes("own_labels"):
             inputs["own_labels"] = self.upstream.own_labels
         return {WHOLE: inputs}
@@ -373,11 +382,12 @@ KINDS: dict[str, type[JobKind]] = {
 }
 
 
-def kind_of(stage: Stage) -> type[JobKind]:
+def job_kind(stage: Stage) -> type[JobKind]:
     return KINDS[stage.per]
 
 
-def _only(names: set[str], keys: dict[str, dict[str, str]]) -> Inputs:
+def _select_keys(names: set[str], keys: dict[str, dict[str, str]]) -> Inputs:
+    """Returns the keys of only the results with these names, by stage."""
     return {read: {name: key for name, key in results.items() if name in names} for read, results in keys.items()}
 
 

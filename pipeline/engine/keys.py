@@ -43,62 +43,75 @@ class StageKeys:
         self.stage, self.dataset, self.store = stage, dataset, store
         self.all_params, self.entry = all_params, entry
         names = entry.extra_maps if stage.per == "map" and not extra_map else ()
-        self.of_maps = {name: StageKeys(stage, dataset, all_params, store, name) for name in names}
+        self.map_keys = {name: StageKeys(stage, dataset, all_params, store, name) for name in names}
         """Each extra map has its own back-end, and so its own keys."""
         self.sections = {"p": entry.section(extra_map)} if extra_map else sections_of(stage, entry)
         chosen = _chosen_modules(stage, entry, self.sections)
         self.backend = next(iter(chosen), "")
         """The name of the back-end, or of the source."""
         self.versions, self.kept_versions = _versions(stage, entry.application, chosen, all_params)
-        """All up to the installed one, and those whose results the project keeps until `vid2vid update`."""
+        """`versions`: all from the first to the installed one.
+        `kept_versions`: those whose results the project accepts until `vid2vid update`."""
 
         network = applications.needs(entry.application, entry.source).networks.get(stage.name)
-        roots = [*code_of(stage, entry.application), *chosen.values(), *filter(None, [network])]
+        roots = [*code_of(stage, entry.application), *chosen.values()]
+        if network:
+            roots.append(network)
         modules = fingerprint.reached_modules(*roots)
         self.code = {module: fingerprint.module_hash(module) for module in modules}
         self.libraries = fingerprint.library_versions(modules)
         sections = self.sections.values()
-        own_file = next((backends.own_hash(one) for one in sections if isinstance(one, params.Backend)), None)
+        backend = next((section for section in sections if isinstance(section, params.Backend)), None)
+        own_file = backends.own_hash(backend) if backend else None
         if own_file:  # it may import anything
             self.libraries |= fingerprint.versions_of(["cv2", "torch"])
 
         self._uses_threads = stage.per == "dataset" or bool(network)
         self.threads = machine.threads if self._uses_threads else 1
-        uses_torch = bool(network) or "torch" in self._of_version(self.versions[-1]).get("libraries", self.libraries)
+        uses_torch = bool(network) or "torch" in self._version_fields(self.versions[-1]).get(
+            "libraries", self.libraries
+        )
         edited = fingerprint.edited(modules)
         self.shared: dict[str, Any] = {
             "format": paths.VERSION,
             "stage": stage.name,
             "parameters": {name: section.counted() for name, section in self.sections.items()},
             "weights": {setting: weights.sha256_of(value) for setting, value in self.weights().items()},
-            **({"dataset_name": dataset} if stage.takes("dataset_name") else {}),
-            **({"device": machine.device, "threads": self.threads} if uses_torch else {}),
-            **({"edited": edited} if edited else {}),
-            **({"own_file": own_file} if own_file else {}),
         }
-        """The parts that all jobs have in common, except the version."""
+        """The fields that the keys of all jobs have in common, except the version."""
+        if stage.takes("dataset_name"):
+            self.shared["dataset_name"] = dataset
+        if uses_torch:
+            self.shared |= {"device": machine.device, "threads": self.threads}
+        if edited:
+            self.shared["edited"] = edited
+        if own_file:
+            self.shared["own_file"] = own_file
 
-    def of_job(self, inputs: Inputs) -> "StageKeys":
-        return self.of_maps[inputs["map"]] if self.of_maps else self
+    def for_job(self, inputs: Inputs) -> "StageKeys":
+        """Returns the keys that apply to a job: each extra map has its own."""
+        return self.map_keys[inputs["map"]] if self.map_keys else self
 
     def weights(self) -> dict[str, str]:
         """Returns the settings that name weights, with their values."""
         named = {params.section_name(type(section)): section.counted() for section in self.sections.values()}
-        return dict(found for name, values in named.items() for found in preflight.weights_in(name, values))
+        return dict(pair for name, values in named.items() for pair in preflight.weights_in(name, values))
 
-    def parts(self, inputs: Inputs, version: CodeVersion | None = None) -> dict[str, Any]:
+    def key_fields(self, inputs: Inputs, version: CodeVersion | None = None) -> dict[str, Any]:
         """Returns what a key on this machine is a hash of. By default, it has the installed version."""
-        return {**self.shared, **self._of_version(version or self.versions[-1]), "inputs": inputs}
+        return {**self.shared, **self._version_fields(version or self.versions[-1]), "inputs": inputs}
 
     def choose(self, inputs: Inputs) -> str:
         """Returns the key of a stored result, or else that of a new one.
 
         Of several stored results, the one in use stays: later stages have been computed from it.
         """
-        candidates = [self.parts(inputs, version) for version in self.kept_versions]
-        of_others = (key for parts in candidates for key in self._on_other_machines(parts) if key in self._stored)
+        candidates = [self.key_fields(inputs, version) for version in self.kept_versions]
+        other_machines = (
+            key for fields in candidates for key in self._keys_on_other_machines(fields) if key in self._stored
+        )
         stored = []
-        for key in chain(map(key_of, candidates), of_others):
+        for key in chain(map(key_of, candidates), other_machines):
             if self.store.has(key, self.stage.files):
                 if key in self.in_use:
                     return key
@@ -108,35 +121,37 @@ class StageKeys:
     def version_in_use(self, inputs: Inputs) -> CodeVersion | None:
         """Returns the version that has made the output, if it was made from these inputs and the present settings."""
         for version in reversed(self.versions):
-            parts = self.parts(inputs, version)
-            if not self.in_use.isdisjoint(chain([key_of(parts)], self._on_other_machines(parts))):
+            fields = self.key_fields(inputs, version)
+            if not self.in_use.isdisjoint(chain([key_of(fields)], self._keys_on_other_machines(fields))):
                 return version
         return None
 
-    def unfinished(self, inputs: Inputs) -> str | None:
+    def unfinished_key(self, inputs: Inputs) -> str | None:
         """Returns the key of a training that has saved its state, preferably on this machine."""
-        saved, parts = self.store.unfinished(), self.parts(inputs)
-        candidates = chain([key_of(parts)], self._on_other_machines(parts)) if saved else ()
+        saved, fields = self.store.unfinished(), self.key_fields(inputs)
+        candidates = chain([key_of(fields)], self._keys_on_other_machines(fields)) if saved else ()
         return next((key for key in candidates if key in saved), None)
 
     def phases(self, inputs: Inputs) -> Path:
         """Returns the folder for the states of phases. Its name leaves out what the phase cache compares."""
-        parts = self.parts(inputs)
-        sections = {**parts["parameters"], "p": None}
+        fields = self.key_fields(inputs)
+        sections = {**fields["parameters"], "p": None}
         if "earlier_phases" in sections.get("image", ()):  # all its other settings are also in `p`
             sections["image"] = sections["image"]["generator"]
         left_out = {"parameters": sections, "device": None, "threads": None}
-        return self.store.phases / key_of(parts | left_out)
+        return self.store.phases / key_of(fields | left_out)
 
-    def _of_version(self, version: CodeVersion) -> dict[str, Any]:
-        of_backend = {"backend_version": version.backend} if version.backend > 1 else {}
-        return version_in_key(self.stage.name, self.backend, version.stage) | of_backend
+    def _version_fields(self, version: CodeVersion) -> dict[str, Any]:
+        backend = {"backend_version": version.backend} if version.backend > 1 else {}
+        return version_in_key(self.stage.name, self.backend, version.stage) | backend
 
-    def _on_other_machines(self, parts: dict[str, Any]) -> Iterator[str]:
+    def _keys_on_other_machines(self, fields: dict[str, Any]) -> Iterator[str]:
         """Tries all devices and numbers of threads: a result from `dvc pull` does not say which have made it."""
+        if "device" not in fields:
+            return
         threads = range(1, MOST_THREADS + 1) if self._uses_threads else [1]
-        for device in DEVICES if "device" in parts else ():
-            yield from keys_with({**parts, "device": device}, "threads", threads)
+        for device in DEVICES:
+            yield from keys_with({**fields, "device": device}, "threads", threads)
 
     @cached_property
     def _stored(self) -> set[str]:
@@ -152,14 +167,16 @@ def _versions(
 ) -> tuple[list[CodeVersion], list[CodeVersion]]:
     """Returns the versions from the first to the installed one, and those from the project's to the installed one."""
     name = next(iter(chosen), "")
-    of_backend = fingerprint.constant(chosen[name], "VERSION", 1) if name else 1
+    backend_version = fingerprint.constant(chosen[name], "VERSION", 1) if name else 1
 
     def since(first: int, first_of_backend: int) -> list[CodeVersion]:
-        of_stage = {stage.version_for(application, number) for number in range(first, stage.version + 1)}
-        return [CodeVersion(*pair) for pair in product(sorted(of_stage), range(first_of_backend, of_backend + 1))]
+        stage_versions = {stage.version_for(application, number) for number in range(first, stage.version + 1)}
+        return [
+            CodeVersion(*pair) for pair in product(sorted(stage_versions), range(first_of_backend, backend_version + 1))
+        ]
 
     in_project = all_params.version(stage.name, stage.version)
-    return since(1, 1), since(in_project, all_params.version(f"{stage.name}_{name}", of_backend, unlisted=1))
+    return since(1, 1), since(in_project, all_params.version(f"{stage.name}_{name}", backend_version, unlisted=1))
 
 
 def sections_of(stage: Stage, entry: params.Entry) -> dict[str, params.Section]:
@@ -171,16 +188,19 @@ def sections_of(stage: Stage, entry: params.Entry) -> dict[str, params.Section]:
 
 
 def code_of(stage: Stage, application: str | None) -> list[str]:
-    """Returns the modules with which the code of a stage begins. One that takes the task opens the trained model."""
-    rows = [stage.name, "model"] if stage.takes("task") else [stage.name]
-    of_application = filter(None, (applications.module_of(application, row) for row in rows))
+    """Returns the modules with which the code of a stage begins.
+
+    A stage that takes `task` opens the trained model, so the application's model counts, too.
+    """
+    hooks = [stage.name, "model"] if stage.takes("task") else [stage.name]
+    hook_modules = filter(None, (applications.module_of(application, hook) for hook in hooks))
     scores = METRICS if params.Evaluate in stage.sections().values() else ()
-    return [stage.module, *of_application, *(module for metric in scores for module in metric.modules)]
+    return [stage.module, *hook_modules, *(module for metric in scores for module in metric.modules)]
 
 
 def _chosen_modules(stage: Stage, entry: params.Entry, sections: dict[str, params.Section]) -> dict[str, str]:
     """Returns the name and the module of the source or back-end, which the stage imports by name."""
     if stage.per == "sequence":
         return {entry.source.kind: sources.module_name(entry.source.kind)}
-    chosen = (one for one in sections.values() if isinstance(one, params.Backend))
-    return {one.backend: backends.module_of(one) for one in chosen if one.backend}
+    chosen = (section for section in sections.values() if isinstance(section, params.Backend))
+    return {section.backend: backends.module_of(section) for section in chosen if section.backend}

@@ -16,7 +16,7 @@ FILE = "notes.js"
 
 
 def write(page: Path, clips: Path, dataset: str, all_params: Params) -> None:
-    """Takes the outputs of the stages `quality_page` and `clips`."""
+    """Writes the notes beside the page. `page` and `clips` are the outputs of `quality_page` and `clips`."""
     entry, shared = all_params.entry(dataset), all_params.shared(params.Dataset)
     own = {name: value for name, value in entry.dataset if name != "exclude" and value != getattr(shared, name)}
     texts, files = captions.read(clips), {}

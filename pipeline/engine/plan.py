@@ -9,7 +9,7 @@ from typing import Any
 from pipeline import launch, params, paths
 from pipeline.clips import raw_files
 from pipeline.engine import preflight, store_admin
-from pipeline.engine.job_kinds import Inputs, Upstream, kind_of
+from pipeline.engine.job_kinds import Inputs, Upstream, job_kind
 from pipeline.engine.keys import StageKeys
 from pipeline.engine.stages import STAGES, Stage, input_folders
 from pipeline.errors import InputError
@@ -39,7 +39,7 @@ class Job:
     """Versions of the libraries that the stage computes with."""
     device: str
     threads: int
-    key_parts: dict[str, Any] | None = None
+    key_fields: dict[str, Any] | None = None
     """What the key is a hash of. Only a job that takes `for_clips` has it."""
     code: dict[str, str] = field(default_factory=dict)
     """The hash of each module, as it was when the key was made."""
@@ -57,16 +57,18 @@ class Job:
 
 
 class StagePlan:
+    """The jobs of a stage for one data set, with their inputs and keys."""
+
     def __init__(self, keys: StageKeys, upstream: Upstream) -> None:
-        """Raises InputError if the stage cannot run."""
+        """Works out the key of each job. Raises InputError if the stage cannot run."""
         stage, dataset = keys.stage, keys.dataset
         if stage.dvc_file == paths.TABLES_DVC_YAML:
             require_ability(keys.entry.task, "tables", dataset)
         _check_test_clips(stage, dataset, upstream.clips)
         self.keys = keys
-        self.kind = kind_of(stage)(stage, dataset, keys.all_params, upstream)
+        self.kind = job_kind(stage)(stage, dataset, keys.all_params, upstream)
         self.inputs = self.kind.inputs()
-        self.chosen = {name: keys.of_job(one).choose(one) for name, one in self.inputs.items()}
+        self.chosen = {name: keys.for_job(inputs).choose(inputs) for name, inputs in self.inputs.items()}
         """The inputs and the key of each job, by its name."""
         self.results = [self.kind.result(name, key) for name, key in self.chosen.items()]
         """Plans with equal results give the same output."""
@@ -93,7 +95,7 @@ def plan(stage: Stage, dataset: str, all_params: Params, store: Store) -> StageP
     if stage.name in preflight.NEED_TESTS:  # before an error asks for a training, which would not help
         _check_test_clips(stage, dataset, manifest.clips(paths.stage(dataset, "clips")))
     upstream = Upstream.read(stage, dataset, input_folders(stage, dataset, all_params))
-    if kind_of(stage).reads_raw_files and params.raw_path(all_params.entry(dataset).source):
+    if job_kind(stage).reads_raw_files and params.raw_path(all_params.entry(dataset).source):
         upstream = replace(upstream, raw=_raw_hashes(dataset))
     return StagePlan(StageKeys(stage, dataset, all_params, store), upstream)
 
@@ -116,13 +118,13 @@ def job_maker(
     """Returns a function that makes a job outside of any plan, from its name, its inputs and its arguments."""
     keys = StageKeys(stage, dataset, all_params, store)
     make_job = _job_maker(keys)
-    return lambda name, inputs, arguments: make_job(name, keys.of_job(inputs).choose(inputs), inputs, arguments)
+    return lambda name, inputs, arguments: make_job(name, keys.for_job(inputs).choose(inputs), inputs, arguments)
 
 
 def _job_maker(keys: StageKeys) -> Callable[[str, str, Inputs, dict[str, Any]], Job]:
-    """Computes what all jobs of a stage share."""
-    if keys.of_maps:
-        makers = {name: _job_maker(own) for name, own in keys.of_maps.items()}
+    """Returns a function that makes the jobs of a stage. What they share is computed only once."""
+    if keys.map_keys:
+        makers = {name: _job_maker(map_keys) for name, map_keys in keys.map_keys.items()}
         return lambda name, key, inputs, arguments: makers[inputs["map"]](name, key, inputs, arguments)
     stage, dataset, store, all_params = keys.stage, keys.dataset, keys.store, keys.all_params
     entry, device = keys.entry, all_params.machine.device
@@ -150,8 +152,8 @@ def _job_maker(keys: StageKeys) -> Callable[[str, str, Inputs, dict[str, Any]], 
         if "phases" in passed:
             offered["phases"] = keys.phases(inputs)
         arguments = {name: value for name, value in offered.items() if name in passed}
-        key_parts = keys.parts(inputs) if "for_clips" in passed else None
-        job = Job(stage, name, key, store, called, arguments, keys.libraries, device, keys.threads, key_parts)
+        key_fields = keys.key_fields(inputs) if "for_clips" in passed else None
+        job = Job(stage, name, key, store, called, arguments, keys.libraries, device, keys.threads, key_fields)
         return replace(job, code=keys.code, processes=processes)
 
     return make_job

@@ -35,7 +35,9 @@ _pool = _Pool()
 
 @contextmanager
 def keeping_workers(output: Connection | None = None) -> Iterator[None]:
-    """Within the block, no job runs in this process, and workers outlive their stage, so each imports torch once.
+    """Keeps the worker processes alive from one stage to the next.
+
+    Within the block, no job runs in this process, and workers outlive their stage, so each imports torch once.
 
     `output` gets all that they print.
     """
@@ -89,7 +91,7 @@ def compute_all(
 
     with ExitStack() as workers:
         for index in range(number):
-            gpu = None if jobs[0].processes > 1 else gpu_of(index, machine)
+            gpu = None if jobs[0].processes > 1 else visible_gpu(index, machine)
             idle.put(workers.enter_context(borrowed_worker(gpu, jobs[0].libraries, is_reusable=is_reusable)))
         threads = ThreadPoolExecutor(number)
         try:
@@ -143,7 +145,7 @@ def with_retry(attempt: Callable[[Job], Outcome], job: Job, on_start: OnStart) -
     return outcome
 
 
-def gpu_of(worker: int, machine: params.Machine) -> str | None:
+def visible_gpu(worker: int, machine: params.Machine) -> str | None:
     """Returns CUDA_VISIBLE_DEVICES for the worker with this index, or None if no GPU is used."""
     if machine.device != "cuda":
         return None

@@ -34,8 +34,8 @@ NEED_TESTS = {"synthesize", "evaluate", "report", "methods", "tables"}
 def check(stage: Stage, dataset: str, all_params: Params, targets: Collection[str] | None = STAGES) -> None:
     """Raises InputError if `stage` cannot run, or a later one on the way to `targets`. None = they are unknown."""
     # the others have run already
-    ahead = reached([stage.name, *(targets or ())], lambda name: STAGES[name].reads()) - upstream(stage)
-    check_stages(ahead, dataset, all_params, knows_targets=targets is not None)
+    remaining = reached([stage.name, *(targets or ())], lambda name: STAGES[name].reads()) - upstream(stage)
+    check_stages(remaining, dataset, all_params, knows_targets=targets is not None)
 
 
 def check_stages(stages: set[str], dataset: str, all_params: Params, *, knows_targets: bool = True) -> None:
@@ -97,7 +97,7 @@ def _suggest_detector(stages: set[str], dataset: str, entry: params.Entry) -> No
 def needs(stages: set[str], dataset: str, all_params: Params) -> list[str]:
     """Returns what these stages lack."""
     entry, machine = all_params.entry(dataset), all_params.machine
-    lines = [line for name in _sections_of(stages, entry) for line in missing(dataset, entry, name)]
+    lines = [line for name in _section_names(stages, entry) for line in missing(dataset, entry, name)]
     if stages & TRAININGS and entry.train.precision == "float16" and machine.device == "cpu":
         lines.append(f"datasets.{dataset}.train.precision: float16 needs a GPU, but machine.device is cpu: use float32")
     if stages & TRAININGS and entry.task in ("maps", "cut_out") and not entry.optical_flow.backend:
@@ -115,14 +115,14 @@ def needs(stages: set[str], dataset: str, all_params: Params) -> list[str]:
                 f"a side, not {width}x{height}: set fewer downsamplings"
             )
     for stage in sorted(stages & TRAININGS):
-        if problem := _why_not_together(launch.this_process().world_size, stage, entry):
+        if problem := why_not_parallel(launch.this_process().world_size, stage, entry):
             lines.append(f"datasets.{dataset}.{problem}")
     if machine.task_runner == "dask" and not find_spec("distributed"):
         lines.append("Dask, because machine.task_runner is dask: pip install 'vid2vid-pipeline[dask]'")
     return list(dict.fromkeys(lines))
 
 
-def _sections_of(stages: Collection[str], entry: params.Entry) -> list[str]:
+def _section_names(stages: Collection[str], entry: params.Entry) -> list[str]:
     """Returns names for `Entry.section`."""
     used = {cls for name in stages for cls in STAGES[name].sections().values()}
     extra = list(entry.extra_maps) if "extra_maps" in stages else []
@@ -137,13 +137,13 @@ def upstream(stage: Stage) -> set[str]:
 def names_of_weights(dataset: str, all_params: Params, stages: Collection[str] = STAGES) -> list[str]:
     """Returns the weights of these stages that `vid2vid weights fetch` can download."""
     entry = all_params.entry(dataset)
-    found = [
+    names = [
         name
-        for section in _sections_of(stages, entry)
+        for section in _section_names(stages, entry)
         for _, name in weights_in(section, entry.section(section).model_dump())
     ]
-    found += _unnamed_weights(dataset, all_params, set(stages))
-    return [name for name in dict.fromkeys(found) if name in weights.table() or hub.is_pinned(name)]
+    names += _unnamed_weights(dataset, all_params, set(stages))
+    return [name for name in dict.fromkeys(names) if name in weights.table() or hub.is_pinned(name)]
 
 
 def _unnamed_weights(dataset: str, all_params: Params, stages: set[str]) -> Iterator[str]:
@@ -160,15 +160,16 @@ def _unnamed_weights(dataset: str, all_params: Params, stages: set[str]) -> Iter
     if architecture == "efficientnet_lite0":
         yield "efficientnet_lite0-imagenet"
     if architecture == "dinov2":
-        yield from (
-            "dinov2-small",
-            *([] if params.has_labels(labelled_by.source) else ["detr-resnet-50", "sam2.1-hiera-tiny"]),
-        )
-    patterns = [*applications.needs(entry.application, entry.source).weights] if "clips" in stages else []
-    source = [module_name(entry.source.kind)] if "clips" in stages else []
-    chosen = [section for section in backends.chosen(entry) if params.section_name(type(section)) in stages]
-    for module in (*source, *map(backends.module_of, chosen)):
-        patterns += constant(module, "WEIGHTS", ())
+        yield "dinov2-small"
+        if not params.has_labels(labelled_by.source):
+            yield from ("detr-resnet-50", "sam2.1-hiera-tiny")
+    patterns: list[str] = []
+    if "clips" in stages:
+        patterns += applications.needs(entry.application, entry.source).weights
+        patterns += constant(module_name(entry.source.kind), "WEIGHTS", ())
+    for section in backends.chosen(entry):
+        if params.section_name(type(section)) in stages:
+            patterns += constant(backends.module_of(section), "WEIGHTS", ())
     if stages & {"evaluate", "tables"}:
         patterns += [metric.weights for metric in entry.evaluate.asked()]
         if "pck" in entry.evaluate.metrics:
@@ -178,9 +179,7 @@ def _unnamed_weights(dataset: str, all_params: Params, stages: set[str]) -> Iter
 
 
 def _check_segmentation_model(dataset: str, all_params: Params, where: str) -> None:
-    """Checks that the data set in `weights_from` has a segmentation model, and labels to train it, unless it finds
-    parts itself.
-    """
+    """Raises InputError if the data set in `weights_from` lacks a segmentation model, or labels that it needs."""
     segmentation = all_params.entry(dataset).segmentation
     if segmentation.backend == "given" or not backends.uses_segmentation_model(segmentation):
         return
@@ -199,23 +198,20 @@ def _check_segmentation_model(dataset: str, all_params: Params, where: str) -> N
 def training_processes(stage: str, dataset: str, all_params: Params) -> int:
     """Returns how many of `machine.devices` can train together. Prints why if these are not all."""
     entry, devices = all_params.entry(dataset), all_params.machine.devices
-    processes = next(number for number in range(devices, 0, -1) if not _why_not_together(number, stage, entry))
+    processes = next(number for number in range(devices, 0, -1) if not why_not_parallel(number, stage, entry))
     if processes < devices:
         notice(
-            f"{stage}@{dataset} uses only {processes} of {devices} devices: {_why_not_together(devices, stage, entry)}"
+            f"{stage}@{dataset} uses only {processes} of {devices} devices: {why_not_parallel(devices, stage, entry)}"
         )
     return processes
 
 
-def _why_not_together(processes: int, stage: str, entry: params.Entry) -> str:
+def why_not_parallel(processes: int, stage: str, entry: params.Entry) -> str:
     """Returns the setting that keeps this many processes from training together, or an empty string."""
     if stage in ("train", "methods") and any(phase.batch_size % processes for phase in entry.train.phases()):
         return f"train.batch_size must be a multiple of {processes}, the number of processes, also in earlier_phases"
-    if (
-        stage == "train_image_generator"
-        and entry.train_image_generator.enabled
-        and entry.train_image_generator.batch_size % processes
-    ):
+    image_model = entry.train_image_generator
+    if stage == "train_image_generator" and image_model.enabled and image_model.batch_size % processes:
         return f"{stage}.batch_size must be a multiple of {processes}, the number of processes"
     if entry.train.generator.norm == "batch" and processes > 1:
         return f"train.generator.norm must be instance or paper when {processes} processes train together"
@@ -266,7 +262,9 @@ def weights_in(name: str, values: dict[str, Any]) -> Iterator[tuple[str, str]]:
 def check_sequences(sequences: list[SourceSequence], dataset: str, all_params: Params) -> None:
     """Raises InputError if two sequences have the same name, or if instance images are needed but missing."""
     where = f"{paths.PARAMS}: datasets.{dataset}"
-    name, count = Counter(sequence.name for sequence in sequences).most_common(1)[0] if sequences else ("", 0)
+    if not sequences:
+        return
+    name, count = Counter(sequence.name for sequence in sequences).most_common(1)[0]
     if count > 1:
         raise InputError(f"{where}.source: {count} sequences would be called {name}: rename their files or folders")
     without_instances = [
@@ -284,14 +282,15 @@ def missing_split(
     sequences: list[SourceSequence], dataset: str, splits: Collection[str] = ("training", "testing")
 ) -> str | None:
     """Returns a warning if there are no sequences for one of the splits."""
+    if not sequences or any(sequence.problem for sequence in sequences):  # such a sequence may be for either split
+        return None
+    test_frames = {sequence.parameters.get("test_frames") for sequence in sequences}
     for split in splits:
-        test_frames, effect = (
-            ("all", "the stage dataset will fail") if split == "training" else (0, "no model can be scored")
-        )
-        # A sequence with a problem may be for either split.
-        if sequences and all(
-            sequence.parameters.get("test_frames") == test_frames and not sequence.problem for sequence in sequences
-        ):
+        if split == "training":
+            is_missing, effect = test_frames == {"all"}, "the stage dataset will fail"
+        else:
+            is_missing, effect = test_frames == {0}, "no model can be scored"
+        if is_missing:
             return (
                 f"warning: {dataset} has no sequence for {split}, so {effect}: "
                 f"see the split in datasets.{dataset}.source"
@@ -300,7 +299,7 @@ def missing_split(
 
 
 def check_without_tests(stage: Stage, dataset: str) -> None:
-    """For a data set without test clips. Raises InputError if this stage needs them."""
+    """Raises InputError if this stage needs test clips. It is called for a data set that has none."""
     advice = (
         f"set datasets.{dataset}.source.test_frames, "
         f"or stop earlier with `vid2vid run {dataset} --stage dataset` or `--stage train`"

@@ -1,4 +1,4 @@
-"""Lets torchrun compute a training, in one process for each device."""
+"""Trains on several GPUs: torchrun computes the job in one process for each device."""
 
 import os
 import pickle
@@ -15,14 +15,17 @@ from pipeline.errors import InputError
 JOB_FILE = "job.pickle"
 
 
-def on_devices(job: Job) -> Job:
+def wrap_in_torchrun(job: Job) -> Job:
     """Returns a job that has the same result, and starts the processes from a worker without a GPU."""
     called = replace(job.stage, function=f"{__name__}:start_processes")
     return replace(job, called=called, arguments={"job": job}, libraries={}, device="cpu")
 
 
 def start_processes(job: Job, out: Path, work: Path | None = None) -> None:
-    """Raises InputError with the first error of any process."""
+    """Runs the job in torchrun's processes.
+
+    Raises InputError with the first error of any process.
+    """
     with TemporaryDirectory(dir=out.parent) as folder:
         (Path(folder) / JOB_FILE).write_bytes(pickle.dumps((job, out)))
         # The project may have folders with the names of our packages.

@@ -1,4 +1,4 @@
-"""A key has the hashes of raw files from the last scan, so no result may be made from a file that has changed since."""
+"""Refuses results of raw files that have changed since the last scan, because keys have the hashes of that scan."""
 
 import json
 from collections.abc import Iterator
@@ -14,8 +14,8 @@ from pipeline.fingerprint import file_sha256
 
 
 @contextmanager
-def refused(jobs: list[Job], dataset: str, source: params.Source) -> Iterator[None]:
-    """The block computes these jobs. Raises InputError if one of their raw files changes before or during it.
+def require_unchanged(jobs: list[Job], dataset: str, source: params.Source) -> Iterator[None]:
+    """Raises InputError if a raw file of these jobs changes before or during the block that computes them.
 
     The results of such files are removed from the store.
     """

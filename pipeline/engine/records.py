@@ -19,8 +19,10 @@ from pipeline.params.file import merge
 
 @dataclass(frozen=True)
 class RunRecord:
+    """Its fields are saved as JSON in the store."""
+
     keys: list[str]
-    """Those of the results in the output."""
+    """The keys of the results in the output."""
     settings: dict[str, Any]
     """The values of each section."""
     inputs: dict[str, str] | None = None
@@ -31,15 +33,15 @@ class RunRecord:
     """The hashes of edited modules."""
 
     @classmethod
-    def of(cls, plan: StagePlan) -> "RunRecord":
+    def from_plan(cls, plan: StagePlan) -> "RunRecord":
         keys = plan.keys
         settings = keys.entry.model_dump(mode="json", include=set(keys.stage.settings()))
         edited: dict[str, str] = {}
         files: dict[str, str] = {}
-        for own in (keys, *keys.of_maps.values()):
+        for own in (keys, *keys.map_keys.values()):
             edited |= own.shared.get("edited", {})
-            files |= _files(own)
-        return cls(sorted(plan.chosen.values()), settings, _hashes(keys.stage, plan.inputs), files, edited)
+            files |= _file_hashes(own)
+        return cls(sorted(plan.chosen.values()), settings, _input_hashes(keys.stage, plan.inputs), files, edited)
 
     @classmethod
     def last(cls, stage: Stage, dataset: str, store: Store) -> "RunRecord | None":
@@ -52,11 +54,7 @@ class RunRecord:
             record = cls(**json.loads(store.record(stage.name, dataset).read_text()))
             if record.keys == in_use:
                 return record
-        locked = stage_outputs.in_lock(stage, dataset).get("params", {}).get(str(paths.PARAMS), {})
-        own = {name: locked.get(f"datasets.{dataset}.{name}") for name in stage.settings()}
-        if whole_entry := locked.get(f"datasets.{dataset}"):  # DVC watches it in place of an optional section
-            own = {name: whole_entry.get(name) or {} for name in own}
-        settings = {name: merge(locked.get(name), values) for name, values in own.items() if values is not None}
+        settings = _settings_in_lock(stage, dataset)
         return cls(in_use, settings) if in_use or settings else None
 
     def save(self, stage: Stage, dataset: str, store: Store) -> None:
@@ -67,18 +65,27 @@ class RunRecord:
                     new.write_text(text)
 
 
-def _hashes(stage: Stage, inputs: dict[str, Inputs]) -> dict[str, str]:
+def _settings_in_lock(stage: Stage, dataset: str) -> dict[str, Any]:
+    """Returns the sections with which the stage has last run, according to dvc.lock."""
+    locked = stage_outputs.lock_entry(stage, dataset).get("params", {}).get(str(paths.PARAMS), {})
+    own = {name: locked.get(f"datasets.{dataset}.{name}") for name in stage.settings()}
+    if whole_entry := locked.get(f"datasets.{dataset}"):  # DVC watches it in place of an optional section
+        own = {name: whole_entry.get(name) or {} for name in own}
+    return {name: merge(locked.get(name), values) for name, values in own.items() if values is not None}
+
+
+def _input_hashes(stage: Stage, inputs: dict[str, Inputs]) -> dict[str, str]:
     if stage.per == "sequence":
-        return {name: key_of({"files": one["files"], "truth": one["truth"]})[:16] for name, one in inputs.items()}
-    read = {name for one in inputs.values() for name in one if name in STAGES or name in ("own_labels", "given")}
-    results = {name: {repr(one[name]) for one in inputs.values() if name in one} for name in sorted(read)}
+        return {name: key_of({"files": job["files"], "truth": job["truth"]})[:16] for name, job in inputs.items()}
+    read = {name for job in inputs.values() for name in job if name in STAGES or name in ("own_labels", "given")}
+    results = {name: {repr(job[name]) for job in inputs.values() if name in job} for name in sorted(read)}
     return {name: key_of({name: sorted(results[name])})[:16] for name in results}
 
 
-def _files(keys: StageKeys) -> dict[str, str]:
-    found = {keys.weights()[setting]: sha256 for setting, sha256 in keys.shared["weights"].items()}
+def _file_hashes(keys: StageKeys) -> dict[str, str]:
+    hashes = {keys.weights()[setting]: sha256 for setting, sha256 in keys.shared["weights"].items()}
     if "own_file" in keys.shared:
-        found[keys.backend] = keys.shared["own_file"]
+        hashes[keys.backend] = keys.shared["own_file"]
     if "source" in keys.stage.settings() and (palette := params.palette_file(keys.entry.source)):
-        found[str(palette)] = file_sha256(palette)
-    return found
+        hashes[str(palette)] = file_sha256(palette)
+    return hashes

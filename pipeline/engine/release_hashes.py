@@ -40,13 +40,13 @@ def in_doubt() -> dict[str, list[str]]:
     """Returns the unchecked back-ends that still have their released version, with their changed modules."""
     with fingerprint.RELEASED.open(newline="", encoding="utf-8") as file:
         released = {row["module"]: int(row.get("version") or 1) for row in csv.DictReader(file)}
-    found = {}
+    doubts = {}
     for name, module in backends.built_in().items():
         if name not in CHECKED and fingerprint.constant(module, "VERSION", 1) <= released.get(module, 0):
-            of_stage = fingerprint.reached_modules(f"pipeline.extraction.{module.split('.')[-2]}")
-            if changed := fingerprint.edited(set(fingerprint.reached_modules(module)) - set(of_stage)):
-                found[name] = sorted(changed)
-    return found
+            stage_modules = fingerprint.reached_modules(f"pipeline.extraction.{module.split('.')[-2]}")
+            if changed := fingerprint.edited(set(fingerprint.reached_modules(module)) - set(stage_modules)):
+                doubts[name] = sorted(changed)
+    return doubts
 
 
 def main() -> None:

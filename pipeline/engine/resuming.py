@@ -11,9 +11,9 @@ from pipeline.progress import notice
 from pipeline.training.phase_cache import OTHER_MACHINE, PhaseCache, saved_step
 
 
-def take_over(keys: StageKeys, inputs: Inputs, key: str) -> None:
+def adopt_checkpoint(keys: StageKeys, inputs: Inputs, key: str) -> None:
     """Moves the saved state and the curves of the same training on another machine to `key`."""
-    old, store = keys.unfinished(inputs), keys.store
+    old, store = keys.unfinished_key(inputs), keys.store
     if old in (None, key):
         return
     assert old
@@ -27,7 +27,7 @@ def take_over(keys: StageKeys, inputs: Inputs, key: str) -> None:
 
 def steps_done(keys: StageKeys, inputs: Inputs) -> int:
     """Returns the step after which a training would go on, or 0."""
-    key = keys.unfinished(inputs)
+    key = keys.unfinished_key(inputs)
     own_step = saved_step(keys.store.work_path(key)) if key else 0
     p = keys.sections.get("p")
     if not (keys.stage.takes("phases") and isinstance(p, params.Train)):

@@ -1,6 +1,4 @@
-"""Runs a stage for a data set: computes the jobs whose results are not in the store, and links all results to the
-output folder.
-"""
+"""Runs a stage for a data set: computes the jobs that are not in the store, and links all results to the output."""
 
 import shutil
 import time
@@ -17,14 +15,14 @@ from pipeline.clips import clip_table
 from pipeline.engine import dispatch, preflight, raw_changes, resuming
 from pipeline.engine.dispatch import Observer
 from pipeline.engine.dry_run import causes
-from pipeline.engine.parts import with_parts
+from pipeline.engine.parts import with_subjobs
 from pipeline.engine.plan import Job, StagePlan, plan
 from pipeline.engine.publish import AllLeftOut, publish
 from pipeline.engine.records import RunRecord
 from pipeline.engine.stage_outputs import require_complete
 from pipeline.engine.stages import STAGES, Target, is_unused, skip_if_unused
 from pipeline.engine.worker import Outcome, call
-from pipeline.errors import InputError, one_line, some_names, storage_problem
+from pipeline.errors import InputError, one_line, some_names, storage_problem, with_unit
 from pipeline.io import manifest
 from pipeline.io.store import ALL_RESULTS, InUse, Store
 from pipeline.params.file import load
@@ -33,7 +31,7 @@ from pipeline.progress import notice_all
 
 @dataclass(frozen=True)
 class StageSummary:
-    """The result of a run."""
+    """What a run of one stage has done."""
 
     stage: str
     dataset: str
@@ -51,12 +49,10 @@ class StageSummary:
     def counts(self) -> str:
         counts = f"{self.computed} computed, {self.reused} reused, {len(self.failed)} failed in {self.seconds:.1f} s"
         numbers = {"sequence": len(self.bad_footage), "clip": self.left_out}
-        left_out = " and ".join(f"{number} {what}{'s' * (number > 1)}" for what, number in numbers.items() if number)
-        return (
-            f"{counts}; {left_out} left out, see {paths.left_out(paths.stage(self.dataset, self.stage))}"
-            if left_out
-            else counts
-        )
+        left_out = " and ".join(with_unit(number, unit) for unit, number in numbers.items() if number)
+        if not left_out:
+            return counts
+        return f"{counts}; {left_out} left out, see {paths.left_out(paths.stage(self.dataset, self.stage))}"
 
     def errors(self) -> str:
         return "\n".join([*map(str, self.failed), self.advice]).strip()
@@ -75,7 +71,7 @@ def run(stage_name: str, dataset: str, observer: Observer | None = None, *, is_c
     if skip_if_unused(stage_name, dataset):
         return StageSummary(stage_name, dataset, 0, 0, [], 0.0)
     target, store = Target(stage_name, dataset), Store(paths.store())
-    with _alone(str(target), target.folder, store):
+    with _locking_output(str(target), target.folder, store):
         start = time.monotonic()
         planned, missing = _plan_and_check(target, store, is_checked=is_checked)
         unfinished = store.root / "planned" / str(target)
@@ -87,11 +83,12 @@ def run(stage_name: str, dataset: str, observer: Observer | None = None, *, is_c
         failed = [outcome for outcome in outcomes if outcome.state == "failed"]
         reused = num_jobs - computed - len(failed)
         bad = tuple(outcome for outcome in failed if outcome.is_bad_footage)
-        if failed and (len(bad) < len(failed) or not planned.keys.entry.clips.may_leave_out(len(bad), num_jobs)):
+        may_go_on = len(bad) == len(failed) and planned.keys.entry.clips.may_leave_out(len(bad), num_jobs)
+        if failed and not may_go_on:
             advice = preflight.advice_to_leave_out(len(bad), num_jobs, dataset, planned.keys.all_params)
             return StageSummary(*target, computed, reused, failed, time.monotonic() - start, advice=advice)
         _require_same_code(planned)
-        left_out = _publish(_planned_again(planned) if missing else planned, target, bad)
+        left_out = _publish(_plan_again(planned) if missing else planned, target, bad)
         shutil.rmtree(unfinished, ignore_errors=True)
         return StageSummary(*target, computed, reused, [], time.monotonic() - start, left_out, bad)
 
@@ -120,34 +117,35 @@ def _compute(planned: StagePlan, missing: list[Job], observer: Observer) -> list
     keys = planned.keys
     stage, target = keys.stage, Target(keys.stage.name, keys.dataset)
     require_complete([*stage.reads(), *stage.models(keys.entry)], keys.dataset)
-    for job in missing if stage.takes("work") else ():
-        resuming.take_over(keys, planned.inputs[job.name], job.key)
-    jobs = [with_parts(job, keys.dataset) if job.key_parts else job for job in missing]
+    if stage.takes("work"):
+        for job in missing:
+            resuming.adopt_checkpoint(keys, planned.inputs[job.name], job.key)
+    jobs = [with_subjobs(job, keys.dataset) if job.key_fields else job for job in missing]
     outcomes, reused = [], len(planned.jobs) - len(jobs)
-    with raw_changes.refused(jobs, keys.dataset, keys.entry.source):
+    with raw_changes.require_unchanged(jobs, keys.dataset, keys.entry.source):
         # extra maps take turns, because their back-ends may need other devices
-        for extra_map, own in groupby(jobs, lambda job: job.arguments.get("name", "")):
+        for extra_map, map_jobs in groupby(jobs, lambda job: job.arguments.get("name", "")):
             title = f"{target} {extra_map}".strip()
-            outcomes += dispatch.compute(title, [*own], keys.all_params.machine, observer, reused, target.folder)
+            outcomes += dispatch.compute(title, [*map_jobs], keys.all_params.machine, observer, reused, target.folder)
     return outcomes
 
 
 def _require_same_code(planned: StagePlan) -> None:
     """Raises InputError if DVC would record other code than the keys were made from."""
     keys = planned.keys
-    modules = {module for own in (keys, *keys.of_maps.values()) for module in own.code}
+    modules = {module for own in (keys, *keys.map_keys.values()) for module in own.code}
     if edited := fingerprint.edited_since_read(sorted(modules)):
-        raise _not_recorded(planned, f"the code of {some_names(edited)} was edited")
+        raise _not_recorded_error(planned, f"the code of {some_names(edited)} was edited")
 
 
-def _not_recorded(planned: StagePlan, change: str) -> InputError:
+def _not_recorded_error(planned: StagePlan, change: str) -> InputError:
     return InputError(
         f"{planned.keys.stage.name}@{planned.keys.dataset} is not recorded, because of a change while it ran: "
         f"{change}; its result is kept in the store, so run again"
     )
 
 
-def _planned_again(begun: StagePlan) -> StagePlan:
+def _plan_again(begun: StagePlan) -> StagePlan:
     """Plans with the present settings and inputs. Raises InputError if these ask for other results.
 
     DVC reads both after the stage, and would record them for results that were made with the earlier ones.
@@ -161,29 +159,29 @@ def _planned_again(begun: StagePlan) -> StagePlan:
         now = plan(stage, dataset, all_params, begun.keys.store)
         if now.results == begun.results:
             return now
-        found = causes.found(now.keys, RunRecord.of(begun), RunRecord.of(now), {})
-        change = some_names(found) or "its inputs or its version are different"
+        reasons = causes.list_changes(now.keys, RunRecord.from_plan(begun), RunRecord.from_plan(now), {})
+        change = some_names(reasons) or "its inputs or its version are different"
     except InputError as error:
         change = one_line(error)
-    raise _not_recorded(begun, change)
+    raise _not_recorded_error(begun, change)
 
 
 def _publish(planned: StagePlan, target: Target, bad_footage: tuple[Outcome, ...]) -> int:
-    """Returns the number of clips that could not be used."""
+    """Makes the output folder and its record. Returns the number of clips that could not be used."""
     try:
         left_out = publish(planned, target.folder, bad_footage)
     except AllLeftOut as error:
         table = paths.RUNS / f"{target.stage}-{target.dataset}.left_out.csv"
         manifest.write_table(table, error.rows, list(error.rows[0]))
         raise InputError(f"{error}; {table} lists them") from None
-    RunRecord.of(planned).save(planned.keys.stage, target.dataset, planned.keys.store)
+    RunRecord.from_plan(planned).save(planned.keys.stage, target.dataset, planned.keys.store)
     if target.stage == "clips":
         clip_table.write(target.dataset)
     return left_out
 
 
 @contextmanager
-def _alone(name: str, folder: Path, store: Store) -> Iterator[None]:
+def _locking_output(name: str, folder: Path, store: Store) -> Iterator[None]:
     """Waits until no other run writes to the folder. Turns errors of the disk into messages."""
     try:
         with store.locked(ALL_RESULTS, shared=True), store.locked(str(folder.resolve())):
@@ -197,10 +195,7 @@ def _alone(name: str, folder: Path, store: Store) -> Iterator[None]:
 
 
 def take_part(stage_name: str, dataset: str) -> None:
-    """Called in all processes of torchrun except the first.
-
-    Trains together with the first, which calls `run` and saves the result.
-    """
+    """Trains together with the first process of torchrun, which calls `run` and saves the result."""
     store = Store(paths.store())
     for job in plan(STAGES[stage_name], dataset, load(paths.PARAMS), store).jobs:
         if not job.is_stored():

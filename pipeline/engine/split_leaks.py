@@ -19,21 +19,18 @@ def warnings(
 ) -> Iterator[str]:
     """Yields the warnings, and a notice of copies. `sequences` includes the copies."""
     if not isinstance(source, params.Frames | params.VideoFiles):  # the others have a fixed split
-        yield from copies(sequences, hashes) if isinstance(source, params.Paired) else ()
+        if isinstance(source, params.Paired):
+            yield from copies(sequences, hashes)
         return
-    found = duplicates.find(dataset, source, sequences, hashes)
-    yield from found.notices(dataset)
-    sequences = found.used
+    duplicated = duplicates.find(dataset, source, sequences, hashes)
+    yield from duplicated.notices(dataset)
+    sequences = duplicated.used
     root = raw_files.root(params.raw_path(source) or Path())
-    published = published_splits.of_sequences(
-        root, [*hashes], {sequence.name: sequence.all_files for sequence in sequences}
-    )
+    files_by_sequence = {sequence.name: sequence.all_files for sequence in sequences}
+    published = published_splits.of_sequences(root, [*hashes], files_by_sequence)
+    trained_on = [sequence.name for sequence in sequences if sequence.parameters["test_frames"] != "all"]
     for split in published_splits.HELD_OUT:
-        if names := [
-            sequence.name
-            for sequence in sequences
-            if published[sequence.name] == split and sequence.parameters["test_frames"] != "all"
-        ]:
+        if names := [name for name in trained_on if published[name] == split]:
             yield (
                 f"warning: {dataset} trains on {some_names(names)} of the published split {split}, "
                 "so its scores cannot be compared with "
@@ -44,11 +41,13 @@ def warnings(
 
 def copies(sequences: Sequence[SourceSequence], hashes: Mapping[str, str]) -> Iterator[str]:
     """Yields a warning for each test sequence that has the same files as one for training."""
-    trained = {hashes[file]: sequence for sequence in sequences for file in _by_split(sequence)[0] if hashes[file]}
+    trained = {
+        hashes[file]: sequence for sequence in sequences for file in _train_and_test_files(sequence)[0] if hashes[file]
+    }
     names = {sequence.name: sequence.files[0] if len(sequence.files) == 1 else sequence.name for sequence in sequences}
     for sequence in sequences:
-        tested = {hashes[file] for file in _by_split(sequence)[1]}
-        for other, count in Counter(trained[one].name for one in tested if one in trained).items():
+        tested = {hashes[file] for file in _train_and_test_files(sequence)[1]}
+        for other, count in Counter(trained[sha256].name for sha256 in tested if sha256 in trained).items():
             if other != sequence.name and count >= min(SHARED_FRAMES, len(sequence.files)):
                 yield (
                     f"warning: {names[sequence.name]} is tested on, "
@@ -56,7 +55,7 @@ def copies(sequences: Sequence[SourceSequence], hashes: Mapping[str, str]) -> It
                 )
 
 
-def _by_split(sequence: SourceSequence) -> tuple[Sequence[str], Sequence[str]]:
+def _train_and_test_files(sequence: SourceSequence) -> tuple[Sequence[str], Sequence[str]]:
     """Returns the files for training, and those for testing. A video that is split counts only for training."""
     test_frames = sequence.parameters.get("test_frames", 0)
     if test_frames == "all":

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from pipeline import paths
-from pipeline.engine.job_kinds import kind_of
+from pipeline.engine.job_kinds import job_kind
 from pipeline.engine.stages import STAGES, Stage
 from pipeline.errors import InputError
 from pipeline.io import dvc_lock, manifest
@@ -19,7 +19,7 @@ from pipeline.older_releases.projects import replace_links
 from pipeline.progress import track
 
 
-def rows_in(folder: Path) -> list[Row] | None:
+def read_rows(folder: Path) -> list[Row] | None:
     """Returns the manifest of an output folder. None if it is missing, or if a table there is damaged."""
     with suppress(InputError):
         manifest.left_out(folder)
@@ -54,17 +54,17 @@ def unusable_sequences(folder: Path) -> set[str]:
 
 def rows_by_key(folder: Path) -> dict[str, list[Row]]:
     """Returns the rows of the manifest for each result in an output folder. A sequence has any number of them."""
-    rows = rows_in(folder)
-    found: dict[str, list[Row]] = {key: [] for key in keys_in(folder)} if rows else {}
+    rows = read_rows(folder)
+    grouped: dict[str, list[Row]] = {key: [] for key in keys_in(folder)} if rows else {}
     for row in rows or ():
-        found[row.get("item_key") or row["key"]].append(row)
-    return found
+        grouped[row.get("item_key") or row["key"]].append(row)
+    return grouped
 
 
 def is_whole(stage: Stage, dataset: str) -> bool:
     """Returns whether the output is there and has lost no file, as far as its manifest and dvc.lock tell."""
     folder = paths.stage(dataset, stage.name)
-    rows = rows_in(folder)
+    rows = read_rows(folder)
     return rows is not None and _has_files(stage, folder, rows) and _has_locked_sizes(stage, dataset)
 
 
@@ -72,30 +72,29 @@ def require_complete(stages: Iterable[str], dataset: str) -> None:
     """Raises InputError if a manifest lists a result that is not there, or not all of it."""
     for name in stages:
         folder = paths.stage(dataset, name)
-        if not _has_files(STAGES[name], folder, rows_in(folder) or []):
+        if not _has_files(STAGES[name], folder, read_rows(folder) or []):
             advice = f"get it with `dvc pull`, or compute it again with `vid2vid run {dataset}`"
             raise InputError(f"{folder} is incomplete: {advice}")
 
 
 def _has_files(stage: Stage, folder: Path, rows: list[Row]) -> bool:
-    return all(is_complete(_place(stage, folder, row), stage.files) for row in rows)
+    return all(is_complete(_row_folder(stage, folder, row), stage.files) for row in rows)
 
 
-def _place(stage: Stage, folder: Path, row: Row) -> Path:
+def _row_folder(stage: Stage, folder: Path, row: Row) -> Path:
     """Returns the folder with the files of a row of the manifest."""
-    return folder / row["clip"] if "item_key" in row else kind_of(stage).folder(folder, row["clip"])
+    return folder / row["clip"] if "item_key" in row else job_kind(stage).folder(folder, row["clip"])
 
 
-def in_lock(stage: Stage, dataset: str) -> dict[str, Any]:
+def lock_entry(stage: Stage, dataset: str) -> dict[str, Any]:
     """Returns what dvc.lock says about the last run of the stage. Raises InputError if that is no YAML file."""
     return dvc_lock.entry(stage.dvc_file.with_suffix(".lock"), stage.name, dataset)
 
 
 def _has_locked_sizes(stage: Stage, dataset: str) -> bool:
-    """A download may have ended early, for example."""
-    return all(
-        _size(Path(out["path"])) == out["size"] for out in in_lock(stage, dataset).get("outs", []) if "size" in out
-    )
+    """Returns whether the outputs have the sizes in dvc.lock. A download may have ended early, for example."""
+    outputs = lock_entry(stage, dataset).get("outs", [])
+    return all(_size(Path(output["path"])) == output["size"] for output in outputs if "size" in output)
 
 
 def _size(path: Path) -> int:
@@ -110,12 +109,14 @@ def pulled_results(stage: Stage, dataset: str, store: Store) -> dict[str, list[R
     if stage.per == "split":  # their files are in one folder, and cannot be told apart
         return {}
     unusable = unusable_sequences(folder)
-    new = {key: own for key, own in rows_by_key(folder).items() if not (key in unusable or store.has(key, stage.files))}
+    new = {
+        key: rows for key, rows in rows_by_key(folder).items() if not (key in unusable or store.has(key, stage.files))
+    }
     if not new or not _has_locked_sizes(stage, dataset):
         return {}
     if stage.per == "dataset" and all(file == paths.manifest(folder) for file in files_in(folder)):
         return {}
-    return {key: own for key, own in new.items() if _has_files(stage, folder, own)}
+    return {key: rows for key, rows in new.items() if _has_files(stage, folder, rows)}
 
 
 def adopt_outputs(dataset: str) -> None:
@@ -136,8 +137,8 @@ def adopt_outputs(dataset: str) -> None:
 
 def _link_back(stage: Stage, folder: Path, rows: list[Row], entry: Path) -> None:
     for row in rows:
-        root = kind_of(stage).folder(folder, row["clip"])
-        for file in files_in(_place(stage, folder, row)):
+        root = job_kind(stage).folder(folder, row["clip"])
+        for file in files_in(_row_folder(stage, folder, row)):
             if file != paths.manifest(folder):
                 link_or_copy(file, entry / file.relative_to(root))
 
@@ -147,6 +148,5 @@ def _write_tables(entry: Path, clips: list[Row], left_out: list[Row]) -> None:
     columns = [name for name in (clips[0] if clips else ["clip"]) if name != "item_key"]
     manifest.write_table(paths.clips_table(entry), clips, columns)
     if left_out:
-        manifest.write_table(
-            paths.clips_left_out(entry), left_out, [name for name in left_out[0] if name != "item_key"]
-        )
+        columns = [name for name in left_out[0] if name != "item_key"]
+        manifest.write_table(paths.clips_left_out(entry), left_out, columns)

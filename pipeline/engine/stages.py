@@ -18,8 +18,8 @@ The parameters of a function say what the stage needs:
     work                     a folder for checkpoints; it is kept if the run is interrupted
     phases                   a folder for states that trainings with other settings of `train` share; it stays
     watch                    a folder for progress, such as the curves of a training
-    made_by                  everything that the result depends on, to be saved with it
-    for_clips                computes and stores a part of the result for each clip, on all workers: see parts.py
+    made_by                  the provenance: all that the result depends on, to be saved with it
+    for_clips                computes and stores a subjob for each clip, on all workers: see workers/subjobs.py
     device                   cpu or cuda
     stage, dataset_name      the names of the stage and the data set
     trial                    the log of a trial, in which a training takes only a few steps; only a trial passes it
@@ -84,7 +84,8 @@ class Stage:
         `version`: that of the project; None = the installed one.
         """
         skipped = {number for number, changed in self.only_for if changed != application}
-        return max(set(range(1, (version or self.version) + 1)) - skipped)
+        newest = version or self.version
+        return max(number for number in range(1, newest + 1) if number not in skipped)
 
     def for_application(self, application: Application | None) -> "Stage":
         """Returns the stage with the function that the application has in place of the pipeline's, if it has one."""
@@ -122,13 +123,13 @@ class Stage:
         Stages can share a function.
         Its parameter of the type `params.X | None` is only for the stage whose own section is X.
         """
-        found = {}
+        sections = {}
         for name, annotation in self.parameters().items():
             written = annotation.removesuffix(" | None")
             cls = next((cls for cls in params.SECTIONS.values() if written == f"params.{cls.__name__}"), None)
             if cls and (written == annotation or cls is params.SECTIONS.get(self.name)):
-                found[name] = cls
-        return found
+                sections[name] = cls
+        return sections
 
     def settings(self) -> list[str]:
         """Returns the names of the sections that decide which results the stage has."""
@@ -141,7 +142,7 @@ class Stage:
 
 @cache
 def _parameters(function: str) -> dict[str, str]:
-    """Parses the source, because importing torch takes seconds."""
+    """Returns the parameters of a function from its source, because importing torch takes seconds."""
     module, name = function.split(":")
     definitions = (node for node in syntax_tree(module).body if isinstance(node, ast.FunctionDef))
     signature = next(node.args for node in definitions if node.name == name)
@@ -190,7 +191,7 @@ STAGES = {
         ),
     )
 }
-"""Each stands after those that it reads."""
+"""All stages by their names, in topological order: a stage comes after those whose results it reads."""
 
 
 class Target(NamedTuple):
@@ -204,7 +205,7 @@ class Target(NamedTuple):
         return paths.stage(self.dataset, self.stage)
 
     def reads(self, all_params: Params) -> list["Target"]:
-        """A data set can use the segmentation model of another one."""
+        """Returns the targets whose outputs it reads. The segmentation model may be that of another data set."""
         stage, entry = STAGES[self.stage], all_params.entry(self.dataset)
         owners = {"segmentation_model": entry.segmentation.weights_from}
         names = [name for name in (*stage.reads(), *stage.models(entry)) if entry.extra_maps or is_in_project(name)]
@@ -215,25 +216,26 @@ class Target(NamedTuple):
 
 
 def is_in_project(stage: str) -> bool:
-    """The dvc.yaml of an older release lacks the newer stages, until `vid2vid update` adds them."""
-    if stage not in ("extra_maps", SCAN) or not paths.DVC_YAML.is_file():
+    """Returns whether dvc.yaml has the stage. An older project lacks newer ones until `vid2vid update`."""
+    if stage not in ("extra_maps", "scan") or not paths.DVC_YAML.is_file():
         return True
     return f" {stage}:".encode() in paths.DVC_YAML.read_bytes()
 
 
 def with_upstream(targets: Iterable[Target], all_params: Params) -> list[Target]:
     """Returns the targets and all stages that they depend on, in an order in which they can run."""
-    found = reached(targets, lambda target: target.reads(all_params))
-    return sorted(found, key=lambda target: ([*STAGES].index(target.stage), target.dataset))
+    needed = reached(targets, lambda target: target.reads(all_params))
+    return sorted(needed, key=lambda target: ([*STAGES].index(target.stage), target.dataset))
 
 
 def input_folders(stage: Stage, dataset: str, all_params: Params) -> dict[str, Path]:
     """Returns the output folder of each stage that this one reads, except for maps that the data set lacks."""
-    sections = (one for _, one in all_params.entry(dataset) if isinstance(one, params.OptionalBackend))
+    sections = (section for _, section in all_params.entry(dataset) if isinstance(section, params.OptionalBackend))
     lacking = {params.section_name(type(section)) for section in sections if section.backend is None}
     if not all_params.entry(dataset).extra_maps:
         lacking.add("extra_maps")
-    return {one.stage: one.folder for one in Target(stage.name, dataset).reads(all_params) if one.stage not in lacking}
+    read = Target(stage.name, dataset).reads(all_params)
+    return {target.stage: target.folder for target in read if target.stage not in lacking}
 
 
 def require_stage(name: str) -> None:
@@ -243,7 +245,7 @@ def require_stage(name: str) -> None:
 
 
 def skip_if_unused(stage: str, dataset: str) -> bool:
-    """If the data set does not use the stage, creates an empty output folder and returns True."""
+    """Creates an empty output folder if the data set does not use the stage. Returns whether it did."""
     all_params = load(paths.PARAMS)
     if not is_unused(stage, dataset, all_params):
         return False

@@ -36,18 +36,17 @@ def list_raw_files(dataset: str, *, dry: bool = False, hashes_later: bool = Fals
     path, others = params.raw_path(source), params.other_paths(source)
     if isinstance(source, params.VideoFiles) and path and path.is_file() and (caption := paths.caption(path)):
         others["caption"] = caption
-    return raw_files.run(
-        dataset, path, others, set if hashes_later else partial(_unused, all_params.entry(dataset)), dry=dry
-    )
+    not_to_hash = set if hashes_later else partial(_unused_media, all_params.entry(dataset))
+    return raw_files.run(dataset, path, others, not_to_hash, dry=dry)
 
 
-def _unused(entry: params.Entry, files: list[str]) -> set[str]:
+def _unused_media(entry: params.Entry, files: list[str]) -> set[str]:
     """Returns the videos and images that `source.sequences` leaves out. They may be most of a large data set."""
     source = entry.source
     if not isinstance(source, params.Frames | params.VideoFiles) or not splits.leaves_out_most(source):
         return set()
     used = {file for sequence in find_sequences(source, sorted(files)) for file in sequence.all_files}
-    used |= {file for one in extra_maps.given(entry, files).values() for file in one.files}
+    used |= {file for given_map in extra_maps.given(entry, files).values() for file in given_map.files}
     return {file for file in files if file not in used and file.lower().endswith((*IMAGES, *VIDEOS))}
 
 
@@ -93,10 +92,8 @@ def prune(unfinished: bool = False) -> None:
     if phases:
         print(f"the states of {len(phases)} phases removed: a training with changed settings now begins anew")
     if interrupted:
-        print(
-            f"{len(interrupted)} unfinished trainings or videos "
-            f"{'removed' if unfinished else 'kept: --unfinished removes them, too'}"
-        )
+        fate = "removed" if unfinished else "kept: --unfinished removes them, too"
+        print(f"{len(interrupted)} unfinished trainings or videos {fate}")
     if abandoned := _folders_of_removed_datasets():
         print(
             f"{paths.PARAMS} no longer has the data sets of these folders, whose results are kept. To free them:\n"

@@ -17,16 +17,18 @@ from pipeline.io.manifest import WHOLE
 from pipeline.io.store import InUse
 
 
-class PartsMissing(Exception):
-    """A job needs the results of these jobs, and is started again when they are stored: see parts.py."""
+class SubjobsMissing(Exception):
+    """A job needs the results of these jobs, and is started again when they are stored: see subjobs.py."""
 
-    def __init__(self, title: str, parts: list[Job]) -> None:
-        super().__init__(title, parts)
-        self.title, self.parts = title, parts
+    def __init__(self, title: str, subjobs: list[Job]) -> None:
+        super().__init__(title, subjobs)
+        self.title, self.subjobs = title, subjobs
 
 
 @dataclass(frozen=True)
 class Outcome:
+    """How a job has ended."""
+
     name: str
     """The name of the job."""
     state: str
@@ -39,14 +41,14 @@ class Outcome:
     cost: Cost = field(default=Cost(), compare=False)
 
     def __str__(self) -> str:
-        """The problem, after the name of the clip. There is no such name if the stage works on the whole data set."""
+        """Returns the problem, after the name of the clip if the job is for one."""
         names_its_file = self.problem.startswith(f"{self.name}.")
         message = self.problem if self.name == WHOLE or names_its_file else named(self.name, self.problem)
         return f"{message} (traceback in {paths.RUNS}/)" if self.trace else message
 
 
 def compute(job: Job) -> Outcome:
-    """Computes a job and saves the result in the store. Errors are returned, and only PartsMissing is raised."""
+    """Computes a job and saves the result in the store. Errors are returned, and only SubjobsMissing is raised."""
     has_checkpoints = job.stage.takes("work")  # two processes must not write the same ones
     start = time.perf_counter()
     try:
@@ -55,7 +57,7 @@ def compute(job: Job) -> Outcome:
                 return Outcome(job.name, "reused")
             with job.store.writing(job.key, job.stage.files) as out:
                 call(job, out)
-    except PartsMissing:
+    except SubjobsMissing:
         raise
     except Exception as error:
         return failure(job, error)
@@ -70,7 +72,8 @@ def failure(job: Job, error: Exception) -> Outcome:
         return Outcome(job.name, "failed", reason, is_bad_footage=job.stage.per == "sequence")
     if isinstance(error, InUse):
         return Outcome(job.name, "failed", f"{job.stage.name} is being computed by another run: wait for it to end")
-    if problem := str(error) if isinstance(error, InputError) else storage_problem(error, job.store.root):
+    problem = str(error) if isinstance(error, InputError) else storage_problem(error, job.store.root)
+    if problem:
         return Outcome(job.name, "failed", problem)
     own_file = getattr(job.arguments.get("p"), "own_file", None)
     problem = located(error, own_file) if own_file else f"{type(error).__name__}: {error}"

@@ -24,12 +24,15 @@ EXIT_SECONDS = 5.0
 
 
 class Worker:
-    """Its process starts with the first call. It keeps its imports, and its networks until `drop_networks`."""
+    """A process that starts with the first call. It keeps its imports, and its networks until `drop_networks`."""
 
     def __init__(
         self, gpu: str | None, project: Path, variables: dict[str, str] | None = None, output: Connection | None = None
     ) -> None:
-        """`gpu`: its CUDA_VISIBLE_DEVICES. `variables` are added to its environment. `output` gets what it prints."""
+        """Starts no process yet.
+
+        `gpu`: its CUDA_VISIBLE_DEVICES. `variables` are added to its environment. `output` gets what it prints.
+        """
         self.gpu = gpu
         self.libraries: set[str] = set()
         """Those that its process has imported, as far as its jobs tell."""
@@ -57,7 +60,7 @@ class Worker:
             return self._executor.submit(_call, function, *arguments)
 
     def compute(self, stall_seconds: int | None, is_stopped: Callable[[], bool], job: Job) -> Outcome:
-        """`is_stopped` tells whether nobody waits for the job any longer."""
+        """Computes a job in the process. `is_stopped` tells whether nobody waits for it any longer."""
         if is_stopped():
             return Outcome(job.name, "failed", "interrupted")
         try:
@@ -73,9 +76,9 @@ class Worker:
     def _watch(
         self, future: Future[Outcome], job: Job, stall_seconds: int | None, is_stopped: Callable[[], bool]
     ) -> Outcome:
-        """Counts the seconds that it has waited.
+        """Waits for the job, and gives up if it is stopped or makes no progress.
 
-        The clock would also count those in which the whole run was suspended.
+        It counts the seconds that it has waited. The clock would also count those in which the run was suspended.
         """
         last_count = self._heartbeats.value
         idle_seconds = 0
@@ -125,7 +128,10 @@ def _set_up(
 
 
 def _call(function: Callable[..., T], *arguments: Any) -> T:
-    """Ctrl-C reaches all processes of a terminal. It ends a job, but a worker that waits must not print a traceback."""
+    """Calls the function in the worker process.
+
+    Ctrl-C reaches all processes of a terminal. It ends a job, but a worker that waits must not print a traceback.
+    """
     signal.signal(signal.SIGINT, signal.default_int_handler)
     try:
         return function(*arguments)

@@ -14,7 +14,7 @@ TABLE = Path(__file__).with_suffix(".csv")
 
 
 def version_in_key(stage: str, imported: str, version: int) -> dict[str, Any]:
-    """`imported` is the name of the source or back-end, or empty."""
+    """Returns the fields that stand for a version in a key. `imported`: the source or back-end, or empty."""
     row = _table().get((stage, imported))
     if row is None or version > 1:
         return {"version": version}

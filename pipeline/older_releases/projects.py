@@ -1,4 +1,4 @@
-"""For projects of releases up to 0.3.0."""
+"""Mends the store of projects of releases up to 0.3.0, and warns of their blurs."""
 
 import uuid
 
@@ -24,7 +24,7 @@ def replace_links(store: Store) -> None:
 
 
 def warn_of_older_blur(dataset: str, version: int) -> None:
-    """`version`: the installed one of the stage `report`."""
+    """Warns if a report of release 0.3 hides too little. `version`: the installed one of the stage `report`."""
     all_params = load(paths.PARAMS)
     source = all_params.entry(dataset).source
     hides = isinstance(source, params.Edit) and any(

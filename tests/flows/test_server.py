@@ -32,7 +32,7 @@ def test_the_watcher_survives_errors_and_prints_each_once(
     monkeypatch.setattr(run_deployments, "POLL_SECONDS", 0)
     monkeypatch.setattr(run_deployments, "deploy_new", AsyncMock(side_effect=[down, down, bad, None, bad, end]))
     with pytest.raises(asyncio.CancelledError):
-        asyncio.run(run_deployments.watch_params(Runner(), [], run_deployments.Names()))
+        asyncio.run(run_deployments.watch_params(Runner(), [], run_deployments.DeploymentNaming()))
     assert capsys.readouterr().err.splitlines() == ["no server", "params.yaml: bad", "params.yaml: bad"]
 
 

@@ -18,47 +18,50 @@ from pipeline.io.manifest import Row
 LOST = "a file of its output is lost or changed"
 
 
-def found(keys: StageKeys, last: RunRecord, now: RunRecord, inputs_before: dict[str, Inputs]) -> list[str]:
-    """`inputs_before`: those of the jobs before the run."""
+def list_changes(keys: StageKeys, last: RunRecord, now: RunRecord, inputs_before: dict[str, Inputs]) -> list[str]:
+    """Compares two records of a stage, and returns what has changed.
+
+    `inputs_before`: the inputs that the jobs have before the run.
+    """
     causes = [*changed_settings(keys.stage, keys.entry, last), *raised_version(keys, inputs_before, kept=False)]
     if last.inputs is None:
         return causes
     changed_files = [name for name in now.files if last.files.get(name, now.files[name]) != now.files[name]]
-    edited = [
-        module for module in sorted(last.edited | now.edited) if last.edited.get(module) != now.edited.get(module)
-    ]
-    causes += _clause([*changed_files, *map(_file_of, edited)], "has changed", "have changed")
-    causes += _inputs(keys, last.inputs, now.inputs or {})
+    modules = sorted(last.edited | now.edited)
+    edited = [module for module in modules if last.edited.get(module) != now.edited.get(module)]
+    causes += _clause([*changed_files, *map(_module_path, edited)], "has changed", "have changed")
+    causes += _changed_inputs(keys, last.inputs, now.inputs or {})
     return causes
 
 
-def other_sequences(now: RunRecord, missing: list[str], clips: list[Row]) -> list[str]:
-    """For clips without a record. `missing`: the sequences to cut. `clips`: the manifest before the run."""
+def changed_sequences(now: RunRecord, missing: list[str], clips: list[Row]) -> list[str]:
+    """Returns which sequences are new or gone, if the stage `clips` has no record.
+
+    `missing`: the sequences to cut. `clips`: the manifest before the run.
+    """
     sequences = {row["sequence"] for row in clips}
     added = _clause([name for name in missing if name not in sequences], "is new", "are new")
     return added + _clause(sorted(sequences - set(now.inputs or ())), "is gone", "are gone")
 
 
-def candidates(keys: StageKeys, now: RunRecord, missing: list[str]) -> str:
+def possible_causes(keys: StageKeys, now: RunRecord, missing: list[str]) -> str:
     """Names all that may have changed, if the record does not tell."""
-    inputs = (
-        f"a raw file of {some_names(missing) or 'the footage'}" if keys.stage.per == "sequence" else "an earlier stage"
-    )
-    return f"{' or '.join([*now.files, *map(_file_of, now.edited), inputs])} has changed"
+    raw_file = f"a raw file of {some_names(missing) or 'the footage'}"
+    inputs = raw_file if keys.stage.per == "sequence" else "an earlier stage"
+    return f"{' or '.join([*now.files, *map(_module_path, now.edited), inputs])} has changed"
 
 
 def kept_version(keys: StageKeys, inputs: dict[str, Inputs]) -> str:
-    """For an output that is up to date. Returns a remark if an older version has made it."""
-    return "; ".join(
-        f"`vid2vid update` raises {what} from {old} to {new}" for what, old, new in _older(keys, inputs, kept=True)
-    )
+    """Returns a remark if an older version has made an output that is still up to date."""
+    older = _older_versions(keys, inputs, kept=True)
+    return "; ".join(f"`vid2vid update` raises {what} from {old} to {new}" for what, old, new in older)
 
 
 def raised_version(keys: StageKeys, inputs: dict[str, Inputs], *, kept: bool) -> list[str]:
-    return [f"{what} is {new} (was {old})" for what, old, new in _older(keys, inputs, kept=kept)]
+    return [f"{what} is {new} (was {old})" for what, old, new in _older_versions(keys, inputs, kept=kept)]
 
 
-def _older(keys: StageKeys, inputs: dict[str, Inputs], *, kept: bool) -> list[tuple[str, int, int]]:
+def _older_versions(keys: StageKeys, inputs: dict[str, Inputs], *, kept: bool) -> list[tuple[str, int, int]]:
     """Returns the versions in the output that are not the installed ones: their name, and the old and new number.
 
     `kept` chooses between those that the project still accepts, and those that it does not.
@@ -71,25 +74,26 @@ def _older(keys: StageKeys, inputs: dict[str, Inputs], *, kept: bool) -> list[tu
 
 
 def changed_settings(stage: Stage, entry: params.Entry, last: RunRecord) -> list[str]:
+    """Returns a cause for each setting that differs from the record."""
     sections = {}
     for name, values in last.settings.items():
         with suppress(ValidationError, AttributeError):  # such as a source of another kind
             if name == "extra_maps":
-                sections[name] = {key: params.ExtraMap.model_validate(one) for key, one in values.items()}
+                sections[name] = {key: params.ExtraMap.model_validate(settings) for key, settings in values.items()}
             else:
                 sections[name] = type(getattr(entry, name)).model_validate(values)
     before = entry.model_copy(update=sections)
-    changes = _differences(*({name: getattr(one, name) for name in sections} for one in (before, entry)))
+    changes = _differences(sections, {name: getattr(entry, name) for name in sections})
     if stage.name == "train_image_generator":  # it uses only a part of the section `train`
-        used = _differences(*({"train": sections_of(stage, one)["p"]} for one in (before, entry)))
+        used = _differences({"train": sections_of(stage, before)["p"]}, {"train": sections_of(stage, entry)["p"]})
         changes = {name: cause for name, cause in changes.items() if name in used or not name.startswith("train.")}
     return list(changes.values())
 
 
 def _differences(before: dict[str, Any], now: dict[str, Any]) -> dict[str, str]:
-    """Takes sections by their names. Returns a cause for each setting that differs."""
+    """Compares sections by their names, and returns a cause for each setting that differs."""
     return {
-        name: f"{name} is {_shown(new)} (was {_shown(old)})"
+        name: f"{name} is {_format_value(new)} (was {_format_value(old)})"
         for section in now
         for name, old, new in _changed_values(section, before[section], now[section])
     }
@@ -97,11 +101,13 @@ def _differences(before: dict[str, Any], now: dict[str, Any]) -> dict[str, str]:
 
 def _changed_values(name: str, old: Any, new: Any) -> Iterator[tuple[str, Any, Any]]:
     if isinstance(old, params.Section) and isinstance(new, params.Section):
-        old, new = ({field: value for field, value in one if field not in one.uncounted} for one in (old, new))
-    elif isinstance(old, list) and isinstance(new, list) and any(isinstance(one, params.Section) for one in old + new):
+        old = {field: value for field, value in old if field not in old.uncounted}
+        new = {field: value for field, value in new if field not in new.uncounted}
+    elif isinstance(old, list) and isinstance(new, list) and any(isinstance(x, params.Section) for x in old + new):
         if len(old) != len(new):
             yield f"the length of {name}", len(old), len(new)
-        old, new = (dict(enumerate(one[: min(len(old), len(new))])) for one in (old, new))
+        length = min(len(old), len(new))
+        old, new = dict(enumerate(old[:length])), dict(enumerate(new[:length]))
     if isinstance(old, dict) and isinstance(new, dict):
         for field in old | new:
             yield from _changed_values(f"{name}.{field}", old.get(field, "not set"), new.get(field, "not set"))
@@ -109,24 +115,30 @@ def _changed_values(name: str, old: Any, new: Any) -> Iterator[tuple[str, Any, A
         yield name, old, new
 
 
-def _shown(value: Any) -> str:
-    """As in params.yaml."""
+def _format_value(value: Any) -> str:
+    """Formats a value as in params.yaml."""
     if isinstance(value, str):
         return value
     return json.dumps(value, default=lambda section: section.counted(), ensure_ascii=False)
 
 
-def _inputs(keys: StageKeys, before: dict[str, str], now: dict[str, str]) -> list[str]:
+def _changed_inputs(keys: StageKeys, before: dict[str, str], now: dict[str, str]) -> list[str]:
     changed = [name for name in now if before.get(name, now[name]) != now[name]]
-    added, removed = [name for name in now if name not in before], [name for name in before if name not in now]
+    added = [name for name in now if name not in before]
+    removed = [name for name in before if name not in now]
     if keys.stage.per == "sequence":
         causes = _clause(added, "is new", "are new") + _clause(removed, "is gone", "are gone")
-        return causes + [f"raw files of {some_names(changed)} have changed"] * bool(changed)
+        if changed:
+            causes.append(f"raw files of {some_names(changed)} have changed")
+        return causes
     names = [*changed, *added]
     causes = new_results(names)
     causes += _clause([name for name in removed if name in STAGES], "is no longer used", "are no longer used")
-    causes += ["the given maps have changed"] * ("given" in changed)
-    return causes + [f"{paths.own_labels(keys.dataset)} has changed"] * ("own_labels" in names + removed)
+    if "given" in changed:
+        causes.append("the given maps have changed")
+    if "own_labels" in names + removed:
+        causes.append(f"{paths.own_labels(keys.dataset)} has changed")
+    return causes
 
 
 def new_results(names: list[str]) -> list[str]:
@@ -135,9 +147,10 @@ def new_results(names: list[str]) -> list[str]:
 
 def _clause(names: Iterable[str], singular: str, plural: str) -> list[str]:
     names = list(names)
-    return [f"{some_names(names)} {singular if len(names) == 1 else plural}"] if names else []
+    verb = singular if len(names) == 1 else plural
+    return [f"{some_names(names)} {verb}"] if names else []
 
 
-def _file_of(module: str) -> str:
+def _module_path(module: str) -> str:
     file = fingerprint.module_file(module)
     return file.relative_to(fingerprint.ROOT).as_posix() if file else module

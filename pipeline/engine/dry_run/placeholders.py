@@ -19,7 +19,7 @@ PLACEHOLDER = "placeholder"
 
 
 def clips(kind: SequenceJobs, results: list[Row], store: Store, *, count_clips: bool) -> list[Row]:
-    """Takes the results that are planned. Raises InputError if too many of them are known to be bad footage."""
+    """Returns the manifest for the planned results. Raises InputError if too many are known to be bad footage."""
     output, keys = paths.stage(kind.dataset, kind.stage.name), [result["key"] for result in results]
     num_bad = len(stage_outputs.unusable_sequences(output).intersection(keys))
     if advice := preflight.advice_to_leave_out(num_bad, len(keys), kind.dataset, kind.all_params):

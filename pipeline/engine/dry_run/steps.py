@@ -52,7 +52,7 @@ class StageForecast:
 
 
 @dataclass(frozen=True)
-class _AfterScan(Store):
+class _StoreAfterScan(Store):
     """The store as it is after a scan has added the results from `dvc pull`."""
 
     known: dict[str, bool] = field(default_factory=dict)
@@ -68,30 +68,34 @@ class _AfterScan(Store):
 
 
 class DryRun:
+    """Plans the stages without computing them, and compares each plan with the present output."""
+
     def __init__(self, all_params: Params, files: dict[str, list[Row]], *, count_clips: bool = False) -> None:
-        """`files`: the raw files of each data set, as a scan finds them.
+        """Prepares a dry run.
+
+        `files`: the raw files of each data set, as a scan finds them.
 
         With `count_clips`, there are as many placeholders as there can be clips. That opens each video that is not cut.
         """
         self._params = all_params
         self._hashes = {dataset: raw_files.divided(rows) for dataset, rows in files.items()}
         self._count_clips = count_clips
-        self._store = _AfterScan(paths.store())
+        self._store = _StoreAfterScan(paths.store())
         self._steps: dict[Path, StageForecast] = {}
         """By the output folder."""
 
     def steps(self, targets: list[Target]) -> list[StageForecast]:
-        """`targets` must have each stage after those that it reads."""
+        """Returns a forecast for each target. `targets` must be in topological order."""
         for target in targets:
-            self._steps[target.folder] = self._step(target)
+            self._steps[target.folder] = self._forecast_stage(target)
         return list(self._steps.values())
 
-    def _step(self, target: Target) -> StageForecast:
-        stage, before = STAGES[target.stage], stage_outputs.rows_in(target.folder)
+    def _forecast_stage(self, target: Target) -> StageForecast:
+        stage, before = STAGES[target.stage], stage_outputs.read_rows(target.folder)
         if is_unused(*target, self._params):
             return StageForecast(target, rows=[], is_outdated=before != [], changes=before != [], is_used=False)
         unknown = StageForecast(target, rows=None, is_outdated=True, changes=True)
-        earlier = self._earlier(target)
+        earlier = self._upstream_forecasts(target)
         if awaited := [name for name, step in earlier.items() if step.rows is None]:
             return replace(unknown, causes=[f"it waits for {awaited[0]}"])
         pulled = stage_outputs.pulled_results(stage, target.dataset, self._store)
@@ -105,21 +109,21 @@ class DryRun:
         manifests = {name: step.rows or [] for name, step in earlier.items()}
         try:
             plan = StagePlan(keys, Upstream(folders, manifests, *self._hashes[target.dataset]))
-            return self._compared(target, plan, before)
+            return self._compare_with_output(target, plan, before)
         except InputError as error:
             return replace(unknown, problem=str(error))
 
-    def _earlier(self, target: Target) -> dict[str, StageForecast]:
+    def _upstream_forecasts(self, target: Target) -> dict[str, StageForecast]:
         folders = input_folders(STAGES[target.stage], target.dataset, self._params)
         return {name: self._steps[folder] for name, folder in folders.items()}
 
-    def _cuts(self, dataset: str) -> StageForecast:
+    def _clips_forecast(self, dataset: str) -> StageForecast:
         return self._steps[paths.stage(dataset, "clips")]
 
     def _is_as_recorded(self, target: Target) -> bool:
         """Returns whether the output is whole, and dvc.lock shows that it has the present settings and inputs."""
         stage, dataset = STAGES[target.stage], target.dataset
-        locked, last = stage_outputs.in_lock(stage, dataset), RunRecord.last(stage, dataset, self._store)
+        locked, last = stage_outputs.lock_entry(stage, dataset), RunRecord.last(stage, dataset, self._store)
         if not (locked and last and stage_outputs.is_whole(stage, dataset)) or dvc_lock.has_other_inputs(locked):
             return False
         hashes = paths.file_hashes(dataset)  # a colleague may have committed other weights
@@ -131,15 +135,15 @@ class DryRun:
             return False
         return not causes.changed_settings(stage, self._params.entry(dataset), last)
 
-    def _rows(self, plan: StagePlan) -> list[Row]:
+    def _future_manifest(self, plan: StagePlan) -> list[Row]:
         """Returns the manifest after the run."""
         if isinstance(plan.kind, SequenceJobs):
             return placeholders.clips(plan.kind, plan.results, self._store, count_clips=self._count_clips)
         return plan.kind.rows(plan.results, self._store)
 
-    def _compared(self, target: Target, plan: StagePlan, before: list[Row] | None) -> StageForecast:
+    def _compare_with_output(self, target: Target, plan: StagePlan, before: list[Row] | None) -> StageForecast:
         """Compares the plan with the output, whose manifest is `before`."""
-        stage, rows, now = plan.keys.stage, self._rows(plan), RunRecord.of(plan)
+        stage, rows, now = plan.keys.stage, self._future_manifest(plan), RunRecord.from_plan(plan)
         changes = before is None or _results(rows) != _results(before)
         has_all_keys = not changes and plan.keys.in_use.issuperset(plan.chosen.values())
         if has_all_keys and stage_outputs.is_whole(stage, target.dataset):
@@ -156,9 +160,11 @@ class DryRun:
         why = [causes.LOST] if has_all_keys else self._causes(step, plan, now, before)
         if isinstance(plan.kind, SequenceJobs):
             return replace(step, causes=why)
-        is_guess = any(row.get(placeholders.PLACEHOLDER) for row in self._cuts(target.dataset).rows or ())
+        is_guess = any(row.get(placeholders.PLACEHOLDER) for row in self._clips_forecast(target.dataset).rows or ())
         # The clips of an edit keep their keys if its keyframes show the same. `dvc pull` may bring only a model.
-        lacks_only_clips = before is not None and not paths.manifest(self._cuts(target.dataset).target.folder).exists()
+        lacks_only_clips = (
+            before is not None and not paths.manifest(self._clips_forecast(target.dataset).target.folder).exists()
+        )
         is_doubtful = is_guess and (plan.keys.entry.task == "edit" or lacks_only_clips)
         return replace(step, causes=why, is_guess=is_guess, is_doubtful=is_doubtful)
 
@@ -167,24 +173,23 @@ class DryRun:
             is_begun = len(step.missing) < len(plan.inputs)
             return ["it has not finished yet" if is_begun else "it has no results yet"]
         inputs_before = self._inputs_before(step.target, plan)
-        found = causes.found(plan.keys, step.record, now, inputs_before)
+        changes = causes.list_changes(plan.keys, step.record, now, inputs_before)
         if step.record.inputs is None and before is not None:  # only the old settings are known
-            changing = [name for name, earlier in self._earlier(step.target).items() if earlier.changes]
-            found += causes.new_results(changing)
-            found += (
-                causes.other_sequences(now, list(step.missing), before) if isinstance(plan.kind, SequenceJobs) else []
-            )
-        if found:
-            return found
+            changing = [name for name, earlier in self._upstream_forecasts(step.target).items() if earlier.changes]
+            changes += causes.new_results(changing)
+            if isinstance(plan.kind, SequenceJobs):
+                changes += causes.changed_sequences(now, list(step.missing), before)
+        if changes:
+            return changes
         if before is None:
             return ["its output is missing, but `dvc pull` may have it"]
         if not stage_outputs.is_whole(plan.keys.stage, step.target.dataset):
             return [causes.LOST, *causes.raised_version(plan.keys, inputs_before, kept=True)]
-        return [causes.candidates(plan.keys, now, list(step.missing))]
+        return [causes.possible_causes(plan.keys, now, list(step.missing))]
 
     def _inputs_before(self, target: Target, plan: StagePlan) -> dict[str, Inputs]:
         """Returns the inputs that the jobs have before the run. Empty if an earlier stage has no output for them."""
-        if not any(step.changes for step in self._earlier(target).values()):
+        if not any(step.changes for step in self._upstream_forecasts(target).values()):
             return plan.inputs
         try:
             upstream = plan.kind.upstream

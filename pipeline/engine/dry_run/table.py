@@ -1,24 +1,24 @@
-"""Puts the steps of a dry run into words."""
+"""Formats the result of a dry run: a line for each stage, and why it runs again."""
 
 from pipeline import params
 from pipeline.engine import resuming
 from pipeline.engine.dry_run.placeholders import PLACEHOLDER
 from pipeline.engine.dry_run.steps import StageForecast
-from pipeline.engine.job_kinds import kind_of
+from pipeline.engine.job_kinds import job_kind
 from pipeline.engine.stages import STAGES
-from pipeline.errors import one_line, some_names
+from pipeline.errors import one_line, some_names, with_unit
 
 MOST_CAUSES = 5
 
 
 def lines(steps: list[StageForecast]) -> list[str]:
     """Returns a line for each stage that is used: its name, what it would do, and why."""
-    rows = [(str(step.target), _work(step), why(step)) for step in steps if step.is_used]
+    rows = [(str(step.target), _describe_work(step), why(step)) for step in steps if step.is_used]
     first, second = (max((len(row[column]) for row in rows), default=0) for column in (0, 1))
     return [f"{name:{first}}  {work:{second}}  {cause}".rstrip() for name, work, cause in rows]
 
 
-def repetition(step: StageForecast) -> str:
+def rerun_message(step: StageForecast) -> str:
     """Returns a sentence if the stage has had results before and computes new ones, or else an empty string.
 
     New footage may turn out to have no clips, so the stages after `clips` only "may" run again.
@@ -29,12 +29,16 @@ def repetition(step: StageForecast) -> str:
 
 
 def why(step: StageForecast) -> str:
-    further = len(step.causes) - MOST_CAUSES
-    causes = [*step.causes[:MOST_CAUSES], *[f"and {further} more"] * (further > 0)]
-    return one_line(step.problem) if step.problem and not step.is_outdated else "; ".join(causes) or step.remark
+    """Returns the causes for running the stage, or a remark on one that is up to date."""
+    if step.problem and not step.is_outdated:
+        return one_line(step.problem)
+    causes = step.causes[:MOST_CAUSES]
+    if len(step.causes) > MOST_CAUSES:
+        causes.append(f"and {len(step.causes) - MOST_CAUSES} more")
+    return "; ".join(causes) or step.remark
 
 
-def _work(step: StageForecast) -> str:
+def _describe_work(step: StageForecast) -> str:
     if step.problem:
         return "cannot run" if step.is_outdated else "not checked"
     if not step.is_outdated:
@@ -47,27 +51,27 @@ def _work(step: StageForecast) -> str:
     if step.is_doubtful:
         return "may be computed"
     if stage.per == "dataset":
-        return _training(step) if stage.takes("work") else "computed"
+        return _describe_training(step) if stage.takes("work") else "computed"
     if stage.per == "sequence":
-        return _cuts(step)
-    count = f"{len(step.missing)} of {_counted(len(step.rows), kind_of(stage).unit)}"
+        return _describe_clips(step)
+    count = f"{len(step.missing)} of {with_unit(len(step.rows), job_kind(stage).unit)}"
     if stage.per == "method":
         return count + _begun_methods(step)
     return f"up to {count}" if step.is_guess else count
 
 
-def _cuts(step: StageForecast) -> str:
+def _describe_clips(step: StageForecast) -> str:
     assert step.keys and step.rows is not None
     missing = {step.keys.choose(inputs) for inputs in step.missing.values()}
     clips = [row for row in step.rows if row["item_key"] in missing]
-    sequences = _counted(len(step.missing), "sequence")
+    sequences = with_unit(len(step.missing), "sequence")
     if step.keys.backend == "edit":
         return f"the clips of {sequences}"
     up_to = "up to " if any(row.get(PLACEHOLDER) for row in clips) else ""
-    return f"{up_to}{len(clips)} of {_counted(len(step.rows), 'clip')}, from {sequences}"
+    return f"{up_to}{len(clips)} of {with_unit(len(step.rows), 'clip')}, from {sequences}"
 
 
-def _training(step: StageForecast) -> str:
+def _describe_training(step: StageForecast) -> str:
     assert step.keys
     (inputs,) = step.missing.values()
     done, p = resuming.steps_done(step.keys, inputs), step.keys.sections.get("p")
@@ -82,7 +86,3 @@ def _begun_methods(step: StageForecast) -> str:
     done = {name: resuming.steps_done(step.keys, inputs) for name, inputs in step.missing.items()}
     begun = [f"{name} goes on after step {number}" for name, number in done.items() if number]
     return f"; {some_names(begun)}" if begun else ""
-
-
-def _counted(number: int, unit: str) -> str:
-    return f"{number} {unit}{'s' * (number != 1)}"

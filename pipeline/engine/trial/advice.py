@@ -7,7 +7,7 @@ from pipeline.engine.worker import Outcome
 from pipeline.errors import mentions_memory, one_line
 
 
-def explained(
+def with_advice(
     failed: Outcome, stage: str, name: str, *, part: CostEstimate | None, dataset: str, machine: params.Machine
 ) -> str:
     """Returns the message for a trial.
@@ -28,6 +28,8 @@ def explained(
     has_backend = stage in (*params.MAPS, "optical_flow", "extra_maps")
     if is_too_large:
         workers = "machine.workers_per_gpu" if machine.device == "cuda" else "machine.workers"
-        size = f"{where}.{'scale' if stage == 'optical_flow' else 'batch_size'}"
-        return f"{problem}; lower {workers}, or {size if has_backend and stage != 'edges' else 'the size of the clips'}"
+        if stage == "edges" or not has_backend:
+            return f"{problem}; lower {workers}, or the size of the clips"
+        size = "scale" if stage == "optical_flow" else "batch_size"
+        return f"{problem}; lower {workers}, or {where}.{size}"
     return f"{problem}; mend the back-end, or change {where}.backend" if has_backend else f"{problem}; see {where}"

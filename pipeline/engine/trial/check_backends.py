@@ -42,34 +42,34 @@ def run(dataset: str, all_params: Params, files: list[str], plans: list[PlannedS
 
 
 def _results(trial: Trial) -> Iterator[StageResult]:
-    """Generated frames are taken to be as large as real ones."""
-    bytes_of_sample = disk_space.size_of(trial.outputs["clips"] / CLIP)
-    yield StageResult(CostEstimate("clips", disk=bytes_of_sample * trial.frames.in_clips().growth))
+    """Yields the result of each stage. Generated frames are taken to be as large as real ones."""
+    bytes_of_sample = disk_space.folder_bytes(trial.outputs["clips"] / CLIP)
+    yield StageResult(CostEstimate("clips", disk=bytes_of_sample * trial.frames.clip_workload().growth))
     flow = trial.entry.optical_flow
     trial.change("optical_flow", strides=[1], coarse_strides=[])  # others need more frames, and take as long
     trial.change("segmentation_model", label_every=1)
     for stage in IN_ORDER:
         for result in trial.run(stage):
-            yield _for_all_strides(result, flow) if stage == "optical_flow" else result
+            yield _scale_to_all_strides(result, flow) if stage == "optical_flow" else result
         trained = paths.stage(trial.dataset, "segmentation_model").absolute()
         if stage == "segmentation_model" and (trained / "network.safetensors").is_file():
             trial.outputs[stage] = trained
-    test_frames = sum(trial.frames.in_clips("test").whole_run)
+    test_frames = sum(trial.frames.clip_workload("test").whole_run)
     yield StageResult(CostEstimate("synthesize", disk=bytes_of_sample * test_frames / FRAMES))
 
 
-def _for_all_strides(result: StageResult, p: params.OpticalFlow) -> StageResult:
-    """Takes the result for stride 1, in which the first frame has no flow."""
-    of_one = result.estimate
-    if of_one.cost is None:
+def _scale_to_all_strides(result: StageResult, p: params.OpticalFlow) -> StageResult:
+    """Scales the result for stride 1, in which the first frame has no flow, up to all strides."""
+    measured = result.estimate
+    if measured.cost is None:
         return result
     coarse = len({*p.strides} & {*p.coarse_strides})
     whole = len({*p.strides}) - coarse
     time = (whole + coarse * (0.5 if p.round_trip else 1)) * FRAMES / (FRAMES - 1)
     disk = (whole + coarse * COARSE_BYTES) * FRAMES / (FRAMES - 1)
-    cost = replace(of_one.cost, seconds=of_one.cost.seconds * time)
-    of_all = replace(of_one, cost=cost, total_seconds=of_one.total_seconds * time, disk=of_one.disk * disk)
-    return replace(result, estimate=of_all)
+    cost = replace(measured.cost, seconds=measured.cost.seconds * time)
+    scaled = replace(measured, cost=cost, total_seconds=measured.total_seconds * time, disk=measured.disk * disk)
+    return replace(result, estimate=scaled)
 
 
 def _write_clip(trial: Trial, sequence: SourceSequence) -> None:
@@ -96,7 +96,7 @@ def _write_clip(trial: Trial, sequence: SourceSequence) -> None:
 
 
 def _trial_frames(sequence: SourceSequence, root: Path, length: int, device: str) -> tuple[range, Footage]:
-    """Takes the frames from the first one that has labels."""
+    """Opens the footage, and chooses the frames from the first one that has labels."""
     footage = open_sequence(sequence, root)
     start = max(0, min(min(sequence.truth.get("label") or [0]), footage.num_frames - length))
     return range(start, min(start + length, footage.num_frames)), footage

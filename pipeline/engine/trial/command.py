@@ -29,7 +29,7 @@ def run(dataset: str, stages: list[str], say: Callable[[str], None] = lambda lin
         raise InputError(f"--trial is not for the application {entry.application}, which {dataset} uses{has_backends}")
     path = params.raw_path(entry.source)
     files = raw_files.names(path) if path else []
-    plans, bad_footage = _sequences(dataset, all_params, files)
+    plans, bad_footage = _plan_usable_sequences(dataset, all_params, files)
     targets = with_upstream([Target(stage, dataset) for stage in stages], all_params)
     in_order = [target.stage for target in targets if target.dataset == dataset]
 
@@ -50,16 +50,18 @@ def run(dataset: str, stages: list[str], say: Callable[[str], None] = lambda lin
     raise AssertionError("the last attempt does not end early")
 
 
-def _sequences(dataset: str, all_params: Params, files: list[str]) -> tuple[list[PlannedSequence], list[StageResult]]:
+def _plan_usable_sequences(
+    dataset: str, all_params: Params, files: list[str]
+) -> tuple[list[PlannedSequence], list[StageResult]]:
     """Returns the plans of the usable sequences, and a failure if the others would stop the run."""
     entry = all_params.entry(dataset)
     path = params.raw_path(entry.source)
     if path and not files:
         raise InputError(f"datasets.{dataset}.source.path: {path} is not a folder or file with footage")
     preflight.require(["clips"], dataset, all_params)
-    found = duplicates.find(dataset, entry.source, find_sequences(entry.source, files), None)
-    notice_all(found.notices(dataset))
-    sequences = found.used
+    copies = duplicates.find(dataset, entry.source, find_sequences(entry.source, files), None)
+    notice_all(copies.notices(dataset))
+    sequences = copies.used
     preflight.check_sequences(sequences, dataset, all_params)
     plans, errors = plan_sequences(sequences, raw_files.root(path or Path()), entry)
     first_problem = next((named(name, str(error)) for name, error in errors.items()), "")
@@ -78,10 +80,10 @@ def _fit_settings_to_sample(trial: Trial, plans: list[PlannedSequence]) -> None:
     entry = trial.entry
     trial.change("clips", stride=None)
     trial.change("dataset", exclude=[])
-    labelled = [t for one in plans if one.clips_of("train") for t in one.sequence.truth.get("label", ())]
+    labelled = [t for plan in plans if plan.clips_of("train") for t in plan.sequence.truth.get("label", ())]
     if any(t % entry.segmentation_model.label_every == 0 for t in labelled):
         trial.change("segmentation_model", label_every=1)
-    if entry.train.validation.clips < sum(len(one.clips_of("train")) for one in plans):
+    if entry.train.validation.clips < sum(len(plan.clips_of("train")) for plan in plans):
         trial.change("train", validation=entry.train.validation.model_copy(update={"clips": 1}))
 
 
@@ -93,7 +95,7 @@ def _lacks_clips(trial: Trial, stage: str, last: StageResult, plans: list[Planne
         return False
     if last.problem and "clips" not in trial.outputs:
         return True
-    found = {split: len(manifest.clips(trial.outputs["clips"], split)) for split in ("train", "test")}
+    in_sample = {split: len(manifest.clips(trial.outputs["clips"], split)) for split in ("train", "test")}
     needed = {"train": 2 if trial.entry.train.validation.every else 1, "test": 1}
-    in_data_set = {split: sum(len(one.clips_of(split)) for one in plans) for split in found}
-    return any(found[split] < min(needed[split], in_data_set[split]) for split in found)
+    in_data_set = {split: sum(len(plan.clips_of(split)) for plan in plans) for split in in_sample}
+    return any(in_sample[split] < min(needed[split], in_data_set[split]) for split in in_sample)

@@ -11,7 +11,7 @@ from statistics import mean
 from pipeline import params, progress
 from pipeline.costs import Cost, CostEstimate, read_parts
 from pipeline.engine import dispatch, pool
-from pipeline.engine.disk_space import size_of
+from pipeline.engine.disk_space import folder_bytes
 from pipeline.engine.plan import Job
 from pipeline.engine.trial.workload import FrameCounts, Workload
 from pipeline.engine.worker import Outcome
@@ -24,13 +24,13 @@ class JobFailed(Exception):
         self.outcome = outcome
 
 
-def of_frames(name: str, jobs: list[Job], counts: FrameCounts, machine: params.Machine) -> CostEstimate:
+def measure_frame_jobs(name: str, jobs: list[Job], counts: FrameCounts, machine: params.Machine) -> CostEstimate:
     """Computes the jobs, and returns the costs of the whole run. Raises JobFailed.
 
     If that run is larger, the jobs are repeated until all of its workers have loaded their networks, and have run
     again without loading them. So a GPU is as full as in the run, and the time to start is not multiplied.
     """
-    frames = counts.for_time(jobs)
+    frames = counts.time_workload(jobs)
     workers = pool.num_workers(jobs[:1] * len(frames.whole_run), machine)
     num_copies = max(0, 2 * workers - len(jobs)) if frames.growth > 1 else 0
     frames_of = {job.name: count for job, count in zip(jobs, frames.sample, strict=True)}
@@ -51,11 +51,13 @@ def of_frames(name: str, jobs: list[Job], counts: FrameCounts, machine: params.M
     seconds = mean(rates[: max(1, len(rates) - workers)])  # without the first job of each worker
     to_start = max(0.0, elapsed - seconds * _frames_of_slowest_worker(list(frames_of.values()), workers))
     total = to_start + seconds * _frames_of_slowest_worker(frames.whole_run, workers)
-    disk = sum(size_of(job.store.path(job.key)) for job in jobs) * counts.growth_on_disk(jobs)
-    return CostEstimate(name, _with_peaks(seconds, [one.cost for one in outcomes]), "frame", total, disk, workers)
+    disk = sum(folder_bytes(job.store.path(job.key)) for job in jobs) * counts.growth_on_disk(jobs)
+    return CostEstimate(
+        name, _with_peaks(seconds, [outcome.cost for outcome in outcomes]), "frame", total, disk, workers
+    )
 
 
-def of_training(
+def measure_training(
     name: str, job: Job, frames: FrameCounts, machine: params.Machine
 ) -> tuple[CostEstimate, list[CostEstimate]]:
     """Computes a training, which logs its own parts. Returns their sum, and the parts. Raises JobFailed."""
@@ -65,7 +67,7 @@ def of_training(
     result = job.store.path(job.key)
     for part in parts:
         if part.name == "videos":
-            _scale_videos(part, result, frames.in_clips("test"))
+            _scale_videos(part, result, frames.clip_workload("test"))
         else:
             part.processes = job.processes
     to_start = max(0.0, elapsed - sum(part.seconds_in_trial for part in parts))
@@ -80,7 +82,7 @@ def _scale_videos(part: CostEstimate, result: Path, test: Workload) -> None:
     assert part.cost
     part.total_seconds = part.cost.seconds * test.growth
     part.cost, part.unit = replace(part.cost, seconds=part.cost.seconds / sum(test.sample)), "frame"
-    part.disk = sum(size_of(file.parent) for file in result.glob("*/frames.zip")) * test.growth
+    part.disk = sum(folder_bytes(file.parent) for file in result.glob("*/frames.zip")) * test.growth
 
 
 def _compute(title: str, jobs: list[Job], machine: params.Machine) -> Iterator[Outcome]:

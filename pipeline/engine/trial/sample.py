@@ -15,11 +15,11 @@ times the frames of the first."""
 
 def samples(plans: list[PlannedSequence], entry: params.Entry) -> Iterator[list[SourceSequence]]:
     """Yields the sequences of each attempt. Later ones are longer, and take other sequences if there are any."""
-    for_training = sorted((one for one in plans if one.clips_of("train")), key=_end_of_first_clip)
+    for_training = sorted((plan for plan in plans if plan.clips_of("train")), key=_end_of_first_clip)
     window, test_frames = _test_lengths(entry)
     for_testing = sorted(
-        (one for one in plans if one.clips_of("test")),
-        key=lambda one: (_longest_test_clip(one) < window, not _labelled_frames(one)),
+        (plan for plan in plans if plan.clips_of("test")),
+        key=lambda plan: (_longest_test_clip(plan) < window, not _labelled_frames(plan)),
     )
     # a validation holds one clip out
     num_training_clips = 2 if entry.train.validation.every else 1
@@ -34,13 +34,14 @@ def samples(plans: list[PlannedSequence], entry: params.Entry) -> Iterator[list[
         for plan in _rotated(for_testing, attempt)[:2]:
             if test.total() < test_frames:
                 test[plan.sequence.name] = min(test_frames * growth, _longest_test_clip(plan))
-        chosen = (one.sequence for one in plans if one.sequence.name in train or one.sequence.name in test)
+        chosen = (plan.sequence for plan in plans if plan.sequence.name in train or plan.sequence.name in test)
         yield [_first_frames(sequence, train[sequence.name], test[sequence.name]) for sequence in chosen]
 
 
 def _test_lengths(entry: params.Entry) -> tuple[int, int]:
     """Returns the frames that a test clip needs for one window of each score, and those that a sample should have."""
-    windows = [(metric.recorded.get("window", 1),) * 2 for metric in entry.evaluate.asked()]
+    lengths = [metric.recorded.get("window", 1) for metric in entry.evaluate.asked()]
+    windows = [(length, length) for length in lengths]  # with their strides
     if network := entry.evaluate.video_network:
         windows.append((network.window_frames, network.window_stride))
     given = entry.train.generator.past_frames  # they may be real ones, which are not scored

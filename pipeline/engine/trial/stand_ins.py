@@ -23,11 +23,14 @@ def true_labels(clips: Path) -> Path | None:
 
     Each frame gets the nearest true label of its clip. A clip without any gets those of another.
     """
-    rows, folder = manifest.clips(clips), clips.with_name("true_labels")
+    rows = manifest.clips(clips)
+    folder = clips.with_name("true_labels")
     labelled = [row["clip"] for row in rows if row["labelled"]]
     if not labelled:
         return None
-    for row in [] if folder.exists() else rows:
+    if folder.exists():  # an earlier stage has needed them, too
+        return folder
+    for row in rows:
         true = arrays.reading(clips / (row["clip"] if row["labelled"] else labelled[0]) / LABELS)
         known = np.array(true.attributes["labelled_frames"])
         nearest = [int(known[np.abs(known - t).argmin()]) for t in range(row["num_frames"])]

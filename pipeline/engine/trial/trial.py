@@ -61,12 +61,13 @@ class Trial:
         sample: list[SourceSequence],
         folder: Path,
     ) -> None:
-        """`files` and `sequences`: all that the data set has. `sample`: the sample. All results go to `folder`."""
+        """Prepares a trial on the `sample`, with all results in `folder`. `files` and `plans` cover the data set."""
         self.dataset, self.all_params, self.folder = dataset, all_params, folder
         self.frames = FrameCounts(plans, folder / "clips", self.entry.report.clips)
         self.outputs: dict[str, Path] = {}
         """The folder of each stage that has succeeded, or that has a stand-in."""
-        self._files, self._items, self._store = files, sample, Store(folder / "store")
+        self._files, self._sample = files, sample
+        self._store = Store(folder / "store")
 
     @property
     def entry(self) -> params.Entry:
@@ -85,13 +86,13 @@ class Trial:
             return []
         if stage == "extra_maps":
             return self._run_extra_maps()
-        if failed := [name for name in self._stages_read_by(stage) if name not in self._inputs_of(stage)]:
+        if failed := [name for name in self._stages_read_by(stage) if name not in self._available_inputs(stage)]:
             return [StageResult(CostEstimate(stage), note=f"not tried, because it needs {failed[0]}")]
         if stage == "methods":
             return self._run_methods()
         result = self._try(stage, stage)
         if not result.problem:
-            return [self._published(result, stage)]
+            return [self._publish_result(result, stage)]
         return [replace(result, note=self._use_stand_in(stage))]
 
     def _run_extra_maps(self) -> list[StageResult]:
@@ -100,9 +101,8 @@ class Trial:
             return [StageResult(CostEstimate("extra_maps"), note="not tried, because it needs clips")]
         tried = {name: self._try("extra_maps", name) for name in self.entry.extra_maps}
         working = {name: p for name, p in self.entry.extra_maps.items() if not tried[name].problem}
-        self.all_params = self.all_params.with_entry(
-            self.dataset, self.entry.model_copy(update={"extra_maps": working})
-        )
+        reduced = self.entry.model_copy(update={"extra_maps": working})
+        self.all_params = self.all_params.with_entry(self.dataset, reduced)
         folder = self._publish("extra_maps")
         note = "later stages go on without it" if self.entry.has_maps else self._use_stand_in("edges")
         return [
@@ -121,19 +121,19 @@ class Trial:
 
     def _try(self, stage: str, name: str) -> StageResult:
         """Computes the jobs of the stage, or of its map or method with this name."""
-        result = StageResult(CostEstimate(name), backend=_backend_of(self.entry, name))
+        result = StageResult(CostEstimate(name), backend=_describe_backend(self.entry, name))
         try:
             self._require_runnable(stage, name)
             jobs = [job for job in self._plan(stage).jobs if name in (stage, job.name.partition("/")[0])]
-            estimate, parts = self._measure(name, [*map(self._for_trial, jobs)])
+            estimate, parts = self._measure(name, [*map(self._as_trial_job, jobs)])
             return replace(result, estimate=estimate, parts=parts)
         except InputError as error:
             return replace(result, problem=str(error))
         except JobFailed as failed:
-            parts = read_parts(self._log_of(name))
+            parts = read_parts(self._log_path(name))
             unfinished = next((part for part in parts if part.cost is None), None)
             machine = self.all_params.machine
-            problem = advice.explained(
+            problem = advice.with_advice(
                 failed.outcome, stage, name, part=unfinished, dataset=self.dataset, machine=machine
             )
             finished = [part for part in parts if part.cost]
@@ -144,7 +144,7 @@ class Trial:
     def _stages_read_by(self, stage: str) -> list[str]:
         return list(input_folders(STAGES[stage], self.dataset, self.all_params))
 
-    def _inputs_of(self, stage: str) -> dict[str, Path]:
+    def _available_inputs(self, stage: str) -> dict[str, Path]:
         """Returns the folders of the stages that it reads, as far as they are there."""
         folders = dict(self.outputs)
         if self.entry.segmentation.weights_from != self.dataset:
@@ -163,11 +163,11 @@ class Trial:
         return self.folder / "segmentation_model"
 
     def _plan(self, name: str) -> StagePlan:
-        stage, folders = STAGES[name], self._inputs_of(name)
+        stage, folders = STAGES[name], self._available_inputs(name)
         if name == "segmentation":
             self._require_segmentation_model(folders["segmentation_model"])
         raw = dict.fromkeys(self._files, "not hashed")  # no other run looks for these results
-        upstream = replace(Upstream.read(stage, self.dataset, folders), raw=raw, sample=self._items)
+        upstream = replace(Upstream.read(stage, self.dataset, folders), raw=raw, sample=self._sample)
         return StagePlan(StageKeys(stage, self.dataset, self.all_params, self._store), upstream)
 
     def _require_runnable(self, stage: str, name: str) -> None:
@@ -185,30 +185,30 @@ class Trial:
                 f"it needs the model that `vid2vid run {p.weights_from} --stage segmentation_model` trains"
             )
 
-    def _for_trial(self, job: Job) -> Job:
+    def _as_trial_job(self, job: Job) -> Job:
         arguments = dict(job.arguments)
         if "watch" in arguments:
             arguments["watch"] = self.folder / "curves" / job.key
         if job.stage.takes("trial"):
-            arguments["trial"] = self._log_of(job.name if job.stage.per == "method" else job.stage.name)
-        return replace(job, arguments=arguments, key_parts=None, is_trial=True)
+            arguments["trial"] = self._log_path(job.name if job.stage.per == "method" else job.stage.name)
+        return replace(job, arguments=arguments, key_fields=None, is_trial=True)
 
-    def _log_of(self, name: str) -> Path:
+    def _log_path(self, name: str) -> Path:
         return self.folder / f"{name}.jsonl"
 
     def _measure(self, name: str, jobs: list[Job]) -> tuple[CostEstimate, list[CostEstimate]]:
         """Computes the jobs. Returns the estimate for the whole run, and those of its parts."""
         stage, machine = jobs[0].stage, self.all_params.machine
         if stage.takes("trial"):
-            estimate, parts = extrapolation.of_training(name, jobs[0], self.frames, machine)
+            estimate, parts = extrapolation.measure_training(name, jobs[0], self.frames, machine)
             if stage.per == "method":  # several may train side by side
                 estimate.total_seconds /= pool.num_workers(jobs * len(self._names_of_methods()), machine)
             return estimate, parts
         if stage.takes("for_clips"):  # the workers share the clips, unless there are few
-            pixels = sum(self.frames.in_clips("test").whole_run) * self.entry.clips.width * self.entry.clips.height
+            pixels = sum(self.frames.clip_workload("test").whole_run) * self.entry.clips.width * self.entry.clips.height
             jobs = [replace(job, stage=replace(stage, per="clip"), threads=1) for job in jobs]
             machine = machine if pixels >= FEW_PIXELS else machine.model_copy(update={"workers": 1, "devices": 1})
-        return extrapolation.of_frames(name, jobs, self.frames, machine), []
+        return extrapolation.measure_frame_jobs(name, jobs, self.frames, machine), []
 
     # Results
 
@@ -218,7 +218,7 @@ class Trial:
         self.outputs[stage] = folder
         return folder
 
-    def _published(self, result: StageResult, stage: str) -> StageResult:
+    def _publish_result(self, result: StageResult, stage: str) -> StageResult:
         try:
             folder = self._publish(stage)
         except InputError as error:  # all clips are left out
@@ -243,7 +243,7 @@ class Trial:
         return findings
 
 
-def _backend_of(entry: params.Entry, name: str) -> str:
+def _describe_backend(entry: params.Entry, name: str) -> str:
     """Returns what computes a stage or an extra map, such as `ptlflow flownet2`. Empty if there is no choice."""
     section = entry.extra_maps.get(name) or getattr(entry, name, None)
     if isinstance(section, params.SegmentationModel):

@@ -31,11 +31,11 @@ class FrameCounts:
     clips_on_page: int
     """The number of test clips that the report and the tables show."""
 
-    def in_clips(self, split: str | None = None) -> Workload:
+    def clip_workload(self, split: str | None = None) -> Workload:
         sample = [row["num_frames"] for row in manifest.clips(self.clips, split)]
         return Workload(sample, self._lengths(split))
 
-    def for_time(self, jobs: list[Job]) -> Workload:
+    def time_workload(self, jobs: list[Job]) -> Workload:
         """Returns the frames with which the time of these jobs grows."""
         stage = jobs[0].stage
         if stage.per == "sequence":  # all frames are decoded, also those between the clips
@@ -43,13 +43,13 @@ class FrameCounts:
             sample = [min(job.arguments["sequence"].max_frames, lengths[job.name]) for job in jobs]
             return Workload(sample, list(lengths.values()))
         if stage.per == "split":
-            return Workload([sum(self.in_clips(job.name).sample) for job in jobs], [sum(self._lengths())])
-        clips = self.in_clips("test" if stage.name in (*NEED_TESTS, "segmentation_scores") else None)
+            return Workload([sum(self.clip_workload(job.name).sample) for job in jobs], [sum(self._lengths())])
+        clips = self.clip_workload("test" if stage.name in (*NEED_TESTS, "segmentation_scores") else None)
         if stage.clip_by_clip or stage.takes("for_clips"):
             return Workload(clips.sample if stage.clip_by_clip else [sum(clips.sample)], clips.whole_run)
         if stage.name == "segmentation_scores":
             return Workload([sum(clips.sample)], [sum(clips.whole_run)])
-        return self._on_page() if stage.name == "report" else Workload([sum(clips.sample)], [sum(clips.sample)])
+        return self._page_workload() if stage.name == "report" else Workload([sum(clips.sample)], [sum(clips.sample)])
 
     def growth_on_disk(self, jobs: list[Job]) -> float:
         """Returns how many times as large as the results of these jobs those of the whole run are."""
@@ -58,11 +58,11 @@ class FrameCounts:
             rows = [row for job in jobs for row in manifest.table(paths.clips_table(job.store.path(job.key)))]
             return Workload([row["num_frames"] for row in rows], self._lengths()).growth
         if stage.name in ("report", "tables"):
-            return self._on_page().growth
-        return self.for_time(jobs).growth if stage.clip_by_clip else 1.0
+            return self._page_workload().growth
+        return self.time_workload(jobs).growth if stage.clip_by_clip else 1.0
 
-    def _on_page(self) -> Workload:
-        test = self.in_clips("test")
+    def _page_workload(self) -> Workload:
+        test = self.clip_workload("test")
         return Workload([sum(test.sample)], [sum(sorted(test.whole_run)[-self.clips_on_page :])])
 
     def _lengths(self, split: str | None = None) -> list[int]:

@@ -113,7 +113,7 @@ def test_a_new_test_video_trains_nothing(drive, dry):
     assert table["train"] == UP_TO_DATE
     assert (
         "edges@drive may run again, because clips has new results"
-        in driver.prepare([Target("edges", "drive")]).repetitions()
+        in driver.prepare([Target("edges", "drive")]).rerun_messages()
     )
 
 

@@ -131,4 +131,4 @@ def test_prune_names_the_folders_of_removed_data_sets(capsys):
 def test_a_merge_conflict_in_the_lock_is_named():
     LOCK.write_text("schema: '2.0'\nstages:\n<<<<<<< HEAD\n  a: 1\n=======\n  a: 2\n>>>>>>> other\n")
     with pytest.raises(InputError, match="dvc.lock has a merge conflict in line 3: delete the file and run again"):
-        stage_outputs.in_lock(STAGES["clips"], "drive")
+        stage_outputs.lock_entry(STAGES["clips"], "drive")

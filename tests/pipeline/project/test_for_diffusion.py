@@ -15,7 +15,7 @@ from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.clips import raw_files
 from pipeline.engine import runner
-from pipeline.engine.disk_space import size_of
+from pipeline.engine.disk_space import folder_bytes
 from pipeline.errors import InputError
 from pipeline.io import arrays, manifest, video
 from pipeline.io.store import Store
@@ -154,7 +154,7 @@ def test_new_says_how_much_lossless_frames_will_need(monkeypatch, capsys):
     new(SMALL.replace("--for diffusion", ""))
     kilobytes = re.search(r"about (\S+) kB.*datasets.x.clips.storage", capsys.readouterr().err)[1]
     cut()
-    assert float(kilobytes) * 1000 == pytest.approx(size_of(CLIPS), rel=0.1)
+    assert float(kilobytes) * 1000 == pytest.approx(folder_bytes(CLIPS), rel=0.1)
 
 
 @pytest.mark.slow

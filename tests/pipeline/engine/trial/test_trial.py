@@ -98,7 +98,7 @@ def test_the_disk_space_is_that_of_the_run(project):
     store_admin.scan("x")
     for stage in ("clips", "optical_flow", "edges"):
         runner.run(stage, "x")
-        assert estimates[stage] == pytest.approx(disk_space.size_of(paths.stage("x", stage)), rel=0.2)
+        assert estimates[stage] == pytest.approx(disk_space.folder_bytes(paths.stage("x", stage)), rel=0.2)
 
 
 @pytest.mark.slow

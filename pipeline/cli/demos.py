@@ -1,0 +1,21 @@
+"""The commands that run an example."""
+
+from pipeline.cli.command import Commands, add_command
+
+TITLE = "Try an example"
+
+DEMOS = {
+    "demo": "run the whole pipeline on rendered streets, in minutes",
+    "demo-street": "make a highway from labels, at the size of its real video, in a quarter of an hour",
+    "demo-remove": "remove a walking woman from a video, with one mask",
+    "demo-edit": "colour a grey video from three coloured frames, in minutes",
+    "demo-portrait": "make a portrait, at the size of its real video, in minutes",
+    "demo-face": "learn a face from a real video, in minutes",
+    "demo-person": "learn a walking person from a real video, in minutes",
+}
+
+
+def add_commands(commands: Commands) -> None:
+    for name, help_text in DEMOS.items():
+        dataset = "sample-street" if name == "demo" else name
+        add_command(commands, name, "flows.run:run", help_text).set_defaults(dataset=dataset)

@@ -1,0 +1,116 @@
+"""The commands that add a data set, check it and run its stages."""
+
+from pathlib import Path
+
+from pipeline import paths
+from pipeline.cli.command import Commands, add_command, add_page_options
+from pipeline.cli.new import add_new
+
+TITLE = "Run the pipeline"
+
+
+def add_commands(commands: Commands) -> None:
+    add_new(commands)
+    _add_run(commands)
+    _add_server(commands)
+    _add_check(commands)
+    _add_describe(commands)
+    _add_catalog(commands)
+    _add_label(commands)
+
+
+def _add_run(commands: Commands) -> None:
+    run = add_command(
+        commands, "run", "flows.run:run", "run the stages of a data set that are out of date, up to its report"
+    )
+    run.add_argument("dataset")
+    instead = run.add_mutually_exclusive_group()
+    instead.add_argument("--dry", action="store_true", help="only tell what would be computed, and why")
+    instead.add_argument(
+        "--trial", action="store_true", help="only rehearse the run on a few clips: find faults, time, memory and disk"
+    )
+    run.add_argument(
+        "--stage", default="report", help="the last stage to run, such as train or tables; default: report"
+    )
+    run.add_argument(
+        "--path",
+        type=Path,
+        help="folder of the raw files; needed once, to add a data set of the catalog, such as cityscapes",
+    )
+
+
+def _add_server(commands: Commands) -> None:
+    server = add_command(
+        commands, "server", "flows.server:serve", "run a Prefect server, its UI and the deployments of this project"
+    )
+    server.add_argument(
+        "--port", type=int, default=4200, help="port of Prefect, default: 4200; the reports use the next port"
+    )
+    server.add_argument(
+        "--host", default="127.0.0.1", help="default: 127.0.0.1; use 0.0.0.0 to allow access from other machines"
+    )
+    server.add_argument(
+        "--existing", action="store_true", help="serve the deployments on the server that Prefect's settings name"
+    )
+    server.add_argument(
+        "--prefix", default="", help="put this before the names of the deployments, if several projects share a server"
+    )
+
+
+def _add_check(commands: Commands) -> None:
+    check = add_command(
+        commands,
+        "check",
+        "pipeline.engine.check_data:run",
+        "look for files and settings that the first stages would refuse",
+    )
+    check.add_argument("dataset")
+    check.add_argument(
+        "--backends",
+        action="store_true",
+        help="also try each back-end on a few frames: maps, time and memory on a page",
+    )
+
+
+def _add_describe(commands: Commands) -> None:
+    describe = add_command(
+        commands,
+        "describe",
+        "pipeline.cli.run_pipeline:describe",
+        "show the number of clips, frames and seconds of a data set",
+    )
+    describe.add_argument("dataset")
+
+
+def _add_catalog(commands: Commands) -> None:
+    add_command(
+        commands, "catalog", "pipeline.cli.run_pipeline:catalog", "list the data sets that `new --like` can add"
+    )
+
+
+def _add_label(commands: Commands) -> None:
+    label = add_command(
+        commands,
+        "label",
+        "flows.label:run",
+        "open a web page to name and correct the labels that were found in your footage",
+    )
+    label.add_argument("dataset")
+    add_page_options(label)
+
+
+def describe(dataset: str) -> None:
+    from pipeline.clips import clip_table
+    from pipeline.params.file import load
+
+    load(paths.PARAMS).require(dataset)
+    print(clip_table.described(dataset))
+
+
+def catalog() -> None:
+    from pipeline.params.file import load_or_released
+
+    all_params = load_or_released()
+    for name in all_params.catalog():
+        state = "added" if name in all_params.datasets() else all_params.command_to_add(name)
+        print(f"{name:16}{all_params.entry(name).source.kind:15}{state}")

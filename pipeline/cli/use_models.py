@@ -1,0 +1,126 @@
+"""The commands that generate videos with a trained model, and export or import one."""
+
+from pathlib import Path
+
+from pipeline.cli.command import PALETTE_HELP, Commands, add_command, add_page_options
+
+TITLE = "Use a model"
+
+
+def add_commands(commands: Commands) -> None:
+    _add_synthesize(commands)
+    _add_play(commands)
+    _add_predict(commands)
+    _add_export(commands)
+    _add_import(commands)
+
+
+def _add_synthesize(commands: Commands) -> None:
+    video = add_command(
+        commands, "synthesize", "pipeline.synthesis.standalone:run", "generate a video with a trained model"
+    )
+    video.add_argument(
+        "--model",
+        required=True,
+        help="name of a data set, folder of a trained model, or hf:OWNER/MODEL on the Hugging Face hub",
+    )
+    what = video.add_mutually_exclusive_group(required=True)
+    what.add_argument(
+        "--video", dest="seen", type=Path, help="a video, or a folder of its frames, to edit or to take the maps from"
+    )
+    what.add_argument("--clip", help="name of a clip of the data set, to use its maps")
+    what.add_argument(
+        "--maps", type=Path, help="a map that `play` has saved, or a folder of maps: see docs/reference/command-line.md"
+    )
+    video.add_argument("--palette", default="", help=f"for --maps: {PALETTE_HELP}")
+    video.add_argument("--out", type=Path, required=True, help=".mp4 file to write, or .mov for ProRes")
+    video.add_argument(
+        "--lossless", type=Path, metavar="FOLDER", help="also save the frames as PNG images in this new folder"
+    )
+    first = video.add_mutually_exclusive_group()
+    first.add_argument(
+        "--image-generator",
+        type=Path,
+        metavar="FOLDER",
+        help="model for the first frames: data/NAME/train_image_generator",
+    )
+    first.add_argument("--first-frames", type=Path, metavar="FOLDER", help="images of the first frames")
+    video.add_argument(
+        "--frames-per-second",
+        type=float,
+        metavar="RATE",
+        help="play all frames at this rate; required for a folder of maps",
+    )
+    video.add_argument(
+        "--face", type=int, metavar="N", help="follow the Nth face from the left in --video; default: the largest"
+    )
+    video.add_argument(
+        "--whole-frame", action="store_true", help="for a portrait: put the face into the whole picture of its footage"
+    )
+    video.add_argument(
+        "--looks",
+        type=int,
+        metavar="N",
+        help="write N videos in which objects look different: OUT-1.mp4, OUT-2.mp4, ...",
+    )
+    video.add_argument("--seed", type=int, default=0, help="random seed for the appearance of objects; default: 0")
+    video.add_argument("--device", choices=["cpu", "cuda"], help="default: machine.device in params.yaml")
+
+
+def _add_play(commands: Commands) -> None:
+    play = add_command(
+        commands,
+        "play",
+        "pipeline.web.play.play:play",
+        "open a web page on which a trained model follows your drawing or camera",
+    )
+    play.add_argument(
+        "model",
+        nargs="?",
+        default="pretrained/street-live",
+        help="data set, folder of a model, or hf:OWNER/MODEL; default: an included street",
+    )
+    play.add_argument(
+        "--size",
+        metavar="WIDTHxHEIGHT",
+        help="size of the frames, if the model is a folder; default: 256x128, for faces 256x256",
+    )
+    add_page_options(play)
+
+
+def _add_predict(commands: Commands) -> None:
+    predict = add_command(
+        commands, "predict", "pipeline.synthesis.predict_video:run", "predict the next frames of a video"
+    )
+    predict.add_argument("--model", required=True, help="name of the data set whose models to use")
+    predict.add_argument("--video", dest="seen", type=Path, required=True, help="video to continue")
+    predict.add_argument(
+        "--frames", dest="num_frames", type=int, default=30, help="number of frames to predict; default: 30"
+    )
+    predict.add_argument("--out", type=Path, required=True, help="mp4 file to write")
+
+
+def _add_export(commands: Commands) -> None:
+    export = add_command(
+        commands, "export", "pipeline.web.play.play:export", "copy a trained model, to share it or to run it elsewhere"
+    )
+    export.add_argument("model", help="data/NAME/train, or NAME")
+    export.add_argument("folder", type=Path)
+    export.add_argument(
+        "--onnx", action="store_true", help="write ONNX files, and a web page that runs the model in the browser"
+    )
+    export.add_argument("--size", metavar="WIDTHxHEIGHT", help="with --onnx: see `play`")
+    export.add_argument(
+        "--licence", "--license", help="what others may do with the model, for its card: cc-by-4.0, apache-2.0, ..."
+    )
+
+
+def _add_import(commands: Commands) -> None:
+    published = add_command(
+        commands, "import", "pipeline.trained.nvidia_import:run", "use a published generator of NVIDIA/vid2vid"
+    )
+    published.add_argument("folder", type=Path, help="folder with latest_net_G0.pth, and the files of finer scales")
+    published.add_argument("out", type=Path, metavar="name", help="new folder for the model")
+    published.add_argument(
+        "--palette", default="cityscapes", help="classes of a model that was trained on labels; default: cityscapes"
+    )

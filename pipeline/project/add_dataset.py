@@ -1,0 +1,90 @@
+"""The work of `vid2vid new`: adds a data set to params.yaml, and tells what to do next."""
+
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+from pipeline import paths
+from pipeline.clips import raw_files
+from pipeline.clips.sources import find_sequences
+from pipeline.engine import duplicates, file_roles, preflight, split_leaks, store_admin
+from pipeline.engine.stages import STAGES
+from pipeline.errors import InputError
+from pipeline.params.file import load
+from pipeline.progress import notice_all
+from pipeline.project import for_diffusion, frame_bytes, machine, new_dataset, new_from_footage, recipes
+from pipeline.project.choices import Choices
+
+PAPER_ENTRIES = ("cityscapes", "apolloscape", "faceforensics", "dance")
+
+
+def copy_entry(name: str, path: Path | None, like: str, weights_from: str | None, palette: str) -> None:
+    """Adds a data set with the settings of the entry `like`. Those of the paper are adapted to the number of GPUs."""
+    gpus = machine.count_gpus() if like in PAPER_ENTRIES else 0
+    chosen = load(paths.PARAMS).machine
+    if gpus and chosen.device == "cuda" and chosen.devices > 1:
+        gpus = chosen.devices
+    new_dataset.run(name, path, like, weights_from, palette, gpus)
+    machine.use_gpus(replace_single_gpu=gpus > 1)
+    print(f"{paths.PARAMS} has {name} now.")
+    if like in PAPER_ENTRIES:
+        _print_training_length(name)
+    all_params = load(paths.PARAMS)
+    if recipes.is_worth_a_trial(all_params.entry(name), 0, all_params.machine):
+        print(f"First rehearse the run in minutes, to find faults, time and memory: vid2vid run {name} --trial")
+
+
+def from_footage(name: str, path: Path, task: Any, choices: Choices, *, quick: bool, options: dict[str, Any]) -> None:
+    """Adds a data set with settings that suit the footage. Of `options`, those with a value are passed on."""
+    given = {option: value for option, value in options.items() if value}
+    if choices != Choices():
+        given["choices"] = choices
+    if choices.for_diffusion:
+        for_diffusion.run(name, path, task=task, quick=quick, **given)
+    elif choices.keeps_all:
+        new_from_footage.run(name, path, task=task, quick=quick, **given)
+    else:
+        new_from_footage.of_task(task)(name, path, quick=quick, **given)
+        if task == "face":
+            print("For the video of one person, --task portrait is faster, and has the size of the footage.")
+
+
+def _print_training_length(name: str) -> None:
+    entry = load(paths.PARAMS).entry(name)
+    train, image = entry.train, entry.train_image_generator
+    image_steps = f", and its model for the first frames {image.of(train).total_steps:,}" if image.enabled else ""
+    print(f"vid2vid takes {train.total_steps:,} steps{image_steps}.")
+    print(f"For a hundredth of them, set datasets.{name}.train.step_share to {train.step_share / 100:g}.")
+    labeller = entry.segmentation_model
+    if entry.segmentation.backend == "trained" and entry.segmentation.weights_from == name and labeller.needs_labels:
+        print(
+            f"Before that, the segmentation model takes {labeller.steps:,} steps: lower segmentation_model.steps, too."
+        )
+
+
+def print_next_steps(name: str, choices: Choices) -> None:
+    """Scans the raw files, and prints their roles, what is still missing, and the next command."""
+    only_dataset, hashes_later = choices.keeps_all, choices.for_diffusion
+    all_params = load(paths.PARAMS)
+    entry = all_params.entry(name)
+    # the segmentation model may be that of another data set
+    for dataset in {name, entry.segmentation.weights_from}:
+        store_admin.scan(dataset, hashes_later=hashes_later and dataset == name)
+    hashes = raw_files.read(paths.files_table(name))
+    if entry.has_maps:
+        with suppress(InputError):  # the check below reports it
+            sequences = find_sequences(entry.source, sorted(hashes))
+            copies = duplicates.find(name, entry.source, sequences, None if hashes_later else hashes)
+            file_roles.show(entry, copies.used, sorted(hashes), with_options=not choices.footage)
+            if hashes_later:
+                notice_all(copies.notices(name))
+            notice_all(split_leaks.warnings(name, entry.source, sequences, hashes))
+            notice_all(frame_bytes.notices(name, entry, sequences))
+    command = f"vid2vid run {name} --stage dataset" if only_dataset else f"vid2vid run {name}"
+    try:
+        preflight.check(STAGES["clips"], name, all_params, ["dataset"] if only_dataset else STAGES)
+        print(f"Next: {command}")
+        if choices.for_diffusion:
+            print(f"Then: vid2vid export-dataset {name} FOLDER --for diffusion")
+    except InputError as missing:
+        print(f"Before it can run: {missing}\nThen: {command}")
