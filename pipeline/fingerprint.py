@@ -1,4 +1,4 @@
-"""Hashes for the keys of results, and which code a stage runs.
+"""Finds the code and the libraries that a stage runs, and tells whether that code has been edited.
 
 Released code does not count in a key: each stage has a version, which rises when its results change (see
 engine/stages.py). But if somebody has edited a module that the stage reaches, the hash of that module counts.
@@ -22,6 +22,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 T = TypeVar("T")
+Node = TypeVar("Node")
 
 ROOT = Path(__file__).parents[1]
 OWN_PACKAGES = ("pipeline", "models")
@@ -69,15 +70,15 @@ def file_sha256(path: Path) -> str:
         return hashlib.file_digest(file, "sha256").hexdigest()
 
 
-def reached(starts: Iterable[T], following: Callable[[T], Iterable[T]]) -> set[T]:
+def reached(starts: Iterable[Node], neighbours: Callable[[Node], Iterable[Node]]) -> set[Node]:
     """Returns all nodes of a graph that can be reached from `starts`, including `starts`."""
-    visited: set[T] = set()
+    visited: set[Node] = set()
     todo = list(starts)
     while todo:
         node = todo.pop()
         if node not in visited:
             visited.add(node)
-            todo += following(node)
+            todo += neighbours(node)
     return visited
 
 
@@ -86,9 +87,11 @@ def reached_modules(*roots: str) -> list[str]:
 
     Modules that are imported by name, such as back-ends, must be among `roots`.
     """
-    return sorted(
-        reached(roots, lambda module: [name for name in _summary(module).imports if name.split(".")[0] in OWN_PACKAGES])
-    )
+
+    def own_imports(module: str) -> list[str]:
+        return [name for name in _summary(module).imports if name.split(".")[0] in OWN_PACKAGES]
+
+    return sorted(reached(roots, own_imports))
 
 
 def edited(modules: Iterable[str]) -> dict[str, str]:
@@ -132,7 +135,8 @@ def _context() -> str:
     """Returns a hash of what a summary depends on besides its module: this code, the list of modules, the settings."""
     modules = all_modules()
     settings = [_source(module) for module in modules if module.startswith("pipeline.params.")]
-    return key_of({"fingerprint": file_sha256(Path(__file__)), "modules": modules, "settings": settings})
+    code = [_source(module) for module in ("pipeline.fingerprint", "pipeline.source_code")]
+    return key_of({"code": code, "modules": modules, "settings": settings})
 
 
 @cache

@@ -107,11 +107,9 @@ class StageKeys:
         Of several stored results, the one in use stays: later stages have been computed from it.
         """
         candidates = [self.key_fields(inputs, version) for version in self.kept_versions]
-        other_machines = (
-            key for fields in candidates for key in self._keys_on_other_machines(fields) if key in self._stored
-        )
+        other_machines = chain.from_iterable(map(self._keys_on_other_machines, candidates))
         stored = []
-        for key in chain(map(key_of, candidates), other_machines):
+        for key in chain(map(key_of, candidates), (key for key in other_machines if key in self._stored)):
             if self.store.has(key, self.stage.files):
                 if key in self.in_use:
                     return key

@@ -4,7 +4,8 @@ from types import SimpleNamespace
 import psutil
 import pytest
 
-from pipeline import commands, paths
+from pipeline import paths
+from pipeline.cli.new import new as new_command
 from pipeline.engine import preflight
 from pipeline.params.file import load
 from pipeline.project import create, machine
@@ -48,7 +49,7 @@ def test_the_entries_of_the_paper_see_as_many_windows_on_more_gpus(project, monk
     monkeypatch.setattr(machine, "count_gpus", lambda: gpus)
     paths.PARAMS.write_text(create.new_params())
     (project / "raw").mkdir()
-    commands.new("mine", project / "raw", None, like, False, None)
+    new_command("mine", project / "raw", None, like, False, None)
     all_params = load(paths.PARAMS)
     assert preflight.training_processes("train", "mine", all_params) == gpus
     for new, old in zip(all_params.entry("mine").train.phases(), all_params.example(like).train.phases(), strict=True):
@@ -62,7 +63,7 @@ def test_new_tells_the_steps_and_how_to_take_fewer(project, monkeypatch, capsys,
     monkeypatch.setattr(machine, "count_gpus", lambda: gpus)
     paths.PARAMS.write_text(create.new_params())
     (project / "raw").mkdir()
-    commands.new("mine", project / "raw", None, "cityscapes", False, None)
+    new_command("mine", project / "raw", None, "cityscapes", False, None)
     printed = capsys.readouterr().out
     assert f"takes {steps} steps" in printed and f"datasets.mine.train.step_share to {share}." in printed
     assert ("not NVIDIA's recipe" in printed) == bool(gpus)
@@ -76,11 +77,11 @@ def test_new_chooses_the_precision_that_the_gpu_has(project, monkeypatch, is_amp
     monkeypatch.setattr("torch.cuda.is_bf16_supported", lambda including_emulation: is_ampere or including_emulation)
     paths.PARAMS.write_text(create.new_params())
     (project / "raw").mkdir()
-    commands.new("mine", project / "raw", None, "dance", False, None)
+    new_command("mine", project / "raw", None, "dance", False, None)
     assert load(paths.PARAMS).entry("mine").train.precision == precision
 
 
 def test_new_suggests_no_trial_before_a_short_run(project, capsys):
     paths.PARAMS.write_text(create.new_params())
-    commands.new("mine", None, None, "smoke", False, None)
+    new_command("mine", None, None, "smoke", False, None)
     assert "--trial" not in capsys.readouterr().out
