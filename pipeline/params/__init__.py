@@ -1,15 +1,139 @@
 """Types and meaning of everything in params.yaml. The values are in that file alone.
 
 Only a setting that is newer than the first release has a default here, for older files: see `Section.counted`.
+Begin with entry.py, which lists the sections of a data set. file.py reads params.yaml.
+
+Import each name from the file that defines it, without an alias: pipeline/fingerprint.py finds its file by the name.
 """
 
-from pipeline.params.edits import *
-from pipeline.params.entry import *
-from pipeline.params.extra_maps import *
-from pipeline.params.networks import *
-from pipeline.params.preprocessing import *
-from pipeline.params.results import *
-from pipeline.params.section import *
-from pipeline.params.single_frames import *
-from pipeline.params.sources import *
-from pipeline.params.training import *
+from pipeline.params.edits import Carry, Edit, PaintLimit, Thing
+from pipeline.params.entry import MAPS, SECTIONS, Entry, section_name
+from pipeline.params.extra_maps import DEPTH_MAPS, TAKEN_NAMES, ExtraMap, checked_map_name
+from pipeline.params.networks import Discriminator, FaceDiscriminator, Generator, ImageGenerator
+from pipeline.params.preprocessing import (
+    Backend,
+    Clips,
+    Dataset,
+    Edges,
+    Gaps,
+    Instances,
+    Map,
+    OpticalFlow,
+    OptionalBackend,
+    Pose,
+    QualityPage,
+    Segmentation,
+    SegmentationModel,
+)
+from pipeline.params.results import (
+    Evaluate,
+    MethodName,
+    Report,
+    Synthesize,
+    Tables,
+    VideoNetwork,
+    checked_metrics,
+    continues_frames,
+)
+from pipeline.params.section import CountOrZero, Few, Fraction, FrameRange, Machine, Pixels, Section
+from pipeline.params.single_frames import TrainImageGenerator, per_frame
+from pipeline.params.sources import (
+    ALWAYS_RIGHT,
+    KINDS_WITH_READING,
+    READING,
+    SOURCE_KINDS,
+    Apolloscape,
+    Cityscapes,
+    FaceForensics,
+    Frames,
+    OwnFiles,
+    Packing,
+    Paired,
+    SampleStreet,
+    Source,
+    VideoFiles,
+    Videos,
+    checked_pattern,
+    has_labels,
+    has_objects,
+    other_paths,
+    palette_file,
+    raw_path,
+)
+from pipeline.params.training import Augmentation, Phase, PhaseSettings, Train, TrainingValidation, Weights
+
+__all__ = [
+    "ALWAYS_RIGHT",
+    "DEPTH_MAPS",
+    "KINDS_WITH_READING",
+    "MAPS",
+    "READING",
+    "SECTIONS",
+    "SOURCE_KINDS",
+    "TAKEN_NAMES",
+    "Apolloscape",
+    "Augmentation",
+    "Backend",
+    "Carry",
+    "Cityscapes",
+    "Clips",
+    "CountOrZero",
+    "Dataset",
+    "Discriminator",
+    "Edges",
+    "Edit",
+    "Entry",
+    "Evaluate",
+    "ExtraMap",
+    "FaceDiscriminator",
+    "FaceForensics",
+    "Few",
+    "Fraction",
+    "FrameRange",
+    "Frames",
+    "Gaps",
+    "Generator",
+    "ImageGenerator",
+    "Instances",
+    "Machine",
+    "Map",
+    "MethodName",
+    "OpticalFlow",
+    "OptionalBackend",
+    "OwnFiles",
+    "Packing",
+    "PaintLimit",
+    "Paired",
+    "Phase",
+    "PhaseSettings",
+    "Pixels",
+    "Pose",
+    "QualityPage",
+    "Report",
+    "SampleStreet",
+    "Section",
+    "Segmentation",
+    "SegmentationModel",
+    "Source",
+    "Synthesize",
+    "Tables",
+    "Thing",
+    "Train",
+    "TrainImageGenerator",
+    "TrainingValidation",
+    "VideoFiles",
+    "VideoNetwork",
+    "Videos",
+    "Weights",
+    "checked_map_name",
+    "checked_metrics",
+    "checked_pattern",
+    "continues_frames",
+    "has_labels",
+    "has_objects",
+    "other_paths",
+    "palette_file",
+    "per_frame",
+    "raw_path",
+    "section_name",
+]

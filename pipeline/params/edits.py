@@ -38,7 +38,7 @@ class Thing(Section):
 
     @model_validator(mode="before")
     @classmethod
-    def _in_full(cls, given: Any) -> Any:
+    def _expand_short_forms(cls, given: Any) -> Any:
         if given is None:
             raise ValueError('say what is done: remove, cut_out, blur, colour, or a colour in quotes, as in "#2060ff"')
         if isinstance(given, str):
@@ -46,7 +46,9 @@ class Thing(Section):
         if not isinstance(given, dict):
             return given
         named = {SPELLINGS.get(name, name): value for name, value in given.items()}
-        return named | ({"do": SPELLINGS.get(named["do"], named["do"])} if isinstance(named.get("do"), str) else {})
+        if isinstance(named.get("do"), str):
+            named["do"] = SPELLINGS.get(named["do"], named["do"])
+        return named
 
     @model_validator(mode="after")
     def _is_possible(self) -> "Thing":
@@ -88,8 +90,7 @@ class Edit(Section):
     scene_threshold: PositiveFloat | None
     """Nothing is carried across a cut: see VideoFiles."""
     accurate_colours: bool = False
-    """Round accurately when frames are converted to RGB. false = videos are read 1 to 2 levels too dark, as older data
-    sets have them."""
+    """Round accurately when frames are converted to RGB. false = videos are read 1 to 2 levels too dark."""
     ignore_flashes: bool = False
     """Do not take a flash for a cut, nor the next picture of an animation that holds each for several frames."""
     carry: Carry = "look"

@@ -95,12 +95,13 @@ class Entry(Section):
 
     @model_validator(mode="after")
     def _sections_fit_together(self) -> "Entry":
-        of_maps = _problems_of_edit if self.task == "edit" else _problems_of_maps
+        problems_of_task = _problems_of_edit if self.task == "edit" else _problems_of_maps
         problems = [
             *_problems_of_extra_maps(self),
-            *of_maps(self),
+            *problems_of_task(self),
             *_problems_of_training(self),
-            *_problems_of_sizes(self),
+            *_problems_of_clip_length(self),
+            *_problems_of_frame_size(self),
         ]
         if self.application and self.clips.storage == "video":
             problems.append("clips.storage must be lossless for edits, portraits, source.cut_out and clips.full_size")
@@ -171,15 +172,7 @@ def _problems_of_maps(e: Entry) -> Iterator[str]:
             "or an input among extra_maps"
         )
     if e.task == "portrait":
-        others = [name for name in MAPS if name != "edges"]
-        yield from _problems_of_single_frames(e, "a portrait", (*others, "optical_flow"))
-        if not (isinstance(e.source, FaceForensics) and e.source.one_crop) or e.clips.width != e.clips.height:
-            yield (
-                "edges.backend is face_landmarks, "
-                "which needs square clips of the source faceforensics with one_crop true"
-            )
-        if e.synthesize.first_frame != "itself":
-            yield "synthesize.first_frame must be itself for a portrait: only the task face begins with given frames"
+        yield from _problems_of_portrait(e)
     elif e.instances.backend and not e.optical_flow.backend:
         yield "optical_flow.backend is null, but instances are tracked along it: set instances.backend to null too"
     if 1 not in e.optical_flow.strides:
@@ -206,6 +199,22 @@ def _problems_of_maps(e: Entry) -> Iterator[str]:
             "clips.large_test_frames must be null for faces and poses, "
             "because the first frames of a clip may show nobody"
         )
+    yield from _problems_of_flow_strides(e)
+
+
+def _problems_of_portrait(e: Entry) -> Iterator[str]:
+    others = [name for name in MAPS if name != "edges"]
+    yield from _problems_of_single_frames(e, "a portrait", (*others, "optical_flow"))
+    if not (isinstance(e.source, FaceForensics) and e.source.one_crop) or e.clips.width != e.clips.height:
+        yield (
+            "edges.backend is face_landmarks, which needs square clips of the source faceforensics with one_crop true"
+        )
+    if e.synthesize.first_frame != "itself":
+        yield "synthesize.first_frame must be itself for a portrait: only the task face begins with given frames"
+
+
+def _problems_of_flow_strides(e: Entry) -> Iterator[str]:
+    """Checks that the optical flow is stored at its full size for each stride that needs it."""
     whole = {
         "every data set": [1],
         "evaluate.stride": [e.evaluate.stride],
@@ -282,8 +291,8 @@ def _problems_of_training(e: Entry) -> Iterator[str]:
         )
 
 
-def _problems_of_sizes(e: Entry) -> Iterator[str]:
-    """Checks that clips are long and large enough for the training."""
+def _problems_of_clip_length(e: Entry) -> Iterator[str]:
+    """Checks that clips are long enough for the training."""
     p, past, spacing = e.train, e.train.generator.past_frames, min(e.train.augmentation.spacing)
     window = max(phase.window_frames for phase in p.phases())
     # A step needs the past frames and the window, taken from the clip at a distance of `spacing`.
@@ -311,6 +320,10 @@ def _problems_of_sizes(e: Entry) -> Iterator[str]:
                 f"use strides up to {(longest - 1) // 2}, or longer clips"
             )
 
+
+def _problems_of_frame_size(e: Entry) -> Iterator[str]:
+    """Checks that frames are large enough for the training."""
+    p = e.train
     width, height = p.augmentation.crop or (e.clips.width, e.clips.height)
     scale = p.augmentation.scale_range[0]
     if width > round(e.clips.width * scale) or height > round(e.clips.height * scale):

@@ -65,7 +65,7 @@ class ExtraMap(Backend):
         return self.model_dump_json(include=names | {"meaning"} if self.meaning else names)
 
     def counted(self) -> dict[str, Any]:
-        """The other settings only say how the stored values are used."""
+        """Returns the settings that change the stored values. The others only say how these are used."""
         return self.model_dump(include={"backend", "options", "batch_size"}, exclude_defaults=True)
 
     def may_be_mirrored(self, name: str) -> bool:
@@ -74,7 +74,7 @@ class ExtraMap(Backend):
     @model_validator(mode="before")
     @classmethod
     def _with_default_weights(cls, values: Any) -> Any:
-        """As a setting, they count in keys and are fetched before a run."""
+        """Names the default weights in `options`, so that they count in keys and are fetched before a run."""
         is_model = isinstance(values, dict) and values.get("backend") == "transformers"
         if is_model and isinstance(options := values.get("options", {}), dict):
             return {**values, "options": {"weights": DEPTH_ANYTHING, **options}}

@@ -39,7 +39,7 @@ class Params:
         for group in GROUPS:
             for name in self._group(group):
                 check_name(name, f"{path}: {group}.{name}")
-        self.machine = _checked(params.Machine, values.get("machine"), f"{path}: machine")
+        self.machine = _validate(params.Machine, values.get("machine"), f"{path}: machine")
 
     def version(self, stage: str, installed: int, *, unlisted: int | None = None) -> int:
         """Returns the version of a stage or back-end that this project uses.
@@ -71,7 +71,7 @@ class Params:
     def file_of_example(self, name: str) -> Path:
         if "catalog" in self._values:
             return self._path
-        return paths.release("params.yaml") if name in _released("datasets") else CATALOG
+        return paths.release("params.yaml") if name in _released_entries("datasets") else CATALOG
 
     def entry(self, name: str) -> params.Entry:
         """Returns the settings of a data set, or of an entry of the catalog.
@@ -104,23 +104,23 @@ class Params:
     def shared(self, cls: type[T]) -> T:
         """Returns a section with the default settings at the top of the file."""
         name = params.section_name(cls)
-        return _checked(cls, self._values.get(name), f"{self._path}: {name}")
+        return _validate(cls, self._values.get(name), f"{self._path}: {name}")
 
     def require(self, name: str) -> None:
-        """Like `entry`, but also raises InputError if the data set is only in the catalog."""
+        """Raises InputError unless this is a data set with valid settings. An entry of the catalog is none."""
         self.entry(name)
         if name not in self.datasets():
             raise InputError(f"{name} is in the catalog, not yet a data set: add it with `{self.command_to_add(name)}`")
 
     def command_to_add(self, name: str) -> str:
-        """The command that adds an entry of the catalog as a data set. Built-in data has no folder."""
+        """Returns the command that adds an entry of the catalog as a data set. Built-in data has no folder."""
         folder = "FOLDER " if params.raw_path(self.entry(name).source) else ""
         return f"vid2vid new {folder}--like {name} --name {name}"
 
     def _group(self, name: str) -> dict[Any, Any]:
         if name == "catalog" and "catalog" not in self._values:
             # the data sets of the release are further examples
-            return {**_released("datasets"), **_released("catalog")}
+            return {**_released_entries("datasets"), **_released_entries("catalog")}
         group = self._values.get(name) or {}
         if not isinstance(group, dict):
             raise InputError(f"{self._path}: {name} must contain data sets by name, found {shown(group)}")
@@ -133,7 +133,7 @@ class Params:
         if missing := [section for section in params.SECTIONS if section not in own]:
             raise InputError(f"{where}.{missing[0]} is missing: add `{missing[0]}: {{}}`")
         shared = {section: self._values.get(section) for section in params.SECTIONS}
-        entry = _checked(params.Entry, merge(shared, own), where)
+        entry = _validate(params.Entry, merge(shared, own), where)
         known = self.datasets() if group == "datasets" else [*self.datasets(), *self.catalog()]
         if entry.segmentation.weights_from not in known:
             raise InputError(
@@ -151,7 +151,8 @@ def check_name(name: object, where: str) -> None:
 
 
 @lru_cache(maxsize=2)
-def _released(group: str) -> dict[str, Any]:
+def _released_entries(group: str) -> dict[str, Any]:
+    """Returns the entries of `datasets` or `catalog` that come with this release."""
     values: dict[str, Any] = yaml_file.read(CATALOG if group == "catalog" else paths.release("params.yaml"))[group]
     return values
 
@@ -165,13 +166,16 @@ def load(path: Path) -> Params:
 
 
 def load_or_released() -> Params:
-    """For commands that also work outside a project, with the defaults of the release."""
+    """Loads the project's params.yaml, or outside a project the defaults of the release."""
     return load(paths.PARAMS if paths.PARAMS.is_file() else paths.release("params.yaml"))
 
 
 @lru_cache(maxsize=8)
 def _load(absolute: Path, path: Path, mtime_ns: int) -> Params:
-    """`absolute` and `mtime_ns` are part of the cache key, so that another or changed file is read again."""
+    """Reads the file.
+
+    `absolute` and `mtime_ns` are part of the cache key, so that another or changed file is read again.
+    """
     return Params(yaml_file.read(path), path)
 
 
@@ -192,7 +196,7 @@ def merge(shared: Any, own: Any) -> Any:
     return {**shared, **{key: merge(shared.get(key), value) for key, value in own.items()}}
 
 
-def _checked(cls: type[T], values: Any, where: str) -> T:
+def _validate(cls: type[T], values: Any, where: str) -> T:
     try:
         return cls.model_validate(values)
     except ValidationError as error:
@@ -206,7 +210,7 @@ def format_error(where: str, problem: Any, known: list[str] | None = None) -> st
 
     `where` is the name of the checked section, `known` are the names that it may have.
     """
-    place = [str(part) for part in problem["loc"] if part != "[key]"]
+    place = [str(name_or_index) for name_or_index in problem["loc"] if name_or_index != "[key]"]
     if place[:1] == ["source"]:
         del place[1:2]  # pydantic adds the source's kind
     name, why = ".".join([where, *place]), problem["msg"].removeprefix("Value error, ")

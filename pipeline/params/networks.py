@@ -102,9 +102,9 @@ class FaceDiscriminator(Discriminator):
     """It is only used in phases with this many scales or more."""
 
     def pixels(self, height: int, width: int) -> int:
-        """Side of the square in frames of this size."""
+        """Returns the side of the square in frames of this size."""
         return min(round(self.side * height), width)
 
     def min_pixels(self) -> int:
-        """Smallest useful side: in smaller squares, the last layers would see mostly padding."""
+        """Returns the smallest useful side: in smaller squares, the last layers would see mostly padding."""
         return int(2 ** (self.layers + self.scales))

@@ -92,7 +92,7 @@ class Tables(Section):
 
     def with_first_seed(self, seed: int) -> "Tables":
         """Replaces the first seed. If `seed` is a later one, it only moves to the front."""
-        others = [one for one in self.seeds if one != seed] if seed in self.seeds else self.seeds[1:]
+        others = [other for other in self.seeds if other != seed] if seed in self.seeds else self.seeds[1:]
         return self.model_copy(update={"seeds": [seed, *others]})
 
     @model_validator(mode="after")

@@ -43,9 +43,9 @@ class Section(BaseModel):
         It is left out.
         """
         names = set(type(self).model_fields) - self.uncounted
-        parts = {name: part.counted() for name in names if isinstance(part := getattr(self, name), Section)}
+        nested = {name: section.counted() for name in names if isinstance(section := getattr(self, name), Section)}
         return {
-            name: parts.get(name, value)
+            name: nested.get(name, value)
             for name, value in self.model_dump(include=names, exclude_defaults=True).items()
         }
 

@@ -14,7 +14,7 @@ def per_frame(train: Train) -> Train:
 
     Unused settings get fixed values, so that changing them does not repeat this training.
     """
-    return _without_past(train).model_copy(
+    return _drop_past_frames(train).model_copy(
         update={"generator": train.generator.model_copy(update={**NO_WARPING, "each_alone": True})}
     )
 
@@ -30,10 +30,10 @@ class ImagePhase(Section):
     decay_stairs: Count | None = None
     """As in `train`."""
 
-    def of(self, last: Phase) -> Phase:
+    def apply_to(self, last: Phase) -> Phase:
         """Returns the last phase with the settings of this one."""
-        parts = {"scales": 1 if self.trains == "global" else 2, "only_finest": self.trains == "local"}
-        return last.model_copy(update=self.model_dump(exclude={"trains"}) | parts)
+        networks = {"scales": 1 if self.trains == "global" else 2, "only_finest": self.trains == "local"}
+        return last.model_copy(update=self.model_dump(exclude={"trains"}) | networks)
 
 
 class TrainImageGenerator(Section):
@@ -60,7 +60,7 @@ class TrainImageGenerator(Section):
         return self
 
     def of(self, train: Train) -> Train:
-        """`train` with the settings of this section. Unused settings get fixed values, as in `per_frame`."""
+        """Returns `train` with the settings of this section. Unused ones get fixed values, as in `per_frame`."""
         unused: dict[str, Any] = dict.fromkeys(("width", "downsamplings", "blocks", "fine_blocks", "past_frames"), 1)
         unused |= {**NO_WARPING, "architecture": "paper", "foreground": False, "each_alone": False}
         norm = "instance" if train.generator.norm == "paper" else train.generator.norm  # as published
@@ -82,13 +82,13 @@ class TrainImageGenerator(Section):
             "double_every": None,
             "batch_size": self.batch_size,
         }
-        changed = _without_past(train.model_copy(update=changes))
+        changed = _drop_past_frames(train.model_copy(update=changes))
         (last,) = changed.phases()
-        earlier = [phase.of(last) for phase in self.earlier_phases]
+        earlier = [phase.apply_to(last) for phase in self.earlier_phases]
         return changed.model_copy(update={"earlier_phases": earlier})
 
 
-def _without_past(train: Train) -> Train:
+def _drop_past_frames(train: Train) -> Train:
     """Removes video discriminators, loss terms of motion and the encoder.
 
     Every frame is generated without past frames.

@@ -204,8 +204,7 @@ class VideoFiles(OwnFiles):
     `train` follows the settings that begin with `test`, `test` is all for testing, and `none` is left out.
     A sequence without a row follows its published split."""
     accurate_colours: bool = False
-    """Round accurately when frames are converted to RGB. false = videos are read 1 to 2 levels too dark, as older data
-    sets have them."""
+    """Round accurately when frames are converted to RGB. false = videos are read 1 to 2 levels too dark."""
     ignore_flashes: bool = False
     """Do not take a flash for a cut, nor the next picture of an animation that holds each for several frames."""
     cut_bars: bool = False
@@ -242,8 +241,7 @@ class Videos(VideoFiles):
     holds."""
     same_person: bool = False
     """With `cut_out`: recognize one person by their clothes, and look only at the frames of the clips. They may fill an
-    upright picture, or reach beyond it. false = take the nearest person in every frame of the video, as older data sets
-    do."""
+    upright picture, or reach beyond it. false = take the nearest person in every frame of the video."""
     mask: str | None = None
     """With `real_pixels`: a mask of the person, with the number of its frame in its name; null = it is found from the
     pose."""
@@ -306,7 +304,10 @@ class Apolloscape(Section):
 
 
 Source = SampleStreet | Frames | Videos | FaceForensics | Paired | Cityscapes | Apolloscape | Edit
-SOURCE_KINDS = [get_args(source.model_fields["kind"].annotation)[0] for source in get_args(Source)]
+_SOURCE_BY_KIND = {get_args(source.model_fields["kind"].annotation)[0]: source for source in get_args(Source)}
+SOURCE_KINDS = list(_SOURCE_BY_KIND)
+KINDS_WITH_READING = [kind for kind, source in _SOURCE_BY_KIND.items() if "reading" in source.model_fields]
+"""The kinds of sources that have the setting `source.reading`."""
 
 
 def raw_path(source: Source) -> Path | None:

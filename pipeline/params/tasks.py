@@ -51,7 +51,7 @@ REFUSALS: dict[Task, dict[Ability, str]] = {
 
 
 def application_of(task: Task, *, has_full_size: bool) -> Application | None:
-    """Returns None for the paper's pipeline alone."""
+    """Returns the application that a task uses, or None for the paper's pipeline alone."""
     if task == "maps":
         return "place" if has_full_size else None
     return "person" if task == "cut_out" else task

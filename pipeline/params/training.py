@@ -96,6 +96,7 @@ class Phase(PhaseSettings):
     """Whether only the finest of these scales is trained."""
 
     def shortened(self, share: float) -> "Phase":
+        """Returns the phase with this share of its steps."""
         counts = {"steps": self.steps, "double_every": self.double_every}
         # Without rounding, 100 * 0.07 is above 7.
         return self.model_copy(
@@ -261,14 +262,14 @@ class Train(PhaseSettings):
         return self.model_copy(update={"appearance": None, "initial_weights": None, "validation": validation})
 
     def work(self, phase: Phase) -> float:
-        """A measure of the time that a step takes: the frames that it generates.
+        """Returns a measure of the time that a step takes: the frames that it generates.
 
         PatchGANs double the time, and so does warping, because frames are then compared before and after it.
         """
         patches = phase.discriminators and self.discriminators_see == "maps_and_frames"
         warped = self.generator.warping and phase.window_frames > 1
         size = 4.0 ** (phase.scales - self.generator.scales)
-        return phase.batch_size * phase.window_frames * (1 + patches) * (1 + warped) * size
+        return phase.batch_size * phase.window_frames * (2 if patches else 1) * (2 if warped else 1) * size
 
     def with_phases(self, change: Callable[[PhaseSettings], dict[str, Any]]) -> "Train":
         """Returns the settings after this change of each phase, including the last one."""

@@ -30,11 +30,11 @@ def text(path: Path) -> str:
 
 def values(text: str, path: Path) -> Any:
     """Parses YAML. `path` is used in error messages."""
-    return deepcopy(_parsed(text, path))  # the caller may change it
+    return deepcopy(_parse_cached(text, path))  # the caller may change it
 
 
 @lru_cache(maxsize=32)
-def _parsed(text: str, path: Path) -> Any:
+def _parse_cached(text: str, path: Path) -> Any:
     _refuse_merge_conflict(text, path)
     try:
         _check_limits(text, path)
@@ -42,7 +42,7 @@ def _parsed(text: str, path: Path) -> Any:
     except InputError:
         raise
     except (ValueError, YAMLError) as error:
-        raise InputError(f"{path} is not valid YAML: {_problem(error, text)}") from None
+        raise InputError(f"{path} is not valid YAML: {_describe_error(error, text)}") from None
 
 
 def _refuse_merge_conflict(text: str, path: Path) -> None:
@@ -54,7 +54,7 @@ def _refuse_merge_conflict(text: str, path: Path) -> None:
         raise InputError(f"{path} has a merge conflict in line {line}: {remedy}")
 
 
-def _problem(error: Exception, text: str) -> str:
+def _describe_error(error: Exception, text: str) -> str:
     if not isinstance(error, MarkedYAMLError) or error.problem_mark is None:
         return one_line(error)
     number = error.problem_mark.line
