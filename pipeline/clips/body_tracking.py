@@ -16,6 +16,7 @@ DETECTOR = Detector("person_detector", layers=((28, 2), (14, 2), (7, 6)), min_sc
 MIN_SCORE = 0.5
 """People and hands with a lower score are ignored, and points with a lower probability of being inside the frame."""
 GUESSED = 0.05
+"""The score of a point that is guessed to lie outside the frame."""
 
 BODY_25 = {
     0: 0,
@@ -57,35 +58,40 @@ class People:
     """Finds the people in successive frames."""
 
     def __init__(self, *, guess_outside: bool = False) -> None:
-        """With `guess_outside`, points of the body beyond the picture are kept, with the score GUESSED."""
+        """Starts without any people.
+
+        With `guess_outside`, points of the body beyond the picture are kept, with the score GUESSED.
+        """
         self._outside = GUESSED if guess_outside else 0.0
         self._last: list[Square] = []  # around the people in the frame before
 
     def find(self, rgb: UInt8[np.ndarray, "h w 3"]) -> list[tuple[Float32[np.ndarray, "137 3"], float]]:
-        """Returns the keypoints and the score of each."""
-        found = [network("person_points").points(rgb, region, values=5) for region in _regions(rgb, self._last)]
-        found = [(points, score) for points, score in found if score >= MIN_SCORE]
-        self._last = [Square.between(points[HIPS, :2], points[CIRCLE, :2], BODY_MARGIN) for points, _ in found]
-        return [(all_keypoints(rgb, points, self._outside), score) for points, score in found]
+        """Returns the keypoints and the score of each person in the next frame."""
+        bodies = [
+            network("person_points").points(rgb, region, values=5) for region in _find_person_regions(rgb, self._last)
+        ]
+        bodies = [(points, score) for points, score in bodies if score >= MIN_SCORE]
+        self._last = [Square.between(points[HIPS, :2], points[CIRCLE, :2], BODY_MARGIN) for points, _ in bodies]
+        return [(all_keypoints(rgb, points, self._outside), score) for points, score in bodies]
 
 
-def _regions(rgb: UInt8[np.ndarray, "h w 3"], last: list[Square]) -> list[Square]:
-    """Finds a square around each person.
-    People whom the detector misses are searched where they were in the frame before (`last`).
+def _find_person_regions(rgb: UInt8[np.ndarray, "h w 3"], last: list[Square]) -> list[Square]:
+    """Returns a square around each person.
 
-    Searches wide frames in overlapping parts, because the detector misses people who are small.
+    People whom the detector misses are searched where they were in the frame before (`last`). Wide frames are searched
+    in overlapping tiles, because the detector misses people who are small.
     """
     height, width = rgb.shape[:2]
-    parts = 1 + max(0, round(2 * (width / height - 1)))
-    part = width if parts == 1 else height
-    found: list[tuple[float, Square]] = []  # with the distance from the middle of the part
-    for left in map(int, np.linspace(0, width - part, parts)):
+    num_tiles = 1 + max(0, round(2 * (width / height - 1)))
+    tile_width = width if num_tiles == 1 else height
+    detected: list[tuple[float, Square]] = []  # with the distance from the middle of the part
+    for left in map(int, np.linspace(0, width - tile_width, num_tiles)):
         offset = np.array([left, 0], np.float32)
-        for _, _, hips, circle, *_ in DETECTOR.detect(np.ascontiguousarray(rgb[:, left : left + part])):
+        for _, _, hips, circle, *_ in DETECTOR.detect(np.ascontiguousarray(rgb[:, left : left + tile_width])):
             region = Square.between(hips + offset, circle + offset, BODY_MARGIN)
-            found.append((abs(region.x - left - part / 2), region))
+            detected.append((abs(region.x - left - tile_width / 2), region))
     regions: list[Square] = []
-    for region in [*(region for _, region in sorted(found, key=itemgetter(0))), *last]:
+    for region in [*(region for _, region in sorted(detected, key=itemgetter(0))), *last]:
         if all(hypot(region.x - other.x, region.y - other.y) > SAME_PERSON * other.side for other in regions):
             regions.append(region)
     return regions
@@ -104,7 +110,7 @@ def all_keypoints(
     keypoints = person(body[list(BODY_25)], tuple(BODY_25.values()))
     for place, palm in HANDS:
         if body[palm, 2].min() >= MIN_SCORE:
-            keypoints[place] = _hand(rgb, *body[palm, :2])
+            keypoints[place] = _find_hand_keypoints(rgb, *body[palm, :2])
     x, y = (body[EYES[1], :2] - body[EYES[0], :2]).tolist()
     left, top = body[HEAD, :2].min(axis=0).tolist()
     right, bottom = body[HEAD, :2].max(axis=0).tolist()
@@ -116,13 +122,13 @@ def all_keypoints(
     return keypoints
 
 
-def _hand(
+def _find_hand_keypoints(
     rgb: UInt8[np.ndarray, "h w 3"],
     wrist: Float32[np.ndarray, "2"],
     little: Float32[np.ndarray, "2"],
     index: Float32[np.ndarray, "2"],
 ) -> Float32[np.ndarray, "21 3"]:
-    """Returns zeros if no hand is visible."""
+    """Returns the keypoints of the hand at these points of the body, or zeros if no hand is visible."""
     middle = (2 * index + little) / 3  # the base of the middle finger
     palm = Square.between(middle, 2 * middle - wrist, HAND_MARGIN)  # its upper side is where the fingers are
     (centre, lower), _ = network("hand_region").points(rgb, palm, values=2)

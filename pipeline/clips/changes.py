@@ -1,5 +1,4 @@
-"""Tells cuts from other sudden changes: a flash, or the next picture of an animation that holds each for several
-frames.
+"""Tells cuts from other sudden changes: a flash, or the next picture of an animation that holds each for a while.
 
 After such a change, the frame shows the same things as before, although they have moved or are lit differently.
 """
@@ -41,7 +40,10 @@ MANY = 3
 
 
 class SuddenChanges:
-    """Keeps three numbers for each frame, and the last few frames."""
+    """Measures how each frame of a video differs from those before, and then says which changes are cuts.
+
+    It keeps three numbers for each frame, and the last few frames.
+    """
 
     def __init__(self) -> None:
         self._differences: list[float] = []
@@ -70,55 +72,64 @@ class SuddenChanges:
         differences = self._differences
         sudden = [t for t, difference in enumerate(differences) if difference >= SUDDEN]
         hidden = {
-            t for t in sudden if differences[t] >= threshold * np.quantile(_around(differences, t, LONGEST), CALM)
+            t
+            for t in sudden
+            if differences[t] >= threshold * np.quantile(_neighbour_values(differences, t, LONGEST), CALM)
         }
-        return {t for t in suspected if self._is_alone(t)} | {
-            t for t in {*suspected, *hidden} if self._shows_other_things(t)
-        }
+        isolated = {t for t in suspected if self._is_isolated(t)}
+        new_content = {t for t in {*suspected, *hidden} if self._shows_other_things(t)}
+        return isolated | new_content
 
     def _mismatch_with_recent(self, grey: Grey) -> float:
-        """Skips the frames of a white or black flash, which could hide a cut."""
+        """Returns the `mismatch` with the last clear frame. A white or black flash is skipped: it could hide a cut."""
         clear = [before for before in self._recent if before.std() >= WASHED_OUT * grey.std()]
         if not clear and sum(before.std() < EMPTY for before in self._recent) == LONGEST:
             return np.inf  # a gap between shots, because it is too long for a flash
         return mismatch((clear or self._recent)[-1], grey)
 
-    def _is_alone(self, t: int) -> bool:
-        """Such a change is a cut even if both frames show the same place.
+    def _is_isolated(self, t: int) -> bool:
+        """Returns whether the change at frame t stands out from those around it, and is no flash.
 
-        The brightness of a flash may go back in small steps.
+        Such a change is a cut even if both frames show the same place. The brightness of a flash may go back in small
+        steps.
         """
         step = abs(self._brightness[t] - self._brightness[t - 1])
         all_steps = np.abs(np.diff(self._brightness[max(0, t - LONGEST) : t + LONGEST])).sum()
         goes_back = step >= FLASH and step < STANDS_OUT * (all_steps - step)
-        return not goes_back and self._differences[t] >= STANDS_OUT * max(_around(self._differences, t, LONGEST))
+        return not goes_back and self._differences[t] >= STANDS_OUT * max(
+            _neighbour_values(self._differences, t, LONGEST)
+        )
 
     def _shows_other_things(self, t: int) -> bool:
-        """In a very fast animation, no picture matches the one before.
+        """Returns whether frame t is unrelated to the frames before.
 
-        There, a cut must match worse than the others.
+        In a very fast animation, no picture matches the one before. There, a cut must match worse than the others.
         """
-        others = [one for one in _around(self._mismatches, t, 3 * LONGEST) if one]
+        others = [value for value in _neighbour_values(self._mismatches, t, 3 * LONGEST) if value]
         usual = np.median(others) if len(others) >= MANY else 0.0
         return bool(self._mismatches[t] >= max(UNRELATED, WORSE * usual))
 
 
-def mismatch(one: Grey, other: Grey) -> float:
-    """Returns the share of the detail that neither movement nor lighting explains: 0 for the same picture, about 1 for
-    unrelated ones.
+def mismatch(first: Grey, second: Grey) -> float:
+    """Returns the share of the detail that neither movement nor lighting explains.
+
+    It is 0 for the same picture, and about 1 for unrelated ones.
     """
-    dull, clear = sorted((one, other), key=np.std)
+    dull, clear = sorted((first, second), key=np.std)
     lit_alike = np.sort(dull, axis=None)[np.searchsorted(np.sort(clear, axis=None), clear)]  # histogram matching
     moved = warped(lit_alike, optical_flow(dull, lit_alike))
-    wanted, found = _detail(dull), _detail(moved)
-    return float(np.mean((wanted - found) ** 2) / (wanted.var() + found.var() + NOISE**2))
+    wanted, matched = _detail(dull), _detail(moved)
+    return float(np.mean((wanted - matched) ** 2) / (wanted.var() + matched.var() + NOISE**2))
 
 
 def _detail(grey: Grey) -> Float32[np.ndarray, "side side"]:
-    """Leaves out noise, and the large areas in which any two pictures can agree."""
+    """Returns the picture after a band-pass filter.
+
+    Leaves out noise, and the large areas in which any two pictures can agree.
+    """
     values = grey.astype(np.float32)
     return cv2.GaussianBlur(values, (0, 0), 0.7) - cv2.GaussianBlur(values, (0, 0), 3)
 
 
-def _around(values: list[float], t: int, reach: int) -> list[float]:
+def _neighbour_values(values: list[float], t: int, reach: int) -> list[float]:
     return values[max(0, t - reach) : t] + values[t + 1 : t + 1 + reach]

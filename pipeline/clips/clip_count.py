@@ -1,4 +1,4 @@
-"""How many clips a sequence can have, before its cuts are known."""
+"""Counts the clips that a sequence can have, without looking for its cuts."""
 
 from contextlib import suppress
 from dataclasses import dataclass
@@ -28,7 +28,7 @@ class PlannedSequence:
     """The split and the frames of each."""
 
     def clips_of(self, split: str | None) -> list[range]:
-        """None = both splits."""
+        """Returns the frames of each clip of a split. None = both splits."""
         return [frames for own, frames in self.clips if split in (None, own)]
 
 
@@ -56,7 +56,8 @@ def _plan_sequence(sequence: SourceSequence, root: Path, entry: params.Entry) ->
         properties = video.properties(root / sequence.files[0], sequence.parameters["frames_per_second"])
         num_frames, width, height = properties.num_frames, properties.width, properties.height
     else:
-        num_frames, (width, height) = len(sequence.files), read_size(root / sequence.files[0])
+        num_frames = len(sequence.files)
+        width, height = read_size(root / sequence.files[0])
     if sequence.files:
         centre_crop(width, height, entry.clips.crop, sequence.name)
     footage = Footage(iter(()), num_frames, "", shots=tuple(sequence.parameters.get("shots", ())))
@@ -80,14 +81,14 @@ def most_clips(sequence: SourceSequence, root: Path, p: params.Clips, *, look: b
 
 
 def limits(train: int, test: int, p: params.Clips, *, may_have_cuts: bool) -> dict[str, int]:
-    """`train` and `test` are numbers of frames."""
+    """Returns the most clips that each split can have. `train` and `test` are their numbers of frames."""
     ends = train // (p.frames + 1) if p.keep_rest else 0  # each shot that is longer than a clip can have one more
     shots = max(1, min(test, p.max_test_frames or test) // p.frames) if may_have_cuts else 1
     return {"train": train // p.frames + ends, "test": shots if test else 0}
 
 
 def _num_frames(sequence: SourceSequence, root: Path) -> int:
-    """Returns 0 if the footage cannot be read."""
+    """Returns the length of a sequence, or 0 if it cannot be read."""
     with suppress(InputError):
         if not sequence.files:
             return open_sequence(sequence, root).num_frames

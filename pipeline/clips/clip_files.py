@@ -1,6 +1,4 @@
-"""Writes the files of a clip: frames.zip, and files for the ground truth that the source has, such as
-segmentation.zip.
-"""
+"""Writes the files of a clip: frames.zip, and one for each kind of ground truth, such as segmentation.zip."""
 
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, contextmanager
@@ -37,7 +35,7 @@ def write(
     folder.mkdir()
     known: dict[str, list[int]] = {name: [] for name in FILES}  # numbers of the frames that have this ground truth
     blank: list[int] = []  # numbers of the frames whose label images have no class
-    own: dict[str, dict[str, Any]] = {
+    own_attributes: dict[str, dict[str, Any]] = {
         "segmentation": {
             "palette": footage.palette and footage.palette.as_attributes(),
             "labelled_frames": known["label"],
@@ -49,7 +47,9 @@ def write(
     people = []
     with ExitStack() as stack:
         writers = {
-            name: stack.enter_context(arrays.writing(folder / f"{name}.zip", {**made_by, **own.get(name, {})}))
+            name: stack.enter_context(
+                arrays.writing(folder / f"{name}.zip", {**made_by, **own_attributes.get(name, {})})
+            )
             for name in files
         }
         frames_writer = _writing_frames(folder, footage, dict(made_by), as_video=as_video, portable=portable)
@@ -59,7 +59,7 @@ def write(
             for name in (name for name in FILES if name in footage.truth):
                 values = getattr(frame, name)
                 if values is None:
-                    values = _nothing(name, *frame.rgb.shape[:2])
+                    values = _empty_truth(name, *frame.rgb.shape[:2])
                 elif name == "label" and values.min() == VOID:
                     blank.append(t)
                 else:
@@ -68,20 +68,21 @@ def write(
                     people.append(values)
                 else:
                     writers[FILES[name]].append(name, values)
-            for stride, optical_flow in frame.optical_flow.items():
-                has_earlier = t >= stride  # the first frames of a clip have no earlier frame
-                writers["optical_flow"].append(
-                    f"optical_flow_{stride}", (optical_flow * has_earlier).astype(np.float16)
-                )
-                writers["optical_flow"].append(
-                    f"confidence_{stride}", (frame.visible[stride] * (255 * has_earlier)).astype(np.uint8)
-                )
+            if frame.optical_flow:
+                _append_optical_flow(writers["optical_flow"], frame, t)
         # The frames of an array must have the same shape, so keypoints are written when the largest number of people is
         # known.
         slots = max([1, *map(len, people)])
-        for found in people:  # empty slots have score 0
-            writers["pose"].append("keypoints", np.pad(found, ((0, slots - len(found)), (0, 0), (0, 0))))
+        for keypoints in people:  # empty slots have score 0
+            writers["pose"].append("keypoints", np.pad(keypoints, ((0, slots - len(keypoints)), (0, 0), (0, 0))))
     return len(known["label"])
+
+
+def _append_optical_flow(writer: arrays.Writer, frame: SourceFrame, t: int) -> None:
+    for stride, optical_flow in frame.optical_flow.items():
+        has_earlier = t >= stride  # the first frames of a clip have no earlier frame, and get zeros
+        writer.append(f"optical_flow_{stride}", (optical_flow * has_earlier).astype(np.float16))
+        writer.append(f"confidence_{stride}", (frame.visible[stride] * (255 * has_earlier)).astype(np.uint8))
 
 
 @contextmanager
@@ -97,7 +98,7 @@ def _writing_frames(
             yield partial(writer.append, "rgb")
 
 
-def _nothing(name: str, height: int, width: int) -> np.ndarray:
+def _empty_truth(name: str, height: int, width: int) -> np.ndarray:
     """Returns what is stored for a frame without this ground truth."""
     values: dict[str, np.ndarray] = {
         "label": np.full((height, width), VOID, np.uint8),

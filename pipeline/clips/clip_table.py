@@ -54,26 +54,26 @@ def described(dataset: str) -> str:
 
     if not paths.clip_list(dataset).is_file():
         raise InputError(f"{paths.clip_list(dataset)} is missing: `dvc repro clips@{dataset}` makes it")
-    parts = [
+    lines = [
         f"{dataset}, from {paths.clip_list(dataset)}:",
         per_split(manifest.table(paths.clip_list(dataset))).to_string(),
     ]
     class_tables = {split: paths.stage(dataset, "dataset") / f"{split}_classes.csv" for split in ("train", "test")}
     if class_tables["train"].is_file():
-        shares = pd.DataFrame({split: _shares(table) for split, table in class_tables.items() if table.is_file()})
+        shares = pd.DataFrame({split: _class_shares(table) for split, table in class_tables.items() if table.is_file()})
         shares = shares[shares.max(axis="columns") > 0].sort_values("train", ascending=False)
-        parts += [
+        lines += [
             "",
             "Share of each class in the pixels of the data set:",
             shares.to_string(na_rep="", float_format="%.4f"),
         ]
     quality = paths.stage(dataset, "quality_page") / "index.html"
     if quality.is_file():
-        parts += ["", f"Quality of the maps, clip by clip: {quality}"]
-    return "\n".join(parts)
+        lines += ["", f"Quality of the maps, clip by clip: {quality}"]
+    return "\n".join(lines)
 
 
-def _shares(class_table: Path) -> "pd.Series":
+def _class_shares(class_table: Path) -> "pd.Series":
     """Returns the share of each class. Names such as NA or 007 stay as they are."""
     import pandas as pd
 

@@ -12,7 +12,7 @@ from pipeline import params, paths
 from pipeline.clips import clip_files, overlaps, repeats
 from pipeline.clips.fit import centre_crop, fit
 from pipeline.clips.sources import Footage, SourceFrame, SourceSequence, open_sequence
-from pipeline.clips.splits import TestFrames
+from pipeline.clips.sources.sequence_parameters import TestFrames
 from pipeline.errors import BadFootage, InputError
 from pipeline.fingerprint import file_sha256, key_of
 from pipeline.io import arrays, manifest
@@ -36,16 +36,16 @@ def run_sequence(sequence: SourceSequence, root: Path, out: Path, p: params.Clip
     """Writes the clips of a sequence."""
     footage = open_sequence(sequence, root)
     test_frames = sequence.parameters["test_frames"]
-    if problem := _other_orientation(footage, p):
+    if problem := _why_other_orientation(footage, p):
         split = "test" if test_frames == "all" else "train"
-        _write_tables(out, [], [_about(sequence, footage, split, range(footage.num_frames)) | {"reason": problem}])
+        _write_tables(out, [], [_clip_row(sequence, footage, split, range(footage.num_frames)) | {"reason": problem}])
         return
     if footage.covering and not (footage.crop or p.crop):
         footage = replace(footage, frames=footage.covering(p.width, p.height))
     write_clips(sequence, footage, plan_cuts(footage, test_frames, p, sequence.name), out=out, p=p, made_by=made_by)
 
 
-def _other_orientation(footage: Footage, p: params.Clips) -> str:
+def _why_other_orientation(footage: Footage, p: params.Clips) -> str:
     """Returns why `clips.same_orientation` leaves the footage out, or an empty string."""
     first = next(footage.pictures(), None) if p.same_orientation else None
     if first is None or not is_turned(first.shape[1::-1], (p.width, p.height)):
@@ -66,51 +66,55 @@ def write_clips(
     made_by: dict[str, Any],
     tap: Tap | None = None,
 ) -> None:
-    """Frozen clips, and those that the source cannot crop, such as those without a face, are left out and listed."""
+    """Writes the `planned` clips, and the table that lists them.
+
+    Frozen clips, and those that the source cannot crop, such as those without a face, are left out and listed.
+    """
     rows: list[Row] = []
-    left_out = list(_short_shots(sequence, footage, planned, p)) if p.skip_short else []
+    left_out = list(_short_shot_rows(sequence, footage, planned, p)) if p.skip_short else []
     starts = [*(frames.start for _, frames in planned), footage.num_frames]
     as_video = p.storage == "video"
     portable = sequence.parameters.get("portable_video", False)
     with SpooledTemporaryFile(overlaps.IN_MEMORY, dir=str(out)) as temporary:
         reader = overlaps.ClipReader(footage.frames, temporary)
         for number, (split, frames) in enumerate(planned):
-            about = _about(sequence, footage, split, frames)
-            folder = out / about["clip"]
+            row = _clip_row(sequence, footage, split, frames)
+            folder = out / row["clip"]
             try:
                 boxes = footage.crop(frames) if footage.crop else None
             except InputError as reason:
-                left_out.append({**about, "reason": str(reason)})
+                left_out.append({**row, "reason": str(reason)})
                 continue
-            shown = repeats.Repeats()
-            clip = shown.counting(reader.read(frames, next_start=starts[number + 1]))
-            if footage.box:
+            repeat_counter = repeats.Repeats()
+            clip = repeat_counter.counting(reader.read(frames, next_start=starts[number + 1]))
+            if footage.box:  # the first frame is also stored without the crop
                 whole = next(clip)
                 clip = chain([whole], clip)
             if tap:
                 clip = tap(number, clip, folder)
             fitted = (fit_to_clip(frame, p, sequence.name, boxes[t] if boxes else None) for t, frame in enumerate(clip))
-            attributes = {**made_by, **about, "source_kind": sequence.kind}
+            attributes = {**made_by, **row, "source_kind": sequence.kind}
             if footage.picture or boxes:
                 attributes["crop"] = {"picture": footage.picture, "boxes": boxes}
             labelled = clip_files.write(fitted, folder, footage, attributes, as_video=as_video, portable=portable)
-            if frozen := _why_frozen(shown, about["clip"], p):
+            if frozen := _why_frozen(repeat_counter, row["clip"], p):
                 shutil.rmtree(folder)
-                left_out.append({**about, "reason": frozen})
+                left_out.append({**row, "reason": frozen})
                 continue
             if footage.box:
                 bars = {"bars": footage.bars} if footage.bars else {}
-                arrays.write(folder / "whole.zip", about | bars, rgb=[whole.rgb])
+                arrays.write(folder / "whole.zip", row | bars, rgb=[whole.rgb])
             if footage.write_more:
                 footage.write_more(folder, frames, split == "test")
             if as_video:  # another encoder gives other frames, which need maps of their own
                 video = file_sha256(folder / clip_files.VIDEO)
-                about["key"] = key_of({"item": made_by["key"], "clip": about["clip"], "video": video})
-            rows.append({**about, "labelled": labelled, "height": p.height, "width": p.width})
+                row["key"] = key_of({"item": made_by["key"], "clip": row["clip"], "video": video})
+            rows.append({**row, "labelled": labelled, "height": p.height, "width": p.width})
     _write_tables(out, rows, left_out)
 
 
-def _about(sequence: SourceSequence, footage: Footage, split: str, frames: range) -> Row:
+def _clip_row(sequence: SourceSequence, footage: Footage, split: str, frames: range) -> Row:
+    """Returns the columns that describe a clip. They are also attributes of its files."""
     first = footage.numbers[frames.start] if footage.numbers else frames.start
     return {
         "clip": f"{sequence.name}_{first:06d}",
@@ -123,23 +127,24 @@ def _about(sequence: SourceSequence, footage: Footage, split: str, frames: range
     }
 
 
-def _short_shots(
+def _short_shot_rows(
     sequence: SourceSequence, footage: Footage, planned: list[tuple[str, range]], p: params.Clips
 ) -> Iterator[Row]:
+    """Yields a row for each shot that is left out, because it is shorter than a clip."""
     used = {frames.start for _, frames in planned}
     for split, shots in _shots_by_split(footage, sequence.parameters["test_frames"]).items():
         for shot in shots:
             if len(shot) < p.frames and shot.start not in used:
                 reason = f"the shot is shorter than clips.frames, which is {p.frames}"
-                yield _about(sequence, footage, split, shot) | {"reason": reason}
+                yield _clip_row(sequence, footage, split, shot) | {"reason": reason}
 
 
-def _why_frozen(shown: repeats.Repeats, clip: str, p: params.Clips) -> str:
+def _why_frozen(repeat_counter: repeats.Repeats, clip: str, p: params.Clips) -> str:
     """Returns why the clip is left out, or an empty string. Without `clips.max_repeated`, only warns."""
     if p.max_repeated is None:
-        if frozen := shown.problem(repeats.FOR_ANIMATION):
+        if frozen := repeat_counter.problem(repeats.FOR_ANIMATION):
             notice(f"warning: {clip}: {frozen}; clips.max_repeated leaves such clips out")
-    elif frozen := shown.problem(p.max_repeated):
+    elif frozen := repeat_counter.problem(p.max_repeated):
         return f"{frozen}: frozen clips are kept only if clips.max_repeated is null"
     return ""
 
@@ -188,11 +193,12 @@ def plan_cuts(footage: Footage, test_frames: TestFrames, p: params.Clips, name: 
             advice = f": set it to {longest} or less" if longest > 1 else ""
             raise BadFootage(f"{name}: {problem}{advice}")
     if p.max_test_frames:
-        test = _first_frames(test, max(p.max_test_frames, p.frames), p.frames)
+        test = _limit_total_frames(test, max(p.max_test_frames, p.frames), p.frames)
     return [*(("train", frames) for frames in train), *(("test", frames) for frames in test)]
 
 
-def _first_frames(shots: list[range], count: int, shortest: int) -> list[range]:
+def _limit_total_frames(shots: list[range], count: int, shortest: int) -> list[range]:
+    """Returns the shots, cut off after `count` frames in all. Stops when fewer than `shortest` frames remain."""
     kept = []
     for shot in shots:
         if count >= shortest:
@@ -203,10 +209,13 @@ def _first_frames(shots: list[range], count: int, shortest: int) -> list[range]:
 
 def _shots_by_split(footage: Footage, test_frames: TestFrames) -> dict[str, list[range]]:
     first_test = 0 if test_frames == "all" else max(0, footage.num_frames - test_frames)
-    return {"train": _shots(footage, range(first_test)), "test": _shots(footage, range(first_test, footage.num_frames))}
+    return {
+        "train": _shots_in_range(footage, range(first_test)),
+        "test": _shots_in_range(footage, range(first_test, footage.num_frames)),
+    }
 
 
-def _shots(footage: Footage, frames: range) -> list[range]:
+def _shots_in_range(footage: Footage, frames: range) -> list[range]:
     """Returns the shots within a range of frames."""
     starts = [frames.start, *(t for t in footage.shots if frames.start < t < frames.stop), frames.stop]
     return [range(start, stop) for start, stop in pairwise(starts) if start < stop]

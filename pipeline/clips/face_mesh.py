@@ -38,11 +38,11 @@ def landmarks(rgb: UInt8[np.ndarray, "h w 3"], face: FaceBox) -> Float32[np.ndar
         points, logit = network("face_points").points(rgb, region)
         if logit <= 0:
             return None
-        region = _around(points[:, :2])
+        region = _upright_square(points[:, :2])
     return points[LANDMARKS, :2]
 
 
-def _around(points: Float32[np.ndarray, "468 2"]) -> Square:
+def _upright_square(points: Float32[np.ndarray, "468 2"]) -> Square:
     """Returns a square around the points, rotated so that the eyes are level."""
     right, down = points[EYES[1]] - points[EYES[0]]
     roll = atan2(down, right)

@@ -47,14 +47,19 @@ Track = dict[int, FaceBox]
 def detect_faces(frames: Iterable[UInt8[np.ndarray, "h w 3"]], every: int) -> Faces:
     """Runs the detector on frames 0, every, 2 * every, ..."""
     return {
-        t: [_face(points) for points in DETECTOR.detect(rgb)] for t, rgb in islice(enumerate(frames), 0, None, every)
+        t: [_face_box(points) for points in DETECTOR.detect(rgb)]
+        for t, rgb in islice(enumerate(frames), 0, None, every)
     }
 
 
-def _face(points: Float32[np.ndarray, "n 2"]) -> FaceBox:
-    """The detector's box is a square from the brows to the chin. This one is narrower, and includes the forehead."""
+def _face_box(points: Float32[np.ndarray, "n 2"]) -> FaceBox:
+    """Converts the points of the detector to a box.
+
+    The detector's box is a square from the brows to the chin. This one is narrower, and includes the forehead.
+    """
     low, high, left_eye, right_eye = points[:4]
-    (left, top), (right, bottom), side = low.tolist(), high.tolist(), float(high[0] - low[0])
+    (left, top), (right, bottom) = low.tolist(), high.tolist()
+    side = float(high[0] - low[0])
     x, y = (right_eye - left_eye).tolist()
     return FaceBox(left + 0.1 * side, top - 0.15 * side, right - 0.1 * side, bottom, atan2(y, x))
 
@@ -64,7 +69,7 @@ def track_in_clip(faces: Faces, clip: range, max_missing: int) -> Track:
 
     Raises InputError if it is missing in more than `max_missing` of the searched frames.
     """
-    searched = {t: found for t, found in faces.items() if t in clip}
+    searched = {t: in_frame for t, in_frame in faces.items() if t in clip}
     track = main_track(searched)
     if len(track) < max(1, len(searched) - max_missing):
         raise InputError(
@@ -94,24 +99,24 @@ def smooth_track(track: Track, frames: range, max_gap: int, deviation: float) ->
 
 
 def follower(enlarge: float) -> Callable[[UInt8[np.ndarray, "h w 3"]], tuple[Float[np.ndarray, "2 2"], Box]]:
-    """For a camera.
+    """Returns a function that follows the largest face through the pictures of a camera.
 
-    The function returns the corners of the largest face, and a calm square around it that is `enlarge` times as wide.
+    The function returns the corners of the face, and a steady square around it that is `enlarge` times as wide.
     """
-    last: list[np.ndarray] = []
+    smooth: np.ndarray | None = None  # x and y of the centre of the square, and its side
 
     def follow(rgb: UInt8[np.ndarray, "h w 3"]) -> tuple[Float[np.ndarray, "2 2"], Box]:
+        nonlocal smooth
         faces = detect_faces([rgb], every=1)[0]
         if not faces:
             raise InputError("There is no face in the picture.")
-        corners = max(faces, key=lambda one: one.right - one.left).points
+        corners = max(faces, key=lambda face: face.right - face.left).points
         square = np.array([*corners.mean(axis=0), enlarge * (corners[1] - corners[0])[0]])
-        last[:] = [STEADY * last[0] + (1 - STEADY) * square if last else square]
-        x, y, side = last[0]
+        smooth = square if smooth is None else STEADY * smooth + (1 - STEADY) * square
+        x, y, side = smooth
         side = min(round(side), *rgb.shape[:2])
-        left, top = (
-            np.clip((x - side / 2, y - side / 2), 0, (rgb.shape[1] - side, rgb.shape[0] - side)).astype(int).tolist()
-        )
+        farthest = rgb.shape[1] - side, rgb.shape[0] - side
+        left, top = np.clip((x - side / 2, y - side / 2), 0, farthest).astype(int).tolist()
         return corners, Box(left, top, side, side)
 
     return follow

@@ -17,12 +17,12 @@ def fit(frame: SourceFrame, box: Box, width: int, height: int, full_size: Sequen
     With `full_size`, the result shows what a frame of that width and height would show, squeezed if its shape differs.
     """
     scale = max(width / box.width, height / box.height)
-    box, size = _part_and_size(box, width, height, full_size)
+    box, size = _crop_and_size(box, width, height, full_size)
     ratio = np.array([size[0] / box.width, size[1] / box.height], np.float32)
     left, top = (size[0] - width) // 2, (size[1] - height) // 2
 
     def image(pixels: np.ndarray, interpolation: int = cv2.INTER_NEAREST_EXACT) -> np.ndarray:
-        return _middle(pixels[box.slices], size, width, height, interpolation)
+        return _scale_and_crop(pixels[box.slices], size, width, height, interpolation)
 
     def points(places: np.ndarray) -> np.ndarray:
         """Moves coordinates with the image. Whole numbers are pixel centres, so 0.5 is added before scaling."""
@@ -40,7 +40,9 @@ def fit(frame: SourceFrame, box: Box, width: int, height: int, full_size: Sequen
             k: image(v.astype(np.uint8)).astype(bool) & _leads_inside(optical_flow[k]) for k, v in frame.visible.items()
         },
         landmarks=None if frame.landmarks is None else points(frame.landmarks),
-        keypoints=None if frame.keypoints is None else _moved(frame.keypoints, points(frame.keypoints[..., :2])),
+        keypoints=None
+        if frame.keypoints is None
+        else _replace_coordinates(frame.keypoints, points(frame.keypoints[..., :2])),
         iuv=None if frame.iuv is None else image(frame.iuv),
     )
 
@@ -48,13 +50,16 @@ def fit(frame: SourceFrame, box: Box, width: int, height: int, full_size: Sequen
 def fit_map(
     values: np.ndarray, box: Box, width: int, height: int, full_size: Sequence[int] | None, *, smooth: bool = False
 ) -> np.ndarray:
-    """Like `fit`, for any array `h w c`. Unless `smooth`, the values of neighbouring pixels are never mixed."""
-    box, size = _part_and_size(box, width, height, full_size)
+    """Crops and scales any array `h w c` as `fit` does.
+
+    Unless `smooth`, the values of neighbouring pixels are never mixed.
+    """
+    box, size = _crop_and_size(box, width, height, full_size)
     interpolation = cv2.INTER_AREA if smooth else cv2.INTER_NEAREST_EXACT
-    return np.atleast_3d(_middle(values[box.slices], size, width, height, interpolation))
+    return np.atleast_3d(_scale_and_crop(values[box.slices], size, width, height, interpolation))
 
 
-def _part_and_size(box: Box, width: int, height: int, full_size: Sequence[int] | None) -> tuple[Box, tuple[int, int]]:
+def _crop_and_size(box: Box, width: int, height: int, full_size: Sequence[int] | None) -> tuple[Box, tuple[int, int]]:
     """Returns what is taken of a frame, and the size that it is scaled to."""
     if not full_size:
         return box, covering_size(box, width, height)
@@ -62,12 +67,14 @@ def _part_and_size(box: Box, width: int, height: int, full_size: Sequence[int] |
     return Box.around(box.size / 2, shown, (box.height, box.width)).moved(box.left, box.top), (width, height)
 
 
-def _middle(part: np.ndarray, size: tuple[int, int], width: int, height: int, interpolation: int) -> np.ndarray:
+def _scale_and_crop(
+    image: np.ndarray, size: tuple[int, int], width: int, height: int, interpolation: int
+) -> np.ndarray:
     """Scales an image to `size`, and returns its middle."""
-    if size != part.shape[1::-1]:
-        part = cv2.resize(part, size, interpolation=interpolation)
+    if size != image.shape[1::-1]:
+        image = cv2.resize(image, size, interpolation=interpolation)
     left, top = (size[0] - width) // 2, (size[1] - height) // 2
-    return np.ascontiguousarray(part[top : top + height, left : left + width])
+    return np.ascontiguousarray(image[top : top + height, left : left + width])
 
 
 def centre_crop(width: int, height: int, size: list[int] | None, name: str) -> Box:
@@ -91,7 +98,7 @@ def covering_size(box: Box, width: int, height: int) -> tuple[int, int]:
 def scaled(
     rgb: UInt8[np.ndarray, "h w 3"], width: int, height: int, full_size: Sequence[int] | None = None
 ) -> UInt8[np.ndarray, "height width 3"]:
-    """Like `fit`, for a whole picture."""
+    """Scales a whole picture to this size, as `fit` does."""
     return fit(SourceFrame(rgb), Box(0, 0, rgb.shape[1], rgb.shape[0]), width, height, full_size).rgb
 
 
@@ -102,7 +109,7 @@ def with_bars(rgb: UInt8[np.ndarray, "h w 3"], bars: Bars) -> UInt8[np.ndarray, 
     return np.pad(rgb, ((top, bottom), (left, right), (0, 0)))
 
 
-def _moved(
+def _replace_coordinates(
     keypoints: Float32[np.ndarray, "person 137 3"], to: Float[np.ndarray, "person 137 2"]
 ) -> Float32[np.ndarray, "person 137 3"]:
     """Replaces the coordinates of points that were found. Others stay 0."""

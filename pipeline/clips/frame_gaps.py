@@ -40,7 +40,9 @@ def smoothed(points: Float32[np.ndarray, "t n c"], deviation: float) -> Float32[
     Frames on different sides of a gap are not mixed.
     """
     result = points.copy()
-    for run in runs(np.flatnonzero(present(points)).tolist()) if deviation else ():
+    if not deviation:
+        return result
+    for run in runs(np.flatnonzero(present(points)).tolist()):
         result[run] = scipy.ndimage.gaussian_filter1d(points[run], deviation, axis=0, mode="nearest")
     return result
 

@@ -20,7 +20,7 @@ class ClipReader:
         self._position = 0
 
     def read(self, clip: range, next_start: int) -> Iterator[SourceFrame]:
-        """`next_start`: the first frame of the next clip."""
+        """Yields the frames of a clip, and keeps those from `next_start` on, where the next clip begins."""
         self._shared.seek(0)
         for _ in range(clip.start, self._position):
             yield pickle.load(self._shared)

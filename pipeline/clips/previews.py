@@ -14,7 +14,7 @@ JPEG = (cv2.IMWRITE_JPEG_QUALITY, 90)
 
 
 class Previews:
-    """They are kept in a temporary file, because an hour of video takes about 0.7 GB."""
+    """The small copies of all frames. They are kept in a temporary file, because an hour takes about 0.7 GB."""
 
     def __init__(self, file: IO[bytes], width: int, height: int) -> None:
         self._file = file
@@ -32,9 +32,9 @@ class Previews:
         return small
 
     def read(self, frames: Iterable[int], box: Box) -> Iterator[Picture]:
-        """`box` is the part to keep, in pixels of the whole frames."""
-        part = Box.around(box.centre * self._scale, box.size * self._scale, self._size[::-1])
+        """Yields the previews of these frames, cropped to `box`, which is in pixels of the whole frames."""
+        crop = Box.around(box.centre * self._scale, box.size * self._scale, self._size[::-1])
         for t in frames:
             self._file.seek(self._offsets[t])
             jpeg = self._file.read(self._offsets[t + 1] - self._offsets[t])
-            yield np.asarray(cv2.imdecode(np.frombuffer(jpeg, np.uint8), cv2.IMREAD_COLOR))[part.slices]
+            yield np.asarray(cv2.imdecode(np.frombuffer(jpeg, np.uint8), cv2.IMREAD_COLOR))[crop.slices]

@@ -1,4 +1,5 @@
 """Lists the raw files of a data set with size and sha256 in data/<dataset>.files.csv.
+
 DVC tracks this table, not the folder.
 
 Files are hashed again only if their size or one of their times has changed. Some programs keep the modification time of
@@ -43,25 +44,21 @@ def run(
     `unused` takes the names of all files, and returns those that need no hash.
     """
     if path == Path() or (path and not path.exists()):
-        has_clips = paths.manifest(paths.stage(dataset, "clips")).is_file()
-        advice = f": get it with `dvc pull {path}.dvc`" if Path(f"{path}.dvc").is_file() else ""
-        advice += (
-            f"; to continue with the clips that are there, run `dvc repro STAGE@{dataset}`, as in report@{dataset}"
-            * has_clips
-        )
-        raise InputError(f"datasets.{dataset}.source.path: {path} is not a folder or file with footage{advice}")
-    last = paths.store() / "scans" / f"{dataset}.json"
+        raise _missing_footage_error(dataset, path)
+    cache_file = paths.store() / "scans" / f"{dataset}.json"
     known: dict[str, list[Any]] = {}
     with suppress(FileNotFoundError, ValueError):  # if it is missing or damaged, all files are hashed again
-        known = json.loads(last.read_text())
+        known = json.loads(cache_file.read_text())
     files: dict[str, list[Any]] = {}  # path -> [bytes, [modification time, time of the last change], sha256]
-    found = _paths(path) if path else {}
+    path_of = _paths_by_name(path) if path else {}
     for setting, other in (others or {}).items():
         if not other.exists():
             raise InputError(f"datasets.{dataset}.source.{setting}: there is no folder or file {other}")
-        found |= {f"/{setting}/{name}": file for name, file in _paths(other).items()}
-    skipped = unused([*found]) if unused else set()
-    for name, file in track(found.items(), "scanning" if len(found) - len(known) > MANY_FILES else "", len(found)):
+        path_of |= {f"/{setting}/{name}": file for name, file in _paths_by_name(other).items()}
+    skipped = unused([*path_of]) if unused else set()
+    for name, file in track(
+        path_of.items(), "scanning" if len(path_of) - len(known) > MANY_FILES else "", len(path_of)
+    ):
         try:
             name.encode()
             state = os.stat(file)  # noqa: PTH116
@@ -73,16 +70,27 @@ def run(
         old = known.get(name, [])
         if name in skipped:
             files[name] = [*version, ""]
+        elif old[:2] == version and old[2]:  # unchanged, and hashed before
+            files[name] = old
         else:
-            files[name] = old if old[:2] == version and old[2] else [*version, file_sha256(Path(file))]
+            files[name] = [*version, file_sha256(Path(file))]
     rows = [{"path": name, "bytes": size, "sha256": sha256} for name, (size, _, sha256) in files.items()]
     if files != known:
-        with outputs.replacing(last) as new:
+        with outputs.replacing(cache_file) as new:
             new.write_text(json.dumps(files))
-    rows += _own_labels(dataset)
+    rows += _own_label_rows(dataset)
     if not dry:
         manifest.write_table(paths.files_table(dataset), rows, ["path", "bytes", "sha256"])
     return rows
+
+
+def _missing_footage_error(dataset: str, path: Path | None) -> InputError:
+    advice = f": get it with `dvc pull {path}.dvc`" if Path(f"{path}.dvc").is_file() else ""
+    if paths.manifest(paths.stage(dataset, "clips")).is_file():
+        advice += (
+            f"; to continue with the clips that are there, run `dvc repro STAGE@{dataset}`, as in report@{dataset}"
+        )
+    return InputError(f"datasets.{dataset}.source.path: {path} is not a folder or file with footage{advice}")
 
 
 def remembered(read: Callable[[], dict[str, Any]], files: Sequence[Path], settings: object = None) -> dict[str, Any]:
@@ -95,23 +103,24 @@ def remembered(read: Callable[[], dict[str, Any]], files: Sequence[Path], settin
         states = [(state.st_ino, state.st_size, state.st_ctime_ns) for state in map(os.stat, files)]
     except OSError:
         return read()
-    kept = scans / "found" / key_of({"files": states, "settings": settings, "readers": _readers()})
+    cache_file = scans / "found" / key_of({"files": states, "settings": settings, "readers": _hash_of_readers()})
     with suppress(OSError, ValueError):  # missing, or half written
-        return json.loads(kept.read_bytes())
-    found = read()
+        return json.loads(cache_file.read_bytes())
+    result = read()
     with suppress(OSError):  # outside a project, there is no folder of scans
-        kept.parent.mkdir(exist_ok=True)
-        kept.write_text(json.dumps(found))
-    return found
+        cache_file.parent.mkdir(exist_ok=True)
+        cache_file.write_text(json.dumps(result))
+    return result
 
 
 @cache
-def _readers() -> str:
+def _hash_of_readers() -> str:
+    """Returns a hash of the code that reads files."""
     modules = (module for module in fingerprint.all_modules() if module.startswith("pipeline.io."))
     return key_of({module: fingerprint.module_hash(module) for module in modules})
 
 
-def _paths(path: Path) -> dict[str, str]:
+def _paths_by_name(path: Path) -> dict[str, str]:
     """Returns the path of each file by its name. With 100,000 files, text is seconds faster than Path."""
     folder = root(path)
     return {name: f"{folder}/{name}" for name in names(path)}
@@ -122,19 +131,16 @@ def names(path: Path) -> list[str]:
 
     Its path may be missing.
     """
-    if path.is_dir():
-        results = [
-            file.parent.resolve()
-            for file in (*paths.DATA.glob("*/*/manifest.csv"), *paths.REPORTS.glob("*/manifest.csv"))
-        ]
-        inside = tuple(
-            f"{folder.relative_to(path.resolve())}/" for folder in results if folder.is_relative_to(path.resolve())
-        )
-        return [name for name in folders.files(path) if not name.startswith(inside)]
-    return [path.name] if path.exists() else []
+    if not path.is_dir():
+        return [path.name] if path.exists() else []
+    manifests = (*paths.DATA.glob("*/*/manifest.csv"), *paths.REPORTS.glob("*/manifest.csv"))
+    results = [file.parent.resolve() for file in manifests]
+    top = path.resolve()
+    result_prefixes = tuple(f"{folder.relative_to(top)}/" for folder in results if folder.is_relative_to(top))
+    return [name for name in folders.files(path) if not name.startswith(result_prefixes)]
 
 
-def _own_labels(dataset: str) -> list[dict[str, Any]]:
+def _own_label_rows(dataset: str) -> list[dict[str, Any]]:
     """Returns rows for the files in data/NAME.labels. Their paths begin with OWN_LABELS, unlike those of raw files."""
     folder = paths.own_labels(dataset)
     files = [(name, folder / name) for name in folders.files(folder)] if folder.is_dir() else []

@@ -40,6 +40,7 @@ class Repeats:
         self._last: np.ndarray = np.zeros(0)
 
     def counting(self, frames: Iterable[SourceFrame]) -> Iterator[SourceFrame]:
+        """Passes the frames on, and adds each to the count."""
         for frame in frames:
             self.add(frame.rgb)
             yield frame
@@ -65,7 +66,7 @@ class Repeats:
         return ""
 
 
-def _are_alike(one: Grey, other: Grey, limit: Difference) -> bool:
-    if cv2.norm(one, other, cv2.NORM_L1) > limit.mean * one.size:
+def _are_alike(first: Grey, second: Grey, limit: Difference) -> bool:
+    if cv2.norm(first, second, cv2.NORM_L1) > limit.mean * first.size:
         return False
-    return bool(cv2.blur(cv2.absdiff(one, other), (4, 4)).max() <= limit.local)
+    return bool(cv2.blur(cv2.absdiff(first, second), (4, 4)).max() <= limit.local)

@@ -39,12 +39,12 @@ def shots(
     from scenedetect.detectors import AdaptiveDetector  # type: ignore[import-untyped]
 
     detector = AdaptiveDetector(adaptive_threshold=threshold, min_scene_len=1, window_width=NEIGHBOURS)
-    found: set[int] = set()
-    changes, smaller = SuddenChanges(), map(_small, frames)
-    for t, small in enumerate(_padded(changes.watch(smaller) if ignore_flashes else smaller)):
-        # `_padded` adds NEIGHBOURS frames at the start. The frame rate does not matter.
-        found.update(cut.frame_num - NEIGHBOURS for cut in detector.process_frame(FrameTimecode(t, fps=25.0), small))
-    return tuple(sorted(changes.cuts(found, threshold) if ignore_flashes else found))
+    cuts: set[int] = set()
+    changes, smaller = SuddenChanges(), map(_shrink_for_detector, frames)
+    for t, small in enumerate(_pad_ends(changes.watch(smaller) if ignore_flashes else smaller)):
+        # `_pad_ends` adds NEIGHBOURS frames at the start. The frame rate does not matter.
+        cuts.update(cut.frame_num - NEIGHBOURS for cut in detector.process_frame(FrameTimecode(t, fps=25.0), small))
+    return tuple(sorted(changes.cuts(cuts, threshold) if ignore_flashes else cuts))
 
 
 def with_cuts(footage: Footage, sequence: SourceSequence, previews: Iterator[np.ndarray] | None = None) -> Footage:
@@ -52,11 +52,10 @@ def with_cuts(footage: Footage, sequence: SourceSequence, previews: Iterator[np.
     threshold = sequence.parameters["scene_threshold"]
     if not threshold:
         return footage
-    pictures = track(
-        previews or footage.pictures(), "finding cuts" if footage.num_frames > LONG else "", footage.num_frames
-    )
-    found = shots(pictures, threshold, ignore_flashes=sequence.parameters.get("ignore_flashes", False))
-    return replace(footage, shots=tuple(sorted({*footage.shots, *found})))
+    title = "finding cuts" if footage.num_frames > LONG else ""
+    pictures = track(previews or footage.pictures(), title, footage.num_frames)
+    cuts = shots(pictures, threshold, ignore_flashes=sequence.parameters.get("ignore_flashes", False))
+    return replace(footage, shots=tuple(sorted({*footage.shots, *cuts})))
 
 
 def between(cuts: Iterable[int], num_frames: int) -> list[range]:
@@ -69,7 +68,7 @@ def of_clip(frames: arrays.ArrayFile) -> list[range]:
     return between(frames.attributes.get("cuts", []), len(frames["rgb"]))
 
 
-def _padded(frames: Iterable[UInt8[np.ndarray, "h w 3"]]) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
+def _pad_ends(frames: Iterable[UInt8[np.ndarray, "h w 3"]]) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
     """Repeats the first and last frames, so that cuts near the ends are also found."""
     frames = iter(frames)
     last = next(frames, None)
@@ -80,7 +79,7 @@ def _padded(frames: Iterable[UInt8[np.ndarray, "h w 3"]]) -> Iterator[UInt8[np.n
         yield from repeat(last, NEIGHBOURS)
 
 
-def _small(rgb: UInt8[np.ndarray, "h w 3"]) -> UInt8[np.ndarray, "height width 3"]:
+def _shrink_for_detector(rgb: UInt8[np.ndarray, "h w 3"]) -> UInt8[np.ndarray, "height width 3"]:
     """Returns a smaller frame in BGR, as the detector expects."""
     height, width = rgb.shape[:2]
     scale = min(1.0, DETECTOR_WIDTH / width)

@@ -25,10 +25,13 @@ MAX_EXTRAPOLATION = 5
 
 @runtime_checkable
 class DetectedPoints(Protocol):
+    """A face or a person in one frame."""
+
     @property
     def points(self) -> Float[np.ndarray, "n 2"]:
-        """(x, y) in pixels: the upper left and lower right corner of the bounding box, then any other points; NaN = not
-        found.
+        """(x, y) in pixels; NaN = not found.
+
+        The first two are the upper left and the lower right corner of the bounding box. Any other points follow.
         """
         ...
 
@@ -37,16 +40,16 @@ D = TypeVar("D", bound=DetectedPoints)
 
 
 def track(frames: Mapping[int, Sequence[D]]) -> list[dict[int, D]]:
-    """Takes the detections in each frame, by its number.
+    """Returns the tracks, the one with the largest total area first.
 
-    Returns the tracks, the one with the largest total area first.
+    `frames` has the detections in each frame, by its number.
     """
     tracks: list[_DetectionTrack[D]] = []
     for t, detections in frames.items():
         remaining = list(detections)
         # with time, a lost track would fit any detection
-        for last in sorted({one.last for one in tracks}, reverse=True):
-            candidates = [one for one in tracks if one.last == last]
+        for last in sorted({known.last for known in tracks}, reverse=True):
+            candidates = [known for known in tracks if known.last == last]
             similarity = np.zeros((len(candidates), len(remaining)))
             for row, column in np.ndindex(similarity.shape):
                 similarity[row, column] = candidates[row].similarity(t, remaining[column])
@@ -58,7 +61,7 @@ def track(frames: Mapping[int, Sequence[D]]) -> list[dict[int, D]]:
                     assigned.add(column)
             remaining = [detection for column, detection in enumerate(remaining) if column not in assigned]
         tracks += [_DetectionTrack({t: detection}) for detection in remaining]
-    return sorted((one.detections for one in tracks), key=lambda found: -sum(map(_area, found.values())))
+    return sorted((known.detections for known in tracks), key=lambda by_frame: -sum(map(_area, by_frame.values())))
 
 
 @dataclass

@@ -11,6 +11,7 @@ from jaxtyping import Bool, Float, Integer, UInt8
 from pipeline import params
 from pipeline.clips.fit import fit
 from pipeline.clips.sources import Bars, Footage, SourceSequence
+from pipeline.clips.sources.sequence_parameters import SequenceParameters, copy_settings
 from pipeline.errors import BadFootage, InputError
 from pipeline.frame_lists import format_frames
 from pipeline.io.images.pixels import Picture
@@ -66,6 +67,8 @@ PURE_BLACK, PURE_WHITE = 4, 251
 
 @dataclass(frozen=True)
 class Trim:
+    """The bars and fades that were found in a sequence."""
+
     whole: Box
     picture: Box
     """The part of a frame between the bars."""
@@ -88,8 +91,11 @@ class Trim:
 
 
 def find(frames: Iterable[UInt8[np.ndarray, "h w 3"]], shrink: Callable[[Picture], Picture] | None = None) -> Trim:
-    """Reads the frames once. `shrink` gets each, and returns a smaller copy in which fades are found faster."""
-    thumbnails, of_excerpts = list[np.ndarray](), list[np.ndarray]()
+    """Returns the bars and fades of a sequence. Reads the frames once.
+
+    `shrink` gets each frame, and returns a smaller copy in which fades are found faster.
+    """
+    thumbnails, excerpt_bars = list[np.ndarray](), list[np.ndarray]()
     for t, rgb in enumerate(frames):
         grey = cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY)
         if t == 0:
@@ -98,62 +104,64 @@ def find(frames: Iterable[UInt8[np.ndarray, "h w 3"]], shrink: Callable[[Picture
         small = cv2.cvtColor(shrink(rgb), cv2.COLOR_RGB2GRAY) if shrink else grey
         thumbnails.append(cv2.resize(small, (THUMBNAIL, THUMBNAIL), interpolation=cv2.INTER_AREA))
         if (t + 1) % EXCERPT == 0:
-            of_excerpts.append(_all_bars(excerpt / EXCERPT, BLACK))
+            excerpt_bars.append(_all_bars(excerpt / EXCERPT, BLACK))
             total += excerpt
             excerpt[:] = 0
     # In the mean of all frames, a fade to white makes bars grey. Such bars count if they are black in an excerpt.
-    mean, whole = (total + excerpt) / len(thumbnails), Box(0, 0, grey.shape[1], grey.shape[0])
+    mean = (total + excerpt) / len(thumbnails)
+    whole = Box(0, 0, grey.shape[1], grey.shape[0])
     grey_bars = _all_bars(mean, 255)
-    are_black = (np.abs(np.reshape(of_excerpts, (-1, 4)) - grey_bars) <= SAME_BAR).any(axis=0)
-    picture = _between(np.where(are_black, grey_bars, _all_bars(mean, BLACK)), whole)
-    rows, columns = (
-        _inside(picture.top, picture.height, whole.height),
-        _inside(picture.left, picture.width, whole.width),
-    )
-    # in few frames, only pairs are sure
-    boxes = [_between(np.minimum(bars, bars[[1, 0, 3, 2]]), whole) for bars in of_excerpts]
-    smaller = [
-        n for n, box in enumerate(boxes) if box.width * box.height < SMALLER_PICTURE * picture.width * picture.height
-    ]
-    other_bars = [t for n in smaller for t in range(n * EXCERPT, (n + 1) * EXCERPT)]
-    return Trim(whole, picture, _without_fades([one[rows, columns] for one in thumbnails]), other_bars)
+    are_black = (np.abs(np.reshape(excerpt_bars, (-1, 4)) - grey_bars) <= SAME_BAR).any(axis=0)
+    picture = _box_between_bars(np.where(are_black, grey_bars, _all_bars(mean, BLACK)), whole)
+    rows = _thumbnail_slice(picture.top, picture.height, whole.height)
+    columns = _thumbnail_slice(picture.left, picture.width, whole.width)
+    kept = _frames_to_keep([thumbnail[rows, columns] for thumbnail in thumbnails])
+    return Trim(whole, picture, kept, _frames_with_other_bars(excerpt_bars, picture, whole))
 
 
-def _inside(start: int, length: int, side: int) -> slice:
+def _frames_with_other_bars(excerpt_bars: list[np.ndarray], picture: Box, whole: Box) -> list[int]:
+    """Returns the frames of the excerpts whose own bars leave clearly less than `picture`."""
+    # In so few frames, a bar is only sure if the opposite side has one, too.
+    boxes = [_box_between_bars(np.minimum(bars, bars[[1, 0, 3, 2]]), whole) for bars in excerpt_bars]
+    least_area = SMALLER_PICTURE * picture.width * picture.height
+    smaller = [n for n, box in enumerate(boxes) if box.width * box.height < least_area]
+    return [t for n in smaller for t in range(n * EXCERPT, (n + 1) * EXCERPT)]
+
+
+def _thumbnail_slice(start: int, length: int, side: int) -> slice:
     """Returns the rows or columns of a thumbnail that show nothing of a bar."""
     return slice(-(-start * THUMBNAIL // side), (start + length) * THUMBNAIL // side)
 
 
-def _between(bars: Integer[np.ndarray, " 4"], whole: Box) -> Box:
+def _box_between_bars(bars: Integer[np.ndarray, " 4"], whole: Box) -> Box:
+    """Returns the picture between these bars, or the whole frame if too little would be left."""
     top, bottom, left, right = bars.tolist()
     box = Box(left, top, whole.width - left - right, whole.height - top - bottom)
     return box if box.width >= SMALLEST * whole.width and box.height >= SMALLEST * whole.height else whole
 
 
 def _all_bars(grey: Float[np.ndarray, "h w"], lightest: int) -> Integer[np.ndarray, " 4"]:
-    """Takes the mean of some frames, and the highest grey value of a bar.
+    """Returns the thickness of the bars at the top, bottom, left and right.
 
-    Returns the thickness at the top, bottom, left and right.
+    `grey` is the mean of some frames, and `lightest` the highest grey value of a bar.
     """
-    return np.array([*_bars(grey, lightest), *_bars(grey.T, lightest)])
+    return np.array([*_top_and_bottom_bars(grey, lightest), *_top_and_bottom_bars(grey.T, lightest)])
 
 
-def _bars(grey: Float[np.ndarray, "h w"], lightest: int) -> tuple[int, int]:
+def _top_and_bottom_bars(grey: Float[np.ndarray, "h w"], lightest: int) -> tuple[int, int]:
     """Returns the heights of both bars.
 
     Where the picture is black, a bar has no edge, and is taken to be like the other one.
     """
-    top, bottom = _bar(grey, lightest), _bar(grey[::-1], lightest)
-    if (
-        min(top, bottom) == 0
-        and (height := top + bottom)
-        and np.ptp([grey[: height - 1], grey[::-1][: height - 1]]) <= LIT
-    ):
+    top, bottom = _top_bar(grey, lightest), _top_bar(grey[::-1], lightest)
+    height = top + bottom
+    has_single_bar = min(top, bottom) == 0 and height > 0
+    if has_single_bar and np.ptp([grey[: height - 1], grey[::-1][: height - 1]]) <= LIT:
         return height, height
     return top, bottom
 
 
-def _bar(grey: Float[np.ndarray, "h w"], lightest: int) -> int:
+def _top_bar(grey: Float[np.ndarray, "h w"], lightest: int) -> int:
     """Returns the height of the bar at the top.
 
     Unlike a night sky or a black backdrop, it ends at a straight, sharp edge.
@@ -190,26 +198,30 @@ def _sharp_edge(lit: Float[np.ndarray, " h"]) -> int:
     return edge if is_sharp else 0
 
 
-def _without_fades(thumbnails: list[np.ndarray]) -> Bool[np.ndarray, " t"]:
-    contrast, spread = np.array([(one.std(), np.ptp(one)) for one in thumbnails]).T
-    kept = (spread > EMPTY) & ~_fading_in(contrast, spread) & ~_fading_in(contrast[::-1], spread[::-1])[::-1]
-    plain = np.array([max((one <= PURE_BLACK).mean(), (one >= PURE_WHITE).mean()) for one in thumbnails])
-    return np.asarray(kept & (plain < CARD) if kept.any() and np.median(plain[kept]) < CARD / 2 else kept)
+def _frames_to_keep(thumbnails: list[np.ndarray]) -> Bool[np.ndarray, " t"]:
+    """Returns which frames to keep: those that are not empty, no title card, and in no fade."""
+    contrast, spread = np.array([(small.std(), np.ptp(small)) for small in thumbnails]).T
+    kept = (spread > EMPTY) & ~_find_fade_ins(contrast, spread) & ~_find_fade_ins(contrast[::-1], spread[::-1])[::-1]
+    plain = np.array([max((small <= PURE_BLACK).mean(), (small >= PURE_WHITE).mean()) for small in thumbnails])
+    if kept.any() and np.median(plain[kept]) < CARD / 2:  # otherwise, ordinary frames look like title cards
+        kept &= plain < CARD
+    return np.asarray(kept)
 
 
-def _fading_in(contrast: Float[np.ndarray, " t"], spread: Float[np.ndarray, " t"]) -> Bool[np.ndarray, " t"]:
-    """`spread` is the range of grey values.
+def _find_fade_ins(contrast: Float[np.ndarray, " t"], spread: Float[np.ndarray, " t"]) -> Bool[np.ndarray, " t"]:
+    """Returns which frames are in a fade-in.
 
-    In a fade, both rise. If a ball comes nearer before a plain wall, only the contrast does.
+    `spread` is the range of grey values. In a fade, both it and the contrast rise. If a ball comes nearer before a
+    plain wall, only the contrast does.
     """
-    found = np.zeros(len(contrast), bool)
+    is_fading = np.zeros(len(contrast), bool)
     for t in range(len(contrast) - 1):
         if spread[t + 1] > EMPTY and (spread[t] <= EMPTY or t == 0 or contrast[t] <= contrast[t - 1]):
             end = _end_of_rise(contrast, t)
             is_deep = spread[t] <= EMPTY or contrast[t] < DEEPEST * contrast[end]
             if end > t + 1 and is_deep and spread[(2 * t + end) // 3] < EARLY_SPREAD * spread[end]:
-                found[t:end] = True
-    return found
+                is_fading[t:end] = True
+    return is_fading
 
 
 def _end_of_rise(contrast: Float[np.ndarray, " t"], start: int) -> int:
@@ -225,7 +237,7 @@ def _end_of_rise(contrast: Float[np.ndarray, " t"], start: int) -> int:
     return end
 
 
-def parameters(source: params.VideoFiles | params.Frames) -> dict[str, bool]:
+def parameters(source: params.VideoFiles | params.Frames) -> SequenceParameters:
     """Returns the parameters for trimming. Settings that are off are left out, so that they change no keys."""
     names = {
         "accurate_colours",
@@ -236,16 +248,17 @@ def parameters(source: params.VideoFiles | params.Frames) -> dict[str, bool]:
         "cut_at_gaps",
         "single_pass",
     }
-    return source.model_dump(include=names, exclude_defaults=True)
+    return copy_settings(source, names, omit_defaults=True)
 
 
 def trimmed(footage: Footage, sequence: SourceSequence, trim: Trim | None = None) -> Footage:
     """Crops the frames and leaves some out, as the parameters of the sequence say."""
-    if not sequence.parameters.keys() & {"cut_bars", "skip_fades"}:
+    cut_bars, skip_fades = sequence.parameters.get("cut_bars"), sequence.parameters.get("skip_fades")
+    if not (cut_bars or skip_fades):
         return footage
     trim = trim or find(track(footage.pictures(), "finding bars and fades", footage.num_frames))
-    box = trim.picture if "cut_bars" in sequence.parameters else trim.whole
-    kept = trim.kept | ("skip_fades" not in sequence.parameters)
+    box = trim.picture if cut_bars else trim.whole
+    kept = trim.kept if skip_fades else np.ones_like(trim.kept)
     if not kept.any():
         raise BadFootage(f"{sequence.name}: all frames are empty: remove it from the footage")
     if box != trim.whole:
@@ -266,7 +279,7 @@ def trimmed(footage: Footage, sequence: SourceSequence, trim: Trim | None = None
         pictures=lambda: cropped(whole.pictures(), box),
         pictures_at=lambda numbers: cropped(whole.pictures_at(numbers), box),
         picture=box,
-        bars=trim.bars if box != trim.whole and "restore_bars" in sequence.parameters else (),
+        bars=trim.bars if box != trim.whole and sequence.parameters.get("restore_bars") else (),
     )
 
 
@@ -275,7 +288,7 @@ def without_gaps(footage: Footage, sequence: SourceSequence, in_gaps: Sequence[i
     if not in_gaps:
         return footage
     where = f"{sequence.name}: nothing was recorded for frames {format_frames([*in_gaps], most=10)}"
-    if "cut_at_gaps" not in sequence.parameters:
+    if not sequence.parameters.get("cut_at_gaps"):
         notice(f"warning: {where}, so they repeat others; source.cut_at_gaps: true ends the shot there")
         return footage
     notice(f"{where}, so the shot ends there; source.cut_at_gaps: false fills the gap")
@@ -298,7 +311,7 @@ def within(footage: Footage, frame_range: Sequence[int] | None) -> Footage:
 
 
 def selected(footage: Footage, kept: Bool[np.ndarray, " t"]) -> Footage:
-    """Leaves out the other frames. A cut takes the place of each gap."""
+    """Keeps only the frames that are `kept`. A cut takes the place of each gap."""
     chosen, cuts = np.flatnonzero(kept).tolist(), set(footage.shots)
     return replace(
         footage,

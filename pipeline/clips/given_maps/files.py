@@ -47,21 +47,24 @@ def files_of(
         return {name: [] for name in rendered}
     footage = {sequence.name: sequence.files[0] for sequence in sequences if sequence.files}
     listed = video_tables.read(root, files).control_of if word == CONTROL else {}
-    of_tables = {name: [listed[file]] for name, file in footage.items() if file in listed}
+    from_tables = {name: [listed[file]] for name, file in footage.items() if file in listed}
     if isinstance(source, params.OwnFiles) and word in source.maps:
-        return of_tables | _following_patterns(word, source, footage, files)
-    return finding.files_of(word, footage, files) | of_tables
+        return from_tables | _find_by_patterns(word, source, footage, files)
+    return finding.files_of(word, footage, files) | from_tables
 
 
-def _following_patterns(
+def _find_by_patterns(
     word: str, source: params.OwnFiles, footage: dict[str, str], files: Sequence[str]
 ) -> MapsOfSequences:
-    """`footage`: the first file of each sequence. Raises InputError if a map could belong to several."""
+    """Returns the files of a map that has patterns in `source.maps`.
+
+    `footage`: the first file of each sequence. Raises InputError if a map could belong to several.
+    """
     readable = (file for file in files if file.lower().endswith(MAP_FILES))
     maps = patterns.by_name(patterns.maps_among(readable, source.maps[word], source.footage))
     name_of = patterns.footage_among(footage.values(), source.footage)
     for name, own in patterns.by_name(name_of).items():
-        if name in maps and (same := _clashing(own) or _clashing(maps[name])):
+        if name in maps and (same := _clashing_files(own) or _clashing_files(maps[name])):
             raise InputError(
                 f"{same[0]} and {same[1]} have the same {{name}}, so the {word} maps cannot be paired: "
                 "write {name} for each part of the paths that differs, in source.footage and source.maps"
@@ -69,7 +72,7 @@ def _following_patterns(
     return {sequence: in_order(maps[name_of[file]]) for sequence, file in footage.items() if name_of[file] in maps}
 
 
-def _clashing(files: list[str]) -> list[str]:
+def _clashing_files(files: list[str]) -> list[str]:
     """Returns two files that cannot belong to one recording, or none: two videos, or images in two folders."""
     places = {file if file.lower().endswith(VIDEOS) else file.rpartition("/")[0]: file for file in files}
     return list(places.values())[:2] if len(places) > 1 else []

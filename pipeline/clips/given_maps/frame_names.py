@@ -21,8 +21,8 @@ def numbers_of_maps(frames: list[str], files: list[str]) -> list[int | None]:
     numbers = [place[partner[frame]] if frame in partner else None for frame in frames]
     if None not in numbers:
         return numbers
-    if (of_frames := _times(frames)) and (of_maps := _times(files)):
-        numbers = _nearest(of_frames, of_maps)
+    if (frame_times := _times_in_names(frames)) and (map_times := _times_in_names(files)):
+        numbers = _nearest_maps(frame_times, map_times)
         if numbers.count(None) > len(frames) / 2:
             raise InputError(
                 f"{files[0]}: most frames, from {frames[0]} on, have no map near their time: "
@@ -38,7 +38,7 @@ def numbers_of_maps(frames: list[str], files: list[str]) -> list[int | None]:
     return numbers
 
 
-def _times(files: list[str]) -> list[float]:
+def _times_in_names(files: list[str]) -> list[float]:
     """Returns the times in the names, or nothing if these are no times."""
     names = [TIME.fullmatch(file.rpartition("/")[2].rpartition(".")[0]) for file in files]
     times = [name[1] for name in names if name]
@@ -48,11 +48,11 @@ def _times(files: list[str]) -> list[float]:
     return [] if is_counter else [*map(float, times)]
 
 
-def _nearest(of_frames: list[float], of_maps: list[float]) -> list[int | None]:
+def _nearest_maps(frame_times: list[float], map_times: list[float]) -> list[int | None]:
     """Returns the nearest map for each frame, unless it is farther away than maps usually are from each other."""
-    times = np.array(of_maps)
-    nearest = np.searchsorted((times[1:] + times[:-1]) / 2, of_frames)
-    is_near = np.abs(times[nearest] - of_frames) < np.median(np.diff(times))
+    times = np.array(map_times)
+    nearest = np.searchsorted((times[1:] + times[:-1]) / 2, frame_times)
+    is_near = np.abs(times[nearest] - frame_times) < np.median(np.diff(times))
     return [int(n) if near else None for n, near in zip(nearest, is_near, strict=True)]
 
 

@@ -23,6 +23,8 @@ GREY = 0.03
 
 
 class _ExactVideo(video.Video):
+    """A video whose frames keep more than 8 bits, and stay one channel if they are grey."""
+
     def _rgb(self, frame: Any) -> np.ndarray:
         if frame.format.name in ("gray", "gray16le", "gray16be"):
             return self.display.upright(frame.to_ndarray())
@@ -30,6 +32,8 @@ class _ExactVideo(video.Video):
 
 
 class MapFiles:
+    """The files of one map of a sequence. Its length is the number of frames in them."""
+
     def __init__(self, files: Sequence[Path]) -> None:
         self.files = files
         self.video = _ExactVideo(files[0]) if files[0].name.lower().endswith(VIDEOS) else None
@@ -45,11 +49,11 @@ class MapFiles:
         return len(self.video or self.files) if self._array is None else len(self._array)
 
     def read(self, frames: Sequence[int], *, grey: bool) -> Iterator[Values]:
-        """`frames` are ascending. With `grey`, three equal channels become one."""
+        """Yields the maps with these ascending numbers. With `grey`, three equal channels become one."""
         first = None
         for t, raw in zip(frames, self._read(frames), strict=True):
             file = self.files[min(t, len(self.files) - 1)]
-            values = _checked(raw, file)
+            values = _as_map(raw, file)
             if first is None:
                 first = values
                 is_float_image = file.suffix.lower() in array_files.FLOAT_IMAGES
@@ -72,7 +76,8 @@ class MapFiles:
             yield from (np.asarray(self._array[t]) for t in frames)
 
 
-def _checked(values: np.ndarray, file: Path) -> Values:
+def _as_map(values: np.ndarray, file: Path) -> Values:
+    """Returns a frame as `h w c`, in uint8, uint16 or float32. Raises InputError if it is no map."""
     if values.ndim > 2 and len(values) == 1:  # a network's batch of one frame
         values = values[0]
     if values.ndim not in (2, 3) or values.dtype.kind not in "biuf" or np.atleast_3d(values).shape[2] > MOST_CHANNELS:

@@ -10,7 +10,7 @@ from contextlib import suppress
 from pathlib import Path, PurePosixPath
 from typing import Any
 
-from pipeline.clips.published_splits.names import of_names
+from pipeline.clips.published_splits.names import has_train_and_other, of_names
 from pipeline.io import tables
 from pipeline.io.video.files import VIDEOS
 from pipeline.io.video_tables import METADATA
@@ -43,20 +43,20 @@ def read_all(root: Path, files: Sequence[str]) -> Iterator[tuple[str, list[Colum
                 or "split" in path.stem.lower()
                 or bool(captions and METADATA.search(path.name))
             )
-            if (fold := HMDB_LIST.fullmatch(path.name)) and (of_hmdb := _of_hmdb(root / path)):
+            if (fold := HMDB_LIST.fullmatch(path.name)) and (hmdb_column := _read_hmdb_list(root / path)):
                 if fold[1] == "1":
-                    yield str(path), [of_hmdb]
+                    yield str(path), [hmdb_column]
             elif path.stem in split_of or is_about_all:
-                # an unreadable list gets a warning
-                columns = None if path.stem not in split_of else [{(split_of[path.stem], "")}]
+                # If a list with a split in its name cannot be read, this empty entry leads to a warning.
+                columns = [{(split_of[path.stem], "")}] if path.stem in split_of else None
                 with suppress(ValueError, csv.Error):
-                    columns = _columns(root / path, split_of.get(path.stem, ""))
+                    columns = _read_columns(root / path, split_of.get(path.stem, ""))
                 if columns:
                     yield str(path), columns
 
 
-def _of_hmdb(path: Path) -> Column:
-    """Returns nothing for another kind of list, such as one with the numbers of classes."""
+def _read_hmdb_list(path: Path) -> Column:
+    """Reads a list of HMDB51. Returns nothing for another kind of list, such as one with the numbers of classes."""
     with suppress(ValueError):
         text = tables.read_text(path).strip()
         lines = HMDB_LINE.findall(text)
@@ -65,13 +65,13 @@ def _of_hmdb(path: Path) -> Column:
     return set()
 
 
-def _columns(path: Path, split: str) -> list[Column]:
-    """`split`: that of the file's name, or empty."""
+def _read_columns(path: Path, split: str) -> list[Column]:
+    """Returns the columns of a list that may name files. `split` is that of the file's name, or empty."""
     text, ending = tables.read_text(path), path.suffix.lower()
     if ending in (".txt", ".lst"):
         records = [{"name": re.split(r"[,;\t]", line)[0].strip('" ')} for line in text.splitlines()]
     elif ending == ".csv":
-        records = _rows(text)
+        records = _parse_csv(text)
     else:
         records = list(_records(tables.read_json(path) if "json" in ending else yaml_file.values(text, path)))
     split_of = of_names({record.get("split", "") for record in records})
@@ -84,8 +84,8 @@ def _columns(path: Path, split: str) -> list[Column]:
     return [*columns.values()]
 
 
-def _rows(text: str) -> list[dict[str, str]]:
-    """Without a header, the first column has the names."""
+def _parse_csv(text: str) -> list[dict[str, str]]:
+    """Returns the rows of a CSV file. Without a header, the first column has the names."""
     delimiter = max(tables.DELIMITERS, key=text.partition("\n")[0].count)
     first, *others = tables.split_cells(text, delimiter, strict=False)
     header = [name.lower() for name in first]
@@ -95,19 +95,18 @@ def _rows(text: str) -> list[dict[str, str]]:
 
 
 def _records(value: Any) -> Iterator[dict[str, str]]:
-    """Takes the content of a JSON or YAML file."""
+    """Yields the entries in the content of a JSON or YAML file, each like a row of a table."""
     if isinstance(value, str):
         yield {"name": value}
     elif isinstance(value, list):
-        for one in value:
-            yield from (
-                [{str(key): text for key, text in one.items() if isinstance(text, str)}]
-                if isinstance(one, dict)
-                else _records(one)
-            )
+        for element in value:
+            if isinstance(element, dict):
+                yield {str(field): text for field, text in element.items() if isinstance(text, str)}
+            else:
+                yield from _records(element)
     elif isinstance(value, dict):
         splits = of_names(key for key in value if isinstance(key, str))
-        if {*splits.values()} > {"train"}:
+        if has_train_and_other(splits.values()):
             for key, split in splits.items():
                 if key == "train" or value[key] != value.get("train"):  # YOLO needs a val, so people repeat their train
                     yield from (record | {"split": split} for record in _records(value[key]))

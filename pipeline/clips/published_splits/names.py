@@ -19,8 +19,12 @@ ONLY_FILLERS = re.compile(rf"(?:{FILLER}|instances|20\d\d|[\W_])*", re.IGNORECAS
 
 
 def most_held_out(splits: Iterable[str]) -> str:
-    """Of several splits, returns the one that keeps val and test from being trained on."""
+    """Returns test before val before train, so that nothing that is held out is trained on."""
     return max(splits, key=SPLITS.index, default="")
+
+
+def has_train_and_other(splits: Iterable[str]) -> bool:
+    return set(splits) > {"train"}
 
 
 def of_names(names: Iterable[str]) -> dict[str, str]:
@@ -36,10 +40,10 @@ def of_names(names: Iterable[str]) -> dict[str, str]:
         if len(words) == 1:  # train_val is both
             alike.setdefault(WORD.sub("*", spaced), {})[name] = str(words[0].lastgroup)
     has_train = "train" in alike.get("*", {}).values()
-    found = {name: "val" for name in names if has_train and name.lower() == "dev"}
+    splits = {name: "val" for name in names if has_train and name.lower() == "dev"}
     for rest, group in alike.items():
-        is_pair = {*group.values()} > {"train"}
+        is_pair = has_train_and_other(group.values())
         is_variant = has_train and rest.startswith("*")
         if ONLY_FILLERS.fullmatch(rest) or is_pair or is_variant:
-            found |= group
-    return found
+            splits |= group
+    return splits

@@ -15,7 +15,7 @@ from pathlib import Path, PurePosixPath
 from statistics import median_low
 
 from pipeline import params
-from pipeline.clips.sources import Footage, SourceSequence, image_files, rate, sequence_name
+from pipeline.clips.sources import Footage, SequenceParameters, SourceSequence, image_files, rate, sequence_name
 from pipeline.io import palettes
 from pipeline.io.annotations import instance_files
 from pipeline.io.annotations.label_files import LabelImages
@@ -43,14 +43,12 @@ def find_sequences(source: params.Apolloscape, files: list[str]) -> list[SourceS
     for match in sorted(filter(None, map(IMAGE.fullmatch, files)), key=lambda match: match[4]):
         sequences.setdefault(f"{match[1]}/{match[2]}", []).append(match)
     palette, all_files = palettes.load("apolloscape").as_attributes(), set(files)
-    return [_sequence(source, name, sequences[name], all_files, palette) for name in sorted(sequences)]
+    return [_make_sequence(source, name, sequences[name], all_files, palette) for name in sorted(sequences)]
 
 
 def open_sequence(sequence: SourceSequence, root: Path) -> Footage:
-    palette, new_ids = (
-        palettes.load("apolloscape"),
-        {old: id_ for id_, group in enumerate(PUBLISHED_IDS) for old in group},
-    )
+    palette = palettes.load("apolloscape")
+    new_ids = {old: id_ for id_, group in enumerate(PUBLISHED_IDS) for old in group}
     labels = LabelImages(image_files.truth_files(sequence, root, "label"), palette, new_ids)
     readers: image_files.Readers = {
         "label": labels.read,
@@ -59,7 +57,7 @@ def open_sequence(sequence: SourceSequence, root: Path) -> Footage:
     return image_files.footage(sequence, root, readers)
 
 
-def _sequence(
+def _make_sequence(
     source: params.Apolloscape, name: str, images: list[re.Match[str]], all_files: set[str], palette: dict[str, object]
 ) -> SourceSequence:
     truth: dict[str, dict[int, str]] = {"label": {}, "instance": {}}
@@ -73,7 +71,7 @@ def _sequence(
     gaps = [(later - earlier).total_seconds() for earlier, later in pairwise(times)]
     # The real rate varies with the speed of the car, because the camera takes a picture every metre.
     frames_per_second = rate(1 / max(median_low(gaps), 0.001)) if gaps else "1/1"
-    parameters = {
+    parameters: SequenceParameters = {
         "test_frames": 0 if int(images[0][3]) % 2 else "all",
         "frames_per_second": frames_per_second,
         "shots": [t for t, gap in enumerate(gaps, start=1) if gap > LONGEST_GAP],

@@ -19,6 +19,7 @@ import numpy as np
 from pipeline import params
 from pipeline.clips import face_tracking, scene_cuts, splits
 from pipeline.clips.sources import Footage, SourceSequence, sequence_name, videos
+from pipeline.clips.sources.sequence_parameters import TestFrames, copy_settings
 from pipeline.errors import InputError
 from pipeline.progress import notice
 from pipeline.vision.boxes import Box
@@ -33,24 +34,21 @@ PERSON = re.compile(r"[\w-]{11}(?=_\d+(?:_|$))|\d\d(?=__)", re.ASCII)
 
 
 def find_sequences(source: params.FaceForensics, files: list[str]) -> list[SourceSequence]:
-    default: dict[str, splits.TestFrames] = {
+    default: dict[str, TestFrames] = {
         file: "all" if is_for_testing(file, source.test_share) else source.test_frames
-        for file in _originals(source, videos.footage_files(source, files))
+        for file in _original_videos(source, videos.footage_files(source, files))
     }
-    face = source.model_dump(include={"face_every", "face_lost", "face_enlarge", "face_follow"})
-    face |= {"one_crop": True} if source.one_crop else {}
+    face = copy_settings(source, {"face_every", "face_lost", "face_enlarge", "face_follow"})
+    if source.one_crop:
+        face["one_crop"] = True
     stems = Counter(PurePosixPath(file).stem for file in default)
-    names = {
-        file: path.stem if stems[path.stem] == 1 else str(path.with_suffix(""))
-        for file in default
-        if (path := PurePosixPath(file))
-    }
-    return [
-        SourceSequence(
-            sequence_name(names[file]), source.kind, (file,), {**videos.parameters(source, file, test_frames), **face}
-        )
-        for file, test_frames in splits.test_frames(source, default, files).items()
-    ]
+    sequences = []
+    for file, test_frames in splits.test_frames(source, default, files).items():
+        path = PurePosixPath(file)
+        name = path.stem if stems[path.stem] == 1 else str(path.with_suffix(""))
+        parameters = videos.parameters(source, file, test_frames) | face
+        sequences.append(SourceSequence(sequence_name(name), source.kind, (file,), parameters))
+    return sequences
 
 
 def open_sequence(sequence: SourceSequence, root: Path) -> Footage:
@@ -62,11 +60,9 @@ def open_sequence(sequence: SourceSequence, root: Path) -> Footage:
         track = face_tracking.track_in_clip(faces, frames, values["face_lost"])
         return crop_boxes(track, frames, values["face_follow"], values["face_enlarge"], height, width)
 
-    return (
-        _longest_shot(footage, faces, sequence, height, width)
-        if values.get("one_crop")
-        else replace(footage, crop=crop)
-    )
+    if values.get("one_crop"):
+        return _longest_shot(footage, faces, sequence, height, width)
+    return replace(footage, crop=crop)
 
 
 def _longest_shot(
@@ -74,10 +70,12 @@ def _longest_shot(
 ) -> Footage:
     """Returns the longest shot that mostly shows a face, with one square around it."""
     shots = scene_cuts.between(footage.shots, footage.num_frames)
-    tracks = {shot: face_tracking.main_track({t: found for t, found in faces.items() if t in shot}) for shot in shots}
-    shot = max(
-        shots, key=lambda shot: (2 * len(tracks[shot]) * sequence.parameters["face_every"] >= len(shot), len(shot))
-    )
+    tracks = {
+        shot: face_tracking.main_track({t: in_frame for t, in_frame in faces.items() if t in shot}) for shot in shots
+    }
+    every = sequence.parameters["face_every"]
+    mostly_has_face = {shot: 2 * len(tracks[shot]) * every >= len(shot) for shot in shots}
+    shot = max(shots, key=lambda shot: (mostly_has_face[shot], len(shot)))
     if not tracks[shot]:
         raise InputError(f"{sequence.files[0]}: no face was found, but a portrait needs one")
     if len(shots) > 1:
@@ -101,12 +99,12 @@ def person(file: str) -> str:
 
 
 def is_for_testing(file: str, test_share: float) -> bool:
-    """Uses a hash of the person. All videos of a person are in the same split, and adding videos does not change it."""
+    """Decides by a hash of the person, so that all their videos are in one split, whichever videos are added."""
     number = int.from_bytes(hashlib.sha256(person(file).encode()).digest()[:8])
     return number < test_share * 2**64
 
 
-def _originals(source: params.FaceForensics, files: list[str]) -> list[str]:
+def _original_videos(source: params.FaceForensics, files: list[str]) -> list[str]:
     """Returns the videos in `source.folders`. Raises InputError if a folder has none, or has manipulated ones."""
     folders = [PurePosixPath(folder) for folder in source.folders]
     for folder in folders:

@@ -6,13 +6,14 @@ from dataclasses import replace
 from functools import lru_cache
 from math import ceil
 from pathlib import Path, PurePosixPath
-from typing import Any
+from typing import Any, cast
 
 from pipeline import params, paths
 from pipeline.clips import published_splits, scene_cuts, splits, trimming
 from pipeline.clips.given_maps import finding
 from pipeline.clips.sources import Footage, SourceSequence, image_files, masks, pairing, rate, sequence_name, shapes
 from pipeline.clips.sources.pairing import stem
+from pipeline.clips.sources.sequence_parameters import SequenceParameters, TestFrames
 from pipeline.errors import InputError
 from pipeline.io import palettes, patterns, tables
 from pipeline.io.annotations.label_files import LabelImages
@@ -25,7 +26,10 @@ Groups = dict[str, list[str]]
 
 
 def find_sequences(source: params.Frames, files: list[str]) -> list[SourceSequence]:
-    """A frame and its label image have the same subfolder, and the same name or number."""
+    """Returns a sequence for each folder of images.
+
+    A frame and its label image have the same subfolder, and the same name or number.
+    """
     if source.labels is not None and source.palette is None:
         raise InputError("source.labels is given without source.palette: name the palette of the label ids")
     images, labels = by_sequence(source, files)
@@ -35,61 +39,69 @@ def find_sequences(source: params.Frames, files: list[str]) -> list[SourceSequen
             f"source.test_sequences: there is no folder {missing[0]} in {source.frames}; there are {there}"
         )
     palette = palettes.load(source.palette).as_attributes() if source.palette else None
-    common = {
+    common: SequenceParameters = {
         "frames_per_second": rate(source.frames_per_second),
         "scene_threshold": source.scene_threshold,
         "palette": palette,
     }
-    common |= trimming.parameters(source) | ({} if source.background is None else {"background": source.background})
+    common |= trimming.parameters(source)
+    if source.background is not None:
+        common["background"] = source.background
     if source.packing:
         common |= {"packing": source.packing.counted(), "tracked": source.objects_tracked}
-    default: dict[str, splits.TestFrames] = {
+    default: dict[str, TestFrames] = {
         folder: "all" if folder in source.test_sequences else source.test_frames
         for folder in sorted({**images, **labels})
     }
     own_files = {folder: [*images.get(folder, []), *labels.get(folder, [])] for folder in default}
-    made = [
-        _sequence(
+    with_unpaired = [
+        _make_sequence(
             source, folder, images.get(folder, []), labels.get(folder, []), {**common, "test_frames": test_frames}
         )
         for folder, test_frames in splits.test_frames(source, default, files, own_files).items()
     ]
-    found = [sequence for sequence, _ in made]
-    pairing.say_unpaired([file for _, unpaired in made for file in unpaired])
-    pairing.say_gaps([sequence.files for sequence in found], use_numbers=source.use_numbers)
+    sequences = [sequence for sequence, _ in with_unpaired]
+    pairing.say_unpaired([file for _, unpaired in with_unpaired for file in unpaired])
+    pairing.say_gaps([sequence.files for sequence in sequences], use_numbers=source.use_numbers)
     if source.shapes:
         records = shapes.records(source, files)
-        return [shapes.with_records(sequence, records, source) for sequence in found]
+        return [shapes.with_records(sequence, records, source) for sequence in sequences]
     if not (source.masks and source.labels and source.palette):
-        return found
-    of_frames = masks_in(paths.raw(source.path), files, source.frames, source.labels)
-    return [_with_masks(sequence, of_frames, source) for sequence in found]
+        return sequences
+    frame_masks = masks_in(paths.raw(source.path), files, source.frames, source.labels)
+    return [_with_masks(sequence, frame_masks, source) for sequence in sequences]
 
 
 def by_sequence(source: params.Frames, files: list[str]) -> tuple[Groups, Groups]:
     """Returns the frames and the label images of each sequence. One of their folders may lie inside the other."""
     if source.footage:
-        images, labels = _following_patterns(source, files)
+        images, labels = _group_by_patterns(source, files)
     else:
-        images, labels = _by_folder(source, finding.without_maps(files) if source.skip_controls else files)
-    return _divided(source, files, images, labels) if source.divide_by_lists else (images, labels)
+        images, labels = _group_by_folder(source, finding.without_maps(files) if source.skip_controls else files)
+    return _divide_by_lists(source, files, images, labels) if source.divide_by_lists else (images, labels)
 
 
-def _following_patterns(source: params.Frames, files: list[str]) -> tuple[Groups, Groups]:
-    """Returns the same for `source.footage`. A folder whose images have several names is a sequence for each."""
+def _group_by_patterns(source: params.Frames, files: list[str]) -> tuple[Groups, Groups]:
+    """Returns the frames and label images of each sequence, as the patterns of `source.footage` say.
+
+    A folder whose images have several names is a sequence for each.
+    """
     name_of = patterns.footage_among(files, source.footage, source.maps)
     images = Groups()
-    for folder, group in _by_folder(source, list(name_of))[0].items():
+    for folder, group in _group_by_folder(source, list(name_of))[0].items():
         by_name = patterns.by_name({image: name_of[image] for image in group})
         images |= by_name if len(by_name) > 1 else {folder: group}
     if source.labels is None:
         return images, {}
     maps = patterns.maps_among(files, [pattern for own in source.maps.values() for pattern in own], source.footage)
-    return images, _by_folder(source, [file for file in files if file not in maps])[1]
+    return images, _group_by_folder(source, [file for file in files if file not in maps])[1]
 
 
-def _divided(source: params.Frames, files: list[str], images: Groups, labels: Groups) -> tuple[Groups, Groups]:
-    """Frames that no list names stay in the sequence of their folder."""
+def _divide_by_lists(source: params.Frames, files: list[str], images: Groups, labels: Groups) -> tuple[Groups, Groups]:
+    """Divides each folder into a sequence for each split that lists such as val.txt give its frames.
+
+    Frames that no list names stay in the sequence of their folder.
+    """
     split_of = published_splits.of_files(
         paths.raw(source.path), files, [image for group in images.values() for image in group]
     )
@@ -104,101 +116,106 @@ def _divided(source: params.Frames, files: list[str], images: Groups, labels: Gr
     return new_images, new_labels
 
 
-def _by_folder(source: params.Frames, files: list[str]) -> tuple[Groups, Groups]:
+def _group_by_folder(source: params.Frames, files: list[str]) -> tuple[Groups, Groups]:
     if source.labels is None or source.masks or source.shapes:
-        return by_folder(
-            [file for file in files if not (source.masks and masks.of_label_studio(file))], source.frames
-        ), {}
-    of_frames, of_labels = _outside(files, source.labels, source.frames), _outside(files, source.frames, source.labels)
-    return by_folder(of_frames, source.frames), by_folder(of_labels, source.labels, stars=source.frames.count("*"))
-
-
-def _outside(files: list[str], inner: str, outer: str) -> list[str]:
-    """Leaves out the files in the folder `inner`, if that lies inside `outer`."""
-    return (
-        files
-        if inner == outer or subfolder(inner, outer) is None
-        else [file for file in files if subfolder(file, inner) is None]
+        not_masks = [file for file in files if not (source.masks and masks.of_label_studio(file))]
+        return by_folder(not_masks, source.frames), {}
+    frame_files, label_files = (
+        _drop_inner_folder(files, source.labels, source.frames),
+        _drop_inner_folder(files, source.frames, source.labels),
     )
+    return by_folder(frame_files, source.frames), by_folder(label_files, source.labels, stars=source.frames.count("*"))
+
+
+def _drop_inner_folder(files: list[str], inner: str, outer: str) -> list[str]:
+    """Leaves out the files in the folder `inner`, if that lies inside `outer`."""
+    if inner == outer or subfolder(inner, outer) is None:
+        return files
+    return [file for file in files if subfolder(file, inner) is None]
 
 
 def open_sequence(sequence: SourceSequence, root: Path) -> Footage:
     if "shapes" in sequence.parameters:
         footage = shapes.drawn(image_files.footage(replace(sequence, truth={}), root), sequence, root)
     else:
-        footage = _with_label_images(sequence, root)
+        footage = _open_with_label_images(sequence, root)
     return scene_cuts.with_cuts(trimming.trimmed(footage, sequence), sequence)
 
 
-def _with_label_images(sequence: SourceSequence, root: Path) -> Footage:
+def _open_with_label_images(sequence: SourceSequence, root: Path) -> Footage:
     readers: dict[str, Callable[[Path], Any]] = {}
     background = sequence.parameters.get("background")
-    if of_first := sequence.parameters.get("masks"):
+    if masks_by_first := sequence.parameters.get("masks"):
         sequence = replace(sequence, truth={"label": sequence.truth["label"]})
-        of_path = {
-            root / first: [(root / file, id_) for file, id_ in all_masks] for first, all_masks in of_first.items()
+        masks_by_path = {
+            root / first: [(root / file, id_) for file, id_ in all_masks] for first, all_masks in masks_by_first.items()
         }
-        readers["label"] = lambda path: masks.read(of_path[path], palettes.VOID if background is None else background)
-    if "packing" in sequence.parameters:
-        packing, palette = (
-            params.Packing(**sequence.parameters["packing"]),
-            palettes.Palette(**sequence.parameters["palette"]),
+        readers["label"] = lambda path: masks.read(
+            masks_by_path[path], palettes.VOID if background is None else background
         )
+    if "packing" in sequence.parameters:
+        packing = params.Packing(**sequence.parameters["packing"])
+        palette = palettes.Palette(**_palette_attributes(sequence))
         images = LabelImages(image_files.truth_files(sequence, root, "label"), palette, known_coding=packing.classes)
         read = lru_cache(maxsize=1)(PackedLabels(images, packing).read)
         readers = {"label": lambda path: read(path)[0], "instance": lambda path: read(path)[1]}
-    footage = replace(
-        image_files.footage(sequence, root, readers), instances_linked=sequence.parameters.get("tracked", False)
-    )
+    footage = image_files.footage(sequence, root, readers)
+    footage = replace(footage, instances_linked=sequence.parameters.get("tracked", False))
     if background is not None:  # tools also write label images for the frames that nobody has labelled
         frames = (
-            one if one.label is None or (one.label != background).any() else replace(one, label=None)
-            for one in footage.frames
+            frame if frame.label is None or (frame.label != background).any() else replace(frame, label=None)
+            for frame in footage.frames
         )
         footage = replace(footage, frames=frames)
     return footage
 
 
+def _palette_attributes(sequence: SourceSequence) -> dict[str, Any]:
+    """Returns the palette of a sequence that has labels."""
+    return cast("dict[str, Any]", sequence.parameters["palette"])
+
+
 def masks_in(root: Path, files: list[str], frames: str, labels: str) -> masks.Masks:
-    """`frames` and `labels` are folders in `root`."""
+    """Returns the masks of each frame. `frames` and `labels` are folders in `root`."""
     without_masks = [file for file in files if not masks.of_label_studio(file)]
     return masks.by_frame(root, files, by_name(without_masks, frames), by_name(files, labels))
 
 
-def _with_masks(sequence: SourceSequence, of_frames: masks.Masks, source: params.Frames) -> SourceSequence:
-    """The first mask of a frame stands for its label image.
+def _with_masks(sequence: SourceSequence, frame_masks: masks.Masks, source: params.Frames) -> SourceSequence:
+    """Adds the masks of its frames to a sequence.
 
-    The ground truth `masks` lists all, so that they count in the key.
+    The first mask of a frame stands for its label image. The ground truth `masks` lists all, so that they count in the
+    key.
     """
-    ids = {tables.comparable(one["name"]): one["id"] for one in sequence.parameters["palette"]["classes"]}
-    own = {t: of_frames[file] for t, file in enumerate(sequence.files) if file in of_frames}
-    every = [mask for found in own.values() for mask in found]
+    ids = {tables.comparable(class_["name"]): class_["id"] for class_ in _palette_attributes(sequence)["classes"]}
+    own = {t: frame_masks[file] for t, file in enumerate(sequence.files) if file in frame_masks}
+    all_masks = [mask for of_frame in own.values() for mask in of_frame]
     problems = [
         f"{file}: its class {name} is not in the palette {source.palette}: add it there"
-        for file, name in every
+        for file, name in all_masks
         if name not in ids
     ]
     if source.labels_cover == "all":
         advice = "if this is intended, set source.labels_cover to some"
-        problems += [f"{file}: has no mask; {advice}" for file in sequence.files if file not in of_frames]
+        problems += [f"{file}: has no mask; {advice}" for file in sequence.files if file not in frame_masks]
     truth = {
-        "label": {t: found[0][0] for t, found in own.items()},
-        "masks": {n: file for n, (file, _) in enumerate(every)},
+        "label": {t: of_frame[0][0] for t, of_frame in own.items()},
+        "masks": {n: file for n, (file, _) in enumerate(all_masks)},
     }
-    of_first = {found[0][0]: [(file, ids.get(name)) for file, name in found] for found in own.values()}
+    masks_by_first = {of_frame[0][0]: [(file, ids.get(name)) for file, name in of_frame] for of_frame in own.values()}
     problem = sequence.problem or next(iter(problems), "")
-    return replace(sequence, truth=truth, parameters=sequence.parameters | {"masks": of_first}, problem=problem)
+    return replace(sequence, truth=truth, parameters=sequence.parameters | {"masks": masks_by_first}, problem=problem)
 
 
-def _sequence(
-    source: params.Frames, folder: str, images: list[str], labels: list[str], parameters: dict[str, Any]
+def _make_sequence(
+    source: params.Frames, folder: str, images: list[str], labels: list[str], parameters: SequenceParameters
 ) -> tuple[SourceSequence, list[str]]:
-    """Also returns the files that are left out, because their frame or their label image is missing."""
+    """Returns the sequence of one folder, and the files that are left out for lack of a frame or a label image."""
     # Without subfolders, the sequence is named after the folder of images.
     name = sequence_name(folder if folder != "." else PurePosixPath(source.frames).name or Path(source.path).name)
     order, pages = in_order(images), list[int]()
     label_of = pairing.partners(order, labels, use_numbers=source.use_numbers)
-    problem = _problem(source, folder, order, in_order(labels), label_of)
+    problem = _pairing_problem(source, folder, order, in_order(labels), label_of)
     unpaired = sorted({*labels} - {*label_of.values()})
     if label_of and source.labels_cover == "all" and not problem:
         unpaired += [image for image in order if image not in label_of]
@@ -210,16 +227,16 @@ def _sequence(
     label = {t: label_of[image] for t, image in enumerate(order) if image in label_of}
     after_gaps = [t for t in after_gaps if t < len(order)]
     guessed = {} if source.packing else {"label": label}
-    parameters = {
-        **parameters,
-        **image_files.parameters(source.path, order, guessed, parameters["palette"], after_gaps),
-    }
+    parameters = parameters | image_files.parameters(source.path, order, guessed, parameters["palette"], after_gaps)
     truth = {"label": label, "instance": label} if params.has_objects(source) else {"label": label}
-    parameters |= {"pages": pages} if pages else {}
+    if pages:
+        parameters["pages"] = pages
     return SourceSequence(name, source.kind, tuple(order), parameters, truth, problem), [] if problem else unpaired
 
 
-def _problem(source: params.Frames, folder: str, images: list[str], labels: list[str], label_of: dict[str, str]) -> str:
+def _pairing_problem(
+    source: params.Frames, folder: str, images: list[str], labels: list[str], label_of: dict[str, str]
+) -> str:
     """Returns why frames and label images do not match, or an empty string. Both are in order."""
     if len({*map(stem, images)}) < len(images) or len({*map(stem, labels)}) < len(labels):
         return f"{folder}: two images differ only in the extension; remove one"
@@ -230,19 +247,15 @@ def _problem(source: params.Frames, folder: str, images: list[str], labels: list
             "put each camera or kind of image into its own folder"
         )
     alone = sorted({*labels} - {*label_of.values()})
-    # as cameras drop frames
+    # A few numbered label images may lack their frames, because cameras drop frames.
     are_dropped = len(alone) < len(label_of) and all(re.search(r"\d", stem(label)) for label in alone)
     if source.use_numbers and are_dropped:
         return pairing.shift_problem(images, labels, label_of)
     if alone:
         return f"{alone[0]}: has no frame with the same name {counts}"
+    needs_all = source.labels is not None and source.labels_cover == "all" and not (source.masks or source.shapes)
     for image in images:
-        if (
-            image not in label_of
-            and source.labels is not None
-            and source.labels_cover == "all"
-            and not (source.masks or source.shapes)
-        ):
+        if needs_all and image not in label_of:
             return f"{image}: has no label image {counts}; if this is intended, set source.labels_cover to some"
     return ""
 

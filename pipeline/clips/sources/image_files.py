@@ -11,7 +11,7 @@ from jaxtyping import UInt8
 
 from pipeline import paths
 from pipeline.clips import raw_files
-from pipeline.clips.sources import Footage, SourceFrame, SourceSequence, first_frames
+from pipeline.clips.sources import Footage, SequenceParameters, SourceFrame, SourceSequence, first_frames
 from pipeline.errors import BadFootage, InputError
 from pipeline.io import folders
 from pipeline.io.annotations import keypoint_files, label_files
@@ -29,7 +29,7 @@ def parameters(
     truth: dict[str, dict[int, str]],
     palette: dict[str, Any] | None,
     gaps: Sequence[int] = (),
-) -> dict[str, Any]:
+) -> SequenceParameters:
     """Returns the parameters that only some sequences have.
     `folder`: path of the source; `files`: in order; `truth`: as in SourceSequence.
 
@@ -45,21 +45,24 @@ def parameters(
         conversion |= keypoint_files.read_conversion(
             [root / file for file in truth["keypoints"].values()], root / files[0]
         )
-    shots = sorted({*recordings(files), *gaps})
-    return {name: value for name, value in (("shots", shots), ("conversion", conversion)) if value}
+    optional: SequenceParameters = {}
+    if shots := sorted({*recordings(files), *gaps}):
+        optional["shots"] = shots
+    if conversion:
+        optional["conversion"] = conversion
+    return optional
 
 
 def with_pages(folder: str, files: list[str]) -> tuple[list[str], list[int]]:
-    """Repeats a file with several pages, such as a TIFF stack or an animation, for each of them.
-    Also returns the number of each page.
+    """Returns the file and the page of each frame, for files with several pages, such as TIFF stacks.
 
-    If the first file has a single page, all must have one, and the numbers are an empty list.
+    If the first file has a single page, all must have one, and the pages are an empty list.
     """
     root = folders.root(paths.raw(folder))
     if not files or len(page_numbers(root / files[0])) == 1:
         return files, []
-    found = [(file, page) for file in files for page in page_numbers(root / file)]
-    return [file for file, _ in found], [page for _, page in found]
+    frames = [(file, page) for file in files for page in page_numbers(root / file)]
+    return [file for file, _ in frames], [page for _, page in frames]
 
 
 def footage(sequence: SourceSequence, root: Path, readers: Readers | None = None) -> Footage:
@@ -68,16 +71,16 @@ def footage(sequence: SourceSequence, root: Path, readers: Readers | None = None
     By default, the ground truth is in the formats of label_files.py and keypoint_files.py.
     """
     palette = Palette(**sequence.parameters["palette"]) if sequence.parameters["palette"] else None
-    default: Readers = {
+    openpose = keypoint_files.OpenPoseFiles(truth_files(sequence, root, "keypoints"), root / sequence.files[0])
+    default: dict[str, Callable[[Path], np.ndarray]] = {
         "landmarks": keypoint_files.read_landmarks,
-        "keypoints": keypoint_files.OpenPoseFiles(
-            truth_files(sequence, root, "keypoints"), root / sequence.files[0]
-        ).read,
+        "keypoints": openpose.read,
         "iuv": keypoint_files.DensePoseImages(truth_files(sequence, root, "iuv")).read,
-        **({"label": label_files.LabelImages(truth_files(sequence, root, "label"), palette).read} if palette else {}),
     }
+    if palette:
+        default["label"] = label_files.LabelImages(truth_files(sequence, root, "label"), palette).read
     whole = Footage(
-        frames=_frames(sequence, root, {**default, **(readers or {})}),
+        frames=_read_source_frames(sequence, root, {**default, **(readers or {})}),
         num_frames=len(sequence.files),
         frames_per_second=sequence.parameters["frames_per_second"],
         truth=frozenset(name for name, files in sequence.truth.items() if files),
@@ -93,11 +96,11 @@ def truth_files(sequence: SourceSequence, root: Path, name: str) -> list[Path]:
     return [root / file for file in sequence.truth.get(name, {}).values()]
 
 
-def _frames(sequence: SourceSequence, root: Path, readers: Readers) -> Iterator[SourceFrame]:
+def _read_source_frames(sequence: SourceSequence, root: Path, readers: Readers) -> Iterator[SourceFrame]:
     for t, rgb in enumerate(read_images(root, sequence.files, sequence.parameters.get("pages", ()))):
         read = {name: readers[name](root / files[t]) for name, files in sequence.truth.items() if t in files}
         for name in {"label", "instance", "iuv"} & read.keys():
-            read[name] = _as_large_as(rgb, read[name], root / sequence.truth[name][t])
+            read[name] = _scale_to_frame(rgb, read[name], root / sequence.truth[name][t])
         if "instance" in read and "label" in read:
             read["instance"] = np.where(read["label"] == VOID, 0, read["instance"]).astype(np.uint16)
         else:
@@ -106,19 +109,16 @@ def _frames(sequence: SourceSequence, root: Path, readers: Readers) -> Iterator[
         yield SourceFrame(rgb, **read)  # type: ignore[arg-type]
 
 
-def _as_large_as(rgb: UInt8[np.ndarray, "h w 3"], truth: np.ndarray, path: Path) -> np.ndarray:
+def _scale_to_frame(rgb: UInt8[np.ndarray, "h w 3"], truth: np.ndarray, path: Path) -> np.ndarray:
     """Scales ground truth to the size of its frame, without smoothing. Raises InputError if it has another shape."""
-    size, found = rgb.shape[1::-1], truth.shape[1::-1]
-    if found == size:
+    size, truth_size = rgb.shape[1::-1], truth.shape[1::-1]
+    if truth_size == size:
         return truth
-    if _have_same_shape(found, size):
+    if _have_same_shape(truth_size, size):
         return cv2.resize(truth, size, interpolation=cv2.INTER_NEAREST_EXACT)
-    advice = (
-        "turn it as the frame is shown in a viewer"
-        if _have_same_shape(found[::-1], size)
-        else "crop both in the same way"
-    )
-    raise InputError(f"{path}: is {_size(truth)}, but the frame is {_size(rgb)}: {advice}")
+    is_turned = _have_same_shape(truth_size[::-1], size)
+    advice = "turn it as the frame is shown in a viewer" if is_turned else "crop both in the same way"
+    raise InputError(f"{path}: is {_format_size(truth)}, but the frame is {_format_size(rgb)}: {advice}")
 
 
 def _have_same_shape(a: tuple[int, ...], b: tuple[int, ...]) -> bool:
@@ -132,9 +132,9 @@ def read_images(root: Path, files: Sequence[str], pages: Sequence[int] = ()) -> 
     for file, rgb in zip(files, read_frames([root / file for file in files], pages), strict=True):
         first = rgb if first is None else first
         if rgb.shape != first.shape:
-            raise BadFootage(f"{file}: is {_size(rgb)}, but the first frame is {_size(first)}")
+            raise BadFootage(f"{file}: is {_format_size(rgb)}, but the first frame is {_format_size(first)}")
         yield rgb
 
 
-def _size(pixels: np.ndarray) -> str:
+def _format_size(pixels: np.ndarray) -> str:
     return f"{pixels.shape[1]}x{pixels.shape[0]}"

@@ -34,31 +34,36 @@ def of_label_studio(file: str) -> re.Match[str] | None:
 
 
 def by_frame(root: Path, files: list[str], frames: dict[str, str], masks: dict[str, str]) -> Masks:
-    """Raises InputError if a mask has no frame.
+    """Returns the masks of each frame. Raises InputError if a mask has no frame.
 
     `files` are all files in `root`. `frames` and `masks` are results of `frames.by_name`.
     """
     if tasks := {file: match for file in masks.values() if (match := of_label_studio(file))}:
-        return _by_task(root, files, frames, tasks)
-    found: Masks = {}
+        return _group_label_studio_masks(root, files, frames, tasks)
+    frame_masks: Masks = {}
     for name, file in masks.items():
-        parts = name.split("/")
-        options = [("/".join(parts[:n] + parts[n + 1 :]), parts[n]) for n in range(len(parts) - 1)]
+        segments = name.split("/")
+        options = [("/".join(segments[:n] + segments[n + 1 :]), segments[n]) for n in range(len(segments) - 1)]
         options += [(name[:n], name[n + 1 :]) for n in reversed(range(len(name) - 1)) if name[n] in "_-. "]
         if not (known := [(frames[frame], class_) for frame, class_ in options if frame in frames]):
             raise InputError(f"{file}: no frame belongs to this mask: name it CLASS/FRAME.png or FRAME_CLASS.png")
-        found.setdefault(known[0][0], []).append((file, known[0][1]))
-    return found
+        frame_file, class_name = known[0]
+        frame_masks.setdefault(frame_file, []).append((file, class_name))
+    return frame_masks
 
 
-def _by_task(root: Path, files: list[str], frames: dict[str, str], masks: dict[str, re.Match[str]]) -> Masks:
-    """Of several annotations of a task, the newest counts."""
+def _group_label_studio_masks(
+    root: Path, files: list[str], frames: dict[str, str], masks: dict[str, re.Match[str]]
+) -> Masks:
+    """Returns the masks of each frame for an export of Label Studio. The newest annotation of a task counts."""
     newest = dict(sorted((int(match["task"]), int(match["annotation"])) for match in masks.values()))
-    addresses = _addresses(root, files)
+    addresses = _read_task_texts(root, files)
     frame_of = (
-        _named_frames(addresses, frames) if addresses else _counted_frames(root, [*frames.values()], sorted(newest))
+        _match_tasks_by_address(addresses, frames)
+        if addresses
+        else _match_tasks_by_order(root, [*frames.values()], sorted(newest))
     )
-    found: Masks = {}
+    frame_masks: Masks = {}
     for file, match in masks.items():
         if (task := int(match["task"])) not in frame_of:
             raise InputError(
@@ -66,54 +71,57 @@ def _by_task(root: Path, files: list[str], frames: dict[str, str], masks: dict[s
                 "add or rename it"
             )
         if int(match["annotation"]) == newest[task]:
-            found.setdefault(frame_of[task], []).append((file, tables.comparable(match["name"])))
-    return found
+            frame_masks.setdefault(frame_of[task], []).append((file, tables.comparable(match["name"])))
+    return frame_masks
 
 
-def _addresses(root: Path, files: list[str]) -> dict[int, list[str]]:
+def _read_task_texts(root: Path, files: list[str]) -> dict[int, list[str]]:
     """Returns the texts of each task in Label Studio's exports JSON and JSON-MIN.
 
     One of them is the address of its frame.
     """
-    found: dict[int, list[str]] = {}
+    texts: dict[int, list[str]] = {}
     for file in (file for file in files if file.lower().endswith(".json")):
         with suppress(ValueError, TypeError, KeyError, AttributeError):  # the file of another program
             for task in json.loads(tables.read_text(root / file)):
-                found[task["id"]] = [
+                texts[task["id"]] = [
                     unquote(value) for value in task.get("data", task).values() if isinstance(value, str)
                 ]
-    return found
+    return texts
 
 
-def _named_frames(addresses: dict[int, list[str]], frames: dict[str, str]) -> dict[int, str]:
-    """Leaves out tasks that fit no frame, or several.
+def _match_tasks_by_address(addresses: dict[int, list[str]], frames: dict[str, str]) -> dict[int, str]:
+    """Returns the frame of each task, by its address. Leaves out tasks that fit no frame, or several.
 
     Uploaded files lose their folder, but those of a storage keep it.
     """
     by_name: dict[str, list[str]] = {}
     for name, file in frames.items():
-        by_name.setdefault(_as_uploaded(file), []).append(name)
-    found: dict[int, str] = {}
+        by_name.setdefault(_comparable_upload_name(file), []).append(name)
+    frame_of: dict[int, str] = {}
     for task, address in ((task, address) for task, texts in addresses.items() for address in texts):
         folder = "/" + str(PurePosixPath(address.rpartition("?d=")[2]).parent)
-        same = by_name.get(_as_uploaded(address), [])
+        same = by_name.get(_comparable_upload_name(address), [])
         same = [
             name
             for name in same
             if "/" not in name or "/upload/" in folder or folder.endswith("/" + name.rpartition("/")[0])
         ]
         if len(same) == 1:
-            found[task] = frames[same[0]]
-    return found
+            frame_of[task] = frames[same[0]]
+    return frame_of
 
 
-def _as_uploaded(path: str) -> str:
-    """Label Studio puts a random number before the name of a file, and replaces some characters."""
+def _comparable_upload_name(path: str) -> str:
+    """Returns the name of a file without what an upload may change.
+
+    Label Studio puts a random number before the name of a file, and replaces some characters.
+    """
     return re.sub(r"^[0-9a-f]{8}-|[\W_]", "", tables.comparable(PurePosixPath(path.rpartition("?d=")[2]).stem))
 
 
-def _counted_frames(root: Path, frames: list[str], tasks: list[int]) -> dict[int, str]:
-    """Takes task N for the N-th frame, as in a first project.
+def _match_tasks_by_order(root: Path, frames: list[str], tasks: list[int]) -> dict[int, str]:
+    """Returns the N-th frame for task N, as in a first project of Label Studio.
 
     Refuses tasks without gaps, such as 1 to 3: they may be any three frames.
     """
@@ -126,13 +134,17 @@ def _counted_frames(root: Path, frames: list[str], tasks: list[int]) -> dict[int
 
 
 def read(masks: Sequence[tuple[Path, int]], background: int) -> UInt8[np.ndarray, "h w"]:
-    """Takes the masks of a frame, each with the id of its class. Where they overlap, the smaller one is in front."""
-    marked = sorted(((_marked(path), id_, path) for path, id_ in masks), key=lambda one: -one[0].sum())
-    label = np.full(marked[0][0].shape, background, np.uint8)
+    """Returns the label image of a frame from its masks, each with the id of its class.
+
+    Where they overlap, the smaller one is in front.
+    """
+    marked = sorted(((_read_mask(path), id_, path) for path, id_ in masks), key=lambda mask: -mask[0].sum())
+    largest, _, largest_path = marked[0]
+    label = np.full(largest.shape, background, np.uint8)
     for pixels, id_, path in marked:
         if pixels.shape != label.shape:
             raise InputError(
-                f"{path}: has another size than {marked[0][2].name}: save all masks of a frame in one size"
+                f"{path}: has another size than {largest_path.name}: save all masks of a frame in one size"
             )
         if (pixels & (label != background) & (label != id_)).mean() > 0.5:
             raise InputError(
@@ -149,14 +161,16 @@ def has_one_class(path: Path) -> bool:
     return bool(np.count_nonzero(counts > AREA / 10 * counts.sum()) <= 2)
 
 
-def _marked(path: Path) -> np.ndarray:
-    """A mask is light on black, or has any colour on nothing.
+def _read_mask(path: Path) -> np.ndarray:
+    """Returns which pixels a mask marks.
 
-    Its outline may be soft, and its values may be 0 and 1.
+    A mask is light on black, or has any colour on nothing. Its outline may be soft, and its values may be 0 and 1.
     """
     rgb, alpha = read_layer(path)
     values = alpha if alpha is not None and alpha.min() < 255 else rgb.max(axis=-1)
-    if np.count_nonzero(np.bincount(values.ravel() >> (4 if values.max() > 127 else 0))[1:] > AREA * values.size) > 1:
+    levels = values >> 4 if values.max() > 127 else values  # bright masks are compared in steps of 16
+    areas = np.bincount(levels.ravel())[1:]  # without the background
+    if np.count_nonzero(areas > AREA * values.size) > 1:
         raise InputError(
             f"{path}: has several colours, but a mask shows one class: if it is a label image, name it like its frame"
         )

@@ -13,10 +13,10 @@ Test sequences without frames are ignored: there is nothing to compare a generat
 
 from dataclasses import replace
 from pathlib import Path, PurePosixPath
-from typing import Any
 
 from pipeline import params, paths
 from pipeline.clips.sources import Footage, SourceSequence, image_files, pairing, rate, sequence_name
+from pipeline.clips.sources.sequence_parameters import SequenceParameters, copy_settings
 from pipeline.errors import InputError
 from pipeline.io import palettes, tables
 from pipeline.io.annotations.instance_files import NO_OBJECT, InstanceImages, background_of
@@ -38,91 +38,90 @@ SETTINGS = "vid2vid.yaml"
 
 
 def find_sequences(source: params.Paired, files: list[str]) -> list[SourceSequence]:
-    found = [
+    sequences = [
         sequence
         for split in ("train", "test")
-        for part in FRAMES
-        for sequence in _sequences(source, files, split, part)
+        for frames_folder in FRAMES
+        for sequence in _find_in_folder(source, files, split, frames_folder)
     ]
-    if not found:
+    if not sequences:
         raise InputError(
             f"source.path: there is no train_B, test_B, train_img or test_img with images in {source.path}"
         )
-    pairing.say_gaps([sequence.files for sequence in found], use_numbers=source.use_numbers)
-    if source.no_instance == NO_OBJECT and no_instance(found, paths.raw(source.path)) == 0:
+    pairing.say_gaps([sequence.files for sequence in sequences], use_numbers=source.use_numbers)
+    if source.no_instance == NO_OBJECT and no_instance(sequences, paths.raw(source.path)) == 0:
         notice(
             "Most pixels of the instance images are 0, and are taken for one object, "
             "unless you set source.no_instance to 0"
         )
-    return found
+    return sequences
 
 
-def no_instance(found: list[SourceSequence], root: Path) -> int:
+def no_instance(sequences: list[SourceSequence], root: Path) -> int:
     """Returns the value that the instance images have where there is no object."""
     return background_of(
-        [file for sequence in found for file in image_files.truth_files(sequence, root, "instance")[:1]]
+        [file for sequence in sequences for file in image_files.truth_files(sequence, root, "instance")[:1]]
     )
 
 
 def open_sequence(sequence: SourceSequence, root: Path) -> Footage:
-    linked, background = (
-        sequence.parameters.get("instances_linked", False),
-        sequence.parameters.get("no_instance", NO_OBJECT),
-    )
+    linked = sequence.parameters.get("instances_linked", False)
+    background = sequence.parameters.get("no_instance", NO_OBJECT)
     instances = InstanceImages(
         image_files.truth_files(sequence, root, "instance"), zero_is_object=background != 0, exact=linked
     )
     return replace(image_files.footage(sequence, root, {"instance": instances.read}), instances_linked=linked)
 
 
-def _sequences(source: params.Paired, files: list[str], split: str, part: str) -> list[SourceSequence]:
-    """Finds the sequences in one folder of frames. `part` is its name without the split: a key of FRAMES."""
-    frames = by_folder(files, f"{split}_{part}")
-    palette = palettes.load(source.palette).as_attributes() if part == "B" and source.palette else None
-    folders = FRAMES[part] if part == "img" or palette else ()
-    # -> sequence -> files
+def _find_in_folder(source: params.Paired, files: list[str], split: str, frames_folder: str) -> list[SourceSequence]:
+    """Finds the sequences in one folder of frames. `frames_folder` is its name without the split: a key of FRAMES."""
+    frames = by_folder(files, f"{split}_{frames_folder}")
+    palette = palettes.load(source.palette).as_attributes() if frames_folder == "B" and source.palette else None
+    folders = FRAMES[frames_folder] if frames_folder == "img" or palette else ()
+    # folder of ground truth -> sequence -> its files
     truth = {folder: by_folder(files, f"{split}_{folder}", ENDINGS.get(folder, IMAGES)) for folder in folders}
-    truth = {folder: found for folder, found in truth.items() if found or folder == "A"}  # only label maps are required
-    common: dict[str, Any] = {
+    truth = {
+        folder: by_name for folder, by_name in truth.items() if by_name or folder == "A"
+    }  # only label maps are required
+    common: SequenceParameters = {
         "test_frames": "all" if split == "test" else source.test_frames,
         "frames_per_second": rate(source.frames_per_second),
         "palette": palette,
     }
-    common |= (
-        source.model_dump(include={"no_instance", "instances_linked"}, exclude_defaults=True) if "inst" in truth else {}
-    )
+    if "inst" in truth:
+        common |= copy_settings(source, {"no_instance", "instances_linked"}, omit_defaults=True)
     result, unpaired = [], []
     sequences = {*frames} if split == "test" else {*frames}.union(*truth.values())
     for sequence in sorted(sequences):
         images = in_order(frames.get(sequence, []))
-        groups = {folder: in_order(found.get(sequence, [])) for folder, found in truth.items()}
+        groups = {folder: in_order(by_name.get(sequence, [])) for folder, by_name in truth.items()}
         pairs = {
-            folder: _pairs(source, f"{split}_{folder}/{sequence}".removesuffix("/."), groups[folder], images)
+            folder: _pair_files(source, f"{split}_{folder}/{sequence}".removesuffix("/."), groups[folder], images)
             for folder in groups
         }
         problem = next(filter(None, (problem for _, problem in pairs.values())), "")
         if not problem:
-            images = [image for image in images if all(image in found for found, _ in pairs.values())]
-            used = {folder: [found[image] for image in images] for folder, (found, _) in pairs.items()}
+            images = [image for image in images if all(image in by_name for by_name, _ in pairs.values())]
+            used = {folder: [by_name[image] for image in images] for folder, (by_name, _) in pairs.items()}
             unpaired += sorted({*frames.get(sequence, [])}.union(*groups.values()).difference(images, *used.values()))
             groups = used
         numbered = {TRUTH[folder]: dict(enumerate(group)) for folder, group in groups.items()}
         name = sequence_name(split if sequence == "." else f"{split}-{sequence}")
-        parameters = common | image_files.parameters(
-            source.path, images, numbered, palette, gaps(images) if source.use_numbers else ()
-        )
+        after_gaps = gaps(images) if source.use_numbers else []
+        parameters = common | image_files.parameters(source.path, images, numbered, palette, after_gaps)
         result.append(SourceSequence(name, source.kind, tuple(images), parameters, numbered, problem))
     pairing.say_unpaired(unpaired)
     return result
 
 
-def _pairs(source: params.Paired, folder: str, group: list[str], frames: list[str]) -> tuple[dict[str, str], str]:
+def _pair_files(source: params.Paired, folder: str, group: list[str], frames: list[str]) -> tuple[dict[str, str], str]:
     """Returns frame -> its file in `folder`, and why the files do not match the frames, or an empty string."""
-    by_order, by_number = dict(zip(frames, group, strict=False)), pairing.partners(frames, group)
+    by_order = dict(zip(frames, group, strict=False))
+    by_number = pairing.partners(frames, group)
     shifted = pairing.shift_problem(frames, group, by_number)
     if source.use_numbers and by_number:
         return by_number, shifted
-    problem = _problem(folder, group, frames)
+    problem = _pairing_problem(folder, group, frames)
     if by_number and by_number != by_order and not (problem or shifted):
         notice(
             f"The files in {folder} have other numbers than their frames, but are paired by their order, "
@@ -131,7 +130,7 @@ def _pairs(source: params.Paired, folder: str, group: list[str], frames: list[st
     return by_order, problem
 
 
-def _problem(folder: str, group: list[str], frames: list[str]) -> str:
+def _pairing_problem(folder: str, group: list[str], frames: list[str]) -> str:
     """Returns why the files do not match the frames, or an empty string."""
     if len(group) != len(frames):
         return f"{folder} has {len(group)} files for {len(frames)} frames: each frame needs one"

@@ -20,20 +20,18 @@ def partners(frames: list[str], others: list[str], *, use_numbers: bool = True) 
     return by_name or (same_numbers(frames, others) if use_numbers else {})
 
 
-def shift_problem(frames: list[str], others: list[str], found: dict[str, str]) -> str:
+def shift_problem(frames: list[str], others: list[str], pairs: dict[str, str]) -> str:
     """Returns a problem if the other files may only be counted from another number, such as 0 in place of 1.
 
     Both lists are in order.
     """
-    if len(frames) != len(others) or not 0 < len(found) < len(frames):
+    if len(frames) != len(others) or not 0 < len(pairs) < len(frames):
         return ""
-    late, early = (
-        dict(zip(frames[-len(found) :], others, strict=False)),
-        dict(zip(frames, others[-len(found) :], strict=False)),
-    )
-    if found not in (late, early):
+    late = dict(zip(frames[-len(pairs) :], others, strict=False))
+    early = dict(zip(frames, others[-len(pairs) :], strict=False))
+    if pairs not in (late, early):
         return ""
-    alone = others[-1] if found == late else others[0]
+    alone = others[-1] if pairs == late else others[0]
     return (
         f"{others[0]} and {frames[0]} begin equally many files, but with different numbers: "
         f"if they belong together, number both alike; if files with the same number do, remove {alone}"
@@ -49,11 +47,11 @@ def say_unpaired(files: Sequence[str]) -> None:
 
 
 def say_gaps(sequences: Sequence[Sequence[str]], *, use_numbers: bool) -> None:
-    """`sequences`: the frames of each, in order."""
-    found = [frames[t] for frames in sequences for t in gaps([*frames])]
-    if found:
+    """Prints a notice if the numbers of frames have gaps. `sequences` has the frames of each, in order."""
+    after_gaps = [frames[t] for frames in sequences for t in gaps([*frames])]
+    if after_gaps:
         effect = "no clip crosses them" if use_numbers else f"clips cross them, unless you {TURN_ON}"
         notice(
-            f"The numbers of the frames have {len(found)} {'gap' if len(found) == 1 else 'gaps'}, "
-            f"the first before {found[0]}: {effect}"
+            f"The numbers of the frames have {len(after_gaps)} {'gap' if len(after_gaps) == 1 else 'gaps'}, "
+            f"the first before {after_gaps[0]}: {effect}"
         )

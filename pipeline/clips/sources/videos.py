@@ -17,6 +17,7 @@ from pipeline.clips import control_videos, raw_files, scene_cuts, splits, trimmi
 from pipeline.clips.fit import covering_size
 from pipeline.clips.previews import Previews
 from pipeline.clips.sources import Footage, SourceFrame, SourceSequence, first_frames, sequence_name
+from pipeline.clips.sources.sequence_parameters import SequenceParameters, TestFrames, copy_settings
 from pipeline.clips.trimming import Trim
 from pipeline.errors import BadFootage, InputError, some_names
 from pipeline.io import folders, patterns, video, video_tables
@@ -29,23 +30,21 @@ FASTEST = 31
 
 
 def find_sequences(source: params.Videos, files: list[str]) -> list[SourceSequence]:
-    found = footage_files(source, files)
+    videos = footage_files(source, files)
     for name in source.test_videos:
-        if not any(PurePosixPath(file).is_relative_to(name) for file in found):
-            there = ", ".join(found[:10]) or "no videos"
+        if not any(PurePosixPath(file).is_relative_to(name) for file in videos):
+            there = ", ".join(videos[:10]) or "no videos"
             raise InputError(
                 f"source.test_videos: there is no {name} in {source.path}; there are {there}; set [] for none"
             )
 
-    test = {file for file in found if any(PurePosixPath(file).is_relative_to(name) for name in source.test_videos)}
-    default: dict[str, splits.TestFrames] = {file: "all" if file in test else source.test_frames for file in found}
-    if source.cut_out and len(found) > 1:
+    test = {file for file in videos if any(PurePosixPath(file).is_relative_to(name) for name in source.test_videos)}
+    default: dict[str, TestFrames] = {file: "all" if file in test else source.test_frames for file in videos}
+    if source.cut_out and len(videos) > 1:
         raise InputError(
-            f"source.cut_out is for one video, but {source.path} has {len(found)}: name that file, or set it to false"
+            f"source.cut_out is for one video, but {source.path} has {len(videos)}: name that file, or set it to false"
         )
-    own = source.model_dump(
-        include={"frame_range", "cut_out", "real_pixels", "same_person", "mask"}, exclude_defaults=True
-    )
+    own = copy_settings(source, {"frame_range", "cut_out", "real_pixels", "same_person", "mask"}, omit_defaults=True)
     hashed = {"mask": dict(enumerate(file for file in files if file.startswith("/mask/")))} if source.mask else {}
     return [
         SourceSequence(
@@ -73,25 +72,30 @@ def open_sequence(sequence: SourceSequence, root: Path) -> Footage:
         pictures_at=partial(video.frames_at, path, frames_per_second, accurate=accurate),
     )
     whole = first_frames(whole, sequence.max_frames)
-    if "single_pass" in sequence.parameters:
-        return _in_single_pass(whole, sequence, properties, pictures)
-    return scene_cuts.with_cuts(_usable(whole, sequence, properties), sequence)
+    if sequence.parameters.get("single_pass"):
+        return _open_in_single_pass(whole, sequence, properties, pictures)
+    return scene_cuts.with_cuts(_keep_usable_frames(whole, sequence, properties), sequence)
 
 
-def _usable(
+def _keep_usable_frames(
     whole: Footage, sequence: SourceSequence, properties: video.VideoProperties, trim: Trim | None = None
 ) -> Footage:
-    footage = trimming.without_gaps(trimming.trimmed(whole, sequence, trim), sequence, properties.in_gaps)
+    """Leaves out bars, fades, gaps, and frames outside of `frame_range`, as far as the parameters ask for it."""
+    footage = trimming.trimmed(whole, sequence, trim)
+    footage = trimming.without_gaps(footage, sequence, properties.in_gaps)
     return trimming.within(footage, sequence.parameters.get("frame_range"))
 
 
-def _in_single_pass(
+def _open_in_single_pass(
     whole: Footage,
     sequence: SourceSequence,
     properties: video.VideoProperties,
     decode: Callable[..., Iterator[Picture]],
 ) -> Footage:
-    """`decode` takes the keyword arguments of `video.frames`."""
+    """Finds bars, fades and cuts while the video is decoded only once.
+
+    `decode` takes the keyword arguments of `video.frames`.
+    """
     title = "finding bars and fades" if whole.num_frames > scene_cuts.LONG else ""
     with TemporaryFile() as file:
         previews = Previews(file, properties.width, properties.height)
@@ -99,9 +103,9 @@ def _in_single_pass(
             track(islice(decode(accurate=False), sequence.max_frames), title, whole.num_frames), previews.add
         )
         trim.say_which_bars_stay(sequence.name)
-        footage = _usable(whole, sequence, properties, trim)
+        footage = _keep_usable_frames(whole, sequence, properties, trim)
         numbers = footage.numbers or range(footage.num_frames)
-        box = trim.picture if "cut_bars" in sequence.parameters else trim.whole
+        box = trim.picture if sequence.parameters.get("cut_bars") else trim.whole
         footage = scene_cuts.with_cuts(footage, sequence, previews.read(numbers, box))
 
     def covering(width: int, height: int) -> Iterator[SourceFrame]:
@@ -115,12 +119,12 @@ def _in_single_pass(
 
 def rate_to_use(paths: list[Path]) -> float | None:
     """Returns a value of `frames_per_second` for these videos: None if all have a constant rate of at most FASTEST."""
-    found = {}
+    properties = {}
     for path in paths:
         with suppress(BadFootage):
-            found[path] = video.properties(path)
-    fastest = max((Fraction(one.frames_per_second) for one in found.values()), default=Fraction())
-    some_vary = any(one.rate_varies for one in found.values())
+            properties[path] = video.properties(path)
+    fastest = max((Fraction(of_video.frames_per_second) for of_video in properties.values()), default=Fraction())
+    some_vary = any(of_video.rate_varies for of_video in properties.values())
     if fastest <= FASTEST and not some_vary:
         return None
     rates = [30.0, 25.0, 20.0, 15.0, 10.0]
@@ -130,7 +134,7 @@ def rate_to_use(paths: list[Path]) -> float | None:
         rates.insert(0, float(fastest / ceil(fastest / FASTEST)))
     for rate in rates:
         with suppress(InputError):
-            for path in found:
+            for path in properties:
                 video.properties(path, rate)
             return rate
     return None
@@ -161,7 +165,7 @@ def footage_files(source: params.VideoFiles, files: list[str]) -> list[str]:
     return [file for file in videos if file not in left_out]
 
 
-def parameters(source: params.VideoFiles, file: str, test_frames: splits.TestFrames) -> dict[str, object]:
+def parameters(source: params.VideoFiles, file: str, test_frames: TestFrames) -> SequenceParameters:
     """Returns the parameters of a SourceSequence.
 
     Only the key of the results needs `conversion`, which says what the first release read wrongly.
@@ -169,9 +173,12 @@ def parameters(source: params.VideoFiles, file: str, test_frames: splits.TestFra
     """
     path = folders.root(paths.raw(source.path)) / file
     conversion = None if source.single_pass else raw_files.remembered(partial(video.read_conversion, path), [path])
-    found = {
+    values: SequenceParameters = {
         "test_frames": test_frames,
         "frames_per_second": source.frames_per_second,
         "scene_threshold": source.scene_threshold,
     }
-    return {**found, **trimming.parameters(source), **({"conversion": conversion} if conversion else {})}
+    values |= trimming.parameters(source)
+    if conversion:
+        values["conversion"] = conversion
+    return values

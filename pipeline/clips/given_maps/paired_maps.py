@@ -1,0 +1,121 @@
+"""Pairs each frame of a sequence with its given map, and checks that their lengths and shapes agree."""
+
+from collections.abc import Iterator, Sequence
+from functools import lru_cache
+from itertools import chain
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from pipeline.clips.given_maps.frame_names import numbers_of_maps
+from pipeline.clips.given_maps.reading import MapFiles, Values
+from pipeline.clips.sources import VIDEOS, SourceSequence
+from pipeline.errors import InputError
+from pipeline.io import folders, images, video
+from pipeline.params.preprocessing import has_similar_shape
+from pipeline.progress import notice
+
+SAME_LENGTH = 1.5
+"""In frames of the slower video. The lengths of two videos with different rates may differ by this much."""
+
+SAME_SHAPE = 0.02
+"""Networks round the sides of their maps, which changes the aspect ratio by less than this share."""
+
+SIDE_BY_SIDE = 1.9
+"""A frame and its map, with a gap or without, are at least this many times as wide or as high as the frame."""
+
+
+class PairedMaps(NamedTuple):
+    """The files of a map, and which of its frames belongs to each frame of the footage."""
+
+    size: tuple[int, int]
+    """Width and height of the footage."""
+    maps: MapFiles
+    numbers: Sequence[int | None]
+    """The number of the map for each frame, or None if it has none."""
+
+    def read(self, frames: Sequence[int], *, grey: bool) -> Iterator[Values]:
+        """Yields the maps of these frames. Those without one get NaN, or 0 if the map has whole numbers."""
+        numbers = [self.numbers[t] for t in frames]
+        known = [n for n in numbers if n is not None] or [next(n for n in self.numbers if n is not None)]
+        maps = self.maps.read(known, grey=grey)
+        first = next(maps)  # raises the errors of its file at once
+        unknown = np.full_like(first, np.nan if first.dtype.kind == "f" else 0)
+        maps = chain([first], maps)
+        return (unknown if n is None else next(maps) for n in numbers)
+
+
+def paired(sequence: SourceSequence, root: Path, files: list[str]) -> PairedMaps:
+    """Opens the files of a map, and finds the map of each frame of the sequence.
+
+    Raises InputError if the maps in these files have another length or shape than the footage.
+    """
+    footage = root / sequence.files[0]
+    versions = folders.version_of(footage), folders.version_of(root / files[0])
+    return _pair_cached(root, sequence.files, tuple(files), sequence.parameters["frames_per_second"], versions)
+
+
+@lru_cache(maxsize=1)
+def _pair_cached(
+    root: Path, frames: tuple[str, ...], files: tuple[str, ...], rate: Any, versions: object
+) -> PairedMaps:
+    """Does the work of `paired`, once for all clips of a sequence, which follow each other.
+
+    `versions` is only part of the cache's key.
+    """
+    maps, path = MapFiles([root / file for file in files]), root / frames[0]
+    numbers: Sequence[int | None]
+    if path.name.lower().endswith(VIDEOS):
+        footage = video.Video(path)
+        size = footage.size
+        in_file = _match_by_time(maps.video, footage) if maps.video and len(maps) != len(footage) else []
+        in_file = in_file or _match_in_order(maps, len(footage), path.name)
+        numbers = [in_file[t] for t in video.numbers_in_file(path, rate)]
+    else:
+        size = images.read_size(path)
+        if len(files) > 1:
+            numbers = numbers_of_maps([*frames], [*files])
+        else:
+            numbers = _match_in_order(maps, len(frames), path.parent.name)
+    pairs = PairedMaps(size, maps, numbers)
+    height, width, _ = next(pairs.read([0], grey=False)).shape
+    _check_shape(files[0], (width, height), size)
+    return pairs
+
+
+def _check_shape(file: str, own: tuple[int, int], size: tuple[int, int]) -> None:
+    """Raises InputError if a map has another shape than its footage. Only warns if the difference is small."""
+    wider = (own[0] / own[1]) / (size[0] / size[1])
+    factor = max(wider, 1 / wider)
+    sizes = f"{file}: is {own[0]}x{own[1]}, but its footage is {size[0]}x{size[1]}"
+    is_turned = has_similar_shape(own[::-1], size)
+    remedy = "crop the footage alike, or save maps of the whole frame"
+    if factor >= SIDE_BY_SIDE and not is_turned:
+        place = "side by side" if wider > 1 else "above each other"
+        raise InputError(f"{sizes}, so it seems to show the frame and the map {place}: save the map alone")
+    if not has_similar_shape(own, size):
+        cause = "turned: give both one orientation" if is_turned else f"cropped, padded or squeezed: {remedy}"
+        raise InputError(f"{sizes}, so it seems to be {cause}")
+    if factor > 1 + max(SAME_SHAPE, 1 / min(own)):
+        notice(f"warning: {sizes}, so it is stretched. If it was cropped, its outlines are now misplaced: {remedy}")
+
+
+def _match_by_time(maps: video.Video, footage: video.Video) -> list[int]:
+    """Returns the map that is nearest in time to each frame, for videos of one length but different rates.
+
+    For other videos, the list is empty.
+    """
+    own, wanted = (np.subtract(file.seconds, file.seconds[0]) for file in (maps, footage))
+    rates = {maps.frames_per_second, footage.frames_per_second}
+    if len(rates) == 1 or abs(own[-1] - wanted[-1]) > SAME_LENGTH / min(rates):
+        return []
+    return np.searchsorted((own[1:] + own[:-1]) / 2, wanted).tolist()
+
+
+def _match_in_order(maps: MapFiles, num_frames: int, footage: str) -> list[int]:
+    """Returns the n-th map for the n-th frame. Raises InputError if their numbers differ."""
+    if len(maps) != num_frames:
+        where = maps.files[0] if len(maps.files) == 1 else maps.files[0].parent
+        raise InputError(f"{where}: has {len(maps)} frames, but {footage} has {num_frames}: give each frame one map")
+    return list(range(num_frames))

@@ -1,0 +1,77 @@
+"""Finds and opens the sequences of any source, by calling the module of its `kind`."""
+
+import hashlib
+import importlib
+import os
+from collections import Counter
+from dataclasses import replace
+from pathlib import Path
+from types import ModuleType
+
+from pipeline import applications, params, paths
+from pipeline.clips.sources.sequence_names import short_name
+from pipeline.clips.sources.source_footage import Footage
+from pipeline.clips.sources.source_sequence import SourceSequence
+from pipeline.errors import BadFootage, InputError
+from pipeline.io import folders
+from pipeline.progress import notice
+
+
+def find_sequences(source: params.Source, files: list[str]) -> list[SourceSequence]:
+    """Finds the sequences of a source. `files` are sorted paths relative to the source's path."""
+    sequences: list[SourceSequence] = _import_source(source.kind).find_sequences(source, files)
+    if isinstance(source, params.VideoFiles | params.Frames):  # other sources have folders with a fixed meaning
+        return _make_names_unique(_drop_linked_copies(sequences, folders.root(paths.raw(source.path))))
+    return sequences
+
+
+def open_sequence(sequence: SourceSequence, root: Path) -> Footage:
+    """Opens a sequence. `root` is the source's path."""
+    if sequence.problem:
+        is_incomplete = sequence.kind == "cityscapes"  # in other sources, a wrong setting may be the cause
+        raise BadFootage(sequence.problem) if is_incomplete else InputError(sequence.problem)
+    return _import_source(sequence.kind).open_sequence(sequence, root)
+
+
+def _import_source(kind: str) -> ModuleType:
+    return importlib.import_module(module_name(kind))
+
+
+def module_name(kind: str) -> str:
+    return applications.module_of(kind, "source") or f"pipeline.clips.sources.{kind}"
+
+
+def _make_names_unique(sequences: list[SourceSequence]) -> list[SourceSequence]:
+    """Adds a hash of its path to each name that several would have, such as those of clip.mp4 and clip.mkv."""
+    counts = Counter(sequence.name for sequence in sequences)
+
+    def with_hash(sequence: SourceSequence) -> SourceSequence:
+        path = sequence.files[0].rpartition("/")[0] if sequence.kind == "frames" else sequence.files[0]
+        name = short_name(f"{sequence.name}-{hashlib.sha256(path.encode()).hexdigest()[:6]}")
+        notice(f"{path} is called {name}, because several sequences would be called {sequence.name}")
+        return replace(sequence, name=name)
+
+    return [with_hash(sequence) if counts[sequence.name] > 1 and sequence.files else sequence for sequence in sequences]
+
+
+def _drop_linked_copies(sequences: list[SourceSequence], root: Path) -> list[SourceSequence]:
+    """Leaves out recordings that are there already under another name, by a link to their files or folder.
+
+    The one for testing is kept, or else the one with more labels, or the one that is no link.
+    """
+    root = Path(os.path.realpath(root))
+    first_files = [
+        os.path.realpath(root / sequence.files[0]) if sequence.files else sequence.name for sequence in sequences
+    ]
+    counts = Counter(first_files)
+    groups: dict[tuple[str, ...], list[SourceSequence]] = {}  # by the real paths of their files
+    for sequence, place in zip(sequences, first_files, strict=True):
+        others = [os.path.realpath(root / file) for file in sequence.files[1:]] if counts[place] > 1 else []
+        groups.setdefault((place, *others), []).append(sequence)
+
+    def priority(sequence: SourceSequence) -> tuple[bool, int, bool]:
+        is_link = any(os.path.realpath(root / file) != str(root / file) for file in sequence.files[:1])
+        return sequence.parameters["test_frames"] == "all", sum(map(len, sequence.truth.values())), not is_link
+
+    kept = {id(max(group, key=priority)) for group in groups.values()}
+    return [sequence for sequence in sequences if id(sequence) in kept]
