@@ -16,7 +16,7 @@ SHORTEST_CLIP = 3
 
 @dataclass(frozen=True)
 class Choices:
-    """What is empty is found out from the files."""
+    """What the user has asked for. A choice that is empty is found out from the files."""
 
     frames: str = ""
     labels: str = ""
@@ -60,15 +60,15 @@ class Choices:
             "--frames": self.frames,
             "--labels": self.labels,
             "--palette": self.palette,
-            "--packing": _as_text(self.packing) if self.packing else "",
+            "--packing": _format_packing(self.packing) if self.packing else "",
         }
         footage = [("--footage", pattern) for pattern in self.footage]
         maps = [("--map", f"{name}={pattern}") for name, patterns in self.maps.items() for pattern in patterns]
         return [*single.items(), *footage, *maps]
 
 
-def _as_text(packing: params.Packing) -> str:
-    """The reverse of `parse_packing`."""
+def _format_packing(packing: params.Packing) -> str:
+    """Returns the value of --packing that `parse_packing` reads as this packing."""
     return f"{packing.classes}:{packing.divisor or ','.join(packing.objects)}".removesuffix(":")
 
 
@@ -84,7 +84,7 @@ def parse_pattern(option: str, text: str, path: Path | None) -> str:
 
 
 def parse_maps(texts: Sequence[str], path: Path | None) -> dict[str, list[str]]:
-    """Takes the values of --map, such as `depth={name}_depth.npz`."""
+    """Returns the patterns of each map, from the values of --map, such as `depth={name}_depth.npz`."""
     maps: dict[str, list[str]] = {}
     for text in texts:
         match = re.fullmatch(r"([a-z][a-z0-9_]{1,33})=(.+)", text, re.IGNORECASE)
@@ -104,8 +104,9 @@ def parse_size(text: str) -> tuple[int, int] | None:
 
 
 def parse_packing(text: str) -> params.Packing | None:
-    """Takes `red`, `red:green,blue` or `grey:1000`: where the classes are, and then the channels of the objects or a
-    divisor.
+    """Parses the value of --packing, such as `red`, `red:green,blue` or `grey:1000`.
+
+    It says where the classes are, and then gives the channels of the objects or a divisor.
     """
     if not text:
         return None

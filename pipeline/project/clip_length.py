@@ -17,6 +17,7 @@ CLIP_FRAMES = (range(40, 19, -1), range(19, 9, -1))
 """Possible lengths of training clips. The shorter ones are for footage without room for a longer one."""
 
 FEWEST = CLIP_FRAMES[-1][-1]
+"""The frames of the shortest training clip."""
 SHORT = 5 * CLIP_FRAMES[0][-1]
 """Of footage with fewer frames, a fifth is for testing, even if test clips are then shorter than training clips."""
 
@@ -27,16 +28,21 @@ def fitting_clips(footage: Mapping[str, Footage], recipe: Recipe, shared: params
     Every sequence of a usual length has room for both, between its cuts.
     Much shorter ones may have none, and are then left out.
     """
-    alone = {name: fit for name, one in footage.items() if (fit := _best({name: one}, [name], recipe, shared))}
-    if alone:
-        median = median_high(footage[name].num_frames for name in alone)
-        usual = [name for name in alone if footage[name].num_frames >= (SHORT if median >= SHORT else 0.75 * median)]
-        roomy = [name for name in usual if alone[name][0].frames in CLIP_FRAMES[0]]
-        if median >= SHORT and len(roomy) > len(usual) / 2:  # the others have many cuts
-            usual = roomy
-        longest = max(usual, key=lambda name: footage[name].num_frames)
-        return _best(footage, usual, recipe, shared) or alone[longest]
-    raise InputError("\n".join(_why_no_room(name, one.num_frames) for name, one in footage.items()))
+    best_alone = {
+        name: fit
+        for name, sequence in footage.items()
+        if (fit := _best_length_and_test_frames({name: sequence}, [name], recipe, shared))
+    }
+    if not best_alone:
+        raise InputError("\n".join(_why_no_room(name, sequence.num_frames) for name, sequence in footage.items()))
+    median = median_high(footage[name].num_frames for name in best_alone)
+    shortest_usual = SHORT if median >= SHORT else 0.75 * median
+    usual = [name for name in best_alone if footage[name].num_frames >= shortest_usual]
+    with_long_clips = [name for name in usual if best_alone[name][0].frames in CLIP_FRAMES[0]]
+    if median >= SHORT and len(with_long_clips) > len(usual) / 2:  # the others have many cuts
+        usual = with_long_clips
+    longest = max(usual, key=lambda name: footage[name].num_frames)
+    return _best_length_and_test_frames(footage, usual, recipe, shared) or best_alone[longest]
 
 
 def _why_no_room(name: str, num_frames: int) -> str:
@@ -48,18 +54,23 @@ def _why_no_room(name: str, num_frames: int) -> str:
     )
 
 
-def _best(
+def _best_length_and_test_frames(
     footage: Mapping[str, Footage], usual: list[str], recipe: Recipe, shared: params.Clips
 ) -> tuple[params.Clips, int] | None:
-    """Returns None if no choice suits all of the `usual` sequences."""
+    """Returns the settings of the clips and the test frames that leave most frames for training.
+
+    Returns None if no choice suits all of the `usual` sequences.
+    """
     num_frames = min(footage[name].num_frames for name in usual)
     is_short = num_frames < SHORT
-    for lengths in [chain(*CLIP_FRAMES)] if is_short else CLIP_FRAMES:
+    # Short footage chooses among all lengths at once. Other footage tries the longer ones first.
+    rounds = [chain(*CLIP_FRAMES)] if is_short else CLIP_FRAMES
+    for lengths in rounds:
         options: list[tuple[int, params.Clips, int]] = []  # the first is the number of training frames
         for frames in lengths:
             clips = shared.model_copy(update={"frames": frames, "stride": None})
             test_frames = max(FEWEST if is_short else frames, min(num_frames // 5, recipe.test_frames // len(usual)))
-            missing = max(0, *(_last_shot(footage[name], frames) - test_frames for name in usual))
+            missing = max(0, *(_frames_to_last_whole_clip(footage[name], frames) - test_frames for name in usual))
             test_frames += missing if is_short else ceil(missing / frames) * frames
             if test_frames <= num_frames // 2:
                 counts = [training_frames({name: footage[name]}, test_frames, clips) for name in usual]
@@ -67,43 +78,44 @@ def _best(
                     options.append((sum(counts), clips, test_frames))
         if options:
             _, clips, test_frames = max(options, key=lambda option: option[0])
-            return _thinned(clips, training_frames(footage, test_frames, clips), recipe), test_frames
+            return _with_stride_for_recipe(clips, training_frames(footage, test_frames, clips), recipe), test_frames
     return None
 
 
 def training_clips(footage: Mapping[str, Footage], recipe: Recipe, shared: params.Clips) -> params.Clips:
-    """For sequences that are all for training.
+    """Returns the settings of the clips for sequences that are all for training.
 
-    Returns the length that leaves out fewest of them, and then fewest frames.
+    Their length leaves out fewest sequences, and then fewest frames.
     """
-    longest = [max(map(len, scene_cuts.between(one.shots, one.num_frames))) for one in footage.values()]
+    longest = [max(map(len, scene_cuts.between(sequence.shots, sequence.num_frames))) for sequence in footage.values()]
     if max(longest) < FEWEST:
         raise InputError(
             f"{some_names([*footage])}: no {FEWEST} frames follow each other without a cut, as a training clip needs"
         )
     lengths = CLIP_FRAMES[0] if median_high(longest) >= CLIP_FRAMES[0][-1] else CLIP_FRAMES[1]
     options = [shared.model_copy(update={"frames": frames, "stride": None}) for frames in lengths]
-    clips = max(
-        options, key=lambda one: (sum(shot >= one.frames for shot in longest), training_frames(footage, 0, one))
-    )
-    return _thinned(clips, training_frames(footage, 0, clips), recipe)
+    clips = max(options, key=lambda p: (sum(shot >= p.frames for shot in longest), training_frames(footage, 0, p)))
+    return _with_stride_for_recipe(clips, training_frames(footage, 0, clips), recipe)
 
 
-def _thinned(clips: params.Clips, num_frames: int, recipe: Recipe) -> params.Clips:
+def _with_stride_for_recipe(clips: params.Clips, num_frames: int, recipe: Recipe) -> params.Clips:
+    """Sets a stride that skips frames, if there are more than the recipe trains on."""
     stride = ceil(clips.frames * num_frames / recipe.train_frames) if num_frames > recipe.train_frames else None
     return clips.model_copy(update={"stride": stride})
 
 
 def training_frames(footage: Mapping[str, Footage], test_frames: int, clips: params.Clips) -> int:
-    """Sequences without room for their clips have none."""
+    """Returns the number of frames in all training clips. Sequences without room for their clips have none."""
     total = 0
-    for name, one in footage.items():
+    for name, sequence in footage.items():
         with suppress(BadFootage):
-            total += sum(len(part) for split, part in plan_cuts(one, test_frames, clips, name) if split == "train")
+            total += sum(
+                len(frames) for split, frames in plan_cuts(sequence, test_frames, clips, name) if split == "train"
+            )
     return total
 
 
-def _last_shot(footage: Footage, frames: int) -> int:
+def _frames_to_last_whole_clip(footage: Footage, frames: int) -> int:
     """Returns how many frames at the end of the footage contain this many frames without a cut.
 
     Without any cuts, returns 0.

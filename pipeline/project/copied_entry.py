@@ -1,6 +1,4 @@
-"""`vid2vid new FOLDER --like ENTRY`: finds the settings in which the files differ from what the copied
-entry expects.
-"""
+"""`vid2vid new FOLDER --like ENTRY`: finds the settings that must change, because the files differ from the entry's."""
 
 from pathlib import Path
 from typing import Any
@@ -27,35 +25,35 @@ Changes = dict[str, dict[str, Any]]
 
 
 def changes(source: params.Frames | params.Paired, palette: str) -> Changes:
-    """`source`: that of the entry, with the new path. `palette`: the choice of the user, or empty."""
+    """Returns the settings for the labels and instances in the new folder: their palette and coding.
+
+    `source`: that of the entry, with the new path. `palette`: the choice of the user, or empty.
+    """
     root = Path(source.path)
     if isinstance(source, params.Paired) and (root / paired.SETTINGS).is_file() and not palette:
-        return _of_export(root)
+        return _read_export_settings(root)
     files = raw_files.names(root)
 
     def images(*folders: str) -> list[Path]:
         return [root / file for folder in folders for group in by_folder(files, folder).values() for file in group]
 
-    labels = (
-        images("train_A", "test_A")
-        if isinstance(source, params.Paired)
-        else images(source.labels)
-        if source.labels
-        else []
-    )
-    found: Changes = {"source": {}}
+    if isinstance(source, params.Paired):
+        labels = images("train_A", "test_A")
+    else:
+        labels = images(source.labels) if source.labels else []
+    new_settings: Changes = {"source": {}}
     if palette:
-        found["source"]["palette"] = palette
+        new_settings["source"]["palette"] = palette
         palettes.load(palette)  # raises InputError if there is none
     elif labels and source.palette and (better := better_palette(labels, source.palette)):
         notice(f"The label images have the ids of {better}, not of {source.palette}, so source.palette is {better}.")
-        found["source"]["palette"] = better
+        new_settings["source"]["palette"] = better
     if isinstance(source, params.Paired) and labels and source.palette:
         if not (instances := images("train_inst", "test_inst")):
-            found["instances"] = {"backend": "components"}
+            new_settings["instances"] = {"backend": "components"}
         elif (background := background_of(instances, source.no_instance)) != source.no_instance:
-            found["source"]["no_instance"] = background
-    return found
+            new_settings["source"]["no_instance"] = background
+    return new_settings
 
 
 def patterns_for(source: params.Frames | params.VideoFiles, path: Path) -> dict[str, Any]:
@@ -70,7 +68,9 @@ def patterns_for(source: params.Frames | params.VideoFiles, path: Path) -> dict[
     settings: dict[str, Any] = {"footage": [], "maps": {}} if source.footage else {}
     if isinstance(source, params.Videos) and path.is_dir():
         return settings | file_patterns.of_videos(path, files, videos_among(path, files), Choices())
-    return settings | ({"skip_controls": True} if isinstance(source, params.FaceForensics) and path.is_dir() else {})
+    if isinstance(source, params.FaceForensics) and path.is_dir():
+        settings["skip_controls"] = True
+    return settings
 
 
 def split(name: str, source: params.Frames | params.VideoFiles, clip_frames: int) -> dict[str, Any]:
@@ -82,11 +82,12 @@ def split(name: str, source: params.Frames | params.VideoFiles, clip_frames: int
     root, files = raw_files.root(path), raw_files.names(path)
     if isinstance(source, params.Frames):
         frames, labels = by_sequence(source, files)
-        own = {key: [*group, *labels.get(key, [])] for key, group in frames.items()}
+        own = {sequence: [*group, *labels.get(sequence, [])] for sequence, group in frames.items()}
         unlabelled = frames.keys() - labels.keys() if labels and source.labels_cover == "all" else set()
     else:
-        own, unlabelled = {file: [file] for file in footage_files(source, files)}, set()
-    rows = [Row(key, published) for key, published in published_splits.of_sequences(root, files, own).items()]
+        own = {file: [file] for file in footage_files(source, files)}
+        unlabelled = set()
+    rows = [Row(sequence, published) for sequence, published in published_splits.of_sequences(root, files, own).items()]
     for row in (row for row in rows if row.sequence in unlabelled):
         row.leave_out("without labels")
     if isinstance(source, params.FaceForensics) and any(row.sequence.startswith("val/original/") for row in rows):
@@ -96,25 +97,24 @@ def split(name: str, source: params.Frames | params.VideoFiles, clip_frames: int
     if table:
         print("Sequences:", *sequence_table.described(table), sep="\n  ")
     if table and any(row.split == "test" for row in rows):
-        return {"sequences": table, "test_frames": 0} | (
-            {"test_share": 0.0} if isinstance(source, params.FaceForensics) else {}
-        )
+        no_test_share = {"test_share": 0.0} if isinstance(source, params.FaceForensics) else {}
+        return {"sequences": table, "test_frames": 0} | no_test_share
     if source.sequences:
         return {"sequences": table, "test_frames": source.test_frames or clip_frames}
     return {"sequences": table} if table else {}
 
 
-def _of_export(root: Path) -> Changes:
+def _read_export_settings(root: Path) -> Changes:
     """Reads the settings that `vid2vid export-dataset` has written."""
     file = root / paired.SETTINGS
-    found = yaml_file.read(file)
-    if not isinstance(found, dict) or not all(
-        name in params.Entry.model_fields and isinstance(found[name], dict) for name in found
+    settings = yaml_file.read(file)
+    if not isinstance(settings, dict) or not all(
+        name in params.Entry.model_fields and isinstance(settings[name], dict) for name in settings
     ):
         raise InputError(
             f"{file} does not have sections of a data set, as `vid2vid export-dataset` writes them: remove or rename it"
         )
-    if (palette := str(found.get("source", {}).get("palette"))).endswith(".yaml"):
-        found["source"]["palette"] = (root / palette).as_posix()
+    if (palette := str(settings.get("source", {}).get("palette"))).endswith(".yaml"):
+        settings["source"]["palette"] = (root / palette).as_posix()
     notice(f"The size of the clips and their maps are as {file} says.")
-    return found
+    return settings

@@ -69,36 +69,35 @@ def create_if_missing() -> None:
 
 
 def _commit(files: list[str]) -> str:
-    """Returns why git has made no commit, or an empty string."""
+    """Commits these files. Returns why git has made no commit, or an empty string."""
     author = ["-c", "user.name=vid2vid", "-c", "user.email=vid2vid@localhost"]
     options = ["--quiet", "--no-verify", "--no-gpg-sign", "-m", "Create a vid2vid project"]
     return _git("add", *files) or _git(*author, "commit", *options)
 
 
 def _git(*arguments: str) -> str:
-    """Returns git's error message, or an empty string."""
+    """Runs git. Returns its error message, or an empty string."""
     english = {**os.environ, "LC_ALL": "C"}
     done = subprocess.run(["git", *arguments], capture_output=True, text=True, errors="replace", env=english)
-    return (done.stderr or done.stdout).strip() or f"git {arguments[0]} failed" if done.returncode else ""
+    if done.returncode == 0:
+        return ""
+    return (done.stderr or done.stdout).strip() or f"git {arguments[0]} failed"
 
 
 def new_params() -> str:
     """Returns the text of params.yaml for a new project. The catalog of examples stays in the package."""
     released = paths.release("params.yaml").read_text(encoding="utf-8")
-    # also without the comment above this key
+    # The defaults end at the comment above `unchanged:`.
     before_datasets = re.split(r"^(?:#.*\n)*unchanged:", released, flags=re.MULTILINE)[0]
     defaults = before_datasets[before_datasets.index("\nmachine:") + 1 :]
     for name, number in {"threads": machine.threads(), "workers": machine.workers()}.items():
         defaults = re.sub(rf"(?m)^  {name}: \d+", f"  {name}: {number}", defaults, count=1)
     versions = "".join(f"  {name}: {version}\n" for name, version in installed_versions().items())
-    return (
-        PARAMS_BEGINNING
-        + defaults
-        + (
-            "# Versions of the stages, by which DVC knows what is out of date. "
-            f"`vid2vid update` raises them.\nversions:\n{versions}"
-        )
+    section_of_versions = (
+        "# Versions of the stages, by which DVC knows what is out of date. "
+        f"`vid2vid update` raises them.\nversions:\n{versions}"
     )
+    return PARAMS_BEGINNING + defaults + section_of_versions
 
 
 def installed_versions() -> dict[str, int]:

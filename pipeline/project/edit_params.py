@@ -48,7 +48,7 @@ def put(text: str, section: str, name: str, value: Any) -> str:
     before = yaml_file.values(text, paths.PARAMS)
     old = before.get(section) or {}
     try:
-        changed = (_replace if name in old else _add)(text, section, name, value)
+        changed = _replace(text, section, name, value) if name in old else _add(text, section, name, value)
         succeeded = yaml_file.values(changed, paths.PARAMS) == {**before, section: {**old, name: value}}
     except (InputError, KeyError):
         succeeded = False
@@ -66,20 +66,9 @@ def put_nested(text: str, parents: list[str], name: str, value: Any) -> str:
         node = _compose(text)
         for parent in parents:
             wanted[parent] = dict(wanted[parent])  # an alias must not change, too
-            node, wanted = _pairs(node)[parent][1], wanted[parent]
-        wanted[name], line = value, _in_one_line(name, value)
-        if name in _pairs(node):
-            key, old = _pairs(node)[name]
-            changed = text[: key.start_mark.index] + line + text[_end_of(old) :]
-        elif node.flow_style:
-            changed = f"{text[: _end_of(node.value[-1][1])]}, {line}{text[_end_of(node.value[-1][1]) :]}"
-        else:
-            end = re.compile(r"\r?\n|$").search(text, _end_of(node))
-            assert end
-            changed = (
-                f"{text[: end.start()]}{end[0] or chr(10)}"
-                f"{' ' * node.value[0][0].start_mark.column}{line}{text[end.start() :]}"
-            )
+            node, wanted = _nodes_by_name(node)[parent][1], wanted[parent]
+        wanted[name] = value
+        changed = _put_line(text, node, name, _format_in_one_line(name, value))
         if yaml_file.values(changed, paths.PARAMS) == expected:
             return changed
     except (InputError, KeyError):
@@ -90,10 +79,28 @@ def put_nested(text: str, parents: list[str], name: str, value: Any) -> str:
     )
 
 
-def _end_of(node: Any) -> int:
-    """The mark at the end of a block lies beyond the comments that follow it."""
+def _put_line(text: str, mapping: Any, name: str, line: str) -> str:
+    """Replaces the entry `name` of a mapping's node by `line`, or adds the line after its last entry."""
+    if name in _nodes_by_name(mapping):
+        key, old = _nodes_by_name(mapping)[name]
+        return text[: key.start_mark.index] + line + text[_end_index(old) :]
+    if mapping.flow_style:
+        end = _end_index(mapping.value[-1][1])
+        return f"{text[:end]}, {line}{text[end:]}"
+    line_end = re.compile(r"\r?\n|$").search(text, _end_index(mapping))
+    assert line_end
+    newline = line_end[0] or "\n"
+    indentation = " " * mapping.value[0][0].start_mark.column
+    return text[: line_end.start()] + newline + indentation + line + text[line_end.start() :]
+
+
+def _end_index(node: Any) -> int:
+    """Returns where a node ends in the text.
+
+    The end mark of a block is of no use: it lies beyond the comments that follow it.
+    """
     if isinstance(node.value, list) and not node.flow_style:
-        return _end_of(node.value[-1][1] if isinstance(node, MappingNode) else node.value[-1])
+        return _end_index(node.value[-1][1] if isinstance(node, MappingNode) else node.value[-1])
     return int(node.end_mark.index)
 
 
@@ -102,71 +109,75 @@ def copy_of(text: str, sections: list[str], name: str) -> CommentedMap:
 
     Aliases become their values.
     """
-    found = _pairs(_compose(text))
-    section = next(section for section in sections if section in found and name in _pairs(found[section][1]))
-    end = _pairs(found[section][1])[name][1].end_mark.index
+    top_level = _nodes_by_name(_compose(text))
+    section = next(
+        section for section in sections if section in top_level and name in _nodes_by_name(top_level[section][1])
+    )
+    end = _nodes_by_name(top_level[section][1])[name][1].end_mark.index
     without_next_comment = re.sub(r"(\n[ \r]*(#.*)?)+(\n *)$", r"\3", text[:end]) + text[end:]
-    return _without_aliases(YAML().load(without_next_comment)[section][name])
+    return _expand_aliases(YAML().load(without_next_comment)[section][name])
 
 
-def _without_aliases(value: Any) -> Any:
+def _expand_aliases(value: Any) -> Any:
     if not isinstance(value, CommentedMap | CommentedSeq):
         if hasattr(value, Anchor.attrib):
             delattr(value, Anchor.attrib)
         return value
     copy: CommentedMap | CommentedSeq
     if isinstance(value, CommentedMap):
-        copy = CommentedMap({key: _without_aliases(item) for key, item in value.items()})
+        copy = CommentedMap({key: _expand_aliases(item) for key, item in value.items()})
     else:
-        copy = CommentedSeq(map(_without_aliases, value))
+        copy = CommentedSeq(map(_expand_aliases, value))
     setattr(copy, Comment.attrib, value.ca)
     setattr(copy, Format.attrib, value.fa)
     return copy
 
 
 def _replace(text: str, section: str, name: str, value: str | int) -> str:
-    _, old = _pairs(_pairs(_compose(text))[section][1])[name]
+    _, old = _nodes_by_name(_nodes_by_name(_compose(text))[section][1])[name]
     return f"{text[: old.start_mark.index]}{value}{text[old.end_mark.index :]}"
 
 
 def _add(text: str, section: str, name: str, value: Any) -> str:
     newline = "\r\n" if "\r\n" in text else "\n"
     root = _compose(text)
-    if section not in _pairs(root):
+    if section not in _nodes_by_name(root):
         place = root.value[0][0].start_mark.index if root.flow_style else root.end_mark.index
         line_end = "" if text[:place].endswith("\n") else newline
         empty = f"{section}: {{}}, " if root.flow_style else f"{line_end}{newline}{section}: {{}}{newline}"
         text = text[:place] + empty + text[place:]
         root = _compose(text)
 
-    key, old = _pairs(root)[section]
+    key, old = _nodes_by_name(root)[section]
     before, after = text[: old.start_mark.index], text[old.end_mark.index :]
     others = old.value if isinstance(old, MappingNode) else []
     if others and old.flow_style:
         first = others[0][0].start_mark.index
-        return f"{text[:first]}{_in_one_line(name, value)}, {text[first:]}"
+        return f"{text[:first]}{_format_in_one_line(name, value)}, {text[first:]}"
     if root.flow_style:
-        return f"{before.rstrip(' ')} {{{_in_one_line(name, value)}}}{after}"
+        return f"{before.rstrip(' ')} {{{_format_in_one_line(name, value)}}}{after}"
     if not others:  # {} or null
         text = before.rstrip(" ") + after
     if "\n" not in text[key.end_mark.index :]:
         text += newline
     place = text.index("\n", key.end_mark.index) + 1
-    lines = _in_lines(name, value, _column(root, old), key.start_mark.column) + "\n" * bool(others)
+    lines = _format_as_block(name, value, _column(root, old), key.start_mark.column)
+    if others:
+        lines += "\n"
     return text[:place] + lines.replace("\n", newline) + text[place:]
 
 
 def _column(root: MappingNode, section: Any) -> int:
     """Returns the column in which the names of the section begin. If it is empty, uses that of another section."""
-    found = [
+    blocks = [
         node
         for node in (section, *(value for _, value in root.value))
         if isinstance(node, MappingNode) and not node.flow_style
     ]
-    return found[0].value[0][0].start_mark.column if found else root.start_mark.column + 2
+    return blocks[0].value[0][0].start_mark.column if blocks else root.start_mark.column + 2
 
 
-def _in_lines(name: str, value: Any, column: int, outer: int) -> str:
+def _format_as_block(name: str, value: Any, column: int, outer: int) -> str:
     """Formats an entry on lines of its own that begin at this column. `outer` is the column of its section."""
     yaml, text, step = YAML(), StringIO(), column - outer
     yaml.Representer, yaml.width = _Representer, NO_WRAPPING
@@ -175,10 +186,11 @@ def _in_lines(name: str, value: Any, column: int, outer: int) -> str:
     return indent(text.getvalue().split("\n", 1)[1], " " * outer)
 
 
-def _in_one_line(name: str, value: Any) -> str:
+def _format_in_one_line(name: str, value: Any) -> str:
     yaml, text = YAML(typ="safe", pure=True), StringIO()
-    yaml.default_flow_style, yaml.width, yaml.sort_base_mapping_type_on_output = True, NO_WRAPPING, False  # type: ignore[assignment]
-    yaml.dump(YAML(typ="safe").load(_in_lines(name, value, 2, 0)), text)
+    yaml.default_flow_style, yaml.width = True, NO_WRAPPING
+    yaml.sort_base_mapping_type_on_output = False  # type: ignore[assignment]  # ruamel's types are too narrow
+    yaml.dump(YAML(typ="safe").load(_format_as_block(name, value, 2, 0)), text)
     return text.getvalue().strip().removeprefix("{").removesuffix("}")
 
 
@@ -187,6 +199,6 @@ def _compose(text: str) -> MappingNode:
     return YAML(typ="safe").compose(text)
 
 
-def _pairs(node: Any) -> dict[str, tuple[Any, Any]]:
+def _nodes_by_name(node: Any) -> dict[str, tuple[Any, Any]]:
     """Returns name -> nodes of the name and of its value. A node that is no mapping has none."""
     return {key.value: (key, value) for key, value in node.value} if isinstance(node, MappingNode) else {}

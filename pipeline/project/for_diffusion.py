@@ -23,18 +23,19 @@ FACE_SIZE = 480, 480
 def run(name: str, path: Path, task: Task, *, choices: Choices, quick: bool, weights_from: str | None = None) -> None:
     if choices.size and any(side % 2 for side in choices.size):
         raise InputError("--size: frames that are stored as video need an even width and height, such as 832x480")
-    completed = replace(
+    with_defaults = replace(
         choices,
         clip_frames=choices.clip_frames or FRAMES,
         frames_per_second=choices.frames_per_second or FRAMES_PER_SECOND,
     )
-    draft = new_from_footage.draft_of(name, path, task, quick=quick, weights_from=weights_from, choices=completed)
-    width, height = choices.size or (FACE_SIZE if task == "face" else _size_for(draft))
-    turned = [one for one, size in draft.sizes.items() if is_turned(size, (width, height))]
+    draft = new_from_footage.draft_of(name, path, task, quick=quick, weights_from=weights_from, choices=with_defaults)
+    width, height = choices.size or (FACE_SIZE if task == "face" else _choose_size(draft))
+    turned = [sequence for sequence, size in draft.sizes.items() if is_turned(size, (width, height))]
     # If no video has the orientation of a given size, a crop is what was asked for.
     by_orientation = task != "face" and len(turned) < len(draft.sizes)
-    for sequence in turned if by_orientation else ():
-        del draft.footage[sequence]
+    if by_orientation:
+        for sequence in turned:
+            del draft.footage[sequence]
     draft.sections["clips"] = {
         "width": width,
         "height": height,
@@ -49,14 +50,16 @@ def run(name: str, path: Path, task: Task, *, choices: Choices, quick: bool, wei
         options = {"--task": task, "--name": f"{name}-{other}", "--for": "diffusion", "--weights-from": weights_from}
         print(f"The {other} videos are left out: {some_names(turned)}.")
         if not name.endswith(("-upright", "-wide")):  # otherwise, this is the second data set
-            command = _command(path, [*options.items(), *replace(choices, size=(height, width)).as_options()])
+            command = _format_command(path, [*options.items(), *replace(choices, size=(height, width)).as_options()])
             print(f"For a data set of them:\n  {command}")
 
 
-def _size_for(draft: Draft) -> tuple[int, int]:
-    """Turns the size if most of the usable frames are upright."""
+def _choose_size(draft: Draft) -> tuple[int, int]:
+    """Returns SIZE, turned if most of the usable frames are upright."""
     shortest = draft.choices.clip_frames or FRAMES
-    frames = {name: one.num_frames for name, one in draft.for_training.items() if one.num_frames >= shortest}
+    frames = {
+        name: footage.num_frames for name, footage in draft.for_training.items() if footage.num_frames >= shortest
+    }
     upright = sum(count for name, count in frames.items() if is_turned(draft.sizes[name], SIZE))
     return SIZE[::-1] if upright > sum(frames.values()) / 2 else SIZE
 
@@ -70,6 +73,6 @@ def _keep_only_controls(sections: dict[str, dict[str, Any]]) -> None:
         sections["pose"]["skeleton"] = "dwpose"
 
 
-def _command(path: Path, options: list[tuple[str, object]]) -> str:
+def _format_command(path: Path, options: list[tuple[str, object]]) -> str:
     words = [word for option, value in options if value for word in (option, str(value))]
     return shlex.join(["vid2vid", "new", str(path), *words])

@@ -43,7 +43,7 @@ def notices(dataset: str, entry: params.Entry, sequences: Sequence[SourceSequenc
 
 
 def _stored_bytes(sequence: SourceSequence, root: Path, entry: params.Entry) -> int:
-    """Compresses the frame in the middle. Cuts are not looked for."""
+    """Estimates the size of a sequence's clips from its middle frame. Cuts are not looked for."""
     if isinstance(entry.source, params.VideoFiles):
         path, rate = root / sequence.files[0], entry.source.frames_per_second
         num_frames = video.properties(path, rate).num_frames

@@ -41,8 +41,8 @@ def _cores() -> int:
     limits = [max(psutil.cpu_count(logical=False) or 2, 2)]  # a virtual machine may show its two cores as one
     if hasattr(os, "sched_getaffinity"):  # macOS has none
         limits.append(len(os.sched_getaffinity(0)))
-    of_version_1 = zip(_cgroup_limits("cpu.cfs_quota_us"), _cgroup_limits("cpu.cfs_period_us"), strict=False)
-    for quota, period in (*map(str.split, _cgroup_limits("cpu.max")), *of_version_1):
+    cgroup_v1_limits = zip(_cgroup_limits("cpu.cfs_quota_us"), _cgroup_limits("cpu.cfs_period_us"), strict=False)
+    for quota, period in (*map(str.split, _cgroup_limits("cpu.max")), *cgroup_v1_limits):
         if quota.isdigit():  # without a limit, it is max or -1
             limits.append(int(quota) // int(period))
     return max(1, min(limits))
@@ -50,7 +50,9 @@ def _cores() -> int:
 
 def _cgroup_limits(*names: str) -> Iterator[str]:
     """Yields the content of these files, in the control groups of this process and in their parents."""
-    for line in OWN_CGROUPS.read_text().splitlines() if OWN_CGROUPS.exists() else []:
+    if not OWN_CGROUPS.exists():
+        return
+    for line in OWN_CGROUPS.read_text().splitlines():
         _, controller, path = line.split(":", 2)
         group = Path(path.lstrip("/"))
         for file in (CGROUPS / controller / folder / name for folder in (group, *group.parents) for name in names):

@@ -27,56 +27,21 @@ VideoSource = params.Videos | params.FaceForensics
 def run(
     name: str, path: Path | None, like: str, weights_from: str | None = None, palette: str = "", gpus: int = 0
 ) -> None:
-    """Copies the entry `like`.
-    `weights_from`: what labels the new one, a data set or a finished model; by default its own model.
+    """Adds the data set `name` as a copy of the entry `like`, for the footage in `path`.
 
-    `palette` replaces that of the entry. By default, the label images decide. `gpus`: how many the training is to use.
+    `weights_from`: what labels the new one, a data set or a finished model; by default its own model.
+    `palette` replaces that of the entry. By default, the label images decide.
+    `gpus`: how many the training is to use.
     """
     all_params = load(paths.PARAMS)
     require_new(name, all_params)
-    known = [*all_params.catalog(), *all_params.datasets()]
-    if like not in known:
-        raise InputError(
-            f"there is no data set {like} to copy: choose one with --like: {', '.join(dict.fromkeys(known))}"
-        )
-    if path and not path.expanduser().exists():
-        raise InputError(f"{path}: no such folder or file")
+    source = _source_to_copy(name, path, like, palette, all_params)
     in_catalog = like not in all_params.datasets()
-    source = (all_params.example(like) if in_catalog else all_params.entry(like)).source
-    has_path = raw_path(source) is not None
-    if palette and not isinstance(source, params.Frames | params.Paired):
-        raise InputError(f"--palette {palette}: {like} has no label images with a choice of palettes: leave it out")
-    if path and not has_path:
-        raise InputError(f"{like} is built in and has no files: leave out {path}")
-    if not path and has_path:
-        raise InputError(
-            f"{name} needs the folder of its files (with Prefect: --param path=FOLDER); see docs/guide/own-data.md"
-        )
     file = all_params.file_of_example(like) if in_catalog else paths.PARAMS
     entry = edit_params.copy_of(yaml_file.decoded(file)[0], ["datasets", "catalog"], like)
     if path:
-        entry["source"]["path"] = str(paths.as_setting(path))
-        for setting in ("mask", "frame_range"):  # they are about the other video
-            entry["source"].pop(setting, None)
-    if path and path.expanduser().is_dir() and all_params.entry(like).has_maps:
-        entry["clips"] = entry.get("clips") or {}
-        entry["clips"].setdefault("max_left_out", MAX_LEFT_OUT)
-    is_new_footage = path is not None and (in_catalog or paths.as_setting(path) != raw_path(source))
-    if path and is_new_footage and isinstance(source, params.Frames | params.VideoFiles):
-        patterns = copied_entry.patterns_for(source, paths.as_setting(path))
-        entry["source"].update(patterns)
-        source = source.model_copy(update=patterns)
-    if is_new_footage and isinstance(source, params.VideoFiles):
-        source = _set_video_defaults(entry, source, is_application=bool(all_params.entry(like).application))
-    if path and isinstance(source, params.Frames | params.Paired):
-        for section, changes in copied_entry.changes(
-            source.model_copy(update={"path": entry["source"]["path"]}), palette
-        ).items():
-            entry[section] = entry.get(section) or {}
-            entry[section].update(changes)
-    if is_new_footage and isinstance(source, params.Frames | params.VideoFiles):
-        moved = source.model_copy(update={"path": entry["source"]["path"]})
-        entry["source"].update(copied_entry.split(name, moved, all_params.entry(like).clips.frames))
+        is_new_footage = in_catalog or paths.as_setting(path) != raw_path(source)
+        _set_footage(name, entry, source, path, copied=all_params.entry(like), palette=palette, is_new=is_new_footage)
     # By default, only replace the name of the copied entry: it may use the model of another data set.
     if pretrained := pretrained_weights(weights_from, all_params):
         entry.setdefault("segmentation_model", {})["pretrained_weights"] = pretrained
@@ -88,6 +53,65 @@ def run(
     if gpus and in_catalog and all_params.example(like).train.precision == "bfloat16":
         entry["train"]["precision"] = launch.half_precision()
     _insert(name, entry)
+
+
+def _source_to_copy(name: str, path: Path | None, like: str, palette: str, all_params: Params) -> params.Source:
+    """Returns the source of the entry `like`. Raises InputError if `path` or `palette` do not suit it."""
+    known = [*all_params.catalog(), *all_params.datasets()]
+    if like not in known:
+        raise InputError(
+            f"there is no data set {like} to copy: choose one with --like: {', '.join(dict.fromkeys(known))}"
+        )
+    if path and not path.expanduser().exists():
+        raise InputError(f"{path}: no such folder or file")
+    source = (all_params.entry(like) if like in all_params.datasets() else all_params.example(like)).source
+    has_path = raw_path(source) is not None
+    if palette and not isinstance(source, params.Frames | params.Paired):
+        raise InputError(f"--palette {palette}: {like} has no label images with a choice of palettes: leave it out")
+    if path and not has_path:
+        raise InputError(f"{like} is built in and has no files: leave out {path}")
+    if not path and has_path:
+        raise InputError(
+            f"{name} needs the folder of its files (with Prefect: --param path=FOLDER); see docs/guide/own-data.md"
+        )
+    return source
+
+
+def _set_footage(
+    name: str,
+    entry: CommentedMap,
+    source: params.Source,
+    path: Path,
+    *,
+    copied: params.Entry,
+    palette: str,
+    is_new: bool,
+) -> None:
+    """Points `entry` at the footage in `path`, and changes the settings that depend on its files.
+
+    `source` and `copied` are what the entry was copied from. `is_new`: that had other footage, or is in the catalog.
+    """
+    new_path = str(paths.as_setting(path))
+    entry["source"]["path"] = new_path
+    for setting in ("mask", "frame_range"):  # they are about the other video
+        entry["source"].pop(setting, None)
+    if path.expanduser().is_dir() and copied.has_maps:
+        entry["clips"] = entry.get("clips") or {}
+        entry["clips"].setdefault("max_left_out", MAX_LEFT_OUT)
+    if is_new and isinstance(source, params.Frames | params.VideoFiles):
+        patterns = copied_entry.patterns_for(source, paths.as_setting(path))
+        entry["source"].update(patterns)
+        source = source.model_copy(update=patterns)
+    if is_new and isinstance(source, params.VideoFiles):
+        source = _set_video_defaults(entry, source, is_application=bool(copied.application))
+    if isinstance(source, params.Frames | params.Paired):
+        moved = source.model_copy(update={"path": new_path})
+        for section, changes in copied_entry.changes(moved, palette).items():
+            entry[section] = entry.get(section) or {}
+            entry[section].update(changes)
+    if is_new and isinstance(source, params.Frames | params.VideoFiles):
+        source = source.model_copy(update={"path": entry["source"]["path"]})
+        entry["source"].update(copied_entry.split(name, source, copied.clips.frames))
 
 
 def _set_video_defaults(entry: CommentedMap, source: VideoSource, *, is_application: bool) -> VideoSource:
@@ -102,10 +126,9 @@ def _set_video_defaults(entry: CommentedMap, source: VideoSource, *, is_applicat
 
 
 def pretrained_weights(weights_from: str | None, all_params: Params) -> str | None:
-    """Returns the setting `segmentation_model.pretrained_weights` if `weights_from` is a finished model, and not a data
-    set.
+    """Returns the setting `segmentation_model.pretrained_weights`, or None unless `weights_from` is a finished model.
 
-    It is a folder or a model on the Hugging Face hub, which gets its newest commit.
+    Such a model is a folder, or is on the Hugging Face hub, where it gets its newest commit.
     """
     if weights_from is None or weights_from in all_params.datasets():
         return None
@@ -115,9 +138,9 @@ def pretrained_weights(weights_from: str | None, all_params: Params) -> str | No
         return str(folder)
     if "/" not in weights_from:
         return None
-    found = hub.find(weights_from)
-    hub.require_usable(weights_from, found.files, found.architecture)
-    return found.name
+    model = hub.find(weights_from)
+    hub.require_usable(weights_from, model.files, model.architecture)
+    return model.name
 
 
 def add(name: str, settings: dict[str, Any]) -> None:
@@ -141,7 +164,7 @@ def add_missing(dataset: str, path: Path | None) -> None:
         return run(dataset, path, like=dataset)
     all_params.require(dataset)
     current = raw_path(all_params.entry(dataset).source)
-    if not path or (current and current.resolve()) == path.expanduser().resolve():
+    if not path or (current and current.resolve() == path.expanduser().resolve()):
         return
     source, wanted = all_params.entry(dataset).source, paths.as_setting(path)
     was_wrong = (

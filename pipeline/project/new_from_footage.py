@@ -43,7 +43,7 @@ class Draft:
     left_out: dict[str, str]
     """What is wrong with each sequence that is not in `footage`."""
     sizes: dict[str, tuple[int, int]]
-    """Of each sequence."""
+    """The width and height of each sequence."""
     tested: set[str]
     """The sequences that are all for testing. If there are none, the end of each sequence is."""
     choices: Choices
@@ -52,17 +52,17 @@ class Draft:
 
     @property
     def for_training(self) -> dict[str, Footage]:
-        return {name: one for name, one in self.footage.items() if name not in self.tested}
+        return {name: footage for name, footage in self.footage.items() if name not in self.tested}
 
     def clips(self) -> tuple[params.Clips, int]:
-        """Also returns `source.test_frames`."""
-        shared = load(paths.PARAMS).shared(params.Clips)
+        """Returns the settings of the clips, and `source.test_frames`."""
+        defaults = load(paths.PARAMS).shared(params.Clips)
         if self.choices.keeps_all:
-            frames = self.choices.clip_frames or training_clips(self.for_training, self.recipe, shared).frames
-            return shared.model_copy(update={"frames": frames, "stride": None, "keep_rest": True}), 0
+            frames = self.choices.clip_frames or training_clips(self.for_training, self.recipe, defaults).frames
+            return defaults.model_copy(update={"frames": frames, "stride": None, "keep_rest": True}), 0
         if not self.tested:
-            return fitting_clips(self.footage, self.recipe, shared)
-        clips = training_clips(self.for_training, self.recipe, shared)
+            return fitting_clips(self.footage, self.recipe, defaults)
+        clips = training_clips(self.for_training, self.recipe, defaults)
         is_long = self.recipe is QUICK and any(
             self.footage[name].num_frames > QUICK.test_frames for name in self.tested
         )
@@ -82,73 +82,81 @@ def run(name: str, path: Path, task: Task, **options: Any) -> None:
 def draft_of(
     name: str, path: Path, task: Task, *, quick: bool, weights_from: str | None = None, choices: Choices | None = None
 ) -> Draft:
-    """`weights_from`: a data set or a finished model that labels a street."""
-    all_params, path, gpu = load(paths.PARAMS), paths.as_setting(path), not quick and machine.count_gpus() > 0
+    """Looks at the footage, and chooses its source, its maps and the size of its frames.
+
+    `weights_from`: a data set or a finished model that labels a street.
+    """
+    all_params, path = load(paths.PARAMS), paths.as_setting(path)
+    recipe = _choose_recipe(quick=quick)
     new_dataset.require_new(name, all_params)
     if not path.exists():
         raise InputError(f"{path}: no such folder or file")
-    recipe = QUICK if quick else ON_GPU if gpu else GOOD
     files = raw_files.names(path)
     choices = choices or Choices()
     choices = replace(choices, few_sequences=quick and not choices.keeps_all, keep_unlabelled=bool(weights_from))
     source, left_out = footage_source.find(name, path, files, task, all_params, choices)
-    pretrained = (
-        task_maps.check_labeller(weights_from, task, source, all_params)
-        if weights_from and weights_from != name
-        else None
-    )
+    pretrained = None
+    if weights_from and weights_from != name:
+        pretrained = task_maps.check_labeller(weights_from, task, source, all_params)
 
     sequences = duplicates.find(name, source, find_sequences(source, files), None).used
-    footage, sizes = _opened(sequences, raw_files.root(path), left_out)
+    root = raw_files.root(path)
+    footage, sizes = _open_sequences(sequences, root, left_out)
+    usable = [sequence for sequence in sequences if sequence.name in footage]
     tested = {sequence.name for sequence in sequences if sequence.parameters["test_frames"] == "all"}
     if not footage.keys() - tested or (tested and not footage.keys() & tested):
         raise InputError("\n".join(left_out.values()))
-    if isinstance(source, params.Frames) and not any(one.shots for one in footage.values()):
+    if isinstance(source, params.Frames) and not any(opened.shots for opened in footage.values()):
         source = source.model_copy(update={"scene_threshold": None})  # later runs need not look for cuts again
-    after_gaps = sum(
-        len(gaps([*sequence.files])) for sequence in sequences if sequence.name in footage
-    )  # the scene goes on there
-    num_cuts = sum(len(one.shots) for one in footage.values()) - after_gaps
+    after_gaps = sum(len(gaps([*sequence.files])) for sequence in usable)  # the same scene goes on after a gap
+    num_cuts = sum(len(opened.shots) for opened in footage.values()) - after_gaps
     maps = task_maps.settings(task, name, source, name if pretrained else weights_from, num_cuts, all_params)
     if pretrained:
         maps["segmentation_model"] = {"pretrained_weights": pretrained}
         del maps["segmentation"]["options"]  # only the classes of this model
-    usable = [sequence for sequence in sequences if sequence.name in footage]
-    root = raw_files.root(path)
-    if beside := maps_beside.settings(maps_in(source, usable, root, files), usable, root, task, choices):
-        maps["extra_maps"] = maps.get("extra_maps", {}) | beside
+    if given_maps := maps_beside.settings(maps_in(source, usable, root, files), usable, root, task, choices):
+        maps["extra_maps"] = maps.get("extra_maps", {}) | given_maps
     width, height = _usual_size([*sizes.values()])
-    small = frame_size(1.0 if task == "face" else width / height, min(recipe.pixels, width * height))
+    clip_size = frame_size(1.0 if task == "face" else width / height, min(recipe.pixels, width * height))
     if choices.keeps_all:
-        small = choices.size or (small if task == "face" else (width, height))
+        clip_size = choices.size or (clip_size if task == "face" else (width, height))
         maps = task_maps.for_other_trainers(maps, choices.clip_frames)
-    sections = {"clips": {"width": small[0], "height": small[1]}, **maps}
+    sections = {"clips": {"width": clip_size[0], "height": clip_size[1]}, **maps}
     chosen = footage_source.with_face(source, all_params) if task == "face" else source
     return Draft(
         name, chosen, footage, (width, height), recipe, sections, left_out, sizes, tested & footage.keys(), choices
     )
 
 
-def _opened(
+def _choose_recipe(*, quick: bool) -> Recipe:
+    if quick:
+        return QUICK
+    return ON_GPU if machine.count_gpus() > 0 else GOOD
+
+
+def _open_sequences(
     sequences: list[SourceSequence], root: Path, left_out: dict[str, str]
 ) -> tuple[dict[str, Footage], dict[str, tuple[int, int]]]:
-    """Also returns the width and height of each sequence. Adds those that cannot be opened to `left_out`."""
+    """Returns the footage of each sequence, and its width and height.
+
+    Adds the sequences that cannot be opened to `left_out`.
+    """
     footage: dict[str, Footage] = {}
     sizes = {}
     sequences = [sequence for sequence in sequences if sequence.name not in left_out]
-    for sequence in track(
-        sequences, "opening the sequences" if len(sequences) > footage_source.FEW_SEQUENCES else "", len(sequences)
-    ):
+    title = "opening the sequences" if len(sequences) > footage_source.FEW_SEQUENCES else ""
+    for sequence in track(sequences, title, len(sequences)):
         try:
-            if "single_pass" in sequence.parameters:
+            if sequence.parameters.get("single_pass"):
                 header = video.from_header(root / sequence.files[0], sequence.parameters["frames_per_second"])
                 footage[sequence.name] = Footage(iter(()), header.num_frames, header.frames_per_second)
                 sizes[sequence.name] = header.width, header.height
                 continue
-            one = open_sequence(sequence, root)
-            # the first also tries its labels
-            height, width = (next(one.pictures()) if footage else next(one.frames).rgb).shape[:2]
-            footage[sequence.name], sizes[sequence.name] = one, (width, height)
+            opened = open_sequence(sequence, root)
+            # Reading `frames` also reads the labels, which is tried only for the first sequence.
+            first_frame = next(opened.pictures()) if footage else next(opened.frames).rgb
+            height, width = first_frame.shape[:2]
+            footage[sequence.name], sizes[sequence.name] = opened, (width, height)
         except BadFootage as error:
             left_out[sequence.name] = str(error)
     return footage, sizes
@@ -164,21 +172,15 @@ def _usual_size(sizes: list[tuple[int, int]]) -> tuple[int, int]:
 
 
 def add(draft: Draft) -> None:
+    """Plans the clips of a draft, writes it to params.yaml, and prints a summary."""
     clips, test_frames = draft.clips()
     left_out, planned = dict(draft.left_out), {}
-    for name, one in draft.footage.items():
+    for name, footage in draft.footage.items():
         try:
-            planned[name] = plan_cuts(one, "all" if name in draft.tested else test_frames, clips, name)
+            planned[name] = plan_cuts(footage, "all" if name in draft.tested else test_frames, clips, name)
         except BadFootage:
-            room = (
-                f"a training clip of {clips.frames} frames and {test_frames} test frames"
-                if test_frames
-                else f"{clips.frames} frames"
-            )
-            left_out[name] = (
-                f"{name}: has {one.num_frames} frames, and no room for {room}{' between its cuts' * bool(one.shots)}"
-            )
-    used = {name: one for name, one in draft.footage.items() if name not in left_out}
+            left_out[name] = _why_no_room(name, footage, clips.frames, test_frames)
+    used = {name: footage for name, footage in draft.footage.items() if name not in left_out}
     if not used.keys() - draft.tested:
         raise InputError(f"{some_names([*left_out.values()], most=3)}: choose fewer with --clip-frames")
     if Path(draft.source.path).is_dir():
@@ -198,6 +200,15 @@ def add(draft: Draft) -> None:
         machine.use_gpus()
     sizes = {name: draft.sizes[name] for name in used}
     summary.show(draft.name, used, planned=planned, sizes=sizes, results=draft.results, left_out=left_out)
+
+
+def _why_no_room(name: str, footage: Footage, clip_frames: int, test_frames: int) -> str:
+    room = f"{clip_frames} frames"
+    if test_frames:
+        room = f"a training clip of {clip_frames} frames and {test_frames} test frames"
+    if footage.shots:
+        room += " between its cuts"
+    return f"{name}: has {footage.num_frames} frames, and no room for {room}"
 
 
 def frame_size(aspect_ratio: float, pixels: int) -> tuple[int, int]:

@@ -13,6 +13,8 @@ from pipeline.params.sources import has_real_person
 
 @dataclass(frozen=True)
 class Recipe:
+    """How large, and how long trained, a new data set is."""
+
     pixels: int
     """Number of pixels of a frame."""
     train_frames: int
@@ -23,12 +25,13 @@ class Recipe:
     """Settings of the training."""
 
 
-def _training(
+def _training_settings(
     single_steps: int, sharp_steps: int, sequence_steps: int, *, learning_rate: float, batch_size: int
 ) -> dict[str, Any]:
-    """First single frames, which is the fastest way to good pictures, then sequences.
+    """Returns the settings of a training in three phases.
 
-    Discriminators sharpen what has been learned.
+    Single frames come first, which is the fastest way to good pictures. Discriminators then sharpen what has been
+    learned. Sequences come last.
     """
     single = {"window_frames": 1, "sequence_frames": 1, "batch_size": batch_size}
     return {
@@ -45,19 +48,22 @@ def _training(
 
 
 QUICK = Recipe(
-    pixels=25_000, train_frames=600, test_frames=60, train=_training(700, 200, 100, learning_rate=0.003, batch_size=1)
+    pixels=25_000,
+    train_frames=600,
+    test_frames=60,
+    train=_training_settings(700, 200, 100, learning_rate=0.003, batch_size=1),
 )
 GOOD = Recipe(
     pixels=65_000,
     train_frames=3000,
     test_frames=150,
-    train=_training(2200, 600, 300, learning_rate=0.003, batch_size=1),
+    train=_training_settings(2200, 600, 300, learning_rate=0.003, batch_size=1),
 )
 ON_GPU = Recipe(
     pixels=260_000,
     train_frames=20_000,
     test_frames=300,
-    train=_training(15_000, 5000, 4100, learning_rate=0.002, batch_size=2),
+    train=_training_settings(15_000, 5000, 4100, learning_rate=0.002, batch_size=2),
 )
 
 
@@ -92,9 +98,8 @@ def expected_minutes(entry: params.Entry, num_frames: int, threads: int, speed: 
     labels = 2 + num_frames / 120 / min(threads, 2) if finds_labels else 0
     muon = entry.train.total_steps * 0.07 / 60 if entry.train.optimizer == "muon" else 0
     outlines = num_frames / 60 / min(threads, 2) ** 0.5 if has_real_person(entry.source) else 0
-    minutes = (
-        1 + labels + muon + outlines + million_pixels * (frames * 10 / 60 / min(threads, 2) ** 0.7 + num_frames * 0.05)
-    )
+    per_million_pixels = frames * 10 / 60 / min(threads, 2) ** 0.7 + num_frames * 0.05
+    minutes = 1 + labels + muon + outlines + million_pixels * per_million_pixels
     return minutes * CORE_SPEED / speed
 
 

@@ -39,10 +39,12 @@ def write(file: Path = paths.DVC_YAML, *, with_code: bool = False) -> None:
 
 
 def text(file: Path, *, with_code: bool) -> str:
-    """`with_code`: for this repository."""
+    """Returns the content of a dvc.yaml. `with_code` is for this repository, where stages depend on their code."""
     is_below = file != paths.DVC_YAML
-    definitions = {} if is_below else {SCAN: _scan(with_code)}
-    definitions |= {name: _stage(stage, with_code) for name, stage in STAGES.items() if stage.dvc_file == file}
+    definitions = {} if is_below else {SCAN: _scan_definition(with_code)}
+    definitions |= {
+        name: _stage_definition(stage, with_code) for name, stage in STAGES.items() if stage.dvc_file == file
+    }
     in_root = {"wdir": ".."} if is_below else {}
     stages = {name: {"foreach": "${datasets}", "do": in_root | fields} for name, fields in definitions.items()}
     yaml, written = YAML(typ="safe"), StringIO()
@@ -57,17 +59,20 @@ def _command(stage: str, with_code: bool) -> str:
     return f"{program} {stage} --dataset {DATASET}"
 
 
-def _scan(with_code: bool) -> dict[str, Any]:
-    """It runs in each `dvc repro`. Its lists are in git, and stay if the files that they name are missing."""
+def _scan_definition(with_code: bool) -> dict[str, Any]:
+    """Returns the stage that lists the raw files.
+
+    It runs in each `dvc repro`. Its lists are in git, and stay if the files that they name are missing.
+    """
     lists = (paths.files_table(DATASET), paths.file_hashes(DATASET))
     outputs = [{file.as_posix(): {"cache": False, "persist": True}} for file in lists]
     return {"cmd": _command(SCAN, with_code), "always_changed": True, "outs": outputs}
 
 
-def _stage(stage: Stage, with_code: bool) -> dict[str, Any]:
+def _stage_definition(stage: Stage, with_code: bool) -> dict[str, Any]:
     fields = {
         "cmd": _command(stage.name, with_code),
-        "deps": [*_inputs(stage), *(_code(stage) if with_code else ())],
+        "deps": [*_inputs(stage), *(_code_paths(stage) if with_code else ())],
         "params": [*_settings(stage), *(() if with_code else _versions(stage)), *_hashes(stage, with_code)],
         **_outputs(stage),
     }
@@ -75,7 +80,10 @@ def _stage(stage: Stage, with_code: bool) -> dict[str, Any]:
 
 
 def _inputs(stage: Stage) -> list[str]:
-    """A manifest has the keys of all results, which change with their content. DVC need not look at these."""
+    """Returns the files that a stage depends on: the manifests of earlier stages, and the list of raw files.
+
+    A manifest has the keys of all results, which change with their content. So DVC need not look at the results.
+    """
     read = [name for name in stage.reads() if stage.dvc_file == paths.DVC_YAML or is_in_project(name)]
     folders = [paths.stage(MODEL_OWNER if name == "segmentation_model" else DATASET, name) for name in read]
     reads_raw_files = stage.per in ("sequence", "map") or stage.takes("own_labels") or stage.has_notes
@@ -83,12 +91,12 @@ def _inputs(stage: Stage) -> list[str]:
     return [file.as_posix() for file in (*raw, *sorted(map(paths.manifest, folders)))]
 
 
-def _code(stage: Stage) -> list[str]:
+def _code_paths(stage: Stage) -> list[str]:
     """Returns `models`, and the folders and files at the top of `pipeline`, as far as the stage imports them."""
     modules = _modules(stage)
-    found = (file for one in modules for file in (fingerprint.module_file(one), *fingerprint.data_files(one)) if file)
-    files = (file.relative_to(fingerprint.ROOT).parts for file in found)
-    return sorted({"/".join(parts[:2]) if parts[0] == "pipeline" else parts[0] for parts in files})
+    files = [file for module in modules for file in (fingerprint.module_file(module), *fingerprint.data_files(module))]
+    relative = (file.relative_to(fingerprint.ROOT).parts for file in files if file)
+    return sorted({"/".join(path[:2]) if path[0] == "pipeline" else path[0] for path in relative})
 
 
 @cache
@@ -102,6 +110,7 @@ def _modules(stage: Stage) -> list[str]:
 
 
 def _settings(stage: Stage) -> list[str]:
+    """Returns the sections of params.yaml that a stage depends on."""
     machine = []
     if "torch" in fingerprint.library_versions(_modules(stage)):
         machine = ["machine.device", "machine.threads"] if stage.per == "dataset" else ["machine.device"]
@@ -120,8 +129,8 @@ def _settings(stage: Stage) -> list[str]:
 
 
 def _versions(stage: Stage) -> list[str]:
-    of_backends = [name for name in backends.raised_versions() if name.startswith(f"{stage.name}_")]
-    return [f"versions.{name}" for name in (stage.name, *of_backends)]
+    backend_names = [name for name in backends.raised_versions() if name.startswith(f"{stage.name}_")]
+    return [f"versions.{name}" for name in (stage.name, *backend_names)]
 
 
 def _hashes(stage: Stage, with_code: bool) -> list[dict[str, list[str]]]:
@@ -131,7 +140,10 @@ def _hashes(stage: Stage, with_code: bool) -> list[dict[str, list[str]]]:
 
 
 def _outputs(stage: Stage) -> dict[str, list[Any]]:
-    """An output is a folder, unless DVC shows one of its files as metrics or as a plot."""
+    """Returns the fields `outs`, `metrics` and `plots` of a stage.
+
+    An output is a folder, unless DVC shows one of its files as metrics or as a plot.
+    """
     folder = paths.stage(DATASET, stage.name)
 
     def output(path: Path, **options: Any) -> Any:
@@ -141,8 +153,8 @@ def _outputs(stage: Stage) -> dict[str, list[Any]]:
 
     if stage.name == "train":
         curve = output(paths.losses(folder), x="step", y="generator_total", title="total loss of the generator")
-        parts = (paths.manifest, paths.networks, paths.previews)
-        return {"outs": [output(part(folder)) for part in parts], "plots": [curve]}
+        results = (paths.manifest(folder), paths.networks(folder), paths.previews(folder))
+        return {"outs": [output(path) for path in results], "plots": [curve]}
     if stage.has_metrics:
         return {"outs": [output(paths.manifest(folder))], "metrics": [output(folder / "metrics.json")]}
     in_git = [output(paths.clip_list(DATASET), cache=False)] if stage.per == "sequence" else []

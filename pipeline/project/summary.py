@@ -37,23 +37,25 @@ def show(
     results: str,
     left_out: Mapping[str, str],
 ) -> None:
-    """All mappings are by the name of a sequence.
+    """Prints the summary of the new data set `name`.
 
-    `planned`: the split and the frames of its clips. `left_out`: what is wrong with it.
+    All mappings are by the name of a sequence. `planned`: the split and the frames of its clips. `left_out`: what is
+    wrong with it.
     """
     all_params = load(paths.PARAMS)
-    entry, clips = all_params.entry(name), [clip for own in planned.values() for clip in own]
+    entry = all_params.entry(name)
+    clips = [clip for own in planned.values() for clip in own]
     lines = [
-        *_footage(entry, footage),
-        *_labels(name, entry),
-        *_extra_maps(entry),
-        *_clips(entry, clips, len(footage)),
-        *_other_sizes(entry, sizes),
+        *_footage_lines(entry, footage),
+        *_label_lines(name, entry),
+        *_extra_map_lines(entry),
+        *_clip_lines(entry, clips, len(footage)),
+        *_size_lines(entry, sizes),
     ]
     if results:
         lines.append(("results", results))
     if entry.clips.keep_rest:
-        lines += _coverage(footage, planned)
+        lines += _coverage_lines(footage, planned)
     else:
         num_frames = sum(len(frames) for _, frames in clips)
         lines.append(("time", expected_time(entry, num_frames, all_params.machine)))
@@ -69,34 +71,31 @@ def show(
         print(f"  {heading:10}{text}")
 
 
-def _footage(entry: params.Entry, footage: Mapping[str, Footage]) -> Lines:
+def _footage_lines(entry: params.Entry, footage: Mapping[str, Footage]) -> Lines:
     source = entry.source
-    rate = (
-        f", {source.frames_per_second:g} frames per second"
-        if isinstance(source, params.Frames | params.VideoFiles) and source.frames_per_second
-        else ""
-    )
-    frames = sum(one.num_frames for one in footage.values())
+    rate = ""
+    if isinstance(source, params.Frames | params.VideoFiles) and source.frames_per_second:
+        rate = f", {source.frames_per_second:g} frames per second"
+    frames = sum(sequence.num_frames for sequence in footage.values())
     if isinstance(source, params.VideoFiles) and source.single_pass:
         yield "footage", f"{frames} frames{rate}, as the headers say"
         yield "", "the run looks for cuts, bars, fades and damage, which may change the numbers below"
     else:
-        yield "footage", f"{frames} frames, {sum(len(one.shots) for one in footage.values())} cuts{rate}"
+        yield "footage", f"{frames} frames, {sum(len(sequence.shots) for sequence in footage.values())} cuts{rate}"
     if isinstance(source, params.Frames | params.VideoFiles) and source.sequences:
-        yield from (
-            ("" if n else "sequences", line) for n, line in enumerate(sequence_table.described(source.sequences))
-        )
+        for n, line in enumerate(sequence_table.described(source.sequences)):
+            yield "sequences" if n == 0 else "", line
 
 
-def _labels(name: str, entry: params.Entry) -> Lines:
+def _label_lines(name: str, entry: params.Entry) -> Lines:
     source = entry.source
     if isinstance(source, params.Frames) and source.labels:
         yield "folders", f"frames in {source.frames}, labels in {source.labels}"
-        yield "labels", _classes(str(source.palette))
+        yield "labels", _describe_classes(str(source.palette))
         if source.labels_cover == "some":
             yield "", "some frames have none: a model learns from the others, and labels these"
         if source.packing and not source.packing.is_plain:
-            yield "packing", _packing(source.packing)
+            yield "packing", _describe_packing(source.packing)
         if params.has_objects(source) and entry.instances.backend != "given":
             yield "objects", "found as regions of their class, because only some frames have their numbers"
     elif pretrained := entry.segmentation_model.pretrained_weights:
@@ -110,7 +109,7 @@ def _labels(name: str, entry: params.Entry) -> Lines:
         yield "labels", f"found in the footage; `vid2vid label {name}` names and corrects them"
 
 
-def _extra_maps(entry: params.Entry) -> Lines:
+def _extra_map_lines(entry: params.Entry) -> Lines:
     for name, p in entry.extra_maps.items():
         origin = "the files beside the footage" if p.backend == "given" else p.options["weights"].partition("@")[0]
         unseen = "" if p.input else f"; the model sees it if you set extra_maps.{name}.input to true"
@@ -121,54 +120,51 @@ def _extra_maps(entry: params.Entry) -> Lines:
             yield "", f"extra_maps.{name}.stretch is true: each clip's control video goes from black to white"
 
 
-def _classes(palette: str) -> str:
+def _describe_classes(palette: str) -> str:
     if Path(palette).parent != paths.DATA:
         return f"ids of the palette {palette}"
-    names = [one.name + " (a thing)" * one.thing for one in palettes.load(palette).classes]
+    names = [class_.name + (" (a thing)" if class_.thing else "") for class_ in palettes.load(palette).classes]
     return f"{some_names(names, most=8)}; you can change them in {palette}"
 
 
-def _packing(packing: params.Packing) -> str:
+def _describe_packing(packing: params.Packing) -> str:
     if packing.classes == "mask":
         return "0 is the background, and each other value an object"
     if packing.divisor:
         return f"class * {packing.divisor} + the number of the object"
-    return f"classes in {packing.classes}" + (
-        f", objects in {' and '.join(packing.objects)}" if packing.objects else ""
-    )
+    objects = f", objects in {' and '.join(packing.objects)}" if packing.objects else ""
+    return f"classes in {packing.classes}{objects}"
 
 
-def _clips(entry: params.Entry, clips: list[tuple[str, range]], num_sequences: int) -> Lines:
+def _clip_lines(entry: params.Entry, clips: list[tuple[str, range]], num_sequences: int) -> Lines:
     assert isinstance(entry.source, params.Frames | params.VideoFiles)
     p, count = entry.clips, sum(split == "train" for split, _ in clips)
     yield "training", f"{count} {'clip' if count == 1 else 'clips'} of {p.frames} frames, at {p.width}x{p.height}"
     if p.keep_rest and p.max_repeated is not None:
         yield "", "fewer if some are frozen: see clips.max_repeated"
     if entry.source.test_frames:
-        yield (
-            "testing",
-            f"the last {entry.source.test_frames} frames" + (" of each sequence" if num_sequences > 1 else ""),
-        )
+        of_each = " of each sequence" if num_sequences > 1 else ""
+        yield "testing", f"the last {entry.source.test_frames} frames{of_each}"
     elif count == len(clips):
         yield "testing", "none: only scores need it, see source.test_frames"
     else:
-        limit = (
-            f": only the first {p.max_test_frames} of each sequence, as clips.max_test_frames says"
-            if p.max_test_frames
-            else ""
-        )
+        limit = ""
+        if p.max_test_frames:
+            limit = f": only the first {p.max_test_frames} of each sequence, as clips.max_test_frames says"
         yield "testing", f"{sum(len(frames) for split, frames in clips if split == 'test')} frames{limit}"
 
 
-def _coverage(footage: Mapping[str, Footage], planned: Mapping[str, list[tuple[str, range]]]) -> Lines:
+def _coverage_lines(footage: Mapping[str, Footage], planned: Mapping[str, list[tuple[str, range]]]) -> Lines:
     used = {name: len({t for _, frames in clips for t in frames}) for name, clips in planned.items()}
     if twice := sum(len(frames) for clips in planned.values() for _, frames in clips) - sum(used.values()):
         yield "overlap", f"{twice} frames are in two clips, so that the end of each shot is kept: see clips.keep_rest"
-    if lost := {name: one.num_frames - used[name] for name, one in footage.items() if one.num_frames > used[name]}:
+    if lost := {
+        name: sequence.num_frames - used[name] for name, sequence in footage.items() if sequence.num_frames > used[name]
+    }:
         yield "too short", f"{sum(lost.values())} frames are in shots that fill no clip: {some_names([*lost])}"
 
 
-def _other_sizes(entry: params.Entry, sizes: Mapping[str, tuple[int, int]]) -> Lines:
+def _size_lines(entry: params.Entry, sizes: Mapping[str, tuple[int, int]]) -> Lines:
     if entry.task != "maps" or isinstance(entry.source, params.FaceForensics):  # the crop follows a person
         return
     width, height = entry.clips.full_size or (entry.clips.width, entry.clips.height)
@@ -185,6 +181,6 @@ def _other_sizes(entry: params.Entry, sizes: Mapping[str, tuple[int, int]]) -> L
 
 
 def _lost_by_crop(size: tuple[int, int], shape: tuple[int, int]) -> float:
-    """Returns a share of the area. Both are width and height."""
+    """Returns the share of the area that a crop to `shape` loses. Both are width and height."""
     ratio = size[0] / size[1] * shape[1] / shape[0]
     return 1 - min(ratio, 1 / ratio)

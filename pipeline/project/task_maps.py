@@ -13,7 +13,7 @@ from pipeline.project.clip_length import FEWEST
 from pipeline.project.raw_data.footage_source import Task
 
 MOST_CUTS = 5
-"""In footage with more cuts, no labels are looked for: each scene would get its own."""
+"""In footage with more cuts, no labels are looked for: each shot would get its own."""
 
 DINOV2 = {"architecture": "dinov2"}
 LIGHT_LINES = {"light_lines": True}
@@ -37,16 +37,22 @@ def settings(
             return {**no_labels, "edges": {"backend": "face_sketch"}}
         case "person":
             # The background does not move, so there is nothing to warp.
-            train, tables = (
-                {"generator": {"foreground": True, "warping": False}},
-                {"methods": ["vid2vid", "pix2pix_hd", "covst"]},
-            )
+            train = {"generator": {"foreground": True, "warping": False}}
+            tables = {"methods": ["vid2vid", "pix2pix_hd", "covst"]}
             poses = {"pose": {"backend": "detr_mediapipe"}, "evaluate": {"pck_backend": "detr_mediapipe"}}
             return {**no_labels, **poses, "train": train, "tables": tables}
         case "depth":
             return {**no_labels, "extra_maps": {"depth": {"backend": "transformers", "options": {"smooth": True}}}}
         case "edges":
             return {**no_labels, "edges": {"backend": "canny"}}
+    street = _street_settings(name, source, weights_from, num_cuts, all_params)
+    return street or {**no_labels, "edges": {"backend": "canny"}}
+
+
+def _street_settings(
+    name: str, source: params.Videos | params.Frames, weights_from: str | None, num_cuts: int, all_params: Params
+) -> dict[str, dict[str, Any]] | None:
+    """Returns the settings for label maps, or None if the footage has too many shots to find labels in it."""
     # Labels alone give blurred frames, so a street also has edges.
     # What people draw may have none, and can stand anywhere.
     augmentation = {"flip": 0.5, "drop_edges": 0.3, "add_things": 12, "whole_things": True}
@@ -60,23 +66,23 @@ def settings(
     if params.has_labels(source):
         filling = {"weights_from": weights_from or name, "keep_given": True}
         return {"segmentation_model": {**DINOV2, "label_every": 1}, "segmentation": filling, **street}
-    if (labeller := weights_from or _labeller(all_params) or name) != name:
+    if (labeller := weights_from or _find_labeller(all_params) or name) != name:
         lines = {"options": LIGHT_LINES} if all_params.entry(labeller).segmentation.options.get("light_lines") else {}
         return {"segmentation": {"weights_from": labeller, **lines}, **street}
     if num_cuts > MOST_CUTS and not weights_from:
         notice(
-            f"The footage shows {num_cuts + 1} scenes. "
+            f"The footage shows {num_cuts + 1} shots. "
             "Labels can only be found for a place that the camera shows for a while, "
             f"so {name} will learn from edges alone. To find labels all the same, add --weights-from {name}."
         )
-        return {**no_labels, "edges": {"backend": "canny"}}
+        return None
     # DINOv2 sees about a third of the frames of a large batch.
     segmentation = {"weights_from": name, "batch_size": 16, "options": LIGHT_LINES}
     return {"segmentation_model": {**DINOV2, "join_kinds": True}, "segmentation": segmentation, **street}
 
 
 def for_other_trainers(maps: dict[str, dict[str, Any]], clip_frames: int | None) -> dict[str, dict[str, Any]]:
-    """Clips keep their length, and nothing is computed that only our own training needs."""
+    """Changes the settings so that clips keep their length, and nothing is computed only for our training."""
     changes: dict[str, dict[str, Any]] = {
         "optical_flow": {"strides": [1]},
         "train": {"video_discriminator": {"strides": [1]}},
@@ -116,7 +122,7 @@ def _classes(source: params.Frames) -> tuple[palettes.Class, ...]:
     return palettes.load(source.palette).classes if source.palette else ()
 
 
-def _labeller(all_params: Params) -> str | None:
+def _find_labeller(all_params: Params) -> str | None:
     """Returns a data set with labels of real streets, if there is one."""
     for name in all_params.datasets():
         source = all_params.entry(name).source

@@ -34,15 +34,16 @@ def allowed_files(root: Path, files: list[str], choices: Choices) -> list[str]:
     pictures = [file for file in readable if not file.lower().endswith(EXACT_FILES)]
     for pattern in choices.footage:
         if not patterns.maps_among(pictures, [pattern.removeprefix("!")]):
-            raise _no_match(root, f"--footage {shlex.quote(pattern)}", "video or image", pictures)
+            raise _no_match_error(root, f"--footage {shlex.quote(pattern)}", "video or image", pictures)
     footage = patterns.footage_among(pictures, choices.footage, choices.maps)
     for word, own in choices.maps.items():
         for pattern in own:
             names = set(patterns.maps_among(readable, [pattern], choices.footage).values())
             if not names or (footage and names.isdisjoint(footage.values())):
-                option, others = f"--map {shlex.quote(f'{word}={pattern}')}", [f for f in readable if f not in footage]
+                option = f"--map {shlex.quote(f'{word}={pattern}')}"
+                others = [file for file in readable if file not in footage]
                 kind = "map with the {name} of any footage" if names else "map"
-                raise _no_match(root, option, kind, others, footage.values())
+                raise _no_match_error(root, option, kind, others, footage.values())
     if not choices.footage:
         return without_maps(files, choices)
     if not footage:
@@ -53,14 +54,16 @@ def allowed_files(root: Path, files: list[str], choices: Choices) -> list[str]:
 
 
 def without_maps(files: list[str], choices: Choices) -> list[str]:
+    """Leaves out the files that match a pattern of --map."""
     maps = patterns.maps_among(files, list(chain.from_iterable(choices.maps.values())), choices.footage)
     return [file for file in files if file not in maps]
 
 
-def _no_match(root: Path, option: str, kind: str, files: list[str], names: Iterable[str] = ()) -> InputError:
+def _no_match_error(root: Path, option: str, kind: str, files: list[str], names: Iterable[str] = ()) -> InputError:
+    """Returns the error for a pattern without files. It suggests patterns that have some."""
     places = {without_ending(file) if file.lower().endswith(VIDEOS) else file.rpartition("/")[0] for file in files}
-    of_twins = [name for group in path_forms.twins(places).values() for name in group.values()]
-    names = list(names) or of_twins or [place.rpartition("/")[2] for place in places]
+    twin_names = [name for group in path_forms.twins(places).values() for name in group.values()]
+    names = list(names) or twin_names or [place.rpartition("/")[2] for place in places]
     groups = path_forms.at_most(path_forms.forms(files, names), MOST_PATTERNS)
     there = ", ".join(f"{shlex.quote(pattern)} ({len(group)})" for pattern, group in groups.items())
     advice = f"these patterns have files: {there}" if there else "see docs/guide/own-data.md for the formats"
@@ -78,32 +81,40 @@ def folder_of_frames(footage: Sequence[str], images: list[str]) -> str:
 
 
 def of_videos(root: Path, files: list[str], videos: list[str], choices: Choices) -> dict[str, Any]:
-    """Returns the settings of the source. `videos`: those that may be footage."""
+    """Returns the patterns of the footage and its maps, as settings. `videos`: those that may be footage."""
     listed = video_tables.read(root, files)
     videos = [video for video in videos if video not in listed.controls]
     footage, twin_maps = videos, dict[str, Sequences]()
     if not choices.footage:
         controls = set(control_videos.among(videos, (), listed.captions)[0])
         footage = [video for video in videos if video not in controls]
-        others, twin_maps = _other_twins([video for video in footage if video not in listed.captions])
+        others, twin_maps = _find_twins_of_footage([video for video in footage if video not in listed.captions])
         footage = [video for video in footage if video not in others]
     sequences = {video: [video] for video in footage}
-    return _settings(
-        sequences, twin_maps | _maps_beside(sequences, files), allowed=videos, files=files, choices=choices
+    return _as_pattern_settings(
+        sequences, twin_maps | _guess_maps(sequences, files), allowed=videos, files=files, choices=choices
     )
 
 
 def of_images(files: list[str], sequences: Iterable[list[str]], choices: Choices) -> dict[str, Any]:
-    """Returns the settings of the source. Without maps, `source.frames` says all that is needed."""
+    """Returns the patterns of the images and their maps, as settings.
+
+    Without maps, `source.frames` says all that is needed.
+    """
     footage = {images[0]: images for images in sequences}
-    maps = _maps_beside(footage, files)
+    maps = _guess_maps(footage, files)
     if not (maps or choices.has_patterns):
         return {"skip_controls": len(finding.without_maps(files)) < len(files)}
-    return _settings(footage, maps, allowed=list(chain.from_iterable(footage.values())), files=files, choices=choices)
+    return _as_pattern_settings(
+        footage, maps, allowed=list(chain.from_iterable(footage.values())), files=files, choices=choices
+    )
 
 
-def _other_twins(videos: list[str]) -> tuple[set[str], dict[str, Sequences]]:
-    """Of groups of videos with the same names, returns those that are not the footage, and the maps among them."""
+def _find_twins_of_footage(videos: list[str]) -> tuple[set[str], dict[str, Sequences]]:
+    """Returns the videos that are twins of the footage, and the maps among them.
+
+    Twins are groups of videos with the same names, such as X_rgb.mp4 and X_depth.mp4.
+    """
     file_of = {without_ending(video): video for video in videos}
     groups = path_forms.twins(file_of)
     words = {pattern: match[0][1:] for pattern in groups if (match := control_videos.SUFFIX.search(pattern.lower()))}
@@ -120,7 +131,7 @@ def _other_twins(videos: list[str]) -> tuple[set[str], dict[str, Sequences]]:
     return {file_of[path] for group in groups.values() for path in group}, maps
 
 
-def _maps_beside(footage: Sequences, files: list[str]) -> dict[str, Sequences]:
+def _guess_maps(footage: Sequences, files: list[str]) -> dict[str, Sequences]:
     """Finds maps by their usual names. Of several kinds of depth, one with exact values is called `depth`."""
     # Stored data sets still search in each run, and must find no further files. So all arrays go by the name of .npy.
     arrays = {f"{without_ending(file)}.npy": file for file in files if file.lower().endswith(EXACT_FILES)}
@@ -128,8 +139,8 @@ def _maps_beside(footage: Sequences, files: list[str]) -> dict[str, Sequences]:
     file_of = arrays | {file: file for file in others}
     names, maps = list(file_of), {}
     for word in finding.words_in(names):
-        if found := finding.files_of(word, {first: first for first in footage}, names):
-            maps[word] = {first: [file_of[name] for name in own] for first, own in found.items()}
+        if map_files := finding.files_of(word, {first: first for first in footage}, names):
+            maps[word] = {first: [file_of[name] for name in own] for first, own in map_files.items()}
 
     def is_picture(word: str) -> bool:
         return not next(iter(maps[word].values()))[0].lower().endswith(EXACT_FILES)
@@ -139,10 +150,10 @@ def _maps_beside(footage: Sequences, files: list[str]) -> dict[str, Sequences]:
     return maps
 
 
-def _settings(
+def _as_pattern_settings(
     footage: Sequences, maps: dict[str, Sequences], *, allowed: list[str], files: list[str], choices: Choices
 ) -> dict[str, Any]:
-    """Writes a guess as patterns. `allowed`: the files that could be footage."""
+    """Returns the settings with patterns for the guessed footage and maps. `allowed`: all that could be footage."""
     used = list(chain.from_iterable(footage.values()))
     maps = {} if choices.maps else maps
     if choices.footage:
@@ -151,14 +162,20 @@ def _settings(
         names = set(patterns.maps_among(files, list(chain.from_iterable(choices.maps.values()))).values())
     else:
         names = _shared_names(maps)
-    of_maps = choices.maps or {word: _forms(chain.from_iterable(own.values()), names) for word, own in maps.items()}
-    of_footage = choices.footage or _of_footage(used, allowed, names, of_maps)
-    name_of = patterns.footage_among(allowed, of_footage, of_maps)
-    are_paired = all(_are_paired(own, of_maps[word], name_of) for word, own in maps.items())
-    if name_of.keys() == set(used) and are_paired and max(map(len, [of_footage, *of_maps.values()])) <= MOST_PATTERNS:
-        return {"footage": of_footage, "maps": of_maps}
+    map_patterns = choices.maps or {
+        word: _patterns_of_files(chain.from_iterable(own.values()), names) for word, own in maps.items()
+    }
+    footage_patterns = choices.footage or _patterns_of_footage(used, allowed, names, map_patterns)
+    name_of = patterns.footage_among(allowed, footage_patterns, map_patterns)
+    are_paired = all(_are_paired(own, map_patterns[word], name_of) for word, own in maps.items())
+    if (
+        name_of.keys() == set(used)
+        and are_paired
+        and max(map(len, [footage_patterns, *map_patterns.values()])) <= MOST_PATTERNS
+    ):
+        return {"footage": footage_patterns, "maps": map_patterns}
     if choices.footage:
-        return {"footage": of_footage, "maps": choices.maps}
+        return {"footage": footage_patterns, "maps": choices.maps}
     if choices.maps:
         raise InputError("--map: the pattern of the footage is not clear from its files: add --footage")
     notice("warning: the files have too many forms for patterns, so each run tells maps from footage by their names")
@@ -168,25 +185,30 @@ def _settings(
 def _shared_names(maps: dict[str, Sequences]) -> set[str]:
     """Returns the parts of the paths of the footage that its maps have, too."""
     shared: dict[str, set[str]] = {}
-    for first, own in chain.from_iterable(found.items() for found in maps.values()):
-        words = set(path_forms.WORD.findall(_place(own[0], is_whole=len(own) == 1)))
+    for first, own in chain.from_iterable(map_files.items() for map_files in maps.values()):
+        words = set(path_forms.WORD.findall(_sequence_path(own[0], is_whole=len(own) == 1)))
         shared[first] = shared.get(first, words) & words
     names = set()
     for first, words in shared.items():
-        place = _place(first, is_whole=first.lower().endswith(VIDEOS))
+        place = _sequence_path(first, is_whole=first.lower().endswith(VIDEOS))
         for word in set(path_forms.WORD.findall(place)) - words:
             place = re.sub(rf"(^|[-_. /]){re.escape(word)}($|[-_. /])", "/", place)
         names.add(place.strip("/"))
     return names
 
 
-def _place(file: str, *, is_whole: bool) -> str:
+def _sequence_path(file: str, *, is_whole: bool) -> str:
     """Returns the part of a path that is the same for all frames of a sequence."""
     return (without_ending(file) if is_whole else file.rpartition("/")[0]).lower()
 
 
-def _of_footage(used: list[str], allowed: list[str], names: set[str], of_maps: dict[str, list[str]]) -> list[str]:
-    """Returns patterns for any ending, so that files of another format can be added later."""
+def _patterns_of_footage(
+    used: list[str], allowed: list[str], names: set[str], map_patterns: dict[str, list[str]]
+) -> list[str]:
+    """Returns patterns that match the `used` files, but no others that are `allowed`.
+
+    They take any ending, so that files of another format can be added later.
+    """
     forms = path_forms.forms(used, names) if names else {}
     wanted, taken = list[str](), set[str]()
     for form in sorted(forms, key=lambda form: (-len(forms[form]), len(form))):
@@ -197,16 +219,17 @@ def _of_footage(used: list[str], allowed: list[str], names: set[str], of_maps: d
             taken |= own
     if len(patterns.footage_among(used, wanted)) < len(used):
         wanted.append(f"{NAME}.*")
-    unwanted = patterns.footage_among(allowed, wanted, of_maps).keys() - set(used)
-    of_twins = path_forms.twins({without_ending(file) for file in allowed}) if unwanted else {}
-    names = names | {name for group in of_twins.values() for name in group.values()}
-    return wanted + [f"!{form}" for form in _forms(sorted(unwanted), names)]
+    unwanted = patterns.footage_among(allowed, wanted, map_patterns).keys() - set(used)
+    twins = path_forms.twins({without_ending(file) for file in allowed}) if unwanted else {}
+    names = names | {name for group in twins.values() for name in group.values()}
+    return wanted + [f"!{form}" for form in _patterns_of_files(sorted(unwanted), names)]
 
 
-def _forms(files: Iterable[str], names: Iterable[str]) -> list[str]:
+def _patterns_of_files(files: Iterable[str], names: Iterable[str]) -> list[str]:
     return list(path_forms.forms(files, names))
 
 
-def _are_paired(guessed: Sequences, of_map: list[str], name_of: dict[str, str]) -> bool:
-    found = patterns.by_name(patterns.maps_among(chain.from_iterable(guessed.values()), of_map))
-    return all(found.get(name_of.get(first, "?")) == own for first, own in guessed.items())
+def _are_paired(guessed: Sequences, map_patterns: list[str], name_of: dict[str, str]) -> bool:
+    """Returns whether the patterns of a map give each sequence the files that were guessed for it."""
+    matched = patterns.by_name(patterns.maps_among(chain.from_iterable(guessed.values()), map_patterns))
+    return all(matched.get(name_of.get(first, "?")) == own for first, own in guessed.items())

@@ -40,9 +40,9 @@ The rest is expected to lie as one of these does."""
 MANY_FOLDERS = 50
 """More folders than this in one place are sequences, not kinds of images."""
 
-Parts = tuple[str, ...]
+FolderPath = tuple[str, ...]
 """The path of a folder."""
-Folders = dict[Parts, list[str]]
+Folders = dict[FolderPath, list[str]]
 """Folder -> its images."""
 
 
@@ -57,23 +57,26 @@ class FolderLayout:
 
 
 def find(root: Path, files: list[str], chosen: FolderLayout, *, needs_labels: bool, has_videos: bool) -> FolderLayout:
-    """`chosen`: what the user has named.
+    """Returns the folders of the frames and of their label images.
 
-    Raises InputError if there are several possibilities, or if labels would become footage.
+    `chosen` has those that the user has named. Raises InputError if there are several possibilities, or if labels would
+    become footage.
     """
     folders: Folders = {}
     for file in (file for file in files if file.lower().endswith(IMAGES)):
         folders.setdefault(tuple(file.split("/")[:-1]), []).append(file)
     for option, name in (("--frames", chosen.frames), ("--labels", chosen.labels)):
-        if name and not any(_is_in(folder, name) for folder in folders):
+        if name and not any(_lies_in_folder(folder, name) for folder in folders):
             raise InputError(f"{option} {name}: there are no images in {root / name}; name a folder in {root}")
     labels = _label_folders(root, folders, chosen)
     footage = {folder: images for folder, images in folders.items() if folder not in labels}
 
-    named = chosen if chosen.frames and chosen.labels else _by_names(files)
-    layout = FolderLayout(chosen.frames or named.frames, chosen.labels or named.labels)
-    if not (chosen.frames and chosen.labels) and not _is_paired(root, files, layout):
-        layout = _the_only(root, _layouts(labels, footage), chosen, needs_labels=needs_labels) or layout
+    layout = FolderLayout(chosen.frames, chosen.labels)
+    if not (chosen.frames and chosen.labels):
+        usual = _layout_by_usual_names(files)
+        layout = FolderLayout(chosen.frames or usual.frames, chosen.labels or usual.labels)
+        if not _is_paired(root, files, layout):
+            layout = _choose_layout(root, _find_layouts(labels, footage), chosen, needs_labels=needs_labels) or layout
     if labels and has_videos and not layout.frames:
         return FolderLayout("", layout.labels or PurePosixPath(*next(iter(labels))).as_posix())
     if footage and labels and not layout.frames and not layout.labels:
@@ -92,30 +95,38 @@ def _label_folders(root: Path, folders: Folders, chosen: FolderLayout) -> Folder
     """
     paths = {folder[:depth] for folder in folders for depth in range(1, len(folder) + 1)}
     num_children = Counter(path[:-1] for path in paths)
-    groups: dict[tuple[object, ...], list[Parts]] = {}
+    groups: dict[tuple[object, ...], list[FolderPath]] = {}
     for folder, images in folders.items():
-        pattern = ["*" if num_children[folder[:depth]] > MANY_FOLDERS else part for depth, part in enumerate(folder)]
-        groups.setdefault((*pattern, PurePosixPath(images[0]).suffix, _is_in(folder, chosen.labels)), []).append(folder)
+        pattern = ["*" if num_children[folder[:depth]] > MANY_FOLDERS else name for depth, name in enumerate(folder)]
+        groups.setdefault(
+            (*pattern, PurePosixPath(images[0]).suffix, _lies_in_folder(folder, chosen.labels)), []
+        ).append(folder)
     has_labels = cache(lambda folder: _has_labels(root, folder, folders[folder], chosen))
-    found: list[Parts] = []
-    for group in track(groups.values(), "looking for labels" * (len(folders) > MOST_SEARCHES), len(groups)):
-        answers = {has_labels(folder) for folder in (*group[:4], *group[:: ceil(len(group) / 8)], group[-1])}
+    label_folders: list[FolderPath] = []
+    title = "looking for labels" if len(folders) > MOST_SEARCHES else ""
+    for group in track(groups.values(), title, len(groups)):
+        sample = (*group[:4], *group[:: ceil(len(group) / 8)], group[-1])
+        answers = {has_labels(folder) for folder in sample}
         if any(answers):
-            found += group if all(answers) else filter(has_labels, group)
-    return {folder: folders[folder] for folder in sorted(found)}
+            label_folders += group if all(answers) else filter(has_labels, group)
+    return {folder: folders[folder] for folder in sorted(label_folders)}
 
 
-def _has_labels(root: Path, folder: Parts, images: list[str], chosen: FolderLayout) -> bool:
-    """Raises InputError if a folder has frames and label images, such as rgb_0001.png and seg_0001.png."""
-    if _is_in(folder, chosen.labels) or _is_in(folder, chosen.frames):
-        return _is_in(folder, chosen.labels)
-    kinds: dict[str, list[str]] = {}
+def _has_labels(root: Path, folder: FolderPath, images: list[str], chosen: FolderLayout) -> bool:
+    """Returns whether the images of a folder are label images.
+
+    Raises InputError if a folder has frames and label images, such as rgb_0001.png and seg_0001.png.
+    """
+    if _lies_in_folder(folder, chosen.labels) or _lies_in_folder(folder, chosen.frames):
+        return _lies_in_folder(folder, chosen.labels)
+    kinds: dict[str, list[str]] = {}  # by the name without its digits
     for image in images:
         kinds.setdefault(re.sub(r"\d+", "", PurePosixPath(image).name), []).append(image)
-    groups = [*kinds.values()] if 1 < len(kinds) <= 4 < min(map(len, kinds.values())) else [images]
+    has_few_large_kinds = 1 < len(kinds) <= 4 and all(len(files) > 4 for files in kinds.values())
+    groups = [*kinds.values()] if has_few_large_kinds else [images]
     are_flat = {group[0]: all(_is_flat(root / group[n]) for n in (len(group) // 2, 0, -1)) for group in groups}
     if len({*are_flat.values()}) > 1:
-        frame, label = sorted(are_flat, key=are_flat.__getitem__)[:: len(are_flat) - 1]
+        frame, *_, label = sorted(are_flat, key=lambda image: are_flat[image])
         raise InputError(
             f"{root / label} is a label image among frames such as {frame}: give each kind a folder, or use --frames"
         )
@@ -123,6 +134,7 @@ def _has_labels(root: Path, folder: Parts, images: list[str], chosen: FolderLayo
 
 
 def _is_flat(path: Path) -> bool:
+    """Returns whether an image consists of flat areas in few colours, as a label image does."""
     with suppress(InputError):  # JPEG has no exact labels
         image = read_exact(path, (*MODES, "RGBA"), "")
         pixels = np.atleast_3d(np.asarray(image))
@@ -131,7 +143,7 @@ def _is_flat(path: Path) -> bool:
     return False
 
 
-def _by_names(files: list[str]) -> FolderLayout:
+def _layout_by_usual_names(files: list[str]) -> FolderLayout:
     """Returns the folders with usual names. They may be inside the folder that an archive unpacks to."""
     images = [file for file in files if file.lower().endswith(IMAGES)]
     tasks = {PurePosixPath(file).parent.as_posix() for file in images if masks.of_label_studio(file)}
@@ -155,9 +167,7 @@ def named(folders: Collection[str], names: Sequence[str]) -> str:
 
 
 def _is_paired(root: Path, files: list[str], layout: FolderLayout) -> bool:
-    """Returns whether the label images have the names of frames, or are masks of single classes that belong
-    to frames.
-    """
+    """Returns whether the label images have the names of frames, or are masks of single classes of frames."""
     if not (layout.frames and layout.labels):
         return False
     if have_same_names(files, layout.frames, layout.labels):
@@ -173,110 +183,132 @@ def _is_paired(root: Path, files: list[str], layout: FolderLayout) -> bool:
 
 def have_same_names(files: list[str], frames: str, labels: str) -> bool:
     """Returns whether any label image has the subfolder and the name of a frame."""
-    of_frames, of_labels = by_folder(files, frames), by_folder(files, labels)
-    return any(pairing.partners(of_frames.get(folder, []), own, use_numbers=False) for folder, own in of_labels.items())
+    frame_files, label_files = by_folder(files, frames), by_folder(files, labels)
+    return any(
+        pairing.partners(frame_files.get(folder, []), own, use_numbers=False) for folder, own in label_files.items()
+    )
 
 
-def _layouts(labels: Folders, footage: Folders) -> list[FolderLayout]:
+def _find_layouts(labels: Folders, footage: Folders) -> list[FolderLayout]:
     """Returns all ways in which label folders have frames."""
-    found: dict[FolderLayout, set[Parts]] = {}  # -> its folders of frames that have labels
+    layouts: dict[FolderLayout, set[FolderPath]] = {}  # -> its folders of frames that have labels
     todo = dict(labels)
     for _ in range(min(MOST_SEARCHES, len(todo))):
-        if todo:
-            folder = next(iter(todo))
-            for frames in _nearest(folder, todo.pop(folder), footage):
-                layout, pairs = _generalised(frames, folder, labels, footage)
-                found[layout] = {*pairs.values()}
-                todo = {other: images for other, images in todo.items() if other not in pairs}
+        if not todo:
+            break
+        folder = next(iter(todo))
+        for frames in _nearest_frame_folders(folder, todo.pop(folder), footage):
+            layout, pairs = _generalise_pair(frames, folder, labels, footage)
+            layouts[layout] = {*pairs.values()}
+            todo = {other: images for other, images in todo.items() if other not in pairs}
     # The labels of one folder of frames may be in train/ and val/.
-    for frames_folder in {layout.frames for layout in found}:
-        same = {layout: paired for layout, paired in found.items() if layout.frames == frames_folder}
+    for frames_folder in {layout.frames for layout in layouts}:
+        same = {layout: paired for layout, paired in layouts.items() if layout.frames == frames_folder}
         paths = [PurePosixPath(layout.labels).parts for layout in same]
-        if len({*map(len, paths)}) == 1 and sum(map(len, same.values())) == len(set().union(*same.values())):
-            found = {layout: paired for layout, paired in found.items() if layout not in same}
-            found[FolderLayout(frames_folder, PurePosixPath(*with_stars(paths)).as_posix())] = set()
-    return sorted(found)
+        have_same_depth = len({*map(len, paths)}) == 1
+        share_no_frames = sum(map(len, same.values())) == len(set().union(*same.values()))
+        if have_same_depth and share_no_frames:
+            layouts = {layout: paired for layout, paired in layouts.items() if layout not in same}
+            layouts[FolderLayout(frames_folder, PurePosixPath(*with_stars(paths)).as_posix())] = set()
+    return sorted(layouts)
 
 
-def _all_splits(layouts: Collection[FolderLayout]) -> list[FolderLayout]:
-    """Joins those that differ only in their split: train with trainannot, and val with valannot, give * with *annot."""
+def _join_splits(layouts: Collection[FolderLayout]) -> list[FolderLayout]:
+    """Joins layouts that differ only in their split.
+
+    train with trainannot, and val with valannot, give * with *annot.
+    """
     groups: dict[FolderLayout, list[FolderLayout]] = {}
-    for one in layouts:
-        groups.setdefault(FolderLayout(WORD.sub("*", one.frames), WORD.sub("*", one.labels)), []).append(one)
+    for layout in layouts:
+        groups.setdefault(FolderLayout(WORD.sub("*", layout.frames), WORD.sub("*", layout.labels)), []).append(layout)
     return sorted(joined if len(group) > 1 else group[0] for joined, group in groups.items())
 
 
-def _nearest(folder: Parts, labels: list[str], footage: Folders) -> list[Parts]:
-    """Returns the folders that may have the frames of these labels: their paths are most alike, and their files agree
-    best.
+def _nearest_frame_folders(folder: FolderPath, labels: list[str], footage: Folders) -> list[FolderPath]:
+    """Returns the folders that may have the frames of these labels.
+
+    Their paths are most alike, and their files agree best.
     """
-    likeness = {other: (sum(_shared(folder, other)), _same_split(folder, other)) for other in footage}
+    likeness = {other: (sum(_common_ends(folder, other)), _same_split(folder, other)) for other in footage}
     most = max(likeness.values(), default=None)
     counts = {other: len(pairing.partners(footage[other], labels)) for other in footage if likeness[other] == most}
     overlaps = {other: count / len(footage[other]) for other, count in counts.items() if 2 * count > len(labels)}
     return [other for other, share in overlaps.items() if share > 0.9 * max(overlaps.values())]
 
 
-def _same_split(labels: Parts, frames: Parts) -> tuple[bool, bool]:
+def _same_split(labels: FolderPath, frames: FolderPath) -> tuple[bool, bool]:
     """Returns whether both paths name the same split, and whether both or neither name test.
 
     Frames of val may be among those of train.
     """
-    of_labels, of_frames = ({word.lastgroup for word in WORD.finditer("/".join(path))} for path in (labels, frames))
-    return of_labels == of_frames, ("test" in of_labels) == ("test" in of_frames)
+    label_splits, frame_splits = (
+        {word.lastgroup for word in WORD.finditer("/".join(path))} for path in (labels, frames)
+    )
+    return label_splits == frame_splits, ("test" in label_splits) == ("test" in frame_splits)
 
 
-def _shared(a: Parts, b: Parts) -> tuple[int, int]:
-    """Returns how many parts at the start of two paths are equal, and how many of the others at their end."""
-    start = _equal_start(a, b)
-    return start, _equal_start(a[start:][::-1], b[start:][::-1])
+def _common_ends(a: FolderPath, b: FolderPath) -> tuple[int, int]:
+    """Returns how many folders at the start of two paths are equal, and how many of the others at their end."""
+    start = _common_start(a, b)
+    return start, _common_start(a[start:][::-1], b[start:][::-1])
 
 
-def _equal_start(a: Parts, b: Parts) -> int:
-    return next((n for n, (one, other) in enumerate(zip(a, b, strict=False)) if one != other), min(len(a), len(b)))
+def _common_start(a: FolderPath, b: FolderPath) -> int:
+    shorter = min(len(a), len(b))
+    return next((n for n in range(shorter) if a[n] != b[n]), shorter)
 
 
-def _generalised(
-    frames: Parts, folder: Parts, labels: Folders, footage: Folders
-) -> tuple[FolderLayout, dict[Parts, Parts]]:
-    """Takes one folder of frames and that of its labels.
-    Returns the layout of all that lie like them, and their pairs: labels -> frames.
+def _generalise_pair(
+    frames: FolderPath, folder: FolderPath, labels: Folders, footage: Folders
+) -> tuple[FolderLayout, dict[FolderPath, FolderPath]]:
+    """Returns the layout of all folders that lie like this pair, and their pairs: labels -> frames.
 
     data/a/origin with data/a/mask, and data/b/origin with data/b/mask, give data/*/origin with data/*/mask.
     """
-    start, end = _shared(frames, folder)
-    of_frames, of_labels = frames[start : len(frames) - end], folder[start : len(folder) - end]
-    alike = [other for other in footage if len(other) >= start and other[start : start + len(of_frames)] == of_frames]
-    partners = {(*other[:start], *of_labels, *other[start + len(of_frames) :]): other for other in alike}
+    start, end = _common_ends(frames, folder)
+    frames_middle, labels_middle = frames[start : len(frames) - end], folder[start : len(folder) - end]
+    alike = [
+        other for other in footage if len(other) >= start and other[start : start + len(frames_middle)] == frames_middle
+    ]
+    partners = {(*other[:start], *labels_middle, *other[start + len(frames_middle) :]): other for other in alike}
     top = with_stars([other[:start] for other in alike])
-    layout = FolderLayout(PurePosixPath(*top, *of_frames).as_posix(), PurePosixPath(*top, *of_labels).as_posix())
+    layout = FolderLayout(
+        PurePosixPath(*top, *frames_middle).as_posix(), PurePosixPath(*top, *labels_middle).as_posix()
+    )
     return layout, {other: partner for other, partner in partners.items() if other in labels}
 
 
-def with_stars(paths: list[Parts]) -> Parts:
-    return tuple(parts[0] if len({*parts}) == 1 else "*" for parts in zip(*paths, strict=True))
+def with_stars(paths: list[FolderPath]) -> FolderPath:
+    """Returns one pattern for paths of the same depth, with * where they differ."""
+    return tuple(names[0] if len({*names}) == 1 else "*" for names in zip(*paths, strict=True))
 
 
-def _the_only(
+def _choose_layout(
     root: Path, layouts: list[FolderLayout], chosen: FolderLayout, *, needs_labels: bool
 ) -> FolderLayout | None:
-    """Raises InputError if several layouts agree with the choice of the user, and no usual name decides."""
-    layouts = [one for one in layouts if not chosen.frames or overlap(one.frames, chosen.frames)]
-    layouts = [one for one in layouts if not chosen.labels or overlap(one.labels, chosen.labels)]
-    layouts = [one for one in layouts if named([one.frames], (*FRAMES, "rgb"))] or layouts
-    layouts = [one for one in layouts if named([one.labels], LABELS)] or layouts
-    layouts = _all_splits(layouts)
+    """Returns the layout that agrees with the choice of the user, or None.
+
+    Raises InputError if several do, and no usual name decides.
+    """
+    layouts = [layout for layout in layouts if not chosen.frames or overlap(layout.frames, chosen.frames)]
+    layouts = [layout for layout in layouts if not chosen.labels or overlap(layout.labels, chosen.labels)]
+    layouts = [layout for layout in layouts if named([layout.frames], (*FRAMES, "rgb"))] or layouts
+    layouts = [layout for layout in layouts if named([layout.labels], LABELS)] or layouts
+    layouts = _join_splits(layouts)
     if not needs_labels:
-        layouts = [*{one.frames: one for one in layouts}.values()]
+        layouts = [*{layout.frames: layout for layout in layouts}.values()]
     if len(layouts) > 1:
-        choices = "; ".join(shlex.join(["--frames", one.frames, "--labels", one.labels]) for one in layouts[:8])
+        choices = "; ".join(
+            shlex.join(["--frames", layout.frames, "--labels", layout.labels]) for layout in layouts[:8]
+        )
         raise InputError(f"{root}: several folders can be the frames and their labels: add one of these: {choices}")
     return next(iter(layouts), None)
 
 
 def overlap(a: str, b: str) -> bool:
+    """Returns whether one of two folders is the other, or lies in it."""
     return subfolder(a, b) is not None or subfolder(b, a) is not None
 
 
-def _is_in(folder: Parts, name: str) -> bool:
+def _lies_in_folder(folder: FolderPath, name: str) -> bool:
     return bool(name) and subfolder("/".join(folder), name) is not None

@@ -1,6 +1,4 @@
-"""Finds out what a folder of footage contains: videos, images, or images with labels; and whether it has bars and
-fades.
-"""
+"""Finds out what a folder of footage contains (videos, images, labels), and whether it has bars and fades."""
 
 import re
 from dataclasses import replace
@@ -40,7 +38,7 @@ T = TypeVar("T", bound=params.Source)
 Task = Literal["face", "person", "street", "edges", "depth"]
 
 FEW_COLOURS, FLAT = 32, 0.85
-"""See `_is_flat`."""
+"""In a picture that looks like labels, FEW_COLOURS colours cover more than the share FLAT of what is not black."""
 
 OTHER_LABELS = re.compile(r"\.(json|xml)$|(^|/)labels/.*\.txt$", re.IGNORECASE)
 
@@ -56,7 +54,7 @@ def find(
 
     Also returns what is wrong with each damaged sequence. Raises InputError if all are damaged.
     """
-    source = _files_of(name, path, files, task, all_params, choices or Choices())
+    source = _choose_source(name, path, files, task, all_params, choices or Choices())
     if not source.scene_threshold and isinstance(source, params.Frames):  # a published data set is used as it is
         return source, {}
     if choices and choices.for_diffusion and isinstance(source, params.Videos):  # the stage looks at the frames
@@ -65,23 +63,26 @@ def find(
     trims, damaged = [], {}
     for sequence in track(sequences, FINDING if len(sequences) > FEW_SEQUENCES else "", len(sequences)):
         try:
-            trims.append(_trim_of(sequence, raw_files.root(path), FINDING if len(sequences) <= FEW_SEQUENCES else ""))
+            trims.append(_find_trim(sequence, raw_files.root(path), FINDING if len(sequences) <= FEW_SEQUENCES else ""))
         except BadFootage as error:
             damaged[sequence.name] = str(error)
     if damaged and not trims:
         raise InputError("\n".join(damaged.values()))
     has_fades = any(trim.kept.any() for trim in trims) and not all(trim.kept.all() for trim in trims)
-    return source.model_copy(
-        update={"cut_bars": any(trim.picture != trim.whole for trim in trims), "skip_fades": has_fades}
-    ), damaged
+    has_bars = any(trim.picture != trim.whole for trim in trims)
+    return source.model_copy(update={"cut_bars": has_bars, "skip_fades": has_fades}), damaged
 
 
-def _trim_of(sequence: SourceSequence, root: Path, bar: str) -> trimming.Trim:
-    """Also prints notices about bars that stay, and about pictures that look like labels."""
+def _find_trim(sequence: SourceSequence, root: Path, progress_title: str) -> trimming.Trim:
+    """Returns the bars and fades of a sequence.
+
+    Prints notices about bars that stay, and about pictures that look like labels.
+    """
     footage = open_sequence(sequence, root)
-    trim = trimming.find(track(footage.pictures(), bar, footage.num_frames))
+    trim = trimming.find(track(footage.pictures(), progress_title, footage.num_frames))
     trim.say_which_bars_stay(sequence.name)
-    if _is_flat(next(trimming.cropped(islice(footage.pictures(), int(trim.kept.argmax()), None), trim.picture))):
+    from_first_kept = islice(footage.pictures(), int(trim.kept.argmax()), None)
+    if _looks_like_labels(next(trimming.cropped(from_first_kept, trim.picture))):
         notice(
             f"{sequence.name} has a few flat colours, as label images do, but is taken for footage. "
             "If these are labels, put them into labels/ and their frames into images/, and use --task street."
@@ -89,19 +90,20 @@ def _trim_of(sequence: SourceSequence, root: Path, bar: str) -> trimming.Trim:
     return trim
 
 
-def _files_of(
+def _choose_source(
     name: str, path: Path, files: list[str], task: Task, all_params: Params, choices: Choices
 ) -> params.Videos | params.Frames:
+    """Returns the source for the files in `path`: videos, or images with their labels if there are any."""
     allowed = file_patterns.allowed_files(raw_files.root(path), files, choices)
     videos = [] if choices.frames else videos_among(raw_files.root(path), allowed)
     if choices.footage and videos:
-        return _of_videos(name, path, files, videos=videos, all_params=all_params, choices=choices)
-    pictures = _without_maps(files, choices)
+        return _video_source(name, path, files, videos=videos, all_params=all_params, choices=choices)
+    pictures = _files_except_maps(files, choices)
     if choices.footage:
         choices = replace(choices, frames=choices.frames or file_patterns.folder_of_frames(choices.footage, allowed))
     known, layout = None, FolderLayout(choices.frames)
     if task == "street" or not (videos or choices.footage):
-        known, layout = _layout(path, pictures, choices, needs_labels=task == "street", has_videos=bool(videos))
+        known, layout = _find_layout(path, pictures, choices, needs_labels=task == "street", has_videos=bool(videos))
     has_labels = bool(task == "street" and layout.frames and layout.labels)
     if (choices.palette or choices.packing) and not has_labels:
         option = f"--palette {choices.palette}" if choices.palette else "--packing"
@@ -116,10 +118,14 @@ def _files_of(
             notice(
                 f"The labels in {layout.labels} are not used, because their frames are missing: put these into images/."
             )
-        return _of_videos(name, path, files, videos=videos, all_params=all_params, choices=choices)
+        return _video_source(name, path, files, videos=videos, all_params=all_params, choices=choices)
+    frames = _folder_of_frames(path, pictures, layout, task)
+    scene_threshold = None  # a published data set is used as it is
+    if not (known and known.packing):
+        scene_threshold = _from_catalog(params.Videos, "videos", all_params).scene_threshold
     settings = {
         "path": str(path),
-        "frames": _folder_of_frames(path, pictures, layout, task),
+        "frames": frames,
         "footage": choices.footage,
         "maps": choices.maps if choices.footage else {},
         "labels": layout.labels or None,
@@ -127,9 +133,7 @@ def _files_of(
         "labels_cover": "some",
         "palette": choices.palette or None,
         "packing": choices.packing,
-        "scene_threshold": None
-        if known and known.packing
-        else _from_catalog(params.Videos, "videos", all_params).scene_threshold,
+        "scene_threshold": scene_threshold,
         **params.Frames.newest_reading(),
     }
     if rate := choices.frames_per_second or (known.frames_per_second if known else None):
@@ -142,18 +146,24 @@ def _files_of(
     return frames_source.completed(name, source, files, choices=choices, known=known, uses_labels=has_labels)
 
 
-def _without_maps(files: list[str], choices: Choices) -> list[str]:
+def _files_except_maps(files: list[str], choices: Choices) -> list[str]:
     """Returns the files among which frames and labels are looked for."""
     if choices.maps:
         return file_patterns.without_maps(files, choices)
     return files if choices.frames else finding.without_maps(files)
 
 
-def _layout(
+def _find_layout(
     path: Path, files: list[str], choices: Choices, *, needs_labels: bool, has_videos: bool
 ) -> tuple[Known | None, FolderLayout]:
-    """Label images come before outlines."""
-    root, chosen = raw_files.root(path), FolderLayout(_inside(choices.frames, path), _inside(choices.labels, path))
+    """Returns the published data set that the folders belong to, if any, and their layout.
+
+    Label images are preferred to outlines.
+    """
+    root, chosen = (
+        raw_files.root(path),
+        FolderLayout(_relative_folder(choices.frames, path), _relative_folder(choices.labels, path)),
+    )
     known, published = known_datasets.find(files)
     if known and chosen.frames in ("", published.frames) and chosen.labels in ("", published.labels):
         notice(f"The folders are those of {known.name}. {known.note}".strip())
@@ -169,6 +179,7 @@ def _layout(
 
 
 def _folder_of_frames(path: Path, files: list[str], layout: FolderLayout, task: Task) -> str:
+    """Returns `source.frames`. Raises InputError if there are no frames for this task."""
     if not layout.frames and (alone := layout.labels or named(by_folder(files, "."), LABELS)):
         raise InputError(
             f"{path}: {alone} has label images, but their frames were not found: "
@@ -183,7 +194,7 @@ def _folder_of_frames(path: Path, files: list[str], layout: FolderLayout, task: 
     raise InputError(f"{path}: there are no videos (mp4, mov, mkv, avi, webm, mts and others){images}")
 
 
-def _of_videos(
+def _video_source(
     name: str, path: Path, files: list[str], *, videos: list[str], all_params: Params, choices: Choices
 ) -> params.Videos:
     """Returns the source of videos. `videos`: those that may be footage."""
@@ -198,20 +209,25 @@ def _of_videos(
     return source.model_copy(update={"frames_per_second": rate, "sequences": table})
 
 
-def _inside(folder: str, path: Path) -> str:
+def _relative_folder(folder: str, path: Path) -> str:
     """Returns a folder relative to `path`. A shell completes it with `path` in front."""
+    if not folder:
+        return ""
     typed, top = Path(folder).expanduser().absolute(), path.absolute()
-    return (
-        (typed.relative_to(top) if typed.is_relative_to(top) and top != Path.cwd() else Path(folder)).as_posix()
-        if folder
-        else ""
-    )
+    if typed.is_relative_to(top) and top != Path.cwd():
+        return typed.relative_to(top).as_posix()
+    return Path(folder).as_posix()
 
 
-def _is_flat(rgb: UInt8[np.ndarray, "h w 3"]) -> bool:
-    """A label image has few colours. If it was saved as JPEG, a few still cover most of what is not black."""
+def _looks_like_labels(rgb: UInt8[np.ndarray, "h w 3"]) -> bool:
+    """Returns whether a frame looks like a label image.
+
+    A label image has few colours. If it was saved as JPEG, a few still cover most of what is not black.
+    """
     exact = Image.fromarray(rgb).getcolors(FEW_COLOURS)
-    counts = np.sort(np.bincount((rgb[rgb.max(axis=-1) > 40] >> 3) @ np.array([1 << 10, 1 << 5, 1])))
+    not_black = rgb[rgb.max(axis=-1) > 40]
+    coarse_colours = (not_black >> 3) @ np.array([1 << 10, 1 << 5, 1])  # one number, with 5 bits for each channel
+    counts = np.sort(np.bincount(coarse_colours))
     are_few = bool(exact) or counts[-FEW_COLOURS:].sum() > FLAT * counts.sum()
     return bool(are_few and (rgb[:, 1:] == rgb[:, :-1]).all(axis=-1).mean() > 0.7)  # in grey footage, neighbours differ
 

@@ -18,55 +18,62 @@ from pipeline.project.raw_data.sequence_table import Row
 def completed(
     name: str, source: params.Frames, files: list[str], *, choices: Choices, known: Known | None, uses_labels: bool
 ) -> params.Frames:
-    """The folders of the labels may name the split, also if the labels are not used."""
+    """Returns the source with its table of sequences, and with the settings that read its labels.
+
+    The folders of the labels may name the split, also if the labels are not used.
+    """
     root = Path(source.path)
     has_masks = uses_labels and not (known or source.shapes) and label_source.of_masks(source, files) is not None
     divides = sequence_table.lists_divide(root, files, by_folder(files, source.frames))
     source = source.model_copy(update={"masks": has_masks, "divide_by_lists": divides})
-    found = label_source.sequences(source, files, needs_labels=uses_labels)
+    sequences = label_source.sequences(source, files, needs_labels=uses_labels)
     published = published_splits.of_sequences(
-        root, files, {key: [*one.frames, *one.labels] for key, one in found.items()}
+        root, files, {folder: [*own.frames, *own.labels] for folder, own in sequences.items()}
     )
-    rows = [Row(key, published[key], len(one.frames), bool(one.labels)) for key, one in found.items()]
+    rows = [Row(folder, published[folder], len(own.frames), bool(own.labels)) for folder, own in sequences.items()]
     if known and known.split and not any(row.published in published_splits.HELD_OUT for row in rows):
         notice(f"warning: {known.name} has its split in {known.split}, but no sequence here is of val or test")
-    if any(".rf." in frame for one in found.values() for frame in one.frames[:1]) and len({*published.values()}) > 1:
+    is_from_roboflow = any(".rf." in own.frames[0] for own in sequences.values() if own.frames)
+    if is_from_roboflow and len({*published.values()}) > 1:
         notice(
             "warning: Roboflow may split single frames at random. Clips then jump in time: "
             "export each video within one split"
         )
-    _leave_out_incomplete(name, rows, found, needs_labels=uses_labels and not choices.keep_unlabelled)
+    _leave_out_incomplete(name, rows, sequences, needs_labels=uses_labels and not choices.keep_unlabelled)
     if not uses_labels:
         source = source.model_copy(update={"labels": None})
         rows += [
-            Row(key, "", split="none", reason="with label images")
-            for key in by_sequence(source, files)[0]
-            if key not in found
+            Row(folder, "", split="none", reason="with label images")
+            for folder in by_sequence(source, files)[0]
+            if folder not in sequences
         ]
     table = sequence_table.choose(name, rows, root, is_chosen=bool(choices.frames), few=choices.few_sequences)
     source = source.model_copy(update={"sequences": table})
     if not uses_labels:
         return source
-    used = [found[row.sequence] for row in rows if row.split != "none"]
-    if not any(one.labels for one in used):
+    used = [sequences[row.sequence] for row in rows if row.split != "none"]
+    if not any(own.labels for own in used):
         raise InputError(
             f"{root}: only sequences that are left out have labels: name their folders with --frames and --labels"
         )
     if source.shapes:
-        return shape_source.with_shapes(name, source, files, [one.frames for one in used], choices.palette)
+        return shape_source.with_shapes(name, source, files, [own.frames for own in used], choices.palette)
     if source.masks:
         return label_source.with_masks(name, source, files, used)
-    unused = [found[row.sequence] for row in rows if row.split == "none"]
+    unused = [sequences[row.sequence] for row in rows if row.split == "none"]
     return label_source.with_images(name, source, files, used=used, unused=unused, known=known)
 
 
-def _leave_out_incomplete(name: str, rows: list[Row], found: dict[str, Labelled], *, needs_labels: bool) -> None:
-    """Leaves out sequences without frames, those without labels if most others are complete, and a poorly labelled test
-    split.
+def _leave_out_incomplete(name: str, rows: list[Row], sequences: dict[str, Labelled], *, needs_labels: bool) -> None:
+    """Leaves out the sequences that lack frames or labels.
+
+    Those without labels stay unless most others are complete. A test split with fewer labels than val is left out, too.
     """
-    are_complete = 2 * sum(one.is_complete for one in found.values()) > sum(bool(one.labels) for one in found.values())
+    num_complete = sum(sequence.is_complete for sequence in sequences.values())
+    num_labelled = sum(bool(sequence.labels) for sequence in sequences.values())
+    are_complete = 2 * num_complete > num_labelled
     best = {
-        split: max((found[row.sequence].cover for row in rows if row.published == split), default=0)
+        split: max((sequences[row.sequence].cover for row in rows if row.published == split), default=0)
         for split in ("val", "test")
     }
     for row in rows:

@@ -14,6 +14,8 @@ from pipeline.project.raw_data.folder_layout import FolderLayout, with_stars
 
 
 class Known(BaseModel):
+    """A published data set: a row of known_datasets.yaml."""
+
     model_config = ConfigDict(frozen=True, extra="forbid")
 
     name: str
@@ -44,19 +46,20 @@ def table() -> list[Known]:
 
 
 def find(files: list[str]) -> tuple[Known | None, FolderLayout]:
+    """Returns the data set that these files belong to, and its folders; or None and an empty layout."""
     examples = {file.rpartition("/")[0]: file for file in images_among(files)}  # folder -> one of its images
     for known in table():
         for frames, labels in known.layouts:
-            if (above := _above(labels, examples)) is None:
+            if (above := _parent_of_pattern(labels, examples)) is None:
                 continue
-            for top in (above, _above(frames, examples) or "."):  # two archives may unpack to two folders
+            for top in (above, _parent_of_pattern(frames, examples) or "."):  # two archives may unpack to two folders
                 layout = FolderLayout(PurePosixPath(top, frames).as_posix(), PurePosixPath(above, labels).as_posix())
-                if _fits(known, layout, [*examples.values()]):
+                if _matches_files(known, layout, [*examples.values()]):
                     return known, layout
     return None, FolderLayout()
 
 
-def _above(pattern: str, folders: Collection[str]) -> str | None:
+def _parent_of_pattern(pattern: str, folders: Collection[str]) -> str | None:
     """Returns the folder that contains `pattern`, with stars if there are several. None if there is none."""
     all_parts = [tuple(folder.split("/")) for folder in folders]
     for depth in range(max(map(len, all_parts), default=0)):
@@ -65,7 +68,7 @@ def _above(pattern: str, folders: Collection[str]) -> str | None:
     return None
 
 
-def _fits(known: Known, layout: FolderLayout, examples: list[str]) -> bool:
+def _matches_files(known: Known, layout: FolderLayout, examples: list[str]) -> bool:
     frames = by_folder(examples, layout.frames)
     labelled = frames.keys() & by_folder(examples, layout.labels, stars=layout.frames.count("*"))
     return bool(labelled) and all(re.search(known.frame_names, frames[name][0]) for name in labelled)

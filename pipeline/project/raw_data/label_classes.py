@@ -32,6 +32,8 @@ TO_NAME = (
 
 @dataclass(frozen=True)
 class Reading:
+    """A way to read the label images of a data set."""
+
     palette: Palette
     packing: params.Packing
     unknown: tuple[int, ...] = ()
@@ -43,7 +45,10 @@ class Reading:
 
 
 def with_palette(palette: Palette, survey: LabelSurvey, packing: params.Packing | None) -> Reading:
-    """Raises InputError if a label image does not fit the palette. Without `packing`, the values decide."""
+    """Returns how to read the labels with this palette. Without `packing`, their values decide.
+
+    Raises InputError if a label image does not fit the palette.
+    """
     if not packing and not _has_colours(palette, survey):
         packing = label_values.packing_of(survey)
     if not packing:
@@ -51,13 +56,13 @@ def with_palette(palette: Palette, survey: LabelSurvey, packing: params.Packing 
         coding = LabelImages(compared, palette, compare_all=True).coding if survey.colours else "grey"
         packing = params.Packing.model_validate({"classes": "colour" if coding in CHANNELS else coding})
     reading = Reading(palette, packing)
-    for _ in reading.read(survey.examples):
+    for _ in reading.read(survey.examples):  # raises InputError for a value that does not fit
         pass
     return reading
 
 
 def with_unknown_ids(palette: Palette, survey: LabelSurvey, packing: params.Packing | None) -> Reading:
-    """Like `with_palette`, but adds a few ids that the palette lacks, if most others are known."""
+    """Does what `with_palette` does, but adds a few ids that the palette lacks, if most others are known."""
     errors: list[palettes.UnknownId] = []
     while len(errors) <= MOST_UNKNOWN and 2 * len(errors) < len(survey.values):
         try:
@@ -72,20 +77,22 @@ def with_unknown_ids(palette: Palette, survey: LabelSurvey, packing: params.Pack
 
 
 def _has_colours(palette: Palette, survey: LabelSurvey) -> bool:
-    return set() < survey.colours - {BLACK} <= {one.colour for one in palette.classes}
+    """Returns whether the labels have colours besides black, and all of them are in the palette."""
+    colours = survey.colours - {BLACK}
+    return bool(colours) and colours <= {class_.colour for class_ in palette.classes}
 
 
 def has_colours_of(path: Path, survey: LabelSurvey) -> bool:
     """Returns whether the label images use any colour of this list. Grey ids cannot be named by it."""
     with suppress(InputError):
-        return not (survey.colours - {BLACK}).isdisjoint(one.colour for one in of_tools.read(path).classes)
+        return not (survey.colours - {BLACK}).isdisjoint(class_.colour for class_ in of_tools.read(path).classes)
     return False
 
 
 def of_street(survey: LabelSurvey, packing: params.Packing | None) -> Reading | None:
     """Returns the built-in palette whose colours the labels have, or in which they show a street."""
     streets = {}
-    # tools use them for any classes, and CamVid has some of them
+    # VOC's colours tell nothing: tools use them for any classes, and CamVid has some of them.
     has_voc_colours = _has_colours(palettes.load("voc"), survey)
     are_telling = len(survey.colours - {BLACK}) >= TELLING_COLOURS and not has_voc_colours
     for name in STREETS:
@@ -107,7 +114,7 @@ def of_street(survey: LabelSurvey, packing: params.Packing | None) -> Reading | 
 
 
 def by_id(survey: LabelSurvey, packing: params.Packing | None, void: Sequence[int] = ()) -> Reading:
-    """Names the classes by their ids, or by their colours."""
+    """Returns a reading whose classes are named by their ids, or by their colours."""
     folder = survey.examples[0].parent
     try:
         reading = with_palette(of_tools.of_ids(range(VOID), void), survey, packing)
@@ -119,13 +126,14 @@ def by_id(survey: LabelSurvey, packing: params.Packing | None, void: Sequence[in
             Class(id_, f"colour {red} {green} {blue}", (red, green, blue)) for id_, (red, green, blue) in colours
         )
         reading = with_palette(Palette("own", classes, (VOID,)), survey, params.Packing(classes="colour"))
-    ids, in_areas, square = set[int](), set[int](), np.ones((3, 3), np.uint8)
+    ids, in_areas = set[int](), set[int]()
+    square = np.ones((3, 3), np.uint8)
     for label, _ in reading.read([*survey.examples, *some(survey.readable)]):
         ids.update(np.unique(label).tolist())
         in_areas.update(np.unique(label[cv2.erode(label, square) == cv2.dilate(label, square)]).tolist())
     if 2 * len(in_areas) <= len(ids):
         raise InputError(f"{folder}: most values of the label images occur only along outlines: {ADVICE}")
-    classes = tuple(one for one in reading.palette.classes if one.id in ids)
+    classes = tuple(class_ for class_ in reading.palette.classes if class_.id in ids)
     if len(classes) < 2:
         problem = f"the label images have {len(classes)} (255 means no label)"
         raise InputError(f"{folder}: too few classes to choose a palette: {problem}; name one with --palette")
@@ -136,12 +144,15 @@ def by_id(survey: LabelSurvey, packing: params.Packing | None, void: Sequence[in
 
 
 def with_things(reading: Reading, survey: LabelSurvey) -> Palette:
-    """Marks the classes whose objects have numbers."""
-    all_things = replace(reading.palette, classes=tuple(replace(one, thing=True) for one in reading.palette.classes))
+    """Returns the palette, with the classes whose objects have numbers marked as things."""
+    all_things = replace(
+        reading.palette, classes=tuple(replace(class_, thing=True) for class_ in reading.palette.classes)
+    )
     numbered = set(reading.palette.things)
     for label, instance in replace(reading, palette=all_things).read(survey.examples):
         if instance is not None:
             numbered.update(np.unique(label[instance > 0]).tolist())
     return replace(
-        reading.palette, classes=tuple(replace(one, thing=one.id in numbered) for one in reading.palette.classes)
+        reading.palette,
+        classes=tuple(replace(class_, thing=class_.id in numbered) for class_ in reading.palette.classes),
     )

@@ -27,7 +27,7 @@ Otherwise, a model labels them."""
 
 @dataclass(frozen=True)
 class Labelled:
-    """A sequence."""
+    """A sequence of images, with its label files."""
 
     frames: list[str]
     labels: list[str]
@@ -37,41 +37,48 @@ class Labelled:
     @property
     def cover(self) -> int:
         """0 = no frame has labels, 1 = some have, 2 = all have."""
-        return bool(self.labels) + self.is_complete
+        return int(bool(self.labels)) + int(self.is_complete)
 
 
 def sequences(source: params.Frames, files: list[str], *, needs_labels: bool) -> dict[str, Labelled]:
+    """Returns each sequence with its label files. With `needs_labels`, raises InputError if none has any."""
     frames, labels = by_sequence(source, [file for file in files if not masks.of_label_studio(file)])
     root = Path(source.path)
     file_of: dict[str, str] = {}
     if source.shapes:
         file_of = {
-            frame: record.file for frame, record in shapes.records(source, files).items() if record.has_shapes(root)
+            frame: location.file
+            for frame, location in shapes.records(source, files).items()
+            if location.has_shapes(root)
         }
     elif source.masks:
         file_of = {frame: own[0][0] for frame, own in masks_in(root, files, source.frames, str(source.labels)).items()}
-    found = {name: Labelled([], [], is_complete=False) for name in labels}
+    by_name = {name: Labelled([], [], is_complete=False) for name in labels}
     for name, own in frames.items():
-        paired = [file_of[frame] for frame in own if frame in file_of] or [
-            *pairing.partners(own, labels.get(name, [])).values()
-        ]
-        is_complete = (
-            2 * len(paired) > len(own) if source.shapes else _is_complete(own, labels.get(name, paired), len(paired))
-        )
-        found[name] = Labelled(own, paired, is_complete)
-    if needs_labels and source.labels and not any(one.labels for one in found.values()):
+        paired = [file_of[frame] for frame in own if frame in file_of]
+        if not paired:
+            paired = list(pairing.partners(own, labels.get(name, [])).values())
+        if source.shapes:
+            is_complete = 2 * len(paired) > len(own)
+        else:
+            is_complete = _is_complete(own, labels.get(name, paired), len(paired))
+        by_name[name] = Labelled(own, paired, is_complete)
+    if needs_labels and source.labels and not any(sequence.labels for sequence in by_name.values()):
         raise InputError(
             f"{Path(source.path, source.labels)}: "
             f"0 of {sum(map(len, labels.values()))} label images have the name or number of a frame: "
             "name each like its frame, or if each shows one class, CLASS/FRAME.png"
         )
-    return dict(sorted(found.items()))
+    return dict(sorted(by_name.items()))
 
 
 def with_masks(name: str, source: params.Frames, files: list[str], used: list[Labelled]) -> params.Frames:
+    """Saves the palette of the masks, and returns the source with it."""
     palette = of_masks(source, files)
     assert palette
-    return _with_background(_saved(name, source, palette), files, expected=sum(len(one.frames) for one in used))
+    return _with_background(
+        _save_palette(name, source, palette), files, expected=sum(len(sequence.frames) for sequence in used)
+    )
 
 
 def with_images(
@@ -88,19 +95,20 @@ def with_images(
     Reads all `used` label images, and one per `unused` sequence.
     """
     root = Path(source.path)
-    labels = [file for one in used for file in one.labels]
-    survey = label_values.survey(
-        [root / file for file in (*labels, *(one.labels[len(one.labels) // 2] for one in unused if one.labels))]
+    labels = [file for sequence in used for file in sequence.labels]
+    samples = [sequence.labels[len(sequence.labels) // 2] for sequence in unused if sequence.labels]
+    survey = label_values.survey([root / file for file in (*labels, *samples)])
+    named = source.palette or _file_of_classes(
+        root, files, [sequence.labels[0] for sequence in used if sequence.labels], survey
     )
-    named = source.palette or _file_of_classes(root, files, [one.labels[0] for one in used if one.labels], survey)
-    reading, known = _reading(survey, named, source.packing, known)
+    reading, known = _choose_reading(survey, named, source.packing, known)
     for id_ in reading.unknown:
         meaning = "means no label" if id_ in reading.palette.void else f"is called class {id_}"
         notice(
             f"warning: nothing names the label id {id_}, so it {meaning}: you can change that in {paths.palette(name)}"
         )
     are_blank = [label.min() == VOID for label, _ in reading.read(some(survey.readable))]
-    is_complete = all(one.is_complete for one in used) and 2 * sum(are_blank) < len(are_blank)
+    is_complete = all(sequence.is_complete for sequence in used) and 2 * sum(are_blank) < len(are_blank)
     tracked = reading.packing.classes == "mask" or bool(known and known.tracked)
     settings = {
         "packing": reading.packing,
@@ -110,16 +118,19 @@ def with_images(
     source = source.model_copy(update=settings)
     if named.lower().endswith((".yaml", ".yml")) or (palettes.is_built_in(reading.palette) and named != "voc"):
         return source.model_copy(update={"palette": named or reading.palette.name})
-    source = _saved(name, source, label_classes.with_things(reading, survey))
+    source = _save_palette(name, source, label_classes.with_things(reading, survey))
     if known or reading.packing.has_objects:
         return source
     return _with_background(source, files, expected=len(labels) if is_complete else -1)
 
 
-def _reading(
+def _choose_reading(
     survey: LabelSurvey, named: str, packing: params.Packing | None, known: Known | None
 ) -> tuple[Reading, Known | None]:
-    """Also returns the data set whose row the labels fit. `named`: a built-in palette, or a file with the classes."""
+    """Returns how to read the labels, and the published data set that they fit, if any.
+
+    `named`: a built-in palette, or a file with the classes.
+    """
     is_mask = label_values.packing_of(survey) == params.Packing(classes="mask")
     if known and known.palette == "object" and named and not is_mask:  # its folders are also used for classes
         known = None
@@ -128,24 +139,30 @@ def _reading(
         has_tables = known.packing == params.Packing(classes="grey") and survey.greys and survey.colours
         published = None if has_tables else known.packing
         try:
-            return _as_named(survey, named or known.palette, packing or published, known.void), known
+            return _reading_of_named_palette(survey, named or known.palette, packing or published, known.void), known
         except InputError as problem:
             notice(f"The folders are those of {known.name}, but the labels are not: {problem}")
-    for row in (row for row in known_datasets.table() if row.telling_value in survey.greys and not named):
+    for row in known_datasets.table():
+        if named or row.telling_value not in survey.greys:
+            continue
         with suppress(InputError):
             reading = label_classes.with_palette(palettes.load(row.palette), survey, packing or row.packing)
             notice(f"The labels have the values of {row.name}, so the classes get its names.")
             return reading, row
     if not named and (packing.classes == "mask" if packing else is_mask):
         named = "object"
-    reading = (None if named else label_classes.of_street(survey, packing)) or _as_named(survey, named, packing)
+    street = None if named else label_classes.of_street(survey, packing)
+    reading = street or _reading_of_named_palette(survey, named, packing)
     for row in (row for row in known_datasets.table() if not row.layouts and row.palette == reading.palette.name):
         if not packing and row.packing and row.packing.classes == reading.packing.classes and reading.packing.objects:
             return replace(reading, packing=row.packing), row
     return reading, None
 
 
-def _as_named(survey: LabelSurvey, named: str, packing: params.Packing | None, void: Sequence[int] = ()) -> Reading:
+def _reading_of_named_palette(
+    survey: LabelSurvey, named: str, packing: params.Packing | None, void: Sequence[int] = ()
+) -> Reading:
+    """Returns the reading for a built-in palette or a file of classes. Without either, ids name the classes."""
     if not named:
         return label_classes.by_id(survey, packing, void)
     is_list = named.lower().endswith((".txt", ".csv", ".json"))
@@ -155,15 +172,17 @@ def _as_named(survey: LabelSurvey, named: str, packing: params.Packing | None, v
     return label_classes.with_unknown_ids(palette, survey, packing)
 
 
-def _saved(name: str, source: params.Frames, palette: Palette) -> params.Frames:
+def _save_palette(name: str, source: params.Frames, palette: Palette) -> params.Frames:
+    """Writes the palette to the project, and returns the source with its path."""
     palettes.save(palette, paths.palette(name))
     return source.model_copy(update={"palette": paths.palette(name).as_posix()})
 
 
 def _with_background(source: params.Frames, files: list[str], *, expected: int) -> params.Frames:
-    """Labelling tools fill the frames that nobody has labelled with the background.
+    """Sets `background`, and finds `labels_cover` without the label images that show nothing else.
 
-    `expected`: the count if all have labels.
+    Labelling tools fill the frames that nobody has labelled with the background. `expected`: the number of labelled
+    frames if all have labels.
     """
     background = of_tools.background_of(palettes.load(str(source.palette)))
     if background is None and "segmentationclass" not in str(source.labels).lower():
@@ -188,15 +207,16 @@ def _file_of_classes(root: Path, files: list[str], labels: list[str], survey: La
     by_folder: dict[str, dict[str, str]] = {name: {} for name in ("palette.yaml", *of_tools.LISTS)}
     for file in files:
         folder, _, name = file.rpartition("/")
-        by_folder.get(name.lower(), {})[folder or "."] = file
-    for name, found in by_folder.items():
+        if name.lower() in by_folder:
+            by_folder[name.lower()][folder or "."] = file
+    for name, file_in in by_folder.items():
         nearest = {
-            next((found[folder] for folder in map(str, PurePosixPath(label).parents) if folder in found), "")
+            next((file_in[folder] for folder in map(str, PurePosixPath(label).parents) if folder in file_in), "")
             for label in labels
         } - {""}
         if not nearest and name in of_tools.COLOUR_LISTS:  # it may come in an archive of its own
-            nearest = {file for file in found.values() if label_classes.has_colours_of(root / file, survey)}
-        different = [*{_classes_in(root / file): file for file in sorted(nearest)}.values()]
+            nearest = {file for file in file_in.values() if label_classes.has_colours_of(root / file, survey)}
+        different = [*{_read_class_lines(root / file): file for file in sorted(nearest)}.values()]
         if len(different) > 1:
             raise InputError(
                 f"{root}: {different[0]} and {different[1]} have different classes: "
@@ -209,7 +229,7 @@ def _file_of_classes(root: Path, files: list[str], labels: list[str], survey: La
     return ""
 
 
-def _classes_in(path: Path) -> tuple[str, ...]:
+def _read_class_lines(path: Path) -> tuple[str, ...]:
     """Returns the lines of a list. Their order only matters if it gives the ids."""
     lines = tables.read_text(path).strip().splitlines()
     return tuple(lines if path.name.lower() == of_tools.CLASS_NAMES else sorted(lines))
@@ -222,7 +242,9 @@ def of_masks(source: params.Frames, files: list[str]) -> Palette | None:
     if "*" in folder or (not are_tasks and have_same_names(files, source.frames, folder)):
         return None
     try:
-        names = {name for found in masks_in(root, files, source.frames, folder).values() for _, name in found}
+        names = {
+            name for frame_masks in masks_in(root, files, source.frames, folder).values() for _, name in frame_masks
+        }
     except InputError:
         if are_tasks:
             raise

@@ -31,6 +31,8 @@ Value = tuple[int, ...]
 
 @dataclass
 class LabelSurvey:
+    """The values that occur in the label images of a data set."""
+
     values: set[Value] = field(default_factory=set)
     examples: list[Path] = field(default_factory=list)
     """A few images that together contain every value, so a palette needs to be checked only on these."""
@@ -48,26 +50,24 @@ class LabelSurvey:
 
 
 def survey(files: Sequence[Path]) -> LabelSurvey:
-    """Skips damaged files. The stage `clips` reports them."""
-    found = LabelSurvey()
+    """Collects the values of these label images. Skips damaged files, which the stage `clips` reports."""
+    result = LabelSurvey()
+    title = "reading the labels" if len(files) > MANY_FILES else ""
     with ThreadPoolExecutor(machine.threads()) as threads:
-        for path, values in zip(
-            files,
-            track(threads.map(_values, files), "reading the labels" * (len(files) > MANY_FILES), len(files)),
-            strict=True,
-        ):
-            if not values <= found.values:
-                found.examples.append(path)
+        all_values = track(threads.map(_read_values, files), title, len(files))
+        for path, values in zip(files, all_values, strict=True):
+            if not values <= result.values:
+                result.examples.append(path)
             if values:
-                found.readable.append(path)
-            found.values |= values
-            found.has_areas |= len(values) > 1
-    if not found.readable:
+                result.readable.append(path)
+            result.values |= values
+            result.has_areas |= len(values) > 1
+    if not result.readable:
         raise InputError(f"{files[0]}: neither this label image nor any other can be read: unpack them again")
-    return found
+    return result
 
 
-def _values(path: Path) -> set[Value]:
+def _read_values(path: Path) -> set[Value]:
     try:
         image = read_exact(path, (*MODES, "RGBA"), RULE)
     except BadFootage:
@@ -78,30 +78,33 @@ def _values(path: Path) -> set[Value]:
         pixels = np.zeros((*deep.shape[:2], 4), np.uint16)
         pixels[..., : deep.shape[2]] = deep
         return {*map(tuple, np.unique(pixels.view(np.uint64)).view(np.uint16).reshape(-1, 4).tolist())}
-    counted: Any = image.getcolors(MOST_OBJECTS)
-    if counted is None:
+    colour_counts: Any = image.getcolors(MOST_OBJECTS)
+    if colour_counts is None:
         raise InputError(f"{path}: {RULE}; this one has more than {MOST_OBJECTS} colours: {ADVICE}")
     if image.mode == "P":
         table = [*(image.getpalette() or []), *[0] * 768]
-        return {(*table[3 * index : 3 * index + 3], 255, index) for _, index in counted}
-    return {(value,) if isinstance(value, int) else (*value, 255)[:4] for _, value in counted}
+        return {(*table[3 * index : 3 * index + 3], 255, index) for _, index in colour_counts}
+    return {(value,) if isinstance(value, int) else (*value, 255)[:4] for _, value in colour_counts}
 
 
-def packing_of(found: LabelSurvey) -> params.Packing | None:
-    """Returns None if each value is a class: an id, or a colour."""
-    are_grey = all(len({*colour}) == 1 for colour in found.colours)
-    has_tables = any(len(value) > len(CHANNELS) for value in found.values)
-    if are_grey and not has_tables and found.has_areas and {value[0] for value in found.values} == {0, VOID}:
+def packing_of(labels: LabelSurvey) -> params.Packing | None:
+    """Returns how classes and objects are packed, or None if each value is a class: an id, or a colour."""
+    are_grey = all(len({*colour}) == 1 for colour in labels.colours)
+    has_tables = any(len(value) > len(CHANNELS) for value in labels.values)
+    if are_grey and not has_tables and labels.has_areas and {value[0] for value in labels.values} == {0, VOID}:
         return params.Packing(classes="mask")
-    if large := [value for value in found.greys if VOID < value != LARGEST]:
-        return _with_divisor(large, {value for value in found.greys if 0 < value < VOID})
-    if are_grey or not any(len(value) == len(CHANNELS) for value in found.values):
+    if large := [value for value in labels.greys if VOID < value != LARGEST]:
+        return _guess_divisor(large, {value for value in labels.greys if 0 < value < VOID})
+    if are_grey or not any(len(value) == len(CHANNELS) for value in labels.values):
         return None
-    return _in_channels(np.array([value[: len(CHANNELS)] for value in found.values if len(value) > 1]))
+    return _guess_channels(np.array([value[: len(CHANNELS)] for value in labels.values if len(value) > 1]))
 
 
-def _with_divisor(values: list[int], small: set[int]) -> params.Packing | None:
-    """Objects count from 0 or 1, so the right divisor leaves small remainders. `small`: the values below 255."""
+def _guess_divisor(values: list[int], small: set[int]) -> params.Packing | None:
+    """Returns the packing in which the values are class * divisor + number, or None if no divisor fits.
+
+    Objects count from 0 or 1, so the right divisor leaves small remainders. `small`: the values below 255.
+    """
     for divisor in DIVISORS:
         classes, numbers = np.divmod(values, divisor)
         starts = [numbers[classes == id_].min() for id_ in np.unique(classes)]
@@ -114,10 +117,11 @@ def _with_divisor(values: list[int], small: set[int]) -> params.Packing | None:
     return None
 
 
-def _in_channels(values: np.ndarray) -> params.Packing | None:
-    """Numbers of objects can look like classes.
+def _guess_channels(values: np.ndarray) -> params.Packing | None:
+    """Returns the packing with the classes in one channel and the objects in the others, or None.
 
-    But areas such as road have no number, so they show the channel of the classes.
+    Numbers of objects can look like classes. But areas such as road have no number, so they show the channel of the
+    classes.
     """
     used = [n for n in range(len(CHANNELS)) if np.ptp(values[:, n]) > 0]
     candidates = []
@@ -134,7 +138,7 @@ def _in_channels(values: np.ndarray) -> params.Packing | None:
             candidates.append((areas, -len(ids), -n))
     if not candidates:
         return None
-    best = -max(candidates)[2]
+    best = -max(candidates)[2]  # the channel with most areas, then that with fewest ids, then the first
     return params.Packing.model_validate(
         {"classes": CHANNELS[best], "objects": [CHANNELS[n] for n in used if n != best]}
     )

@@ -77,4 +77,4 @@ def _has_few_values(frame: Values) -> bool:
 def _has_thin_lines(frame: Values) -> bool:
     """Returns whether the bright or the dark parts lose most of their pixels with their outlines."""
     bright = (frame.max(axis=2) > MASK_NOISE * frame.max()).astype(np.uint8)
-    return any(cv2.erode(part, np.ones((3, 3), np.uint8)).sum() < part.sum() / 2 for part in (bright, 1 - bright))
+    return any(cv2.erode(mask, np.ones((3, 3), np.uint8)).sum() < mask.sum() / 2 for mask in (bright, 1 - bright))

@@ -31,10 +31,10 @@ def settings(
     maps: dict[str, dict[str, Any]] = {}
     if task == "depth" and choices.maps and "depth" not in choices.maps:
         notice("warning: no --map is called depth, so a model computes the depth")
-    for word, found in beside.items():
+    for word, map_files in beside.items():
         try:
-            _require_usable(sequences, root, found)
-            frames, is_picture = _sample_frames(sequences, root, found)
+            _require_usable(sequences, root, map_files)
+            frames, is_picture = _sample_frames(sequences, root, map_files)
         except InputError as problem:
             if word in choices.maps or (word.startswith(task) and task == "depth"):
                 raise InputError(f"the {word} maps cannot be used: {problem}") from None
@@ -43,46 +43,45 @@ def settings(
         name = "depth" if word.startswith("depth") and "depth" not in maps else re.sub(r"\W", "_", word)
         name = f"given_{name}" if params.TAKEN_NAMES.fullmatch(name) else name
         options: dict[str, Any] = {} if name == word else {"named": word}
-        said = found[sequences[0].name][0].lower() if word == CONTROL else name
-        if any(depth in said for depth in params.DEPTH_MAPS):
+        telling_name = map_files[sequences[0].name][0].lower() if word == CONTROL else name
+        if any(depth in telling_name for depth in params.DEPTH_MAPS):
             meaning = map_meaning.of_depth(name, frames, is_picture=is_picture)
         else:
             meaning = map_meaning.of_other(frames)
-            if meaning == "picture" and is_picture and not EXACT.search(said):
+            if meaning == "picture" and is_picture and not EXACT.search(telling_name):
                 options["smooth"] = True  # keeps thin lines
-        maps[name] = {"backend": "given", **({"options": options} if options else {}), "input": name == task}
-        maps[name]["meaning"] = meaning
+        maps[name] = {"backend": "given", "options": options} if options else {"backend": "given"}
+        maps[name] |= {"input": name == task, "meaning": meaning}
         if choices.for_diffusion and name in params.DEPTH_MAPS and meaning != "picture":
             maps[name]["stretch"] = True
     return maps
 
 
-def _require_usable(sequences: Sequence[SourceSequence], root: Path, found: dict[str, list[str]]) -> None:
+def _require_usable(sequences: Sequence[SourceSequence], root: Path, map_files: dict[str, list[str]]) -> None:
     preflight.require_in_project(["extra_maps"])
-    if without := [sequence.name for sequence in sequences if sequence.name not in found]:
+    if without := [sequence.name for sequence in sequences if sequence.name not in map_files]:
         raise InputError(
             f"there are none for {some_names(without)}: add them, or choose the footage with --footage PATTERN"
         )
-    opened = [
-        sequence for sequence in sequences if "single_pass" not in sequence.parameters
-    ]  # of the others, only headers are read
+    # With `single_pass`, only the headers of the videos are read.
+    opened = [sequence for sequence in sequences if not sequence.parameters.get("single_pass")]
     for sequence in track(opened, "checking the maps" if len(opened) > 1 else "", len(opened)):
-        given_maps.paired(sequence, root, found[sequence.name])
+        given_maps.paired(sequence, root, map_files[sequence.name])
 
 
 def _sample_frames(
-    sequences: Sequence[SourceSequence], root: Path, found: MapsOfSequences
+    sequences: Sequence[SourceSequence], root: Path, map_files: MapsOfSequences
 ) -> tuple[list[Values], bool]:
     """Returns a few maps of a few sequences, and whether all are pictures: of 8 bits, or from a video in colours."""
     frames, is_picture = [], True
-    for n in _spread(len(sequences)):
-        _, maps, _ = given_maps.paired(sequences[n], root, found[sequences[n].name])
-        own = [next(maps.read([t], grey=False)) for t in _spread(len(maps))]
+    for n in _sample_indices(len(sequences)):
+        _, maps, _ = given_maps.paired(sequences[n], root, map_files[sequences[n].name])
+        own = [next(maps.read([t], grey=False)) for t in _sample_indices(len(maps))]
         is_picture &= own[0].dtype == np.uint8 or maps.is_colour_video
         frames += own
     return frames, is_picture
 
 
-def _spread(count: int) -> list[int]:
+def _sample_indices(count: int) -> list[int]:
     """Returns the middles of SAMPLES equal parts of range(count)."""
     return sorted({(2 * n + 1) * count // (2 * SAMPLES) for n in range(SAMPLES)})

@@ -21,6 +21,8 @@ SHORT = 20
 
 @dataclass
 class Row:
+    """A sequence and its split: a row of the table."""
+
     sequence: str
     published: str
     """train, val, test, or empty."""
@@ -61,11 +63,8 @@ def _split_as_published(rows: Sequence[Row], path: Path, *, is_chosen: bool) -> 
     if names <= {*HELD_OUT}:
         if is_chosen:
             return
-        way = (
-            "name the folder of the videos as PATH"
-            if usable[0].num_frames is None
-            else "name the folder of the frames with --frames"
-        )
+        are_videos = usable[0].num_frames is None
+        way = "name the folder of the videos as PATH" if are_videos else "name the folder of the frames with --frames"
         problem = (
             f"its folders or lists put frames of every sequence into the split {' or '.join(sorted(names))}, "
             "which is not trained on"
@@ -81,23 +80,24 @@ def _split_as_published(rows: Sequence[Row], path: Path, *, is_chosen: bool) -> 
 
 
 def _keep_few(rows: Sequence[Row]) -> None:
-    """For --quick.
+    """Leaves out all but a few sequences of each split, for --quick.
 
     Without a published split, whole sequences are tested on: the ends of all would be too many frames.
     """
     usable = [row for row in rows if row.split != "none"]
     if len(usable) > sum(QUICK_SEQUENCES.values()) and all(row.split == "train" for row in usable):
-        for row in _spread(usable, QUICK_SEQUENCES["test"], prefer_labels=False):
+        for row in _pick_evenly(usable, QUICK_SEQUENCES["test"], prefer_labels=False):
             row.split = "test"
     if any(row.split == "test" for row in usable):
         for split, count in QUICK_SEQUENCES.items():
             own = [row for row in usable if row.split == split]
-            kept = {row.sequence for row in (_spread(own, count) if len(own) > count else own)}
+            kept = {row.sequence for row in (_pick_evenly(own, count) if len(own) > count else own)}
             for row in (row for row in own if row.sequence not in kept):
                 row.leave_out("because of --quick")
 
 
-def _spread(rows: Sequence[Row], count: int, *, prefer_labels: bool = True) -> list[Row]:
+def _pick_evenly(rows: Sequence[Row], count: int, *, prefer_labels: bool = True) -> list[Row]:
+    """Returns `count` evenly spaced rows, if possible of long sequences with labels."""
     long = [row for row in rows if (row.num_frames or SHORT) >= SHORT] or rows
     labelled = [row for row in long if row.has_labels]
     if prefer_labels and 0 < len(labelled) < count:

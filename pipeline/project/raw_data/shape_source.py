@@ -18,18 +18,22 @@ from pipeline.project.raw_data.folder_layout import FolderLayout, with_stars
 
 
 def find(root: Path, files: list[str], chosen: FolderLayout) -> FolderLayout | None:
-    """Returns None if no frame has outlines."""
+    """Returns the folders of the frames and their outlines, or None if no frame has any."""
     frames = [file for file in images_among(files) if not chosen.frames or subfolder(file, chosen.frames) is not None]
     others = [file for file in files if not chosen.labels or subfolder(file, chosen.labels) is not None]
     json_files = [file for file in others if file.lower().endswith(".json")]
-    if frames and json_files and (records := shapes.in_coco_files(root, json_files, frames)):
+    if frames and json_files and (locations := shapes.in_coco_files(root, json_files, frames)):
         return FolderLayout(
-            chosen.frames or _common(records),
-            chosen.labels or _common({record.file for record in records.values()}),
+            chosen.frames or _common_folder(locations),
+            chosen.labels or _common_folder({location.file for location in locations.values()}),
             "coco",
         )
-    # label file -> the folder that has images/ and labels/
-    texts, all_files = dict[str, tuple[str, ...]](), set(others)
+    return _find_yolo(root, frames, set(others), chosen)
+
+
+def _find_yolo(root: Path, frames: list[str], all_files: set[str], chosen: FolderLayout) -> FolderLayout | None:
+    """Looks for YOLO's layout, in which images/X.jpg has its outlines in labels/X.txt."""
+    texts: dict[str, tuple[str, ...]] = {}  # label file -> the folder that has images/ and labels/
     for frame in frames:
         top, separator, inside = f"/{frame}".rpartition("/images/")
         if separator and (text := f"{top}/labels/{inside.rpartition('.')[0]}.txt"[1:]) in all_files:
@@ -42,7 +46,7 @@ def find(root: Path, files: list[str], chosen: FolderLayout) -> FolderLayout | N
     return None
 
 
-def _common(files: Collection[str]) -> str:
+def _common_folder(files: Collection[str]) -> str:
     return commonpath({file.rpartition("/")[0] for file in files}) or "."
 
 
@@ -57,23 +61,24 @@ def with_shapes(
     name: str, source: params.Frames, files: list[str], frames: list[list[str]], palette: str
 ) -> params.Frames:
     """Writes the palette of the data set, unless `palette` names one. `frames`: those of each sequence that is used."""
-    root, records = Path(source.path), shapes.records(source, files)
-    used = [frame for own in frames for frame in own if frame in records]
-    if source.shapes == "yolo" and shape_files.have_confidence_and_track(root / records[frame].file for frame in used):
+    root, locations = Path(source.path), shapes.records(source, files)
+    used = [frame for own in frames for frame in own if frame in locations]
+    if source.shapes == "yolo" and shape_files.have_confidence_and_track(
+        root / locations[frame].file for frame in used
+    ):
         notice("The lines of the labels end with a confidence and a track id: see source.confidence_and_track.")
         source = source.model_copy(update={"confidence_and_track": True})
-        records = shapes.records(source, files)
-    found = {frame: records[frame].read(root) for frame in track(used, "reading the labels", len(used))}
-    every = [shape for own in found.values() for shape in own]
-    if boxes := sum(not shape.outline for shape in every):
-        notice(f"{boxes} of {len(every)} objects have a box but no outline, and are left out.")
-    categories = {shape.category for shape in every}
+        locations = shapes.records(source, files)
+    shapes_of = {frame: locations[frame].read(root) for frame in track(used, "reading the labels", len(used))}
+    all_shapes = [shape for own in shapes_of.values() for shape in own]
+    if boxes := sum(not shape.outline for shape in all_shapes):
+        notice(f"{boxes} of {len(all_shapes)} objects have a box but no outline, and are left out.")
+    categories = {shape.category for shape in all_shapes}
     if not palette:
-        classes = (
-            _of_coco(root, records.values())
-            if source.shapes == "coco"
-            else _of_yolo(root, files, {*map(int, categories)})
-        )
+        if source.shapes == "coco":
+            classes = _coco_classes(root, locations.values())
+        else:
+            classes = _yolo_classes(root, files, {*map(int, categories)})
         palettes.save(of_tools.of_objects(classes, str(root / str(source.labels))), paths.palette(name))
         palette = paths.palette(name).as_posix()
     if (background := of_tools.background_of(palettes.load(palette))) is None:
@@ -81,12 +86,13 @@ def with_shapes(
             f"--palette {palette}: outlines need a class named background: add one, or leave the option out"
         )
     # Tools export the frames that nobody has labelled, too. If these are few, they show no object.
-    labelled = [sum(bool(found.get(frame)) for frame in own) for own in frames]
-    are_listed = source.shapes == "yolo" or len(used) == sum(map(len, frames))
-    is_complete = are_listed and all(labelled) and 2 * sum(labelled) > sum(map(len, frames))
-    if is_complete and (empty := sum(map(len, frames)) - sum(labelled)):
+    labelled = [sum(bool(shapes_of.get(frame)) for frame in own) for own in frames]
+    num_frames = sum(map(len, frames))
+    are_listed = source.shapes == "yolo" or len(used) == num_frames
+    is_complete = are_listed and all(labelled) and 2 * sum(labelled) > num_frames
+    if is_complete and (empty := num_frames - sum(labelled)):
         notice(f"{empty} frames have no outlines, so they are all background.")
-    tracked = all(shape.track is not None for shape in every if shape.outline)
+    tracked = all(shape.track is not None for shape in all_shapes if shape.outline)
     settings = {
         "palette": palette,
         "background": background,
@@ -96,13 +102,19 @@ def with_shapes(
     return source.model_copy(update=settings)
 
 
-def _of_coco(root: Path, records: Collection[shapes.ShapeLocation]) -> dict[str, int]:
-    """Roboflow lists a name twice: first as a parent that no object has."""
-    read = filter(None, (shape_files.read_coco(root / file) for file in sorted({record.file for record in records})))
+def _coco_classes(root: Path, locations: Collection[shapes.ShapeLocation]) -> dict[str, int]:
+    """Returns the id of each class in the COCO files.
+
+    Of two with one name, the later counts: Roboflow lists a name first as a parent that no object has.
+    """
+    read = filter(
+        None, (shape_files.read_coco(root / file) for file in sorted({location.file for location in locations}))
+    )
     return {name: id_ for coco in read for id_, name in coco.categories.items()}
 
 
-def _of_yolo(root: Path, files: list[str], used: set[int]) -> dict[str, int]:
+def _yolo_classes(root: Path, files: list[str], used: set[int]) -> dict[str, int]:
+    """Returns the id of each class, from YOLO's YAML files. Ids that are `used` but have no name get one."""
     names: dict[int, str] = {}
     for file in sorted((file for file in files if file.lower().endswith((".yaml", ".yml"))), key=len):
         content = yaml_file.read(root / file)

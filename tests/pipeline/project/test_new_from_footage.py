@@ -226,7 +226,7 @@ def test_labels_are_not_looked_for_in_many_scenes(raw, capsys):
     video.write_mp4(raw / "film.mp4", scenes.repeat(20, axis=0), "25/1", crf=18)
     new_from_footage.run("film", raw / "film.mp4", "street", quick=True)
     assert load(paths.PARAMS).entry("film").segmentation.backend is None
-    assert "The footage shows 7 scenes" in capsys.readouterr().err
+    assert "The footage shows 7 shots" in capsys.readouterr().err
     new_from_footage.run("parts", raw / "film.mp4", "street", quick=True, weights_from="parts")
     assert load(paths.PARAMS).entry("parts").segmentation.backend == "trained"
 
