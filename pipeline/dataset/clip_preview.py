@@ -42,16 +42,16 @@ def write(clips: Path, maps: Maps, out: Path) -> ClipPreview:
     scale = min(1, LONG_SIDE / max(clip.row["width"], clip.row["height"]))
     size = [max(2, 2 * round(scale * clip.row[side] / 2)) for side in ("width", "height")]
     pictures = {"video": clip.read("rgb")} | {name: clip.pictures(name) for name in clip.controls}
-    panels = {name: np.stack([_shrunk(rgb, size) for rgb in own]) for name, own in pictures.items()}
+    panels = {name: np.stack([_shrink(rgb, size) for rgb in own]) for name, own in pictures.items()}
     rate = clip.rate / clip.times.step
     with writing_video(out / FILE, frames_per_second=rate, crf=CRF, generated=False, fast=True) as append:
         for rgb in np.concatenate(list(panels.values()), axis=2):
             append(rgb)
     # People and faces that are missing have findings of their own.
     judged = [kind for kind in maps.kind if kind.title and not kind.shows_person]
-    flat = [kind.stage for kind in judged if flat_controls.is_flat(kind, _spread(panels[kind.stage], 3))]
+    flat = [kind.stage for kind in judged if flat_controls.is_flat(kind, _evenly_spaced(panels[kind.stage], 3))]
     return ClipPreview(
-        list(panels), flat, np.stack([_thumbnail(rgb) for rgb in _spread(panels["video"], NUM_THUMBNAILS)])
+        list(panels), flat, np.stack([_thumbnail(rgb) for rgb in _evenly_spaced(panels["video"], NUM_THUMBNAILS)])
     )
 
 
@@ -66,14 +66,14 @@ def _sampled_clip(clips: Path, maps: Maps) -> ExportClip:
     return replace(clip, skeleton=clip.usual_skeleton)
 
 
-def _shrunk(rgb: Picture, size: list[int]) -> Picture:
+def _shrink(rgb: Picture, size: list[int]) -> Picture:
     """Scales to this width and height. Halving is several times as fast as averaging by another factor."""
     while rgb.shape[1] >= 2 * size[0] and rgb.shape[0] >= 2 * size[1]:
         rgb = cv2.resize(rgb, (rgb.shape[1] // 2, rgb.shape[0] // 2), interpolation=cv2.INTER_AREA)
     return cv2.resize(rgb, size, interpolation=cv2.INTER_LINEAR)
 
 
-def _spread(frames: UInt8[np.ndarray, "t h w 3"], count: int) -> list[Picture]:
+def _evenly_spaced(frames: UInt8[np.ndarray, "t h w 3"], count: int) -> list[Picture]:
     """Returns up to `count` frames, from the first to the last."""
     return [frames[t] for t in np.linspace(0, len(frames) - 1, min(count, len(frames)), dtype=int)]
 

@@ -1,7 +1,7 @@
-"""Check that the files of a split's clips fit together. Write two tables: the clips, and the share of each class.
+"""The stage `dataset`: checks that the files of the clips fit together, and lists the clips and their classes.
 
-If a face or person is missing in some frames of a clip, the longest part without a gap is used.
-Clips whose longest part is too short are left out.
+If a face or person is missing in some frames of a clip, the longest stretch without a gap is used.
+Clips whose longest stretch is too short are left out.
 """
 
 from pathlib import Path
@@ -21,13 +21,14 @@ POINTS = ("keypoints", "landmarks")
 
 
 def run_split(split: str, clips: Path, maps: Maps, optical_flow: Path | None, out: Path, p: params.Dataset) -> None:
-    """Writes `SPLIT.parquet` with the clips to use, `SPLIT_classes.csv` with the share of each class, and a table of
-    the clips left out.
+    """Writes the tables of one split.
+
+    `SPLIT.parquet` has the clips to use, and `SPLIT_classes.csv` the share of each class. A third lists the clips that
+    are left out.
     """
     if split == "test" and not manifest.clips(clips, split):  # only scores need any
-        pd.DataFrame(included_clips(clips, "train", [])).assign(start=0).head(0).to_parquet(
-            out / "test.parquet", index=False
-        )
+        only_columns = pd.DataFrame(included_clips(clips, "train", [])).assign(start=0).head(0)
+        only_columns.to_parquet(out / "test.parquet", index=False)
         return
     rows, left_out = _select_frames(included_clips(clips, split, p.exclude), maps, p.min_frames)
     if left_out:
@@ -43,8 +44,8 @@ def run_split(split: str, clips: Path, maps: Maps, optical_flow: Path | None, ou
         motion = {"optical_flow": arrays.reading(optical_flow / clip / "optical_flow.zip")} if optical_flow else {}
         files = {**motion, **maps.of(clip).files()}
         _check_shapes(clip, arrays.reading(clips / clip / "frames.zip")["rgb"].shape[:3], files)
-        if (found := maps.of(clip).kind) != kind:
-            raise InputError(f"{clip}: the maps are {found}, but those of {rows[0]['clip']} are {kind}")
+        if (own_kind := maps.of(clip).kind) != kind:
+            raise InputError(f"{clip}: the maps are {own_kind}, but those of {rows[0]['clip']} are {kind}")
         if kind.palette:
             pixels += _count_labels(files["segmentation"]["label"], used, kind.palette, clip)
     pd.DataFrame(rows).to_parquet(out / f"{split}.parquet", index=False)
@@ -78,11 +79,11 @@ def _select_frames(
     """
     rows, left_out = [], []
     for clip in clips:
-        num_frames, part = clip["num_frames"], maps.of(clip["clip"]).usable_frames(clip["num_frames"])
-        if len(part) >= min(min_frames, num_frames):
-            rows.append({**clip, "start": part.start, "num_frames": len(part)})
+        num_frames, usable = clip["num_frames"], maps.of(clip["clip"]).usable_frames(clip["num_frames"])
+        if len(usable) >= min(min_frames, num_frames):
+            rows.append({**clip, "start": usable.start, "num_frames": len(usable)})
         else:
-            reason = f"only {len(part)} frames in a row show a face or person; dataset.min_frames is {min_frames}"
+            reason = f"only {len(usable)} frames in a row show a face or person; dataset.min_frames is {min_frames}"
             left_out.append({"clip": clip["clip"], "split": clip["split"], "num_frames": num_frames, "reason": reason})
     return rows, left_out
 
@@ -95,9 +96,9 @@ def _check_shapes(clip: str, shape: tuple[int, ...], files: dict[str, arrays.Arr
     for stage, file in files.items():
         for name in file.names():
             axes = 1 if name in POINTS or name.startswith("coarse_flow_") else 3
-            found = file[name].shape[:axes]
-            if found != shape[: len(found)]:
-                raise InputError(f"{clip}: {name} of {stage} has shape {found}, but the frames have {shape}")
+            map_shape = file[name].shape[:axes]
+            if map_shape != shape[: len(map_shape)]:
+                raise InputError(f"{clip}: {name} of {stage} has shape {map_shape}, but the frames have {shape}")
 
 
 def _count_labels(label: arrays.ArrayView, frames: range, palette: Palette, clip: str) -> np.ndarray:

@@ -25,6 +25,8 @@ STAGES = (*REQUIRED, "extra_maps")
 
 @dataclass(frozen=True)
 class Finished:
+    """A data set whose stages up to `dataset` have run. It reads their tables and files."""
+
     folder: Path
     """data/NAME in a project."""
 
@@ -43,7 +45,10 @@ class Finished:
         raise InputError(f"there is no data set {name} in {Path.cwd()}: {advice}")
 
     def warn_if_other_version(self) -> None:
-        """`git checkout` changes dvc.lock, but leaves the data as it is. A fetched data set is in no dvc.lock."""
+        """Warns if the data is not the version in dvc.lock.
+
+        `git checkout` changes dvc.lock, but leaves the data as it is. A fetched data set is in no dvc.lock.
+        """
         project, name = self.folder.parent.parent, self.folder.name
         if self.folder != project / paths.DATA / name or (self.folder / paths.ORIGIN).is_file():
             return
@@ -68,14 +73,14 @@ class Finished:
         if split not in SPLITS:
             raise InputError(f"split is {split!r}, but it must be train or test")
         if not (self.folder / "dataset" / f"{split}.parquet").is_file():
-            raise self._problem(f"the data set {self.folder.name} is not finished")
+            raise self._error(f"the data set {self.folder.name} is not finished")
         table, texts = read_index(self.folder / "dataset", split), captions.read(self.folder / "clips")
         rows: list[Any] = table.to_dict("records")
         for row in rows:
             stored = self.stored_clips.get(row["clip"], {})
             is_same = all(stored.get(column) == row[column] for column in ("split", "width", "height"))
             if not is_same or row["start"] + row["num_frames"] > stored["num_frames"]:
-                raise self._outdated(row["clip"])
+                raise self._outdated_error(row["clip"])
         return table.assign(caption=[captions.of_clip(texts, row) for row in rows])
 
     def has(self, stage: str) -> bool:
@@ -88,18 +93,18 @@ class Finished:
         listed = self.folder / "dataset" / paths.EXTRA_MAPS
         extra = listed.read_text().split() if listed.is_file() else []
         if extra and not self.has("extra_maps"):
-            raise self._problem(f"the {extra[0]} maps are missing")
+            raise self._error(f"the {extra[0]} maps are missing")
         built_in = {stage: self.folder / stage for stage in params.MAPS if self.has(stage)}
         return built_in | {name: self.folder / "extra_maps" / params.checked_map_name(name) for name in extra}
 
     def file(self, stage: str, clip: str) -> arrays.ArrayFile:
-        """Raises InputError if a map is missing, or was made from other frames."""
+        """Opens the frames or a map of a clip. Raises InputError if it is missing, or was made from other frames."""
         path = self.maps.get(stage, self.folder / stage) / clip / ("frames.zip" if stage == "clips" else f"{stage}.zip")
         if not path.is_file():
-            raise self._outdated(clip)
+            raise self._outdated_error(clip)
         file = arrays.reading(path)
         if stage != "clips" and file.attributes["inputs"]["clips"] != self.stored_clips[clip]["key"]:
-            raise self._outdated(clip)
+            raise self._outdated_error(clip)
         return file
 
     @cached_property
@@ -110,13 +115,13 @@ class Finished:
 
     def _manifest(self, stage: str) -> list[dict[str, Any]]:
         if not paths.manifest(self.folder / stage).is_file():
-            raise self._problem(f"{self.folder / stage} is missing")
+            raise self._error(f"{self.folder / stage} is missing")
         return manifest.read(self.folder / stage)
 
-    def _outdated(self, clip: str) -> InputError:
-        return self._problem(f"the maps of {clip} are incomplete or out of date")
+    def _outdated_error(self, clip: str) -> InputError:
+        return self._error(f"the maps of {clip} are incomplete or out of date")
 
-    def _problem(self, text: str) -> InputError:
+    def _error(self, text: str) -> InputError:
         name = self.folder.name
         return InputError(
             f"{text}: run `vid2vid run {name} --stage dataset`, or in a clone `dvc pull --with-deps dataset@{name}`"
@@ -130,12 +135,12 @@ class DatasetVersion:
         self._folder = folder
         self._files = {stage: paths.manifest(folder / stage) for stage in STAGES}
         self._files["captions"] = folder / "clips" / captions.FILE
-        self._hashes = {part: _hash(file) for part, file in self._files.items()}
+        self._hashes = {name: _hash(file) for name, file in self._files.items()}
 
     def require_same(self, stages: Iterable[str]) -> None:
         """Raises InputError if these stages, the clips or their captions have changed. Also takes extra maps."""
         stages = [stage if stage in STAGES else "extra_maps" for stage in stages]
-        if any(_hash(self._files[part]) != self._hashes[part] for part in {"clips", "captions", "dataset", *stages}):
+        if any(_hash(self._files[name]) != self._hashes[name] for name in {"clips", "captions", "dataset", *stages}):
             raise InputError(
                 f"{self._folder} has changed since it was opened: open it again, "
                 "or work on a copy from `vid2vid get-dataset`"

@@ -18,7 +18,7 @@ from pipeline.io.arrays import CONFIDENT
 
 @dataclass(frozen=True)
 class Finding:
-    """How much of one flaw, such as label_flicker, for a clip."""
+    """How much a clip has of one flaw, such as label_flicker."""
 
     value: float
     """The mean of all frames. For objects: the number in 100 frames.
@@ -62,18 +62,16 @@ def _compare_neighbours(optical_flow: Path, maps: dict[str, arrays.ArrayFile]) -
             broken = broken_objects(instance[t - 1], instance[t])
             values["object_breaks"].append((float(len(broken)), t, ", ".join(broken)))
     findings = {}
-    for name, of_frames in values.items():
-        worst, frame, what = max(of_frames, key=lambda one: one[0])
-        mean = sum(value for value, _, _ in of_frames) / len(of_frames)
+    for name, per_frame in values.items():
+        worst, frame, what = max(per_frame, key=lambda measured: measured[0])
+        mean = sum(value for value, _, _ in per_frame) / len(per_frame)
         factor = 100 if name.startswith("object") else 1  # objects are counted per 100 frames
         findings[name] = Finding(round(factor * mean, 6), round(worst, 6), frame, what)
     return findings
 
 
 def _count_lost(attributes: dict[str, Any], num_frames: int) -> Finding:
-    """Counts frames without a face or person (`missing`), and frames that took it from neighbouring frames
-    (`carried`).
-    """
+    """Counts the frames without a face or person (`missing`), and those that took it from others (`carried`)."""
     lost = {name: sorted(attributes[name]) for name in ("missing", "empty", "carried") if attributes.get(name)}
     frames = sorted({t for of_kind in lost.values() for t in of_kind})
     gap = max(runs(frames), key=len, default=range(0))

@@ -21,10 +21,10 @@ def changed_labels(
     optical_flow: Float[np.ndarray, "h w 2"],
     confidence: UInt8[np.ndarray, "h w"],
 ) -> tuple[Bool[np.ndarray, "h w"], Bool[np.ndarray, "h w"]]:
-    """Returns where the label differs from the earlier one, moved by optical flow, and where both are known and the
-    flow is sure.
+    """Returns where the label has changed since the frame before, and where that can be known.
 
-    `optical_flow` leads from the later frame (`label`) to the earlier one (`before`).
+    The earlier labels are moved by the optical flow first. A change can be known where both frames have a label and the
+    flow is sure. `optical_flow` leads from the later frame (`label`) to the earlier one (`before`).
     """
     before = warped_ids(before, optical_flow)
     known: np.ndarray = (confidence >= CONFIDENT) & (label != VOID) & (before != VOID)
@@ -42,9 +42,9 @@ def _inner_objects(instance: Integer[np.ndarray, "h w"]) -> set[int]:
     """Returns the ids of objects that are neither near the border nor too small."""
     height, width = instance.shape
     border, smallest = max(1, BORDER * min(height, width)), max(1, SMALLEST * height * width)
-    found = set()
+    ids = set()
     for region in regionprops(instance):  # type: ignore[no-untyped-call]
         top, left, bottom, right = region.bbox
         if region.area >= smallest and min(top, left, height - bottom, width - right) >= border:
-            found.add(int(region.label))
-    return found
+            ids.add(int(region.label))
+    return ids

@@ -12,7 +12,7 @@ Slices = tuple[slice, slice]
 
 
 class Box(NamedTuple):
-    """Clips and tracks store the fields in this order."""
+    """A rectangle in a picture, in pixels. Clips and tracks store the fields in this order."""
 
     left: int
     top: int
@@ -21,7 +21,7 @@ class Box(NamedTuple):
 
     @classmethod
     def between(cls, top_left: np.ndarray, bottom_right: np.ndarray) -> "Box":
-        """Takes two points (x, y). The second one is not part of the box."""
+        """Returns the box between two points (x, y). The second one is not part of the box."""
         return cls(*map(int, top_left), *map(int, bottom_right - top_left))
 
     @classmethod
@@ -62,6 +62,6 @@ class Box(NamedTuple):
         return Box(self.left + dx, self.top + dy, self.width, self.height)
 
     def gaps(self, outer: "Box") -> Float[np.ndarray, "4"]:
-        """The distances to the left, top, right and bottom edge of a box around this one."""
+        """Returns the distances to the left, top, right and bottom edge of a box around this one."""
         before = np.array([self.left - outer.left, self.top - outer.top])
         return np.concatenate([before, outer.size - self.size - before])

@@ -21,6 +21,7 @@ Homography = Float[np.ndarray, "3 3"]
 SIDE = 480
 """Frames are shrunk until their longer side has this many pixels."""
 BAND_PIXELS = 32_768
+"""A band of rows with this many pixels fits into the processor's cache."""
 
 
 def small_grey(rgb: Picture) -> Grey:
@@ -46,12 +47,12 @@ def warped(image: np.ndarray, flow: Flow, interpolation: int = cv2.INTER_LINEAR)
     return sampled(image, flow + pixel_grid(*image.shape[:2]), interpolation)
 
 
-def similarity(one: Grey, other: Grey, *, blur: float, levels: float) -> Weight:
+def similarity(first: Grey, second: Grey, *, blur: float, levels: float) -> Weight:
     """Returns exp(-(difference / levels)^2): 1 where the images are equal.
 
     The difference is smoothed over `blur` pixels.
     """
-    difference = cv2.GaussianBlur(cv2.absdiff(one, other).astype(np.float32), (0, 0), blur)
+    difference = cv2.GaussianBlur(cv2.absdiff(first, second).astype(np.float32), (0, 0), blur)
     return np.exp(-np.square(difference / np.float32(levels)))
 
 
@@ -102,5 +103,5 @@ def inverse(flow: Flow) -> Flow:
 
 
 def warped_ids(ids: Integer[np.ndarray, "h w"], flow: Float[np.ndarray, "h w 2"]) -> Integer[np.ndarray, "h w"]:
-    """Like `warped`, for label or instance ids. Pixels that come from outside the frame are 0."""
+    """Warps label or instance ids without mixing them. Pixels that come from outside the frame are 0."""
     return sampled(ids, flow + pixel_grid(*ids.shape), cv2.INTER_NEAREST, cv2.BORDER_CONSTANT)

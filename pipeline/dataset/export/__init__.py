@@ -1,73 +1,9 @@
-"""`vid2vid export-dataset`: writes the frames and maps of a finished data set as ordinary files. docs/guide/export.md
-shows the layouts.
+"""`vid2vid export-dataset`: writes the frames and maps of a finished data set as ordinary files.
 
-Each layout is a module with a function `write`, which returns the lines to print.
+Begin with command.py. Each layout is a module with a function `write`, which returns the lines to print:
+exact.py, diffusion.py and nvidia.py. docs/guide/export.md shows them.
 """
 
-from dataclasses import replace
-from pathlib import Path
+from pipeline.dataset.export.command import run
 
-from pipeline import paths
-from pipeline.dataset.export import diffusion, exact, flat_controls, nvidia
-from pipeline.dataset.export.clips import Export, clips_of
-from pipeline.dataset.finished import DatasetVersion, Finished
-from pipeline.dataset.page_address import about_page
-from pipeline.errors import InputError, some_names
-from pipeline.io import outputs
-from pipeline.params.file import load
-from pipeline.params.tasks import require_ability
-
-
-@outputs.cleaning_up()
-def run(
-    dataset: str,
-    folder: Path,
-    videos: bool = False,
-    trainer: str | None = None,
-    control: str | None = None,
-    skeleton: str | None = None,
-) -> None:
-    """With `trainer`, the data set may also be one that `vid2vid get-dataset` has fetched."""
-    if control and not trainer:
-        raise InputError("--control only works with --for")
-    if skeleton == "dwpose" and not (videos or trainer == "diffusion"):
-        raise InputError("--skeleton only works with --for diffusion or --videos: other layouts have the keypoints")
-    is_fetched = any((place / paths.ORIGIN).is_file() for place in (paths.DATA / dataset, Path(dataset)))
-    if trainer and is_fetched:
-        finished, workers = Finished.open(dataset), None
-    else:
-        all_params = load(paths.PARAMS)
-        all_params.require(dataset)
-        require_ability(all_params.entry(dataset).task, "export_maps", dataset)
-        finished, workers = Finished(paths.DATA / dataset), all_params.machine.workers
-        finished.warn_if_other_version()
-    outputs.require_new_folder("FOLDER", folder)
-    version = DatasetVersion(finished.folder)
-    clips = [
-        replace(clip, skeleton=skeleton or clip.usual_skeleton, for_diffusion=trainer == "diffusion")
-        for clip in clips_of(finished, whole=not trainer)
-    ]
-    if skeleton == "dwpose" and "keypoints" not in clips[0].views():
-        raise InputError(
-            f"--skeleton dwpose: {dataset} has no keypoints: set pose.backend to mediapipe, and run it again"
-        )
-    with outputs.replacing(folder) as out:
-        out.mkdir()
-        export = Export(dataset, clips, out, folder, workers)
-        if trainer:
-            lines = (nvidia if trainer == "nvidia" else diffusion).write(export, control)
-        else:
-            lines = exact.write(export, all_params.entry(dataset), videos=videos)
-        if trainer == "diffusion" or videos:
-            lines += export.colour_warnings()
-        if trainer or videos:
-            lines += flat_controls.warnings(clips)
-        version.require_same(finished.maps)
-        outputs.require_new_folder("FOLDER", folder)  # it may have been made since
-    print(*lines, sep="\n")
-    if not is_fetched:
-        excluded = set(all_params.entry(dataset).dataset.exclude)
-        if stale := [clip.name for clip in clips if clip.name in excluded]:
-            command = f"vid2vid run {dataset} --stage dataset"
-            print(f"warning: dataset.exclude has {some_names(stale)}, but they were exported: run `{command}` first.")
-        print(about_page(dataset))
+__all__ = ["run"]

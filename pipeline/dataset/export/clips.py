@@ -30,16 +30,16 @@ T = TypeVar("T")
 CRF = 10
 """The quality of the videos of frames. Their loss cannot be seen."""
 
-KINDS_WITH_READING = ("frames", "videos", "faceforensics")
-"""The sources that have the setting `source.reading`."""
 
 FRAMES = FileFormat("B", ".png", visualize.save)
 
 
 @dataclass(frozen=True)
 class ExportClip:
+    """A clip with its maps. It reads them, and writes them as images or videos."""
+
     row: dict[Any, Any]
-    """Of the table of its split."""
+    """Its row in the table of its split."""
     times: range
     """The frames that are exported."""
     folder: Path
@@ -64,7 +64,9 @@ class ExportClip:
 
     @cached_property
     def formats(self) -> dict[str, FileFormat]:
-        return {"rgb": FRAMES} | {name: one for kind in self.maps.kind for name, one in kind.file_formats().items()}
+        return {"rgb": FRAMES} | {
+            name: file_format for kind in self.maps.kind for name, file_format in kind.file_formats().items()
+        }
 
     @property
     def controls(self) -> list[str]:
@@ -74,10 +76,10 @@ class ExportClip:
     @property
     def extra_maps(self) -> dict[str, ExtraMapCondition]:
         """By their names, with the range of their control videos."""
-        kinds = {one.name: one for one in self.maps.kind if isinstance(one, ExtraMapCondition)}
+        kinds = {kind.name: kind for kind in self.maps.kind if isinstance(kind, ExtraMapCondition)}
         if not self.for_diffusion:
             return kinds
-        return {name: one.stretched(self.maps.folders[name] / f"{name}.zip") for name, one in kinds.items()}
+        return {name: kind.stretched(self.maps.folders[name] / f"{name}.zip") for name, kind in kinds.items()}
 
     def views(self) -> dict[str, arrays.ArrayView]:
         files = [arrays.reading(self.folder / "frames.zip"), *self.maps.files().values()]
@@ -87,13 +89,13 @@ class ExportClip:
         view = self.views()[name]
         return (view[t] for t in self.times)
 
-    def write_files(self, out: Path, name: str, values: Iterable[np.ndarray] | None = None, part: str = "") -> str:
-        """Writes a file for each frame of an array, or of `values` in its place.
+    def write_files(self, out: Path, name: str, values: Iterable[np.ndarray] | None = None, suffix: str = "") -> str:
+        """Writes a file for each frame of an array, or of `values` in its place, into SPLIT_SUFFIX/CLIP/.
 
         Returns their folder, relative to `out`.
         """
-        usual_part, ending, write = self.formats[name]
-        folder = f"{self.row['split']}_{part or usual_part}/{self.name}"
+        usual_suffix, ending, write = self.formats[name]
+        folder = f"{self.row['split']}_{suffix or usual_suffix}/{self.name}"
         (out / folder).mkdir(parents=True)
         for t, value in enumerate(self.read(name) if values is None else values):
             write(out / folder / f"{t:06d}{ending}", value)
@@ -146,7 +148,7 @@ def settings_of(file: arrays.ArrayFile) -> dict[str, Any]:
 
 
 def clips_of(finished: Finished, *, whole: bool) -> list[ExportClip]:
-    """Raises InputError if a map is missing or out of date.
+    """Returns the clips of both splits. Raises InputError if a map is missing or out of date.
 
     `whole`: also take the frames that show no face or person.
     """
@@ -155,20 +157,19 @@ def clips_of(finished: Finished, *, whole: bool) -> list[ExportClip]:
     for row in rows:
         name = row["clip"]
         for stage in finished.maps:
-            finished.file(stage, name)
+            finished.file(stage, name)  # only checks it
         if whole:
             row |= {"start": 0, "num_frames": finished.stored_clips[name]["num_frames"]}
         maps = Maps(**finished.maps).of(name)
-        clips.append(
-            ExportClip(
-                row, range(row["start"], row["start"] + row["num_frames"]), finished.folder / "clips" / name, maps
-            )
-        )
+        times = range(row["start"], row["start"] + row["num_frames"])
+        clips.append(ExportClip(row, times, finished.folder / "clips" / name, maps))
     return clips
 
 
 @dataclass(frozen=True)
 class Export:
+    """What a layout gets: the clips, and where to write them."""
+
     dataset: str
     clips: list[ExportClip]
     out: Path
@@ -178,6 +179,7 @@ class Export:
     workers: int | None
 
     def for_each(self, write: Callable[[ExportClip], T]) -> list[T]:
+        """Calls `write` for each clip, in several threads, and returns the results."""
         threads = ThreadPoolExecutor(self.workers or os.cpu_count())
         try:
             return list(track(threads.map(write, self.clips), "writing clips", len(self.clips)))
@@ -199,7 +201,7 @@ class Export:
         if stored is None or stored.is_portable():
             return
         kind = arrays.reading(self.clips[0].folder / "frames.zip").attributes["source_kind"]
-        remedy = "source.reading to 1" if kind in KINDS_WITH_READING else "clips.storage to lossless"
+        remedy = "source.reading to 1" if kind in params.KINDS_WITH_READING else "clips.storage to lossless"
         yield (
             "warning: the videos keep their stored frames, whose colours musubi-tuner and other older readers "
             f"get wrong: set {remedy} and run {self.dataset} again, which repeats its clips, maps and trainings."

@@ -1,6 +1,4 @@
-"""`--for diffusion`: a folder for each split, which DiffSynth-Studio, musubi-tuner and Hugging Face's `videofolder` all
-read.
-"""
+"""`--for diffusion`: a folder for each split, for DiffSynth-Studio, musubi-tuner and Hugging Face's `videofolder`."""
 
 import json
 import shlex
@@ -33,7 +31,7 @@ def write(export: Export, control: str | None) -> list[str]:
         own = [row for row, clip in zip(rows, export.clips, strict=True) if clip.row["split"] == split]
         (export.out / split / TABLE).write_text("".join(f"{json.dumps(row)}\n" for row in own))
         (export.out / split / CONFIG).write_text(
-            _config(folder / split, control, frames=frames, size=[width, height]), encoding="utf-8"
+            _musubi_config(folder / split, control, frames=frames, size=[width, height]), encoding="utf-8"
         )
     files = shlex.join(
         ["--dataset_base_path", str(folder / "train"), "--dataset_metadata_path", str(folder / "train" / TABLE)]
@@ -52,7 +50,7 @@ def write(export: Export, control: str | None) -> list[str]:
 
 
 def _write_clip(out: Path, control: str, clip: ExportClip) -> tuple[dict[str, str], bool]:
-    """Returns its row, and whether it is frozen.
+    """Writes the videos and the caption of a clip. Returns its row, and whether it is frozen.
 
     `videofolder` replaces a column X by the video in X_file_name, but only if X comes first.
     """
@@ -68,24 +66,22 @@ def _write_clip(out: Path, control: str, clip: ExportClip) -> tuple[dict[str, st
 def _is_frozen(clip: ExportClip) -> bool:
     if "max_repeated" in settings_of(arrays.reading(clip.folder / "frames.zip")):  # the stage has looked at it
         return False
-    shown = repeats.Repeats()
+    repeat_counter = repeats.Repeats()
     for rgb in clip.read("rgb"):
-        shown.add(rgb)
-    return bool(shown.problem(repeats.FOR_TRAINERS))
+        repeat_counter.add(rgb)
+    return bool(repeat_counter.problem(repeats.FOR_TRAINERS))
 
 
-def _config(folder: Path, control: str, *, frames: int, size: list[int]) -> str:
-    """For musubi-tuner, which needs absolute paths. `full` also keeps shorter clips."""
+def _musubi_config(folder: Path, control: str, *, frames: int, size: list[int]) -> str:
+    """Returns the text of dataset.toml for musubi-tuner, which needs absolute paths. `full` keeps shorter clips."""
     general = {"resolution": size, "caption_extension": ".txt", "batch_size": 1, "enable_bucket": True}
     folders = {
-        f"{name}_directory": str(folder / part)
-        for name, part in {"video": "video", "control": control, "cache": ".cache"}.items()
+        f"{name}_directory": str(folder / subfolder)
+        for name, subfolder in {"video": "video", "control": control, "cache": ".cache"}.items()
     }
+    tables = {"[general]": general, "[[datasets]]": {**folders, "frame_extraction": "full", "max_frames": frames}}
     lines = []
-    for title, values in {
-        "[general]": general,
-        "[[datasets]]": {**folders, "frame_extraction": "full", "max_frames": frames},
-    }.items():
+    for title, values in tables.items():
         lines += [title, *(f"{name} = {json.dumps(value, ensure_ascii=False)}" for name, value in values.items()), ""]
     return "\n".join(lines)
 

@@ -29,22 +29,25 @@ def write(export: Export, entry: params.Entry, *, videos: bool) -> list[str]:
     if palette := first.maps.kind.palette:
         palettes.save(palette, out / PALETTE)
     if not videos:
-        YAML().dump(_settings(entry, first), out / paired.SETTINGS)
+        YAML().dump(_settings_to_read_back(entry, first), out / paired.SETTINGS)
+    read_back = "" if videos else f" To read it back: vid2vid new {folder} --like paired --name NAME"
     return [
         f"{export.summary()}: {', '.join(files[0])}. {folder / TABLE} lists them.",
-        "Optical flow is not exported."
-        + ("" if videos else f" To read it back: vid2vid new {folder} --like paired --name NAME"),
+        "Optical flow is not exported." + read_back,
     ]
 
 
 def _has_only_people(clip: ExportClip) -> bool:
-    """NVIDIA's layout has the frames of faces and poses in `img`, and those of labels in `B`."""
+    """Returns whether the clip has faces or poses, but no labels.
+
+    NVIDIA's layout has the frames of such clips in `img`, and those with labels in `B`.
+    """
     names = clip.views().keys()
     return "label" not in names and not names.isdisjoint({"landmarks", "keypoints", "iuv"})
 
 
 def _write_images(out: Path, clip: ExportClip) -> dict[str, str]:
-    frames = clip.write_files(out, "rgb", part="img" if _has_only_people(clip) else "B")
+    frames = clip.write_files(out, "rgb", suffix="img" if _has_only_people(clip) else "B")
     return {"frames": frames, **{name: clip.write_files(out, name) for name in clip.views() if name != "rgb"}}
 
 
@@ -58,17 +61,20 @@ def _write_videos(out: Path, clip: ExportClip) -> dict[str, str]:
     return files
 
 
-def _settings(entry: params.Entry, clip: ExportClip) -> dict[str, dict[str, Any]]:
+def _settings_to_read_back(entry: params.Entry, clip: ExportClip) -> dict[str, dict[str, Any]]:
     """Returns what the entry `paired` of the catalog must change to read the images back.
 
     Edges are found again in the frames.
     """
     first, files, palette = clip.row, clip.maps.files(), clip.maps.kind.palette
-    # params.yaml may have changed since
+    # The settings that the files were made with: params.yaml may have changed since.
     stored = {stage: file.attributes["parameters"]["p"] for stage, file in files.items()}
+    palette_setting = None
+    if palette:
+        palette_setting = palette.name if palettes.is_built_in(palette) else PALETTE
     settings: dict[str, dict[str, Any]] = {
         "source": {
-            "palette": palette and (palette.name if palettes.is_built_in(palette) else PALETTE),
+            "palette": palette_setting,
             "frames_per_second": float(Fraction(first["frames_per_second"])),
             **({"no_instance": 0, "instances_linked": True} if "instances" in files else {}),
         },
@@ -82,12 +88,12 @@ def _settings(entry: params.Entry, clip: ExportClip) -> dict[str, dict[str, Any]
         **{stage: {"backend": "given" if stage in files else None} for stage in ("segmentation", "instances")},
         **{stage: stored[stage] for stage in ("edges", "pose") if stage in files},
     }
-    for one in clip.maps.kind:
-        if isinstance(one, ExtraMapCondition):
-            use = {"input": one.input, "range": [one.low, one.high], "inverse": one.inverse}
-            if one.reverse:
+    for kind in clip.maps.kind:
+        if isinstance(kind, ExtraMapCondition):
+            use = {"input": kind.input, "range": [kind.low, kind.high], "inverse": kind.inverse}
+            if kind.reverse:
                 use["meaning"] = "relative_distance"
-            settings.setdefault("extra_maps", {})[one.name] = {"backend": "given", **use}
+            settings.setdefault("extra_maps", {})[kind.name] = {"backend": "given", **use}
     if _has_only_people(clip) and "landmarks" in clip.views():  # they are smoothed already
         settings["edges"] |= {"backend": "face_sketch_given", "options": {}, "smooth": 0.0}
     if _has_only_people(clip) and "pose" in files:

@@ -35,7 +35,7 @@ def warnings(clips: Sequence[ExportClip]) -> Iterator[str]:
         times = [clip.times[0], clip.times[len(clip.times) // 2], clip.times[-1]]
         for name, kind in clip.extra_maps.items():
             values = kind.read(clip.maps.files()[name], times)
-            if is_flat(kind, [kind.draw(one)[0] for one in values]):
+            if is_flat(kind, [kind.draw(frame)[0] for frame in values]):
                 flat.setdefault((name, _remedy(kind, values, clip)), []).append(clip.name)
     for (name, remedy), names in flat.items():
         yield f"warning: the {name} control is nearly one level in {some_names(names)}: {remedy}."

@@ -30,19 +30,19 @@ NUMPY_REMARK = (
 
 @dataclass(frozen=True)
 class Mode:
+    """How NVIDIA's code is to read the exported folders."""
+
     options: str
-    """Of both train.py and test.py."""
+    """The options of both train.py and test.py."""
     remarks: tuple[str, ...] = ()
 
 
 def write(export: Export, control: str | None) -> list[str]:
     control = export.control(control, ("segmentation", "pose", "edges"))
     is_face = control == "edges" and "landmarks" in export.clips[0].views()
-    clips = (
-        [_with_somebody(clip, is_face=is_face) for clip in export.clips]
-        if is_face or control == "pose"
-        else export.clips
-    )
+    clips = export.clips
+    if is_face or control == "pose":
+        clips = [_longest_stretch_with_person(clip, is_face=is_face) for clip in clips]
     export = replace(export, clips=[clip for clip in clips if len(clip.times) > PAST_FRAMES])
     lengths = [len(clip.times) for clip in export.clips if clip.row["split"] == "train"]
     if not lengths:
@@ -50,8 +50,14 @@ def write(export: Export, control: str | None) -> list[str]:
             f"NVIDIA/vid2vid needs {PAST_FRAMES + 1} frames in a row with maps: "
             "raise clips.frames, or choose another --control"
         )
-    own_layout = _faces if is_face else {"segmentation": _labels, "pose": _poses}.get(control)
-    mode = own_layout(export) if own_layout else _pictures(export, control)
+    if is_face:
+        mode = _write_faces(export)
+    elif control == "segmentation":
+        mode = _write_labels(export)
+    elif control == "pose":
+        mode = _write_poses(export)
+    else:
+        mode = _write_pictures(export, control)
     lines = [f"{export.summary()}, with the maps of {control}.", *mode.remarks]
     if short := [clip.name for clip in clips if len(clip.times) <= PAST_FRAMES]:
         lines.append(f"These clips are too short or show nobody, and are left out: {some_names(short)}.")
@@ -69,8 +75,11 @@ def _load_size(side: float) -> int:
     return max(2, round(side / SIZE_STEP)) * SIZE_STEP
 
 
-def _labels(export: Export) -> Mode:
-    """The model has a channel for each id below --label_nc, so pixels without a label get the first free id."""
+def _write_labels(export: Export) -> Mode:
+    """Writes the frames with their label maps.
+
+    The model has a channel for each id below --label_nc, so pixels without a label get the first free id.
+    """
     first = export.clips[0]
     palette, has_instances = first.maps.kind.palette, "instance" in first.views()
     assert palette
@@ -84,24 +93,26 @@ def _labels(export: Export) -> Mode:
 
     export.for_each(write_clip)
     palettes.save(replace(palette, void=(free,)), export.out / "palette.yaml")
-    options = f"--label_nc {free + 1} --loadSize {_load_size(first.row['width'])}" + " --use_instance" * has_instances
+    options = f"--label_nc {free + 1} --loadSize {_load_size(first.row['width'])}"
+    if has_instances:
+        options += " --use_instance"
     if foreground := palette.foreground or palette.things:
         options += f" --fg --fg_labels {','.join(map(str, foreground))}"
     return Mode(options, (f"Pixels without a label have the id {free}.",))
 
 
-def _pictures(export: Export, control: str) -> Mode:
-    """The loader fails on grey pictures."""
+def _write_pictures(export: Export, control: str) -> Mode:
+    """Writes the frames with a picture of each map, in RGB: the loader fails on grey pictures."""
 
     def write_clip(clip: ExportClip) -> None:
         clip.write_files(export.out, "rgb", clip.with_background())
-        clip.write_files(export.out, "rgb", clip.pictures(control), part="A")
+        clip.write_files(export.out, "rgb", clip.pictures(control), suffix="A")
 
     export.for_each(write_clip)
     return Mode(f"--label_nc 0 --input_nc 3 --loadSize {_load_size(export.clips[0].row['width'])}")
 
 
-def _with_somebody(clip: ExportClip, *, is_face: bool) -> ExportClip:
+def _longest_stretch_with_person(clip: ExportClip, *, is_face: bool) -> ExportClip:
     """Returns the longest part in which all frames have landmarks, or a pose."""
     if is_face:
         shown = [t for t, points in zip(clip.times, clip.read("landmarks"), strict=True) if not np.isnan(points).any()]
@@ -110,16 +121,16 @@ def _with_somebody(clip: ExportClip, *, is_face: bool) -> ExportClip:
     return replace(clip, times=max(runs(shown), key=len, default=range(0)))
 
 
-def _faces(export: Export) -> Mode:
+def _write_faces(export: Export) -> Mode:
+    """Writes the frames with their landmarks. Pads them if the loader would crop beyond their border."""
     width, height = export.clips[0].row["width"], export.clips[0].row["height"]
-    crop = FACE_CROP * (
-        1 + max(float(np.ptp(points[:, 0])) for clip in export.clips for points in clip.read("landmarks"))
-    )
+    widest_face = max(float(np.ptp(points[:, 0])) for clip in export.clips for points in clip.read("landmarks"))
+    crop = FACE_CROP * (1 + widest_face)
     left, top = (max(0, ceil((crop - side) / 2)) for side in (width, height))
 
     def write_clip(clip: ExportClip) -> None:
         frames = (np.pad(rgb, ((top, top), (left, left), (0, 0)), mode="edge") for rgb in clip.read("rgb"))
-        clip.write_files(export.out, "rgb", frames, part="img")
+        clip.write_files(export.out, "rgb", frames, suffix="img")
         clip.write_files(
             export.out, "landmarks", (points + np.array([left, top], np.float32) for points in clip.read("landmarks"))
         )
@@ -137,21 +148,21 @@ def _faces(export: Export) -> Mode:
     return Mode(f"--dataset_mode face --input_nc 15 --loadSize {_load_size(crop)}", tuple(remarks))
 
 
-def _poses(export: Export) -> Mode:
-    """Widens the frames until everybody is in the strip that the loader keeps."""
+def _write_poses(export: Export) -> Mode:
+    """Writes the frames with their poses. Widens them until everybody is in the strip that the loader keeps."""
     first = export.clips[0]
-    width, height, kinds = first.row["width"], first.row["height"], first.views().keys() & {"keypoints", "iuv"}
+    width, height = first.row["width"], first.row["height"]
+    kinds = first.views().keys() & {"keypoints", "iuv"}
     reach = width / 2
     if "keypoints" in kinds:
         seen = (people[people[..., 2] > 0] for clip in export.clips for people in clip.read("keypoints"))
-        reach = min(
-            reach, BODY_MARGIN * height + max(float(np.abs(points[:, 0] - width / 2).max(initial=0)) for points in seen)
-        )
+        farthest = max(float(np.abs(points[:, 0] - width / 2).max(initial=0)) for points in seen)
+        reach = min(reach, BODY_MARGIN * height + farthest)
     step = STRIP_STEP * height / _load_size(height)  # before the loader scales the frames
     margin = max(0, ceil(2 * ceil(reach / step) * step - width / 2))
 
     def write_clip(clip: ExportClip) -> None:
-        clip.write_files(export.out, "rgb", clip.with_background(margin), part="img")
+        clip.write_files(export.out, "rgb", clip.with_background(margin), suffix="img")
         if "keypoints" in kinds:
             shift = np.array([margin, 0, 0], np.float32)
             clip.write_files(
@@ -163,13 +174,13 @@ def _poses(export: Export) -> Mode:
             )
 
     export.for_each(write_clip)
-    only = "" if len(kinds) == 2 else " --openpose_only" if "keypoints" in kinds else " --densepose_only"
+    only = ""
+    if len(kinds) < 2:
+        only = " --openpose_only" if "keypoints" in kinds else " --densepose_only"
     size = f"--resize_or_crop scaleHeight --loadSize {_load_size(height)}"
-    widened = (
-        [f"The loader keeps only the middle half, so the frames are wider by {margin} pixels on each side."]
-        if margin
-        else []
-    )
-    return Mode(
-        f"--dataset_mode pose{only} --input_nc {3 * len(kinds)} {size} --no_first_img", (*widened, NUMPY_REMARK)
-    )
+    remarks = [NUMPY_REMARK]
+    if margin:
+        remarks.insert(
+            0, f"The loader keeps only the middle half, so the frames are wider by {margin} pixels on each side."
+        )
+    return Mode(f"--dataset_mode pose{only} --input_nc {3 * len(kinds)} {size} --no_first_img", tuple(remarks))
