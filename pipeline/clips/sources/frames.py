@@ -120,10 +120,8 @@ def _group_by_folder(source: params.Frames, files: list[str]) -> tuple[Groups, G
     if source.labels is None or source.masks or source.shapes:
         not_masks = [file for file in files if not (source.masks and masks.of_label_studio(file))]
         return by_folder(not_masks, source.frames), {}
-    frame_files, label_files = (
-        _drop_inner_folder(files, source.labels, source.frames),
-        _drop_inner_folder(files, source.frames, source.labels),
-    )
+    frame_files = _drop_inner_folder(files, source.labels, source.frames)
+    label_files = _drop_inner_folder(files, source.frames, source.labels)
     return by_folder(frame_files, source.frames), by_folder(label_files, source.labels, stars=source.frames.count("*"))
 
 
@@ -150,9 +148,8 @@ def _open_with_label_images(sequence: SourceSequence, root: Path) -> Footage:
         masks_by_path = {
             root / first: [(root / file, id_) for file, id_ in all_masks] for first, all_masks in masks_by_first.items()
         }
-        readers["label"] = lambda path: masks.read(
-            masks_by_path[path], palettes.VOID if background is None else background
-        )
+        unmarked = palettes.VOID if background is None else background
+        readers["label"] = lambda path: masks.read(masks_by_path[path], unmarked)
     if "packing" in sequence.parameters:
         packing = params.Packing(**sequence.parameters["packing"])
         palette = palettes.Palette(**_palette_attributes(sequence))

@@ -80,9 +80,8 @@ def _find_in_folder(source: params.Paired, files: list[str], split: str, frames_
     folders = FRAMES[frames_folder] if frames_folder == "img" or palette else ()
     # folder of ground truth -> sequence -> its files
     truth = {folder: by_folder(files, f"{split}_{folder}", ENDINGS.get(folder, IMAGES)) for folder in folders}
-    truth = {
-        folder: by_name for folder, by_name in truth.items() if by_name or folder == "A"
-    }  # only label maps are required
+    # Only label maps are required.
+    truth = {folder: by_name for folder, by_name in truth.items() if by_name or folder == "A"}
     common: SequenceParameters = {
         "test_frames": "all" if split == "test" else source.test_frames,
         "frames_per_second": rate(source.frames_per_second),
