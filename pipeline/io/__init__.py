@@ -1,1 +1,1 @@
-"""Files: arrays, video, images, tables, weights, palettes."""
+"""Reads and writes files: videos, images, annotations, palettes, arrays, tables, and the store of results."""

@@ -26,7 +26,7 @@ from pipeline.progress import heartbeat
 CONFIDENT = 128
 """Stored optical flow with a lower confidence (0..255) is not used."""
 FAST, SMALL = 1, 5
-"""Levels of compression."""
+"""Blosc's levels of compression."""
 
 numcodecs.blosc.use_threads = False  # with threads, the order of the blocks may vary
 
@@ -43,7 +43,7 @@ class Writer:
         """Adds a frame to the array `name`. All frames of an array must have the same shape and dtype."""
         t, shape, dtype = self._arrays.get(name, (0, frame.shape, frame.dtype))
         assert (frame.shape, frame.dtype) == (shape, dtype), (name, frame.shape, frame.dtype)
-        self._write(_chunk(name, t, frame.ndim), compressed(frame, self._level))
+        self._write(_chunk_name(name, t, frame.ndim), compressed(frame, self._level))
         self._arrays[name] = t + 1, shape, dtype
         heartbeat()
 
@@ -71,7 +71,8 @@ def _shuffle(dtype: np.dtype, level: int) -> tuple[str, int]:
     # optical flow: with (dx, dy) as one value, it is as small as at the slow level
     if dtype == np.float16 and level == FAST:
         return "bitshuffle", 4
-    return "shuffle" if dtype.itemsize > 1 else "noshuffle", dtype.itemsize
+    shuffle = "shuffle" if dtype.itemsize > 1 else "noshuffle"
+    return shuffle, dtype.itemsize
 
 
 def _array_metadata(num_frames: int, shape: tuple[int, ...], dtype: np.dtype, level: int) -> dict[str, Any]:
@@ -93,8 +94,8 @@ def _array_metadata(num_frames: int, shape: tuple[int, ...], dtype: np.dtype, le
     }
 
 
-def _chunk(name: str, t: int, frame_axes: int) -> str:
-    """Zarr names a chunk after its position on each axis.
+def _chunk_name(name: str, t: int, frame_axes: int) -> str:
+    """Returns the name of a frame in the zip file. Zarr names a chunk after its position on each axis.
 
     A chunk is a whole frame, so all positions but the first are 0.
     """
@@ -127,12 +128,12 @@ def reading(path: Path) -> "ArrayFile":
         state = path.stat()
     except FileNotFoundError:
         raise InputError(f"{path}: file not found") from None
-    return _opened(path, state.st_ino, state.st_mtime_ns, os.getpid())  # a replaced file is opened again
+    return _open_cached(path, state.st_ino, state.st_mtime_ns, os.getpid())  # a replaced file is opened again
 
 
 @contextmanager
 def temporary_folder(parent: Path | None = None) -> Iterator[Path]:
-    """For files that are opened with `reading`.
+    """Yields a temporary folder for files that are opened with `reading`.
 
     They are closed at the end, or they would keep their space on the disk.
     """
@@ -145,11 +146,11 @@ def temporary_folder(parent: Path | None = None) -> Iterator[Path]:
 
 def close_files() -> None:
     """Closes the files that `reading` has opened, unless they are still in use."""
-    _opened.cache_clear()
+    _open_cached.cache_clear()
 
 
 @lru_cache(maxsize=128)  # macOS allows a process 256 open files
-def _opened(path: Path, inode: int, mtime_ns: int, process: int) -> "ArrayFile":
+def _open_cached(path: Path, inode: int, mtime_ns: int, process: int) -> "ArrayFile":
     """Opens the file again after a fork, because processes would share the position in the file."""
     with unreadable(f"{path}: is not a readable array file"):
         return ArrayFile(path)
@@ -162,7 +163,7 @@ class ArrayFile:
         self._path, self._zip = path, ZipFile(path)
         self.attributes: dict[str, Any] = json.loads(self._zip.read("zarr.json"))["attributes"]
         names = [name.removesuffix("/zarr.json") for name in self._zip.namelist() if name.endswith("/zarr.json")]
-        self._arrays = {name: self._view(name) for name in names}
+        self._arrays = {name: self._array_view(name) for name in names}
         self.video = None
         if index := self.attributes.pop("video", None):
             from pipeline.io.video.stored import StoredVideo  # slow to import
@@ -186,7 +187,7 @@ class ArrayFile:
         view = self[name]
         return (view[first : first + size] for first in range(0, len(view), size))
 
-    def _view(self, name: str) -> "ArrayView":
+    def _array_view(self, name: str) -> "ArrayView":
         metadata = json.loads(self._zip.read(f"{name}/zarr.json"))
         read_into = partial(_read_chunk, self._zip, name)
         return ArrayView(tuple(metadata["shape"]), np.dtype(metadata["data_type"]), read_into)
@@ -194,7 +195,7 @@ class ArrayFile:
 
 def _read_chunk(archive: ZipFile, name: str, t: int, frame: np.ndarray) -> None:
     with unreadable(f"{archive.filename}: frame {t} is damaged"):
-        chunk = archive.read(_chunk(name, t, frame.ndim))
+        chunk = archive.read(_chunk_name(name, t, frame.ndim))
         # from Blosc's header: a smaller chunk would fill only part of the frame
         size = int.from_bytes(chunk[4:8], "little")
         if size != frame.nbytes:
@@ -224,7 +225,7 @@ class ArrayView:
     def take(self, frames: Sequence[int]) -> np.ndarray:
         """Reads frames in any order."""
         taken = np.empty((len(frames), *self.shape[1:]), self.dtype)
-        for place, t in enumerate(frames):
-            self._read_into(range(len(self))[t], taken[place])  # negative numbers count from the end
+        for position, t in enumerate(frames):
+            self._read_into(range(len(self))[t], taken[position])  # negative numbers count from the end
         heartbeat()
         return taken

@@ -1,4 +1,6 @@
-"""The caption of VIDEO.mp4 is in VIDEO.txt, or else in a table, which may have one for each scene: see video_tables.py.
+"""Collects the captions of videos, and finds the caption of a clip.
+
+The caption of VIDEO.mp4 is in VIDEO.txt, or else in a table, which may have one for each scene: see video_tables.py.
 
 The stage `clips` collects them outside of all keys, so an edit computes nothing again.
 """
@@ -14,7 +16,7 @@ from pipeline import paths
 from pipeline.errors import InputError, some_names, unreadable
 from pipeline.io import manifest, outputs, tables, video, video_tables
 from pipeline.io.manifest import Row
-from pipeline.io.video.timing import TIME_TOLERANCE
+from pipeline.io.video.frame_rate import TIME_TOLERANCE
 from pipeline.io.video_tables import VideoSegment
 from pipeline.progress import notice
 
@@ -42,21 +44,21 @@ def write(
     clips: dict[str, list[Row]] = {}
     for clip in manifest.read(clips_folder):
         clips.setdefault(clip["sequence"], []).append(clip)
-    found: dict[str, Caption] = {}
+    captions: dict[str, Caption] = {}
     for sequence, file in videos.items():
-        caption: Caption = _text_beside(root / file)
+        caption: Caption = _read_caption_file(root / file)
         if not caption and file in scenes and sequence in clips:
-            caption = _of_scenes(scenes[file], clips[sequence], root / file, frames_per_second)
+            caption = _scene_captions(scenes[file], clips[sequence], root / file, frames_per_second)
         if caption:
-            found[sequence] = caption
-    if outside := [clip["clip"] for name in found for clip in clips.get(name, ()) if not of_clip(found, clip)]:
+            captions[sequence] = caption
+    if outside := [clip["clip"] for name in captions for clip in clips.get(name, ()) if not of_clip(captions, clip)]:
         notice(
             f"warning: no caption for {some_names(outside)}, whose middle is in no scene of the table: "
             "add a row for these frames"
         )
-    if found:
+    if captions:
         with outputs.replacing(clips_folder / FILE) as new:
-            new.write_text(json.dumps(found, ensure_ascii=False, indent=1), encoding="utf-8")
+            new.write_text(json.dumps(captions, ensure_ascii=False, indent=1), encoding="utf-8")
 
 
 def read(clips_folder: Path) -> dict[str, Caption]:
@@ -64,7 +66,9 @@ def read(clips_folder: Path) -> dict[str, Caption]:
     path = clips_folder / FILE
     with unreadable(f"{path}: is damaged; run the stage clips again"):
         stored = json.loads(path.read_bytes()) if path.is_file() else {}
-        return {name: one if isinstance(one, str) else [*map(tuple, one)] for name, one in stored.items()}
+        return {
+            name: caption if isinstance(caption, str) else [*map(tuple, caption)] for name, caption in stored.items()
+        }
 
 
 def of_clip(captions: Mapping[str, Caption], clip: Row) -> str:
@@ -76,7 +80,7 @@ def of_clip(captions: Mapping[str, Caption], clip: Row) -> str:
     return next((text for first, stop, text in caption if first <= middle < stop), "")
 
 
-def _text_beside(path: Path) -> str:
+def _read_caption_file(path: Path) -> str:
     """Returns the text of VIDEO.txt on one line, or an empty string."""
     try:
         file = paths.caption(path)
@@ -86,10 +90,10 @@ def _text_beside(path: Path) -> str:
         return ""
 
 
-def _of_scenes(
+def _scene_captions(
     scenes: Mapping[VideoSegment, str], clips: list[Row], path: Path, frames_per_second: float | None
 ) -> Caption:
-    """Finds the frames of each scene. Opens the video only if the table counts frames."""
+    """Returns the caption of a video from its scenes in a table. Opens the video only if the table counts frames."""
     if [*scenes] == [video_tables.WHOLE_VIDEO]:
         return scenes[video_tables.WHOLE_VIDEO]
     num_frames = max(clip["first_frame"] + clip["num_frames"] for clip in clips)
@@ -98,13 +102,14 @@ def _of_scenes(
     positions = {"seconds": np.arange(num_frames) / rate + TIME_TOLERANCE}
     if any(scene.unit == "frames" for scene in scenes):
         positions["frames"] = video.numbers_in_file(path, frames_per_second)
-    found = []
+    spans = []
     for scene, text in scenes.items():
         position = positions[scene.unit]
-        is_as_long = scene.end - scene.start >= position[-1 - CUT_TOLERANCE :][0]
-        if len(scenes) == 1 and scene.start > 0 and is_as_long:
+        video_length = position[-1 - CUT_TOLERANCE :][0]
+        is_cut_to_scene = len(scenes) == 1 and scene.start > 0 and scene.end - scene.start >= video_length
+        if is_cut_to_scene:
             notice("some videos are no longer than their only scene in the table, so all their clips get its caption")
             return text
         first, stop = np.searchsorted(position, [scene.start, scene.end]).tolist()
-        found.append((first, stop, text))
-    return sorted(found, key=lambda scene: (-scene[0], scene[1]))
+        spans.append((first, stop, text))
+    return sorted(spans, key=lambda scene: (-scene[0], scene[1]))

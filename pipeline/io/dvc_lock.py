@@ -17,13 +17,13 @@ def entry(lock: Path, stage: str, dataset: str) -> dict[str, Any]:
 
 
 def inputs(locked: dict[str, Any]) -> dict[Path, str]:
-    """Takes an entry. Returns the md5 of each manifest and table of raw files that the stage has read."""
+    """Returns the md5 of each manifest and table of raw files that the stage has read. `locked`: see `entry`."""
     hashes = {Path(dependency["path"]): dependency.get("md5", "") for dependency in locked.get("deps", [])}
     return {path: md5 for path, md5 in hashes.items() if path.is_relative_to(paths.DATA)}
 
 
 def has_other_inputs(locked: dict[str, Any], project: Path = Path()) -> bool:
-    """Takes an entry. Returns whether one of its inputs is there with another content."""
+    """Returns whether an input of the stage is there with another content. `locked`: see `entry`."""
     return any((project / path).is_file() and _md5(project / path) != md5 for path, md5 in inputs(locked).items())
 
 

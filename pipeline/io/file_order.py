@@ -1,6 +1,4 @@
-"""Reads the numbers in file names: the order of frames, where a recording begins or has a gap, and which files belong
-together.
-"""
+"""Reads the numbers in file names, to sort frames, to find recordings and their gaps, and to pair files."""
 
 import re
 from collections import Counter
@@ -9,15 +7,17 @@ from itertools import pairwise
 from pathlib import PurePosixPath
 from statistics import median_low
 
-Name = list[str]
-"""A file name, split into text and numbers, which take turns: drive1_0010 is `drive`, `1`, `_`, `0010` and an empty
-text."""
+Tokens = list[str]
+"""A file name as tokens, in which text and numbers take turns.
 
-Key = list[str | tuple[int, str]]
+drive1_0010 is `drive`, `1`, `_`, `0010` and an empty text.
+"""
+
+SortKey = list[str | tuple[int, str]]
 """The same with the values of the numbers: whole number and decimals, which are compared like text."""
 
 RESTARTS = {1: range(2, 10), 2: (24, 25, 28, 30, 31, 50, 60), 4: (2400,)}
-"""Number of digits -> values at which a part of a time starts again: hours, days, minutes, or the frames of a second.
+"""Number of digits -> values at which a field of a time starts again: hours, days, minutes, or the frames of a second.
 
 If the numbers of several recordings start again at such a value, the names look like times, and the recordings stay
 together.
@@ -34,16 +34,17 @@ Time stamps vary by less."""
 def in_order(files: Iterable[str]) -> list[str]:
     """Sorts by the value of the numbers: frame2 comes before frame10, and 12.53 before 12.6."""
     by_name = sorted(files)
-    keys = list(map(_key, _split(by_name)))
+    keys = list(map(_sort_key, _tokenize(by_name)))
     return [by_name[n] for n in sorted(range(len(keys)), key=keys.__getitem__)]
 
 
 def two_for_one_number(files: list[str]) -> tuple[str, str] | None:
-    """Returns two images that differ only in the text after their numbers, if there are many such: 0001_left and
-    0001_right.
+    """Returns two images that differ only in the text after their numbers, if there are many such.
+
+    An example is 0001_left and 0001_right.
     """
     by_name = in_order(files)
-    keys = list(map(_key, _split(by_name)))
+    keys = list(map(_sort_key, _tokenize(by_name)))
     pairs = [t for t, (a, b) in enumerate(pairwise(keys)) if len(a) > 1 and a[:-1] == b[:-1] and a[-1] != b[-1]]
     return (by_name[pairs[0]], by_name[pairs[0] + 1]) if 3 * len(pairs) > len(files) else None
 
@@ -54,14 +55,14 @@ def recordings(files: list[str]) -> list[int]:
     What stands before the number of the frame names the recording: drive1_0001, drive1_0002, drive2_0001.
     A time does not name one: 12-59 and 13-00 belong together, and so do T12-59 and T13-00.
     """
-    names = _split(files)
-    changes = [_first_change(*keys) for keys in pairwise(map(_key, names))]
-    # Between two recordings, an earlier part of the name changes than within one.
+    names = _tokenize(files)
+    changes = [_first_change(*keys) for keys in pairwise(map(_sort_key, names))]
+    # Between two recordings, an earlier token of the name changes than within one.
     starts = [t for t, place in enumerate(changes, start=1) if place < max(changes[max(t - 2, 0) : t + 1])]
     counts = Counter(changes[t - 1] for t in starts)
-    going_on = Counter(changes[t - 1] for t in starts if _goes_on(names, t, changes[t - 1]))
-    # parts of the name that are a time
-    times = {place for place, count in going_on.items() if 2 * count > counts[place]}
+    continuing = Counter(changes[t - 1] for t in starts if _continues_in_time(names, t, changes[t - 1]))
+    # the tokens that are a time
+    times = {place for place, count in continuing.items() if 2 * count > counts[place]}
     return [t for t in starts if changes[t - 1] not in times]
 
 
@@ -70,15 +71,16 @@ def gaps(files: list[str]) -> list[int]:
 
     `files` are in order.
     """
-    names, found = _split(files), list[int]()
+    names = _tokenize(files)
+    after_gaps: list[int] = []
     for start, stop in pairwise([0, *recordings(files), len(files)]):
         steps = {t: step for t in range(start + 1, stop) if (step := _step(names[t - 1], names[t]))}
         usual = median_low(steps.values()) if steps else 0
-        found += [t for t, step in steps.items() if step > GAP * usual]
-    return found
+        after_gaps += [t for t, step in steps.items() if step > GAP * usual]
+    return after_gaps
 
 
-def _step(before: Name, now: Name) -> float:
+def _step(before: Tokens, now: Tokens) -> float:
     """Returns by how much the number grows, or 0 if the names differ in anything else."""
     changed = [n for n, (old, new) in enumerate(zip(before, now, strict=False)) if old != new]
     is_one_number = len(before) == len(now) and len(changed) == 1 and changed[0] % 2 == 1
@@ -107,18 +109,17 @@ def same_numbers(frames: list[str], others: list[str]) -> dict[str, str]:
 
 
 def _numbers(files: list[str]) -> list[tuple[tuple[int, str], ...]]:
-    return [tuple(map(_value, name[1::2])) for name in _split(files)]
+    return [tuple(map(_number_value, name[1::2])) for name in _tokenize(files)]
 
 
-def _split(files: list[str]) -> list[Name]:
+def _tokenize(files: list[str]) -> list[Tokens]:
     stems = [PurePosixPath(file).stem for file in files]
     number = re.compile(r"(\d+\.\d+|\d+)" if _have_decimals(stems) else r"(\d+)")
     return list(map(number.split, stems))
 
 
 def _have_decimals(stems: list[str]) -> bool:
-    """Returns whether a point belongs to a number, as in 12.5 and 12.53, or stands between two, as in shot1.9 and
-    shot1.10.
+    """Returns whether a point is part of a number (12.5, 12.53), rather than between two (shot1.9, shot1.10).
 
     Decimals do not end in 0, and if they are read as such, the frames are spaced more evenly.
     """
@@ -126,11 +127,11 @@ def _have_decimals(stems: list[str]) -> bool:
     for stem in stems:
         if "." in stem and (match := re.fullmatch(r"((?:.*[^\d.])?\d+)\.(\d+)(?:[^\d.].*)?", stem)):
             groups.setdefault(match[1], []).append(match[2])
-    digits = [one for group in groups.values() for one in group]
-    if len({*map(len, digits)}) < 2 or any(len(one) > 1 and one.endswith("0") for one in digits):
+    digits = [decimals for group in groups.values() for decimals in group]
+    if len({*map(len, digits)}) < 2 or any(len(decimals) > 1 and decimals.endswith("0") for decimals in digits):
         return False
-    as_decimals = sum(_largest_gap([float(f"0.{one}") for one in group]) for group in groups.values())
-    return as_decimals <= sum(_largest_gap([float(one) for one in group]) for group in groups.values())
+    as_decimals = sum(_largest_gap([float(f"0.{decimals}") for decimals in group]) for group in groups.values())
+    return as_decimals <= sum(_largest_gap([float(decimals) for decimals in group]) for group in groups.values())
 
 
 def _largest_gap(numbers: list[float]) -> float:
@@ -139,46 +140,46 @@ def _largest_gap(numbers: list[float]) -> float:
     return max((b - a for a, b in pairwise(ascending)), default=0.0) / ((ascending[-1] - ascending[0]) or 1.0)
 
 
-def _key(name: Name) -> Key:
-    return [_value(part) if n % 2 else part for n, part in enumerate(name)]
+def _sort_key(name: Tokens) -> SortKey:
+    return [_number_value(token) if n % 2 else token for n, token in enumerate(name)]
 
 
-def _value(number: str) -> tuple[int, str]:
+def _number_value(number: str) -> tuple[int, str]:
     whole, _, decimals = number.partition(".")
     return int(whole), decimals
 
 
-def _first_change(a: Key, b: Key) -> int:
-    """Returns the place of the first part that differs, at most that of the last number."""
+def _first_change(a: SortKey, b: SortKey) -> int:
+    """Returns the index of the first token that differs, at most that of the last number."""
     last = min(len(a), len(b)) - 2
     if last < 0:  # a name without a number, such as `img` before `img (2)`
         return max(len(a), len(b), 3) - 2
     return next((n for n in range(last) if a[n] != b[n]), last)
 
 
-def _goes_on(names: list[Name], t: int, place: int) -> bool:
-    """Returns whether frame t follows the one before it in time, although a number changes that stands before the
-    number of the frame.
+def _continues_in_time(names: list[Tokens], t: int, place: int) -> bool:
+    """Returns whether frame t follows the one before it in time, although the token at `place` changes.
 
-    Either the number of the frame goes on, or it is a part of the time that was full, such as 59 seconds or 967
-    milliseconds.
+    That token stands before the number of the frame. Either the number of the frame goes on, or it is a field of the
+    time that was full, such as 59 seconds or 967 milliseconds.
     """
     before, now = names[t - 1], names[t]
     if place % 2 == 0 or place + 2 >= min(len(before), len(now)):
         return False
-    seconds, digits = float(before[place]), len(before[place + 2])
+    seconds = float(before[place])
+    digits = len(before[place + 2])
     is_time = 100_000 <= seconds < 240_000 or seconds > 10**9  # 123059, 20240501123059, or seconds since 1970
     if is_time and float(now[place]) - seconds == 1:  # with a number for each frame of a second
         return True
-    if _is_named(now, place):
+    if _counts_recordings(now, place):
         return False
     same = names[t - 2 : t] if t > 1 and names[t - 2][place] == before[place] else names[t : t + 2]
     first, second, last, following = (float(name[place + 2]) for name in (same[0], same[-1], before, now))
-    full = (0, 10**digits, *RESTARTS.get(digits, ()))  # after these values, a part of a time starts again
-    return any(0 < following - last + one <= LONGEST_PAUSE * max(second - first, 1) for one in full)
+    periods = (0, 10**digits, *RESTARTS.get(digits, ()))  # after these values, a field of a time starts again
+    return any(0 < following - last + period <= LONGEST_PAUSE * max(second - first, 1) for period in periods)
 
 
-def _is_named(name: Name, place: int) -> bool:
+def _counts_recordings(name: Tokens, place: int) -> bool:
     """Returns whether the letters directly before a number say that it counts recordings, as in drive2_01.
 
     In img12-59-59, it is a time: two more numbers follow, and the first of them has the two digits of minutes.
@@ -188,8 +189,9 @@ def _is_named(name: Name, place: int) -> bool:
 
 
 def likeliest_numbers(name: str) -> list[int]:
-    """Returns the numbers in a name: that after `frame` first, then those with the most digits, and of these the last
-    one first.
+    """Returns the numbers in a name, the likeliest number of the frame first.
+
+    That is the one after `frame`. Then come those with the most digits, and of these the last one first.
     """
     stem = PurePosixPath(name).stem
     after_frame = re.findall(r"frame[ _.-]?(\d+)", stem, re.IGNORECASE)

@@ -16,7 +16,7 @@ ADDED = {
     "system volume information",
     "lost+found",
 }
-"""Names in lower case."""
+"""What operating systems and file managers add to folders, in lower case."""
 
 MOST_FILES = 2_000_000
 """In a folder and its subfolders. That is 18 hours of video as images, at 30 frames per second."""
@@ -33,10 +33,10 @@ def files(folder: Path) -> list[str]:
     A link to a folder is followed.
     If that folder has been listed already, links in it are not followed again, so circles end.
     """
-    found: list[str] = []
+    paths: list[str] = []
     listed: set[str] = set()  # folders, by their real paths
     todo = [str(folder)]
-    for start in todo:  # grows
+    for start in todo:  # links to folders are appended on the way
         real_start = os.path.realpath(start)
         is_new = real_start not in listed
         for parent, subfolders, names in os.walk(start, onerror=refuse):
@@ -44,18 +44,18 @@ def files(folder: Path) -> list[str]:
             listed.add(real)
             subfolders[:] = [name for name in subfolders if not is_hidden(name)]
             if is_new:
-                todo += _links(parent, real, subfolders, listed)
+                todo += _links_to_follow(parent, real, subfolders, listed)
                 subfolders[:] = [name for name in subfolders if f"{real}/{name}" not in listed]
             prefix = Path(parent).relative_to(folder).as_posix()
-            found += [f"{prefix}/{name}".removeprefix("./") for name in names if not is_hidden(name)]
-            if len(found) > MOST_FILES:
+            paths += [f"{prefix}/{name}".removeprefix("./") for name in names if not is_hidden(name)]
+            if len(paths) > MOST_FILES:
                 raise InputError(
                     f"{folder}: has more than {MOST_FILES:,} files: name the folder of the footage, or divide it"
                 )
-    return sorted(found)
+    return sorted(paths)
 
 
-def _links(parent: str, real: str, subfolders: list[str], listed: set[str]) -> list[str]:
+def _links_to_follow(parent: str, real: str, subfolders: list[str], listed: set[str]) -> list[str]:
     """Returns the subfolders that are links, except those to a listed folder that contains them.
 
     `real`: the real path of `parent`.

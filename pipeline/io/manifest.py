@@ -1,4 +1,6 @@
-"""manifest.csv lists the results of a stage, each with a key. Later stages compute their own keys from these.
+"""Reads and writes manifest.csv, which lists the results of a stage with their keys.
+
+Later stages compute their own keys from these.
 
 This module does not use pandas, which takes half a second to import.
 """
@@ -44,18 +46,19 @@ def read(folder: Path) -> list[Row]:
 def table(path: Path) -> list[Row]:
     """Reads a table with the column `clip`. The columns in NUMBERS are converted to int."""
     with unreadable(f"{path}: is damaged; run the stage again"), path.open(newline="", encoding="utf-8") as file:
-        return [
-            {
-                "clip": row["clip"],
-                **{name: int(value) if name in NUMBERS else tables.plain(value) for name, value in row.items()},
-            }
-            for row in csv.DictReader(file, strict=True)
-        ]
+        return [_parse_row(row) for row in csv.DictReader(file, strict=True)]
+
+
+def _parse_row(row: dict[str, str]) -> Row:
+    clip = row["clip"]  # a table without this column is damaged
+    values = {name: int(value) if name in NUMBERS else tables.plain(value) for name, value in row.items()}
+    return {"clip": clip, **values}
 
 
 def left_out(clips_folder: Path) -> list[Row]:
-    """Returns the clips that could not be used: columns item_key (key of the sequence), clip, split, num_frames,
-    reason.
+    """Returns the clips that could not be used.
+
+    The columns are item_key (the key of the sequence), clip, split, num_frames and reason.
     """
     path = paths.left_out(clips_folder)
     return table(path) if path.is_file() else []

@@ -1,4 +1,4 @@
-"""Where commands write: never over their input, and each file or folder whole or not at all."""
+"""Writes the output of commands safely: never over their input, and each file or folder whole or not at all."""
 
 import os
 import shutil
@@ -23,7 +23,7 @@ def require_file(option: str, out: Path, endings: tuple[str, ...], inputs: Itera
         raise InputError(f"{option}: {out} must be a file in an existing folder")
     if out.suffix.lower() not in endings:
         raise InputError(f"{option}: {out} must end in {' or '.join(endings)}")
-    if out.exists() and (replaced := next((one for one in inputs if one.exists() and one.samefile(out)), None)):
+    if out.exists() and (replaced := next((file for file in inputs if file.exists() and file.samefile(out)), None)):
         raise InputError(f"{option}: {out} would replace {replaced}, which is needed; choose another name")
 
 
@@ -47,7 +47,8 @@ def replacing(out: Path) -> Iterator[Path]:
         yield unfinished
         if out.is_file() and not is_cached:
             shutil.copymode(out, unfinished)
-        move_finished(unfinished, out, Path(folder) / f"{UNFINISHED}old" if out.is_dir() else None)
+        aside = Path(folder) / f"{UNFINISHED}old" if out.is_dir() else None
+        move_finished(unfinished, out, aside)
 
 
 def move_finished(unfinished: Path, out: Path, aside: Path | None = None) -> None:

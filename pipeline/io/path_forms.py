@@ -1,4 +1,7 @@
-"""Groups files by the form of their paths, and writes each form as a pattern of patterns.py. It knows no words."""
+"""Guesses patterns such as `{name}_depth.mp4` from the paths of raw files. patterns.py matches them.
+
+It goes only by the form of the paths, and knows no words.
+"""
 
 import re
 from collections import Counter
@@ -18,18 +21,20 @@ NUMBER = re.compile(r"\d+")
 SUFFIXES = (rf".+({SEPARATOR}[^-_. /]+)", rf".+((?:{SEPARATOR}[^-_. /]+){{2}})")
 FOLDERS = (r"(?:.+/)?([^/]+/)[^/]+", r"([^/]+/).+")
 OTHER_PLACES = (rf"(?:.+/)?([^-_. /]+{SEPARATOR})[^/]+", r".+(/[^/]+)")
-"""Where a path may say its kind: in its last word or two, its last or first folder, its first word, or its last part.
+"""Where a path may say its kind, such as `src` or `depth`.
+
+That is in its last word or two, its last or first folder, its first word, or its file name.
 """
 MOST_KINDS = 6
 """More groups with the same names are classes or recordings whose files are numbered alike."""
 
 
 def forms(files: Iterable[str], names: Iterable[str]) -> dict[str, list[str]]:
-    """Returns the files of each form. `names` are those of the sequences."""
-    parts = {part for name in names for part in comparable(name).lower().split("/")}
-    with_name = cache(partial(_with_name, parts))
+    """Groups files by the pattern that their paths follow. `names` are those of the sequences."""
+    components = {component for name in names for component in comparable(name).lower().split("/")}
+    with_name = cache(partial(_replace_name, components))
     groups: dict[str, list[str]] = {}
-    for path, group in _with_frames(files, parts):
+    for path, group in _collapse_series(files, components):
         stem, ending = splitext(comparable(path))  # pathlib is too slow for a million files
         pattern = "/".join(map(with_name, stem.split("/")))
         groups.setdefault(re.sub(r"(\{name\}/)+(?=\{name\})", "", pattern) + ending.lower(), []).extend(group)
@@ -46,7 +51,9 @@ def at_most(groups: dict[str, list[str]], count: int) -> dict[str, list[str]]:
     joined = list(by_ending.values())
     if len(joined) > count:
         joined[count - 1 :] = [[pattern for patterns in joined[count - 1 :] for pattern in patterns]]
-    return {_with_star(patterns): [file for pattern in patterns for file in groups[pattern]] for patterns in joined}
+    return {
+        _merge_patterns(patterns): [file for pattern in patterns for file in groups[pattern]] for patterns in joined
+    }
 
 
 def twins(paths: Collection[str]) -> dict[str, dict[str, str]]:
@@ -65,7 +72,7 @@ def twins(paths: Collection[str]) -> dict[str, dict[str, str]]:
 
 def _complete_groups(paths: Collection[str], kind: str, *, least_names: int) -> dict[str, dict[str, str]]:
     """Returns the groups if they are few, each has most of the names, and they have a third of the paths."""
-    groups = _by_kind(paths, re.compile(kind))
+    groups = _group_by_kind(paths, re.compile(kind))
     names = {name for group in groups.values() for name in group.values()}
     are_complete = all(2 * len(group) > len(names) >= least_names for group in groups.values())
     are_many = 3 * sum(map(len, groups.values())) > len(paths)
@@ -73,7 +80,10 @@ def _complete_groups(paths: Collection[str], kind: str, *, least_names: int) -> 
 
 
 def _likelihood(groups: dict[str, dict[str, str]]) -> tuple[int, bool, int]:
-    """Orders the ways to read scene1/left, scene1/right, ...: kinds cover all paths, have no numbers, and are few."""
+    """Returns a rank for a way to group scene1/left, scene1/right, ...
+
+    True kinds cover all paths, have no numbers, and are few.
+    """
     return sum(map(len, groups.values())), not any(map(NUMBER.search, groups)), -len(groups)
 
 
@@ -81,7 +91,7 @@ def without_ending(file: str) -> str:
     return file.rpartition(".")[0]
 
 
-def _by_kind(paths: Collection[str], kind: re.Pattern[str]) -> dict[str, dict[str, str]]:
+def _group_by_kind(paths: Collection[str], kind: re.Pattern[str]) -> dict[str, dict[str, str]]:
     """Groups the paths that share their name with another, once their kind is cut out. A number is no kind."""
     cut = {}
     for path in paths:
@@ -102,7 +112,7 @@ def _by_kind(paths: Collection[str], kind: re.Pattern[str]) -> dict[str, dict[st
     return groups
 
 
-def _with_frames(files: Iterable[str], names: set[str]) -> Iterator[tuple[str, list[str]]]:
+def _collapse_series(files: Iterable[str], names: set[str]) -> Iterator[tuple[str, list[str]]]:
     """Yields each series of numbered files as one path with {frame}, and each other file as it is."""
     series: dict[tuple[str, str], list[str]] = {}
     for file in files:
@@ -112,7 +122,7 @@ def _with_frames(files: Iterable[str], names: set[str]) -> Iterator[tuple[str, l
         if len(group) == 1 or base.lower().endswith(VIDEOS) or _are_named_apart(folder, group, names):
             yield from ((file, [file]) for file in group)
         else:
-            yield _with_wildcard(group, FRAME, r"[\d.]"), group
+            yield _replace_differences(group, FRAME, r"[\d.]"), group
 
 
 def _are_named_apart(folder: str, files: list[str], names: set[str]) -> bool:
@@ -120,26 +130,26 @@ def _are_named_apart(folder: str, files: list[str], names: set[str]) -> bool:
     if folder.rpartition("/")[2].lower() in names and len(files) > len(names):
         return False
     stems = [without_ending(file.rpartition("/")[2]) for file in (files[0], files[-1])]
-    first, last = (_with_name(names, stem) for stem in stems)
+    first, last = (_replace_name(names, stem) for stem in stems)
     return first == last
 
 
-def _with_name(names: set[str], part: str) -> str:
-    """Replaces the longest run of words that is a name, in the name of one folder or file."""
-    words = list(WORD.finditer(part))
-    spans = [(0, len(part)), *((a.start(), b.end()) for n, a in enumerate(words) for b in words[n:])]
-    found = [(start, end) for start, end in spans if part[start:end].lower() in names]
-    if not found or not part:
-        return part
-    start, end = max(found, key=lambda span: span[1] - span[0])
-    return part[:start] + NAME + part[end:]
+def _replace_name(names: set[str], component: str) -> str:
+    """Replaces the longest run of words that is a name by {name}, in the name of one folder or file."""
+    words = list(WORD.finditer(component))
+    spans = [(0, len(component)), *((a.start(), b.end()) for n, a in enumerate(words) for b in words[n:])]
+    matches = [(start, end) for start, end in spans if component[start:end].lower() in names]
+    if not matches or not component:
+        return component
+    start, end = max(matches, key=lambda span: span[1] - span[0])
+    return component[:start] + NAME + component[end:]
 
 
-def _with_star(patterns: list[str]) -> str:
-    return patterns[0] if len(patterns) == 1 else _with_wildcard(patterns, "*", "[^-_. /]")
+def _merge_patterns(patterns: list[str]) -> str:
+    return patterns[0] if len(patterns) == 1 else _replace_differences(patterns, "*", "[^-_. /]")
 
 
-def _with_wildcard(paths: list[str], wildcard: str, inside: str) -> str:
+def _replace_differences(paths: list[str], wildcard: str, inside: str) -> str:
     """Replaces what differs between the paths, and the characters `inside` next to it. A shared ending stays."""
     start = re.sub(f"{inside}+$", "", commonprefix(paths))  # noqa: RUF071  # characters, not folders
     end = commonprefix([path[len(start) :][::-1] for path in paths])[::-1]  # noqa: RUF071

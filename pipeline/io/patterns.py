@@ -30,14 +30,14 @@ def footage_among(
     excluded = [pattern[1:] for pattern in footage if pattern.startswith("!")]
     wanted = [pattern for pattern in footage if not pattern.startswith("!")]
     if excluded:
-        files = (file for file in files if not any(_compiled(pattern).fullmatch(file) for pattern in excluded))
-    return _names(files, wanted, rivals=list(chain.from_iterable((maps or {}).values())))
+        files = (file for file in files if not any(_compile(pattern).fullmatch(file) for pattern in excluded))
+    return _match_names(files, wanted, rivals=list(chain.from_iterable((maps or {}).values())))
 
 
 def maps_among(files: Iterable[str], patterns: Sequence[str], footage: Sequence[str] = ()) -> dict[str, str]:
     """Returns the name of each file that follows the patterns of one map, and is not footage."""
     rivals = [pattern for pattern in footage if not pattern.startswith("!")]
-    return _names(files, patterns, rivals=rivals, wins_ties=True)
+    return _match_names(files, patterns, rivals=rivals, wins_ties=True)
 
 
 def by_name(names: Mapping[str, str]) -> dict[str, list[str]]:
@@ -48,13 +48,13 @@ def by_name(names: Mapping[str, str]) -> dict[str, list[str]]:
     return files
 
 
-def _names(
+def _match_names(
     files: Iterable[str], patterns: Sequence[str], *, rivals: Sequence[str], wins_ties: bool = False
 ) -> dict[str, str]:
     """Returns the name of each file whose pattern with the most fixed text is one of `patterns`."""
     choices = [(pattern, True) for pattern in patterns] + [(pattern, False) for pattern in rivals]
     choices.sort(key=lambda choice: (-len(WILDCARD.sub("", choice[0])), choice[1] != wins_ties))
-    expressions = [(_compiled(pattern), is_wanted) for pattern, is_wanted in choices]
+    expressions = [(_compile(pattern), is_wanted) for pattern, is_wanted in choices]
     names = {}
     for file in files:
         if file.startswith("/"):  # it lies outside of the source's path
@@ -63,17 +63,17 @@ def _names(
         for expression, is_wanted in expressions:
             if match := expression.fullmatch(path):
                 if is_wanted:
-                    names[file] = _joined(match.groups())
+                    names[file] = _join_name(match.groups())
                 break
     return names
 
 
-def _joined(parts: tuple[str, ...]) -> str:
-    """Joins the parts of a name. One that is repeated, as in walk/walk_rgb.mp4, counts once."""
-    return "/".join(part for part, _ in groupby("/".join(parts).lower().split("/")))
+def _join_name(groups: tuple[str, ...]) -> str:
+    """Joins what each {name} has matched. A repeated component, as in walk/walk_rgb.mp4, counts once."""
+    return "/".join(component for component, _ in groupby("/".join(groups).lower().split("/")))
 
 
 @cache
-def _compiled(pattern: str) -> re.Pattern[str]:
+def _compile(pattern: str) -> re.Pattern[str]:
     pieces = WILDCARD.split(comparable(pattern).removeprefix("./"))
     return re.compile("".join(EXPRESSIONS.get(piece) or re.escape(piece) for piece in pieces), re.IGNORECASE)

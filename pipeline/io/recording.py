@@ -1,4 +1,4 @@
-"""Footage at its own size and rate: a video, or a folder of its frames. Any part of it can be read."""
+"""Opens footage at its own size and rate: a video, or a folder of its frames. Any range of frames can be read."""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -25,14 +25,17 @@ class FrameFolder:
     frames_per_second = Fraction(USUAL_RATE)
 
     def __init__(self, path: Path, files: Sequence[str], *, accurate: bool = True) -> None:
-        """`files` are in order, and relative to `path`. `accurate`: see `images.ImageSequence`."""
+        """Reads the header of the first image.
+
+        `files` are in order, and relative to `path`. `accurate`: see `images.ImageSequence`.
+        """
         self.path, self.files, self.accurate = path, files, accurate
         self._images = images.ImageSequence([path / file for file in files], accurate=accurate)
         self.size = self.width, self.height = images.read_size(path / files[0])
         self.bits = 16 if images.is_deep(path / files[0]) else 8
         named = [numbers[-1] for file in files if (numbers := numbers_in(file))]
         self.numbers: Sequence[int] = named if len(set(named)) == len(files) else range(len(files))
-        """The number of each frame for people: that in the name of its file, if they all differ."""
+        """The number by which users name each frame: that in the name of its file, if they all differ."""
 
     @property
     def format(self) -> Format:
@@ -74,7 +77,10 @@ def read_video(path: str | Path) -> Recording:
 
 
 def open_recording(root: Path, files: Sequence[str], *, accurate: bool = True) -> Recording:
-    """`files` are those of `files_of`, relative to `root`. `accurate`: the setting `source.accurate_colours`."""
+    """Opens a video or a folder of frames.
+
+    `files` are those of `files_of`, relative to `root`. `accurate`: the setting `source.accurate_colours`.
+    """
     if not files:
         raise InputError(f"{root}: must have one video, or the frames of one as images")
     if PurePosixPath(files[0]).suffix.lower() in VIDEOS:
@@ -88,9 +94,12 @@ def files_of(names: list[str]) -> list[str]:
     Subfolders count if there are no other images.
     """
     groups = by_folder(names, ".")
-    pictures = [file for folder in (["."] if "." in groups else sorted(groups)) for file in in_order(groups[folder])]
+    used_folders = ["."] if "." in groups else sorted(groups)
+    pictures = [file for folder in used_folders for file in in_order(groups[folder])]
     videos = [name for name in names if PurePosixPath(name).suffix.lower() in VIDEOS]
-    return pictures or (videos if len(videos) == 1 else [])
+    if pictures:
+        return pictures
+    return videos if len(videos) == 1 else []
 
 
 def frame_at(recording: Recording, t: int) -> Picture:

@@ -135,7 +135,7 @@ class Store:
             shutil.rmtree(unfinished, ignore_errors=True)
 
     def link(self, key: str, destination: Path) -> None:
-        """Hard links the files of a result to `destination`, or copies them to another file system."""
+        """Makes hard links to the files of a result in `destination`, or copies them to another file system."""
         entry = self.path(key)
         if not self.has(key):
             raise InputError(f"{entry} was removed from the store during the run: run again")
@@ -186,7 +186,10 @@ def files_in(folder: Path) -> list[Path]:
 
 
 def size_of(file: str) -> int | None:
-    """Returns None if the file is missing. With thousands of results, text is seconds faster than Path."""
+    """Returns the size in bytes, or None if the file is missing.
+
+    Takes text, because with thousands of results that is seconds faster than Path.
+    """
     try:
         return os.stat(file).st_size  # noqa: PTH116
     except (FileNotFoundError, NotADirectoryError):
@@ -204,6 +207,6 @@ def entries_in(folder: Path | os.DirEntry[str]) -> Iterator[os.DirEntry[str]]:
 
 def is_complete(folder: Path, needed: Sequence[str]) -> bool:
     """Returns whether a folder is not empty, and has the `needed` files and no broken link."""
-    found = list(entries_in(folder))
-    has_broken_link = any(not (entry.is_file() or entry.is_dir()) for entry in found)
-    return bool(found) and not has_broken_link and all((folder / name).is_file() for name in needed)
+    entries = list(entries_in(folder))
+    has_broken_link = any(not (entry.is_file() or entry.is_dir()) for entry in entries)
+    return bool(entries) and not has_broken_link and all((folder / name).is_file() for name in needed)

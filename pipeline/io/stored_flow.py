@@ -1,4 +1,4 @@
-"""The arrays of optical_flow.zip. All flow is float16, in pixels of the frames.
+"""Reads and converts the arrays of optical_flow.zip. All flow is float16, in pixels of the frames.
 
 optical_flow_K, confidence_K    at the size of the frames
 coarse_flow_K                   in their place for `optical_flow.coarse_strides`, at a quarter of the width and height
@@ -22,9 +22,8 @@ def read(file: arrays.ArrayFile, stride: int, frames: Sequence[int]) -> Float16[
     if f"{COARSE}{stride}" not in file:
         return file[f"optical_flow_{stride}"].take(frames)
     height, width = file["optical_flow_1"].shape[1:3]
-    return np.stack(
-        [as_float16(cv2.resize(as_float32(flow), (width, height))) for flow in file[f"{COARSE}{stride}"].take(frames)]
-    )
+    coarse_flows = file[f"{COARSE}{stride}"].take(frames)
+    return np.stack([as_float16(cv2.resize(as_float32(flow), (width, height))) for flow in coarse_flows])
 
 
 def coarse(flow: Float32[np.ndarray, "h w 2"]) -> Float32[np.ndarray, "_ _ 2"]:
@@ -33,7 +32,7 @@ def coarse(flow: Float32[np.ndarray, "h w 2"]) -> Float32[np.ndarray, "_ _ 2"]:
 
 
 def as_float16(flow: Float32[np.ndarray, "h w 2"]) -> Float16[np.ndarray, "h w 2"]:
-    """Gives the same values as NumPy, several times as fast."""
+    """Converts to float16. Gives the same values as NumPy, several times as fast."""
     return cv2.convertFp16(flow).view(np.float16)
 
 

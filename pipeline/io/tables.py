@@ -29,19 +29,23 @@ def read_text(path: Path) -> str:
     """Decodes UTF-8, UTF-16 and code page 1252. All line ends become a newline."""
     with unreadable(f"{path}: cannot be read as text; save it as UTF-8"):
         raw = path.read_bytes()
-        is_western = not raw.isascii() and WESTERN.fullmatch(raw)
-        encoding = "utf-16" if raw.startswith((b"\xff\xfe", b"\xfe\xff")) else "cp1252" if is_western else "utf-8-sig"
-        text = raw.decode(encoding)
+        text = raw.decode(_guess_encoding(raw))
         if "\0" in text:
             raise ValueError("it has zero bytes")
     return text.replace("\r\n", "\n").replace("\r", "\n")
 
 
+def _guess_encoding(raw: bytes) -> str:
+    if raw.startswith((b"\xff\xfe", b"\xfe\xff")):
+        return "utf-16"
+    return "cp1252" if not raw.isascii() and WESTERN.fullmatch(raw) else "utf-8-sig"
+
+
 def read(path: Path, *layouts: Collection[str]) -> list[dict[str, str]]:
     """Returns the rows of a table that has all columns of one of the `layouts`.
-    Lines above the names of the columns are ignored.
 
-    Values are text, without spaces around them: 007 and NA stay as they are.
+    Lines above the names of the columns are ignored. Values are text, without spaces around them: 007 and NA stay as
+    they are.
     """
     text = read_text(path)
     with unreadable(f"{path}: is damaged, perhaps by a missing quote"):
@@ -49,13 +53,13 @@ def read(path: Path, *layouts: Collection[str]) -> list[dict[str, str]]:
             for number, cells in enumerate(split_cells(text, delimiter, strict=False)):
                 names = {cell.casefold() for cell in cells}
                 if layout := next((layout for layout in layouts if names.issuperset(map(str.casefold, layout))), None):
-                    return _rows(path, split_cells(text, delimiter, strict=True)[number:], layout)
+                    return _as_rows(path, split_cells(text, delimiter, strict=True)[number:], layout)
     needed = ", or ".join(" and ".join(layout) for layout in layouts)
     raise InputError(f"{path}: is not a table with the columns {needed}")
 
 
 def read_json(path: Path) -> Any:
-    """A .jsonl file gives the list of its lines."""
+    """Returns the content of a .json file, or the list of the lines of a .jsonl file."""
     text = read_text(path)
     if path.suffix.lower() == ".jsonl":
         return [json.loads(line) for line in text.split("\n") if line.strip()]
@@ -68,7 +72,7 @@ def split_cells(text: str, delimiter: str, *, strict: bool) -> list[list[str]]:
     return [cells for line in lines if any(cells := [plain(cell.strip()) for cell in line])]
 
 
-def _rows(path: Path, lines: list[list[str]], layout: Collection[str]) -> list[dict[str, str]]:
+def _as_rows(path: Path, lines: list[list[str]], layout: Collection[str]) -> list[dict[str, str]]:
     wanted = {name.casefold(): name for name in layout}
     header = [wanted.get(name.casefold(), name) for name in lines[0]]
     for line in lines[1:]:

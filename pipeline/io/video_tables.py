@@ -83,17 +83,17 @@ def read(root: Path, files: Sequence[str]) -> Listed:
     """Reads the tables among `files`, which are relative to `root`."""
     videos = {tables.comparable(file): file for file in files if file.lower().endswith(VIDEOS)}
     listed = Listed()
-    for names in _tables_among(files):
+    for names in _find_tables(files):
         try:
             with unreadable(f"{root / names[0]}: is not a table of videos, with a row such as {EXAMPLE}"):
-                rows = _rows(*((root.absolute() / name, folders.version_of(root / name)) for name in names))
-            _add(listed, rows, names, videos)
+                rows = _read_rows(*((root.absolute() / name, folders.version_of(root / name)) for name in names))
+            _add_table(listed, rows, names, videos)
         except InputError as problem:
             listed.problems.append(str(problem))
     return listed
 
 
-def _tables_among(files: Sequence[str]) -> Iterator[tuple[str, ...]]:
+def _find_tables(files: Sequence[str]) -> Iterator[tuple[str, ...]]:
     """Yields the files of each table."""
     texts = sorted(file for file in files if not file.startswith("/") and not file.lower().endswith(VIDEOS))
     yield from ((file,) for file in texts if METADATA.search(file))
@@ -103,22 +103,19 @@ def _tables_among(files: Sequence[str]) -> Iterator[tuple[str, ...]]:
             yield file, prompt
 
 
-def _add(listed: Listed, rows: list[Row], names: tuple[str, ...], videos: dict[str, str]) -> None:
-    own = posixpath.dirname(names[0])
-    entries = [_first(row, VIDEO_COLUMNS) for row in rows]
-    # All paths of a table are relative to one folder.
-    tops = dict.fromkeys([own, "", posixpath.join(own, "videos")])
-    folder = max(tops, key=lambda top: sum(bool(_find(entry, top, videos)) for entry in entries))
+def _add_table(listed: Listed, rows: list[Row], names: tuple[str, ...], videos: dict[str, str]) -> None:
+    """Adds the rows of one table to `listed`. `names`: the files of the table."""
+    entries = [_first_value(row, VIDEO_COLUMNS) for row in rows]
+    folder = _base_folder(names[0], entries, videos)
     if any(map(SPLIT_COLUMN.search, {column for row in rows for column in row})):
         listed.with_splits.add(names[0])
     missing, repeated, unclear = list[str](), list[str](), list[str]()
     scene_columns = _scene_columns(rows)
     for row, entry in zip(rows, entries, strict=True):
-        variants = [column for column in row if column.startswith(("caption", "prompt")) and " " in row[column]]
-        caption = " ".join(_first(row, [*CAPTION_COLUMNS, *variants]).split())
-        video = _find(entry, folder, videos)
+        caption = _caption(row)
+        video = _find_video(entry, folder, videos)
         columns = sorted(filter(CONTROL_COLUMN.search, row), key=lambda column: "control" not in column)
-        controls = [file for column in columns if (file := _find(row[column], folder, videos)) not in ("", video)]
+        controls = [file for column in columns if (file := _find_video(row[column], folder, videos)) not in ("", video)]
         listed.controls.update(controls)
         if controls:
             listed.control_of.setdefault(video, controls[0])
@@ -135,15 +132,35 @@ def _add(listed: Listed, rows: list[Row], names: tuple[str, ...], videos: dict[s
                 continue
             if listed.scenes.setdefault(video, {}).setdefault(scene, caption) != caption:
                 repeated.append(video)
+    listed.problems += _describe_problems(names, missing=missing, repeated=repeated, unclear=unclear)
+
+
+def _base_folder(table: str, entries: list[str], videos: dict[str, str]) -> str:
+    """Returns the folder that all paths of a table are relative to: the one in which most of them exist."""
+    beside_table = posixpath.dirname(table)
+    candidates = dict.fromkeys([beside_table, "", posixpath.join(beside_table, "videos")])
+    return max(candidates, key=lambda folder: sum(bool(_find_video(entry, folder, videos)) for entry in entries))
+
+
+def _caption(row: Row) -> str:
+    """Returns the caption on one line. Columns such as `caption_long` count if they have several words."""
+    variants = [column for column in row if column.startswith(("caption", "prompt")) and " " in row[column]]
+    return " ".join(_first_value(row, [*CAPTION_COLUMNS, *variants]).split())
+
+
+def _describe_problems(
+    names: tuple[str, ...], *, missing: list[str], repeated: list[str], unclear: list[str]
+) -> Iterator[str]:
+    """Yields a sentence each about missing videos, second captions, and scenes whose times are not understood."""
     if missing:
-        listed.problems.append(f"{names[0]} lists files that are not there: {some_names(missing)}")
+        yield f"{names[0]} lists files that are not there: {some_names(missing)}"
     if repeated:
-        listed.problems.append(
+        yield (
             f"{names[-1]} has a second caption for {some_names([*dict.fromkeys(repeated)])}, and the first is used: "
             "give each scene its own start_time and end_time, or start_frame and end_frame"
         )
     if unclear:
-        listed.problems.append(
+        yield (
             f"{names[0]}: the caption of {some_names(unclear, most=3)} is left out: "
             "give a start and a later end, as whole frames, or as times such as 62.5 or 0:01:02.5"
         )
@@ -157,12 +174,13 @@ def _scene_columns(rows: list[Row]) -> list[tuple[str, str]]:
 
 def _scene(row: Row, columns: list[tuple[str, str]]) -> VideoSegment:
     """Returns the part of the video that a row is about. Raises ValueError with values that are not understood."""
-    pair = next((pair for pair in columns if _first(row, pair)), None)
+    pair = next((pair for pair in columns if _first_value(row, pair)), None)
     if pair is None:
         return WHOLE_VIDEO
-    unit, texts = SCENE_COLUMNS[pair], [row.get(column, "") for column in pair]
+    unit = SCENE_COLUMNS[pair]
+    texts = [row.get(column, "") for column in pair]
     if all(map(POSITIONS[unit].fullmatch, texts)):
-        start, end = map(_number, texts)
+        start, end = map(_parse_position, texts)
         if unit == "frames":
             end += 1  # tables differ on whether it belongs to the scene; a scene that starts there takes it
         if start < end:
@@ -170,50 +188,50 @@ def _scene(row: Row, columns: list[tuple[str, str]]) -> VideoSegment:
     raise ValueError(f"{pair[0]} {texts[0]!r}, {pair[1]} {texts[1]!r}")
 
 
-def _number(text: str) -> float:
+def _parse_position(text: str) -> float:
     """Converts 62.5, 62,5 and 0:01:02.5 to 62.5."""
-    parts = reversed(text.replace(",", ".").split(":"))
-    return sum(float(part) * 60**place for place, part in enumerate(parts))
+    fields = reversed(text.replace(",", ".").split(":"))
+    return sum(float(digits) * 60**place for place, digits in enumerate(fields))
 
 
-def _first(row: Row, columns: Iterable[str]) -> str:
+def _first_value(row: Row, columns: Iterable[str]) -> str:
     return next(filter(None, map(row.get, columns)), "")
 
 
-def _find(entry: str, folder: str, videos: dict[str, str]) -> str:
+def _find_video(entry: str, folder: str, videos: dict[str, str]) -> str:
     """Returns the video with this path in `folder`, or an empty string.
 
     An absolute path may be from another machine, so its first folders are dropped until it fits.
     """
-    parts = tables.comparable(entry).split("/")
-    is_absolute = not parts[0] or parts[0].endswith(":")
-    for start in range(len(parts) if is_absolute else 1):
-        if video := videos.get(posixpath.normpath(posixpath.join(tables.comparable(folder), *parts[start:]))):
+    components = tables.comparable(entry).split("/")
+    is_absolute = not components[0] or components[0].endswith(":")
+    for start in range(len(components) if is_absolute else 1):
+        if video := videos.get(posixpath.normpath(posixpath.join(tables.comparable(folder), *components[start:]))):
             return video
     return ""
 
 
 @lru_cache(maxsize=8)
-def _rows(*files: tuple[Path, tuple[int, int]]) -> list[Row]:
-    """Takes each file with its version, so that an edited one is read again."""
+def _read_rows(*files: tuple[Path, tuple[int, int]]) -> list[Row]:
+    """Reads a table. Takes each of its files with its version, so that an edited one is read again."""
     path, *prompts = (path for path, _ in files)
     if prompts:
-        return _of_lists(path, prompts[0])
+        return _pair_lines(path, prompts[0])
     records: Any
     if path.suffix.lower() == ".csv":
         records = tables.read(path, *([column] for column in VIDEO_COLUMNS))
     else:
         records = tables.read_json(path)
-    named = ({_column(name): value for name, value in record.items()} for record in records)
-    return [_row(scene) for record in named for scene in _one_for_each_scene(record)]
+    named = ({_normalize_column(name): value for name, value in record.items()} for record in records)
+    return [_as_text_row(scene) for record in named for scene in _split_into_scenes(record)]
 
 
-def _column(name: str) -> str:
+def _normalize_column(name: str) -> str:
     """Returns the name in small letters. `Start Time` and `Start Time (seconds)` become `start_time`."""
     return re.sub(r"^(start|end) (\w+)( \(seconds\))?$", r"\1_\2", name.lower())
 
 
-def _one_for_each_scene(record: dict[str, Any]) -> list[dict[str, Any]]:
+def _split_into_scenes(record: dict[str, Any]) -> list[dict[str, Any]]:
     """Splits a row as in Panda-70M, where `timestamp` is a list of [start, end], and `caption` a list of texts."""
     if str(record.get("timestamp")).startswith("[["):
         try:
@@ -226,22 +244,25 @@ def _one_for_each_scene(record: dict[str, Any]) -> list[dict[str, Any]]:
     return [record]
 
 
-def _row(record: dict[str, Any]) -> Row:
+def _as_text_row(record: dict[str, Any]) -> Row:
     """Converts all values to text. Numbers count only as the start or the end of a scene."""
     positions = {name: str(record[name]) for pair in SCENE_COLUMNS for name in pair if record.get(name) is not None}
-    return {name: _text(value) for name, value in record.items()} | positions
+    return {name: _as_text(value) for name, value in record.items()} | positions
 
 
-def _text(value: object) -> str:
-    """Of a list, such as several captions, the first counts."""
+def _as_text(value: object) -> str:
+    """Returns a text as it is, the first of a list such as several captions, and otherwise an empty string."""
     first = value[0] if isinstance(value, list) and value else value
     return first if isinstance(first, str) else ""
 
 
-def _of_lists(videos: Path, prompts: Path) -> list[Row]:
-    """An empty line is an empty caption, unless the lists only fit without their empty lines."""
+def _pair_lines(videos: Path, prompts: Path) -> list[Row]:
+    """Returns a row for each line of the list of videos and the list of prompts.
+
+    An empty line is an empty caption, unless the lists only fit without their empty lines.
+    """
     lines = [tables.read_text(path).removesuffix("\n").split("\n") for path in (videos, prompts)]
-    filled = [[line for line in own if line.strip()] for own in lines]
+    filled = [[line for line in of_file if line.strip()] for of_file in lines]
     for names, texts in (filled, lines):
         if len(names) == len(texts):
             return [{"video": name, "prompt": text} for name, text in zip(names, texts, strict=True)]

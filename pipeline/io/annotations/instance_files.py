@@ -23,6 +23,7 @@ FIRST_OBJECT = 1000
 Smaller ids are classes, of areas such as road and of groups."""
 
 NO_CLASS = range(256, FIRST_OBJECT)
+"""Cityscapes never has these ids."""
 
 
 @dataclass(frozen=True)
@@ -37,14 +38,16 @@ class InstanceImages:
 
     def read(self, path: Path) -> UInt16[np.ndarray, "h w"]:
         """Returns the ids of objects, and 0 elsewhere, also for the areas and groups of Cityscapes."""
-        ids = _ids(path)
+        ids = _read_ids(path)
         if ids.dtype == np.uint8:
             return np.where(ids == NO_OBJECT, 0, ids.astype(np.uint16) + self.zero_is_object).astype(np.uint16)
-        return np.where(ids < FIRST_OBJECT, np.uint16(0), ids) if not self.exact and self._like_cityscapes else ids
+        if not self.exact and self._has_cityscapes_ids:
+            return np.where(ids < FIRST_OBJECT, np.uint16(0), ids)
+        return ids
 
     @cached_property
-    def _like_cityscapes(self) -> bool:
-        ids = {id_ for path in some(self.files) for id_ in np.unique(_ids(path)).tolist()}
+    def _has_cityscapes_ids(self) -> bool:
+        ids = {id_ for path in some(self.files) for id_ in np.unique(_read_ids(path)).tolist()}
         return max(ids) >= FIRST_OBJECT and ids.isdisjoint(NO_CLASS)
 
 
@@ -55,12 +58,13 @@ def background_of(files: Sequence[Path], default: int = NO_OBJECT) -> int:
     """
     counts = np.zeros(NO_OBJECT + 1, np.int64)
     with suppress(InputError):  # reading the frames reports it
-        for ids in map(_ids, some(files)[::4]):
-            counts += np.bincount(ids.ravel(), minlength=len(counts)) if ids.dtype == np.uint8 else 0
+        for ids in map(_read_ids, some(files)[::4]):
+            if ids.dtype == np.uint8:
+                counts += np.bincount(ids.ravel(), minlength=len(counts))
     return max((default, 0, NO_OBJECT), key=lambda value: counts[value])
 
 
-def _ids(path: Path) -> UInt8[np.ndarray, "h w"] | UInt16[np.ndarray, "h w"]:
+def _read_ids(path: Path) -> UInt8[np.ndarray, "h w"] | UInt16[np.ndarray, "h w"]:
     ids = np.asarray(read_exact(path, ("1", "L", "P", "I;16", "I;16B", "I"), RULE))
     if ids.min() < 0 or ids.max() >= 2**16:
         raise InputError(f"{path}: {RULE}; this one has ids from {ids.min()} to {ids.max()}")

@@ -1,6 +1,4 @@
-"""Reads and writes files with poses and face landmarks: OpenPose's JSON, DensePose's images, and text files with 68
-landmarks.
-"""
+"""Reads and writes poses and face landmarks: OpenPose's JSON, DensePose's images, and text files of 68 points."""
 
 import json
 from collections.abc import Sequence
@@ -36,11 +34,11 @@ def read_openpose(path: Path) -> Float32[np.ndarray, "person 137 3"]:
     Returns x, y and score, all 0 for points that were not found.
     """
     with unreadable(f"{path}: is not a file of OpenPose"):
-        people = [_person(person, path) for person in json.loads(path.read_bytes())["people"]]
+        people = [_parse_person(person, path) for person in json.loads(path.read_bytes())["people"]]
     return np.stack(people) if people else np.zeros((0, POINTS, 3), np.float32)
 
 
-def _person(person: dict[str, Any], path: Path) -> Float32[np.ndarray, "137 3"]:
+def _parse_person(person: dict[str, Any], path: Path) -> Float32[np.ndarray, "137 3"]:
     keypoints = np.zeros((POINTS, 3), np.float32)
     for name, where in OPENPOSE.items():
         numbers = np.array(person[name] if where == BODY else person.get(name, []), np.float32)
@@ -89,12 +87,15 @@ class OpenPoseFiles:
             if people.any():
                 # points of hands and faces can lie outside the frame
                 lowest = min(lowest or 0, people[:, BODY, :2].min())
-        return None if lowest is None else -1 if lowest < 0 else 0
+        if lowest is None:
+            return None
+        return -1 if lowest < 0 else 0
 
 
 def read_conversion(files: Sequence[Path], frame: Path) -> dict[str, int]:
-    """Returns a part of the result's key if the poses are fractions of the frame: version 1 of the stage `clips` took
-    these for pixels.
+    """Returns a field of the key if the poses are fractions of the frame.
+
+    Version 1 of the stage `clips` took these for pixels.
     """
     with suppress(InputError):
         if (top_left := OpenPoseFiles(files, frame).top_left) is not None:
@@ -124,7 +125,7 @@ class DensePoseImages:
 
     @cached_property
     def _part_is_red(self) -> bool:
-        """OpenCV saves the first channel as blue, and other libraries as red.
+        """Whether the body part is in the red channel. OpenCV saves the first channel as blue, other libraries as red.
 
         In small or missing people, both may be 0..24.
         """
@@ -172,7 +173,7 @@ def write_landmarks(path: Path, points: Float32[np.ndarray, "68 2"]) -> None:
 
 
 def write_openpose(path: Path, keypoints: Float32[np.ndarray, "person 137 3"]) -> None:
-    """Leaves out people without any point."""
+    """Writes OpenPose's JSON. Leaves out people without any point."""
     people = [
         {name: person[where].ravel().tolist() for name, where in OPENPOSE.items()}
         for person in keypoints

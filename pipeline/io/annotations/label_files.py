@@ -76,8 +76,11 @@ class LabelImages:
 
     @cached_property
     def coding(self) -> str:
-        """What shows the class in coloured images: the `index` in the colour table, a `grey` value that is an id, the
-        `colour`, or the id in one of the CHANNELS."""
+        """What shows the class in coloured images.
+
+        That is the `index` in the colour table, a `grey` value that is an id, the `colour`, or the id in one of the
+        CHANNELS.
+        """
         if self.known_coding:
             return self.known_coding
         entries = {(index, colour) for index, colour in self._entries if index not in self.palette.void}
@@ -91,13 +94,12 @@ class LabelImages:
             return "index"
         if colours - {BLACK} and not self.unknown_colours:
             return "colour"
-        if greys := _greys(colours):
+        if greys := _grey_values(colours):
             return "grey" if have_tables or greys - {0, VOID} else "colour"
         if not have_tables and (channel := self._channel_of_ids(colours)):
             return channel
-        of_other_classes = {
-            colour for index, colour in entries if colour != self._colour_of.get(index)
-        } - self.unknown_colours
+        mismatched = {colour for index, colour in entries if colour != self._colours_by_id.get(index)}
+        of_other_classes = mismatched - self.unknown_colours
         return "index" if same_table and len(of_other_classes) <= len(colours) / 2 else "colour"
 
     def _channel_of_ids(self, colours: set[Colour]) -> str | None:
@@ -108,7 +110,7 @@ class LabelImages:
         """
         ids = {*self.palette.names(), *self.palette.void, VOID}
         values = [{colour[n] for colour in colours} for n in range(len(CHANNELS))]
-        used = [n for n, found in enumerate(values) if found != {0}]
+        used = [n for n, of_channel in enumerate(values) if of_channel != {0}]
         if len(used) == 1:
             return CHANNELS[used[0]] if values[used[0]] <= ids and values[used[0]] - {0, VOID} else None
         fitting = [n for n in used if values[n] <= ids & PANOPTIC_IDS and len(values[n] - {VOID}) > 1]
@@ -117,18 +119,19 @@ class LabelImages:
         return CHANNELS[best[0]] if len(best) == 1 else None
 
     def _are_ids(self, entries: set[tuple[int, Colour]]) -> bool:
-        """Returns whether all indices have the colours of their classes, those of Pascal VOC, or evenly
-        spaced greys.
+        """Returns whether the indices of a colour table are ids.
+
+        They are if all have the colours of their classes, those of Pascal VOC, or evenly spaced greys.
         """
-        step = max([0, *_greys(colour for _, colour in entries)]) / max([1, *(index for index, _ in entries)])
+        step = max([0, *_grey_values(colour for _, colour in entries)]) / max([1, *(index for index, _ in entries)])
         return all(
-            colour in (self._colour_of.get(index), of_voc(index))
+            colour in (self._colours_by_id.get(index), of_voc(index))
             or max(abs(value - index * step) for value in colour) <= 1
             for index, colour in entries
         )
 
     @cached_property
-    def _colour_of(self) -> dict[int, Colour]:
+    def _colours_by_id(self) -> dict[int, Colour]:
         """Id in the files -> colour in the palette."""
         colours: dict[int, Colour] = {c.id: c.colour for c in self.palette.classes}
         return {old: colours[new] for old, new in self.new_ids.items()} if self.new_ids else colours
@@ -140,7 +143,7 @@ class LabelImages:
 
     @property
     def have_colours_of_classes(self) -> bool:
-        """False if only their ids fit the palette."""
+        """Whether the images are drawn in the colours of the palette. False if only their ids fit it."""
         return bool({colour for _, colour in self._entries} - {BLACK}) and not self.unknown_colours
 
     @cached_property
@@ -151,23 +154,13 @@ class LabelImages:
         """
         coloured = [path for path in self.files if read_mode(path) in ("P", "RGB", "RGBA")]
         compared = coloured if self.compare_all else some(coloured)
-        return {entry for path in compared for entry in _colours(_open(path, "RGBA"), path, MOST_OBJECTS)}
+        return {entry for path in compared for entry in _used_colours(_open(path, "RGBA"), path, MOST_OBJECTS)}
 
     def _ids(self, image: Image.Image, path: Path) -> UInt8[np.ndarray, "h w"]:
         if image.mode == "1":
-            return np.where(np.asarray(image), 1 if self._one_bit else VOID, 0).astype(np.uint8)
+            return np.where(np.asarray(image), 1 if self._all_have_one_bit else VOID, 0).astype(np.uint8)
         if image.mode in ("P", "RGB"):
-            for index, colour in _colours(image, path):
-                if self.coding == "grey" and not _greys([colour]):
-                    raise InputError(
-                        f"{path}: {RULE}; other images have grey values that are ids, "
-                        f"but this one has the colour {colour}"
-                    )
-                if self.coding == "index" and self._table.setdefault(index, colour) != colour:
-                    raise InputError(
-                        f"{path}: {RULE}; index {index} is {colour} here, but {self._table[index]} in other files: "
-                        f"{ADVICE}"
-                    )
+            self._require_same_coding(image, path)
             return np.asarray(image.convert("L") if self.coding == "grey" else image)
         ids = np.asarray(image)
         if ids.itemsize > 1:
@@ -178,21 +171,34 @@ class LabelImages:
             )
         return ids.astype(np.uint8)
 
+    def _require_same_coding(self, image: Image.Image, path: Path) -> None:
+        """Raises InputError if a coloured image shows its classes in another way than the other images."""
+        for index, colour in _used_colours(image, path):
+            if self.coding == "grey" and not _grey_values([colour]):
+                raise InputError(
+                    f"{path}: {RULE}; other images have grey values that are ids, but this one has the colour {colour}"
+                )
+            if self.coding == "index" and self._table.setdefault(index, colour) != colour:
+                raise InputError(
+                    f"{path}: {RULE}; index {index} is {colour} here, but {self._table[index]} in other files: {ADVICE}"
+                )
+
     def _labels_of_colours(self, image: Image.Image, path: Path) -> UInt8[np.ndarray, "h w"]:
         label_of: dict[Colour, int] = {BLACK: VOID}
         label_of.update((c.colour, c.id) for c in reversed(self.palette.classes))
-        colours = {colour for _, colour in _colours(image, path)}
+        colours = {colour for _, colour in _used_colours(image, path)}
         if unknown := colours - label_of.keys():
             number = "" if len(unknown) == 1 else f", like {len(unknown) - 1} others,"
             raise InputError(
                 f"{path}: {RULE}; the colour {min(unknown)}{number} is not in palette {self.palette.name}: {ADVICE}"
             )
-        order, as_one_number = sorted(colours), np.array([1 << 16, 1 << 8, 1])
+        order = sorted(colours)
+        as_one_number = np.array([1 << 16, 1 << 8, 1])
         place = np.searchsorted(order @ as_one_number, np.asarray(image.convert("RGB")) @ as_one_number)
         return np.array([label_of[colour] for colour in order], np.uint8)[place]
 
     @cached_property
-    def _one_bit(self) -> bool:
+    def _all_have_one_bit(self) -> bool:
         """Whether all images have one bit.
 
         If only some have, a program has made them smaller, and white is still 255.
@@ -209,7 +215,7 @@ def read_conversion(files: Sequence[Path], palette: Palette) -> dict[str, str]:
 
 
 def some(files: Sequence[Path]) -> Sequence[Path]:
-    """Returns at most COMPARED of the files, from all parts."""
+    """Returns at most COMPARED of the files, evenly spread."""
     return files[:: ceil(len(files) / COMPARED) or 1]
 
 
@@ -217,13 +223,13 @@ def _open(path: Path, *more_modes: str) -> Image.Image:
     return read_exact(path, (*MODES, *more_modes), RULE)
 
 
-def _greys(colours: Iterable[Colour]) -> set[int]:
+def _grey_values(colours: Iterable[Colour]) -> set[int]:
     """Returns the values of the colours, or nothing if one of them is not grey."""
     values = [{*colour} for colour in colours]
-    return set().union(*values) if all(len(one) == 1 for one in values) else set()
+    return set().union(*values) if all(len(channels) == 1 for channels in values) else set()
 
 
-def _colours(image: Image.Image, path: Path, most: int = MOST_COLOURS) -> set[tuple[int, Colour]]:
+def _used_colours(image: Image.Image, path: Path, most: int = MOST_COLOURS) -> set[tuple[int, Colour]]:
     """Returns the colours in an image, with their index in the colour table."""
     used: list[tuple[int, Any]] | None = image.getcolors(most)
     if used is None:

@@ -22,6 +22,7 @@ MOST_LABELS = 32
 MOST_GREY = 0.3
 """A file is refused if more than this share of its pixels is neither black nor white."""
 NEARLY_ALL = 0.9
+"""A colour that has more than this share of the border is the background."""
 AREA = 0.01
 """A colour that has more than this share of the pixels is that of an area, not of an outline."""
 
@@ -31,7 +32,7 @@ BLACK = (0, 0, 0)
 
 
 def read_masks(files: Mapping[int, Path], size: tuple[int, int]) -> dict[int, Mask]:
-    """Takes the files of one thing by their frame. Raises InputError if all cover the whole frame."""
+    """Reads the masks of one thing. `files`: by frame. Raises InputError if all cover the whole frame."""
     masks = {t: read_mask(file, size) for t, file in sorted(files.items())}
     whole = [t for t, mask in masks.items() if mask.min() > 127]
     if len(whole) == len(masks):
@@ -41,13 +42,13 @@ def read_masks(files: Mapping[int, Path], size: tuple[int, int]) -> dict[int, Ma
         )
     if whole:  # an empty mask in a colour map has only the colour that is the background of the others
         other = next(file for t, file in files.items() if t not in whole)
-        background = _background(images.read_layer(other, use_profile=False)[0], is_lossy=images.is_lossy(other))
+        background = _background_colour(images.read_layer(other, use_profile=False)[0], is_lossy=images.is_lossy(other))
         masks |= {t: read_mask(files[t], size, background) for t in whole}
     return masks
 
 
 def read_mask(path: Path, size: tuple[int, int], background: Colour | None = None) -> Mask:
-    """`size`: the width and height of the footage. The file may have another size of the same shape.
+    """Returns a mask at `size`, the width and height of the footage. The file may have another size of that shape.
 
     `background`: the colour of all but the thing. By default, it is found in the file.
     """
@@ -59,11 +60,11 @@ def read_mask(path: Path, size: tuple[int, int], background: Colour | None = Non
         )
     is_lossy = images.is_lossy(path)
     if alpha is not None and alpha.min() < 128:
-        mask = _without_noise(alpha[..., None]) if is_lossy else alpha
+        mask = _remove_noise(alpha[..., None]) if is_lossy else alpha
         has_labels = mask.max() < 255 and _has_labels(mask)
     else:
-        difference = cv2.absdiff(rgb, np.full_like(rgb, background or _background(rgb, is_lossy=is_lossy)))
-        mask = _without_noise(difference) if is_lossy else difference.max(axis=-1)
+        difference = cv2.absdiff(rgb, np.full_like(rgb, background or _background_colour(rgb, is_lossy=is_lossy)))
+        mask = _remove_noise(difference) if is_lossy else difference.max(axis=-1)
         has_labels = _has_labels(mask)
     if has_labels:
         mask = (mask > 0) * np.uint8(255)
@@ -76,20 +77,23 @@ def read_mask(path: Path, size: tuple[int, int], background: Colour | None = Non
     return resized(mask, size)
 
 
-def _background(rgb: Picture, *, is_lossy: bool) -> Colour:
-    """Returns black if the picture has it, or has only one colour.
-    Otherwise, the colour of its border, or else its darkest area.
+def _background_colour(rgb: Picture, *, is_lossy: bool) -> Colour:
+    """Returns the colour of all but the thing.
+
+    That is black if the picture has it, or has only one colour. Otherwise, it is the colour of the border, or else of
+    the darkest area.
 
     In a grey picture, the border does not count: the lighter area is the thing, as in white on black.
     """
     brightest = rgb.max(axis=-1)
-    has_black = (brightest <= NOISE * is_lossy).mean() > AREA / 10
-    if has_black or np.ptp(rgb, axis=(0, 1)).max() <= NOISE * is_lossy:
+    tolerance = NOISE if is_lossy else 0
+    has_black = (brightest <= tolerance).mean() > AREA / 10
+    if has_black or np.ptp(rgb, axis=(0, 1)).max() <= tolerance:
         return BLACK
     border = np.concatenate([rgb[0], rgb[-1], rgb[:, 0], rgb[:, -1]])
     usual = np.median(border, axis=0)
-    is_grey = np.ptp(rgb, axis=-1).max() <= NOISE * is_lossy
-    if not is_grey and (np.abs(border - usual).max(axis=-1) <= NOISE * is_lossy).mean() > NEARLY_ALL:
+    is_grey = np.ptp(rgb, axis=-1).max() <= tolerance
+    if not is_grey and (np.abs(border - usual).max(axis=-1) <= tolerance).mean() > NEARLY_ALL:
         return tuple(usual.round().astype(int).tolist())
     colours: list[tuple[int, Any]] = Image.fromarray(rgb).getcolors(brightest.size) or []
     areas = [colour for count, colour in colours if count > AREA * brightest.size]
@@ -97,13 +101,17 @@ def _background(rgb: Picture, *, is_lossy: bool) -> Colour:
     return BLACK if is_one_grey else min(areas, key=lambda colour: np.dot(colour, LUMA), default=BLACK)
 
 
-def _without_noise(difference: UInt8[np.ndarray, "h w c"]) -> Mask:
-    """Takes how much a compressed mask differs from its background. Only a full colour keeps its soft edges."""
+def _remove_noise(difference: UInt8[np.ndarray, "h w c"]) -> Mask:
+    """Returns a mask without the noise of compression. Only a full colour keeps its soft edges.
+
+    `difference`: how much the compressed mask differs from its background.
+    """
     mask = difference.max(axis=-1)
     flat = cv2.morphologyEx(mask, cv2.MORPH_GRADIENT, np.ones((3, 3), np.uint8)) <= NOISE / 4
     levels = mask[flat & (mask > NOISE)]
     areas = mask[cv2.erode(mask, np.ones((5, 5), np.uint8)) > NOISE]
-    faintest = np.quantile(levels if len(levels) else areas, 0.05) if len(areas) else 0
+    inside = levels if len(levels) else areas
+    faintest = np.quantile(inside, 0.05) if len(areas) else 0
     is_white = difference.min(axis=-1).max() >= 255 - NOISE and np.ptp(difference, axis=-1).max() <= NOISE
     is_flat = len(areas) > 0 and flat.mean() > 1 - MOST_GREY
     if is_white or faintest >= 255 - NOISE or not is_flat:

@@ -70,9 +70,8 @@ class PackedLabels:
         is_object = (numbers != NO_OBJECT) & np.isin(label, self.images.palette.things)
         pairs, places = np.unique(numbers[is_object] * 256 + label[is_object], return_inverse=True)
         instance = np.zeros(label.shape, np.uint16)
-        instance[is_object] = np.array([self.ids.of(pair % 256, pair // 256) for pair in pairs.tolist()], np.uint16)[
-            places
-        ]
+        ids = np.array([self.ids.of(pair % 256, pair // 256) for pair in pairs.tolist()], np.uint16)
+        instance[is_object] = ids[places]
         return label, instance
 
 
@@ -94,12 +93,13 @@ def unpack(
         value = values[..., :3].max(axis=-1).astype(np.int64)
         if are_indices:
             return np.where(value == VOID, VOID, value > 0), np.where(value > 0, value, NO_OBJECT)
-        return np.minimum(value, 1), np.where(value > 0, np.where(value == VOID, 1, value), NO_OBJECT)
-    value = values[..., CHANNELS.index(packing.classes) if packing.classes in CHANNELS else 0].astype(np.int64)
+        white_as_one = np.where(value == VOID, 1, value)
+        return np.minimum(value, 1), np.where(value > 0, white_as_one, NO_OBJECT)
+    class_channel = CHANNELS.index(packing.classes) if packing.classes in CHANNELS else 0
+    value = values[..., class_channel].astype(np.int64)
     if packing.divisor and packing.divide_all:
-        return np.where(value == LARGEST, VOID, value // packing.divisor), np.where(
-            value % packing.divisor, value, NO_OBJECT
-        )
+        classes = np.where(value == LARGEST, VOID, value // packing.divisor)
+        return classes, np.where(value % packing.divisor, value, NO_OBJECT)
     value[value == LARGEST] = VOID
     if packing.divisor:
         is_object = value > VOID

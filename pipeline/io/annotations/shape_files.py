@@ -45,7 +45,7 @@ class Coco:
 
 
 def read_coco(path: Path) -> Coco | None:
-    """Returns None for a JSON file of another kind, and for one without any outline."""
+    """Reads a COCO file. Returns None for a JSON file of another kind, and for one without any outline."""
     with unreadable(f"{path}: is not a complete COCO file; export it again"):
         return _read_coco(path.absolute(), folders.version_of(path))
 
@@ -58,20 +58,24 @@ def _read_coco(path: Path, version: tuple[int, int]) -> Coco | None:
     content = json.loads(tables.read_text(path))
     if not isinstance(content, dict):  # the predictions of a model are a list
         return None
-    categories = {one["id"]: str(one["name"]) for one in content["categories"]}
-    images = {one["id"]: one for one in content["images"]}
-    shapes: dict[str, list[AnnotatedShape]] = {one["file_name"]: [] for one in images.values()}
-    for one in content["annotations"]:
-        image, outline = images[one["image_id"]], one.get("segmentation") or []
-        if isinstance(outline, list):
-            outline = [polygon for polygon in outline if len(polygon) >= TRIANGLE]
-        attributes = one["attributes"] if isinstance(one.get("attributes"), dict) else {}
-        track = one.get("track_id", attributes.get("track_id"))
-        size = int(image["width"]), int(image["height"])
-        shapes[image["file_name"]].append(
-            AnnotatedShape(categories[one["category_id"]], outline, size, None if track is None else int(track))
-        )
-    return Coco(categories, shapes) if any(shape.outline for found in shapes.values() for shape in found) else None
+    categories = {category["id"]: str(category["name"]) for category in content["categories"]}
+    images = {image["id"]: image for image in content["images"]}
+    shapes: dict[str, list[AnnotatedShape]] = {image["file_name"]: [] for image in images.values()}
+    for annotation in content["annotations"]:
+        image = images[annotation["image_id"]]
+        shapes[image["file_name"]].append(_coco_shape(annotation, image, categories))
+    has_outline = any(shape.outline for of_image in shapes.values() for shape in of_image)
+    return Coco(categories, shapes) if has_outline else None
+
+
+def _coco_shape(annotation: dict[str, Any], image: dict[str, Any], categories: dict[int, str]) -> AnnotatedShape:
+    outline = annotation.get("segmentation") or []
+    if isinstance(outline, list):
+        outline = [polygon for polygon in outline if len(polygon) >= TRIANGLE]
+    attributes = annotation["attributes"] if isinstance(annotation.get("attributes"), dict) else {}
+    track = annotation.get("track_id", attributes.get("track_id"))
+    size = int(image["width"]), int(image["height"])
+    return AnnotatedShape(categories[annotation["category_id"]], outline, size, None if track is None else int(track))
 
 
 def have_confidence_and_track(files: Iterable[Path]) -> bool:
@@ -90,9 +94,10 @@ def have_confidence_and_track(files: Iterable[Path]) -> bool:
 
 
 def read_yolo(path: Path, *, confidence_and_track: bool = False) -> list[AnnotatedShape]:
-    """A line may end with one more number: a track id if it is an integer, and otherwise a confidence.
+    """Reads the shapes of one frame.
 
-    With `confidence_and_track`, it ends with both, or only the confidence if the object has no track.
+    A line may end with one more number: a track id if it is an integer, and otherwise a confidence. With
+    `confidence_and_track`, it ends with both, or only the confidence if the object has no track.
     """
     shapes = []
     for number, line in enumerate(tables.read_text(path).splitlines(), start=1):
@@ -120,29 +125,30 @@ def draw(
     ids: ObjectIds | None,
     where: Path,
 ) -> Labels:
-    """Where shapes overlap, the smaller one is in front.
+    """Returns the class and the object at each pixel. Where shapes overlap, the smaller one is in front.
 
     `size`: width and height. Without `ids`, the objects count from 1.
     """
-    id_of: dict[str | int, int] = {key: one.id for one in palette.classes for key in (one.id, one.name)}
+    id_of: dict[str | int, int] = {category: c.id for c in palette.classes for category in (c.id, c.name)}
     label = np.full(size[::-1], background, np.uint8)
     instance = np.zeros(size[::-1], np.uint16)
     with unreadable(
         f"{where}: a shape does not fit its frame of {size[0]}x{size[1]} pixels; export the labels with their frames"
     ):
-        encoded = [(_encoded(shape, *size), shape) for shape in shapes if shape.outline]
-        encoded.sort(key=lambda one: -int(coco_mask.area(one[0])))
+        encoded = [(_encode_runs(shape, *size), shape) for shape in shapes if shape.outline]
+        encoded.sort(key=lambda pair: -int(coco_mask.area(pair[0])))
         for number, (runs, shape) in enumerate(encoded, start=1):
             if shape.category not in id_of:
                 raise InputError(f"{where}: the class {shape.category} is not in source.palette: add it there")
-            pixels, class_id = _decoded(runs), id_of[shape.category]
+            pixels = _decode_runs(runs)
+            class_id = id_of[shape.category]
             id_ = ids.of(class_id, shape.track) if ids and shape.track is not None else number
             label[pixels] = class_id
             instance[pixels] = id_ if class_id in palette.things else 0
     return label, instance
 
 
-def _encoded(shape: AnnotatedShape, width: int, height: int) -> Any:
+def _encode_runs(shape: AnnotatedShape, width: int, height: int) -> Any:
     if isinstance(shape.outline, dict):
         is_compressed = isinstance(shape.outline["counts"], str)
         return shape.outline if is_compressed else coco_mask.frPyObjects(shape.outline, *shape.outline["size"])
@@ -153,6 +159,6 @@ def _encoded(shape: AnnotatedShape, width: int, height: int) -> Any:
     return coco_mask.merge(coco_mask.frPyObjects(polygons, height, width))
 
 
-def _decoded(runs: Any) -> Bool[np.ndarray, "h w"]:
+def _decode_runs(runs: Any) -> Bool[np.ndarray, "h w"]:
     with warnings.catch_warnings(action="ignore", category=DeprecationWarning):  # about its own use of NumPy
         return coco_mask.decode(runs).astype(bool)

@@ -24,8 +24,8 @@ ABOVE = {"sky", "building", "vegetation", "tree"}
 
 
 def looks_like_street(labels: Sequence[UInt8[np.ndarray, "_ _"]], palette: Palette) -> bool:
-    below = [one.id for one in palette.classes if one.name in BELOW]
-    above = [one.id for one in palette.classes if one.name in ABOVE]
+    below = [c.id for c in palette.classes if c.name in BELOW]
+    above = [c.id for c in palette.classes if c.name in ABOVE]
     labelled = [label for label in labels if label.min() < label.max()]
     if not labelled:
         return False
@@ -45,7 +45,7 @@ def better_palette(files: Sequence[Path], name: str) -> str | None:
 
 
 def the_only(names: Sequence[str], folder: Path) -> str | None:
-    """Takes the palettes in which labels look like a street. Raises InputError if there are several."""
+    """Returns the palette in which the labels look like a street, or None. Raises InputError for several `names`."""
     if len(names) > 1:
         choices = " or ".join(f"--palette {name}" for name in names)
         raise InputError(

@@ -29,13 +29,13 @@ def to_srgb(image: Image.Image) -> Image.Image:
 
 
 def is_other_than_srgb(image: Image.Image) -> bool:
-    """Reads only the header."""
+    """Returns whether the image has a colour profile that changes its colours. Reads only the header."""
     return _transform(image) is not None
 
 
 def _transform(image: Image.Image) -> ImageCms.ImageCmsTransform | None:
     profile = image.info.get("icc_profile")
-    return _from_profile(profile, _mode(image)) if profile and image.mode[0] not in "IF" else None
+    return _build_transform(profile, _mode(image)) if profile and image.mode[0] not in "IF" else None
 
 
 def _mode(image: Image.Image) -> str:
@@ -44,8 +44,8 @@ def _mode(image: Image.Image) -> str:
 
 
 @lru_cache(maxsize=16)
-def _from_profile(profile: bytes, mode: str) -> ImageCms.ImageCmsTransform | None:
-    """Returns None if the profile is damaged, belongs to another mode, or is sRGB."""
+def _build_transform(profile: bytes, mode: str) -> ImageCms.ImageCmsTransform | None:
+    """Returns the conversion to sRGB, or None if the profile is damaged, belongs to another mode, or is sRGB."""
     try:
         source = ImageCms.ImageCmsProfile(BytesIO(profile))
         transform = ImageCms.buildTransform(source, ImageCms.createProfile("sRGB"), mode, "RGB")
@@ -59,8 +59,7 @@ def _from_profile(profile: bytes, mode: str) -> ImageCms.ImageCmsTransform | Non
 
 @dataclass(frozen=True)
 class MatrixProfile:
-    """A profile with a tone curve and a primary for each channel, as working spaces have: Adobe RGB, Display P3, linear
-    sRGB.
+    """A profile with a tone curve and a primary for each channel, such as Adobe RGB, Display P3 or linear sRGB.
 
     Pillow applies profiles only to 8 bits. This class converts floats from 0 to 1, and keeps colours outside of sRGB.
     """
@@ -73,7 +72,7 @@ class MatrixProfile:
 
     @classmethod
     def of(cls, image: Image.Image) -> "MatrixProfile | None":
-        """Returns None for other kinds of profiles."""
+        """Reads the profile of an image. Returns None for other kinds of profiles."""
         data = image.info["icc_profile"]
         (count,) = struct.unpack_from(">I", data, 128)  # the table of tags follows the header
         tags = {
@@ -87,9 +86,8 @@ class MatrixProfile:
         return cls(data, curves, np.linalg.solve(SRGB_TO_XYZ, primaries.T))
 
     def to_srgb(self, values: Float[np.ndarray, "h w 3"]) -> Float32[np.ndarray, "h w 3"]:
-        light = (
-            np.dstack([np.interp(values[..., c], SIGNAL, curve) for c, curve in enumerate(self.curves)]) @ self.matrix.T
-        )
+        linear = np.dstack([np.interp(values[..., c], SIGNAL, curve) for c, curve in enumerate(self.curves)])
+        light = linear @ self.matrix.T
         # IEC 61966-2-1
         encoded = np.where(light > 0.0031308, 1.055 * np.abs(light) ** (1 / 2.4) - 0.055, 12.92 * light)
         return encoded.astype(np.float32)
@@ -97,9 +95,8 @@ class MatrixProfile:
     def from_srgb(self, srgb: Float[np.ndarray, "h w 3"]) -> Float32[np.ndarray, "h w 3"]:
         linear = np.where(srgb > 0.04045, np.abs((srgb + 0.055) / 1.055) ** 2.4, srgb / 12.92)
         light = linear @ np.linalg.inv(self.matrix).T
-        return np.dstack([np.interp(light[..., c], curve, SIGNAL) for c, curve in enumerate(self.curves)]).astype(
-            np.float32
-        )
+        channels = [np.interp(light[..., c], curve, SIGNAL) for c, curve in enumerate(self.curves)]
+        return np.dstack(channels).astype(np.float32)
 
 
 def _tone_curve(tag: bytes) -> Float[np.ndarray, " n"]:

@@ -22,9 +22,9 @@ OTHER_IMAGES = (".jfif", ".jpe", ".jp2", ".gif", ".tga", ".exr", ".hdr", ".pgm",
 def by_folder(
     files: list[str], below: str, endings: tuple[str, ...] = IMAGES, stars: int | None = None
 ) -> dict[str, list[str]]:
-    """Returns the files in each subfolder of `below`. Files in `below` itself have the key `.`.
-    See `subfolder` for `*` and `stars`.
+    """Returns the files in each subfolder of `below`. Files in `below` itself are listed under `.`.
 
+    See `subfolder` for `*` and `stars`.
     Raises InputError for photos that cannot be read, unless there is a copy of the same name.
     """
     subfolder_of = cache(lambda parent: subfolder(parent, below, stars))
@@ -67,7 +67,9 @@ def subfolder(path: str, below: str, stars: int | None = None) -> str | None:
 
 @cache
 def _pattern(folder: str) -> re.Pattern[str]:
-    return re.compile("".join(re.escape(part).replace(r"\*", "([^/]+)") + "/" for part in PurePosixPath(folder).parts))
+    return re.compile(
+        "".join(re.escape(component).replace(r"\*", "([^/]+)") + "/" for component in PurePosixPath(folder).parts)
+    )
 
 
 def images_among(names: list[str]) -> list[str]:

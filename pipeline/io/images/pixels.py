@@ -1,4 +1,4 @@
-"""Scales and rounds pictures."""
+"""Small operations on pictures in memory: scaling, rounding, adding an edit, and encoding as PNG or JPEG."""
 
 from typing import Any
 
@@ -28,12 +28,12 @@ class HidingFrame(np.ndarray):
     hidden: Bool[np.ndarray, "_ _"] | None = None
 
     def __array_finalize__(self, source: Any) -> None:
-        """Copies, and results of arithmetic, hide the same."""
+        """Passes `hidden` on to copies, and to results of arithmetic."""
         if isinstance(source, HidingFrame) and self.shape[:2] == source.shape[:2]:
             self.hidden = source.hidden
 
     def __array_wrap__(self, array: np.ndarray, context: Any = None, return_scalar: bool = False) -> Any:
-        """A mean or a sum is a number, as for other arrays."""
+        """Returns a number for a mean or a sum, as other arrays do."""
         return super().__array_wrap__(array, context) if array.ndim else array[()]
 
 
@@ -62,7 +62,7 @@ def fitting_size(size: tuple[int, ...], longest: int) -> tuple[int, int]:
 
 
 def resized(image: np.ndarray, size: tuple[int, ...]) -> np.ndarray:
-    """`size`: width and height."""
+    """Scales an image to `size`, which is width and height."""
     if image.shape[1::-1] == size:
         return image.reshape(image.shape[:2]) if image.shape[2:] == (1,) else image  # as OpenCV would
     return cv2.resize(image, size, interpolation=cv2.INTER_AREA if size[0] < image.shape[1] else cv2.INTER_LINEAR)
@@ -70,6 +70,11 @@ def resized(image: np.ndarray, size: tuple[int, ...]) -> np.ndarray:
 
 def as_levels(values: np.ndarray) -> np.ndarray:
     return cv2.convertScaleAbs(np.maximum(values, 0))  # it rounds, and ends at 255
+
+
+def on_black(rgb: UInt8[np.ndarray, "h w 3"], alpha: UInt8[np.ndarray, "h w"]) -> UInt8[np.ndarray, "h w 3"]:
+    """Returns a transparent image before a black background."""
+    return (rgb * (alpha[..., None] / np.float32(255))).round().astype(np.uint8)
 
 
 def strength(change: np.ndarray) -> Float32[np.ndarray, "h w"]:
@@ -82,6 +87,7 @@ def with_change(
     original: np.ndarray, before: np.ndarray, after: np.ndarray, painted: np.ndarray, rounding: float
 ) -> np.ndarray:
     """Adds the change `after - before` to `original`, of which `before` is a less exact copy.
+
     All are floats, in levels of 255.
 
     The copy may lack more than `rounding`, for example in clipped highlights.
@@ -102,7 +108,7 @@ def painted_share(change: np.ndarray) -> Float32[np.ndarray, "h w"]:
 
 
 def as_png(image: np.ndarray) -> bytes:
-    """Takes a mask, RGB or RGBA."""
+    """Encodes a mask, RGB or RGBA."""
     ordered = image if image.ndim == 2 else image[..., [2, 1, 0, 3][: image.shape[2]]]
     return cv2.imencode(".png", ordered)[1].tobytes()
 

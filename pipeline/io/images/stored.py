@@ -27,7 +27,7 @@ class StoredImage:
 
     @classmethod
     def of(cls, channels: UInt[np.ndarray, "h w channels"], profile: MatrixProfile | None = None) -> "StoredImage":
-        """Takes RGB or RGBA."""
+        """Wraps an RGB or RGBA array."""
         alpha = channels[..., 3] if channels.shape[2] == 4 else None
         return cls(channels[..., :3], alpha, np.iinfo(channels.dtype).max / 255, profile)
 
@@ -37,7 +37,7 @@ class StoredImage:
         return 255 * self.profile.to_srgb(levels / 255) if self.profile else levels
 
     def opacity(self) -> Float32[np.ndarray, "h w"] | None:
-        """From 0 to 1."""
+        """Returns the alpha channel from 0 to 1, if there is one."""
         return None if self.alpha is None else self.alpha / np.float32(np.iinfo(self.alpha.dtype).max)
 
     def in_8_bits(self) -> tuple[Picture, UInt8[np.ndarray, "h w"] | None]:
@@ -47,10 +47,9 @@ class StoredImage:
     def with_change(
         self, before: Picture, after: Levels, hidden: Bool[np.ndarray, "h w"] | None = None
     ) -> "StoredImage":
-        """Adds the change of an edit.
-        `before` is this image as it was read: in sRGB, and black where it is transparent.
+        """Adds the change of an edit. Where it is `hidden`, the image is replaced.
 
-        Where it is `hidden`, the image is replaced.
+        `before` is this image as it was read: in sRGB, and black where it is transparent.
         """
         new = without_black(after, self.opacity())
         change = new - without_black(before, self.opacity())

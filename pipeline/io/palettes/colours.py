@@ -13,10 +13,8 @@ APART = 28
 
 
 def distinct(count: int, taken: Sequence[Colour] = ()) -> list[Colour]:
-    """Returns colours that people can tell apart, also from those that are `taken` and from black, which stands for "no
-    label".
-    """
-    candidates, lab = _pleasant()
+    """Returns colours that people can tell apart, also from those that are `taken` and from black ("no label")."""
+    candidates, lab = _pleasant_colours()
     nearest = np.linalg.norm(lab[:, None] - as_lab(np.array([(0, 0, 0), *taken])), axis=-1).min(axis=1)
     chosen: list[Colour] = []
     for _ in range(count):
@@ -32,8 +30,9 @@ def resembling(real: Integer[np.ndarray, "n 3"]) -> list[Colour]:
 
     The first ones come nearest.
     """
-    candidates, lab = _pleasant()
-    nearest, chosen = np.full(len(lab), np.inf), list[Colour]()
+    candidates, lab = _pleasant_colours()
+    nearest = np.full(len(lab), np.inf)
+    chosen: list[Colour] = []
     for wanted in as_lab(real):
         is_free = nearest >= min(APART, nearest.max())
         best = np.where(is_free, np.linalg.norm(lab - wanted, axis=-1), np.inf).argmin()
@@ -48,7 +47,7 @@ def of_voc(index: int) -> Colour:
     return red, green, blue
 
 
-def _pleasant() -> tuple[Integer[np.ndarray, "n 3"], Float32[np.ndarray, "n 3"]]:
+def _pleasant_colours() -> tuple[Integer[np.ndarray, "n 3"], Float32[np.ndarray, "n 3"]]:
     """Returns colours that are neither dark nor grey nor glaring, in RGB and in CIELAB."""
     levels = np.arange(0, 256, 17)
     candidates = np.stack(np.meshgrid(levels, levels, levels), axis=-1).reshape(-1, 3)

@@ -32,65 +32,86 @@ THINGS = {"animal", "ball", "bike", "cup", "cyclist", "human", "van", "vehicle"}
 
 
 def read(path: Path, void: Sequence[int] = ()) -> Palette:
-    """`void`: the ids in a JSON file that mean no label."""
+    """Reads a list of classes in any of the formats above. `void`: the ids in a JSON file that mean no label."""
     if path.suffix.lower() == ".json":
-        with unreadable(f"{path}: does not have an id up to {VOID} for each name"):
-            named = {int(id_): name for name, id_ in json.loads(tables.read_text(path)).items()}
-            numbered, things = of_ids(sorted(named), void), _things()
-        return replace(
-            numbered,
-            classes=tuple(replace(one, name=named[one.id], thing=named[one.id] in things) for one in numbered.classes),
-        )
+        return _read_ids_of_names(path, void)
     lines = [line for line in map(str.strip, tables.read_text(path).split("\n")) if line and not line.startswith("#")]
     if path.name.lower() == LABELMAP:
-        classes = [_class_of(line, n, path) for n, line in enumerate(lines)]
-        if not any(name.lower() == BACKGROUND or colour == BLACK for name, colour in classes):
-            classes.insert(0, (BACKGROUND, BLACK))
-        return _palette(classes, str(path))
+        return _parse_labelmap(lines, path)
+    if palette := _parse_colour_list(lines, path):
+        return palette
+    if path.suffix.lower() == ".csv":
+        raise InputError(f"{path}: a table of classes needs the columns name, red, green and blue")
+    return _parse_class_names(lines, path)
+
+
+def _read_ids_of_names(path: Path, void: Sequence[int]) -> Palette:
+    with unreadable(f"{path}: does not have an id up to {VOID} for each name"):
+        name_of = {int(id_): name for name, id_ in json.loads(tables.read_text(path)).items()}
+        numbered = of_ids(sorted(name_of), void)
+        things = _names_of_things()
+    classes = tuple(replace(c, name=name_of[c.id], thing=name_of[c.id] in things) for c in numbered.classes)
+    return replace(numbered, classes=classes)
+
+
+def _parse_labelmap(lines: list[str], path: Path) -> Palette:
+    classes = [_parse_labelmap_line(line, n, path) for n, line in enumerate(lines)]
+    if not any(name.lower() == BACKGROUND or colour == BLACK for name, colour in classes):
+        classes.insert(0, (BACKGROUND, BLACK))
+    return _make_palette(classes, str(path))
+
+
+def _parse_colour_list(lines: list[str], path: Path) -> Palette | None:
+    """Returns None unless the lines have a name and a colour each."""
     for form in COLOUR_LINES:
         rows = [row for line in lines if (row := form.fullmatch(line.replace('"', "")))]
         if len(rows) >= max(2, len(lines) - 1):  # the first line may name the columns
             with unreadable(f"{path}: a colour or an id is above 255"):
                 classes = [(row["name"], (int(row["red"]), int(row["green"]), int(row["blue"]))) for row in rows]
-                return _with_own_ids(_palette(classes, str(path)))
-    if path.suffix.lower() == ".csv":
-        raise InputError(f"{path}: a table of classes needs the columns name, red, green and blue")
+                return _use_ids_in_names(_make_palette(classes, str(path)))
+    return None
+
+
+def _parse_class_names(lines: list[str], path: Path) -> Palette:
     names = [BACKGROUND if name == "_background_" else name for name in lines if name != "__ignore__"]
     table = [colours.of_voc(id_) for id_ in range(len(names))]
     if names and names[0].lower() != BACKGROUND:  # black would look like no label
         table[0] = colours.distinct(1, table)[0]
-    return _palette(list(zip(names, table, strict=True)), str(path))
+    return _make_palette(list(zip(names, table, strict=True)), str(path))
 
 
-def _with_own_ids(palette: Palette) -> Palette:
-    """If each name begins with another number, these are the ids."""
-    matches = [match for one in palette.classes if (match := re.fullmatch(r"(\d+)[\s,;]+(.+)", one.name))]
+def _use_ids_in_names(palette: Palette) -> Palette:
+    """Takes the ids out of the names, if each name begins with a different number."""
+    matches = [match for c in palette.classes if (match := re.fullmatch(r"(\d+)[\s,;]+(.+)", c.name))]
     if len({int(match[1]) for match in matches}) < len(palette.classes):
         return palette
-    things, pairs = _things(), zip(palette.classes, matches, strict=True)
+    things = _names_of_things()
     classes = (
-        Class(int(match[1]), match[2], one.colour, thing=match[2].lower() in things)
-        for one, match in pairs
+        Class(int(match[1]), match[2], c.colour, thing=match[2].lower() in things)
+        for c, match in zip(palette.classes, matches, strict=True)
         if int(match[1]) != VOID
     )
     return replace(palette, classes=tuple(classes))
 
 
 def of_names(names: Sequence[str], where: str) -> Palette:
-    """For classes without ids and colours. Adds the background."""
+    """Makes a palette for classes without ids and colours. Adds the background."""
     background = next((name for name in names if name.lower() == BACKGROUND), BACKGROUND)
     others = sorted({*names} - {background})
-    return _palette([(background, BLACK), *zip(others, colours.distinct(len(others)), strict=True)], where)
+    return _make_palette([(background, BLACK), *zip(others, colours.distinct(len(others)), strict=True)], where)
 
 
 def of_ids(ids: Sequence[int], void: Sequence[int] = ()) -> Palette:
-    """For classes without names and colours."""
+    """Makes a palette for classes without names and colours."""
     classes = (Class(id_, f"class {id_}", colours.of_voc(id_)) for id_ in ids if id_ not in (*void, VOID))
     return Palette("own", tuple(classes), (*void, VOID))
 
 
 def of_objects(id_of: dict[str, int], where: str) -> Palette:
-    """For the classes of outlines. They keep their ids if these fit, and the background gets the first free one."""
+    """Makes a palette for the classes of outlines.
+
+    They keep their ids if these fit, and the background gets the first free one.
+    """
     if len(id_of) >= VOID:
         raise InputError(
             f"{where}: has {len(id_of)} classes, but a palette has at most {VOID} with the background: join some"
@@ -102,16 +123,16 @@ def of_objects(id_of: dict[str, int], where: str) -> Palette:
         id_of = {name: id_ for id_, name in enumerate(id_of, start=1)}
     coloured = zip(id_of.items(), colours.distinct(len(id_of)), strict=True)
     classes = [Class(id_, name, colour, thing=name.lower() != BACKGROUND) for (name, id_), colour in coloured]
-    if all(one.thing for one in classes):
+    if all(c.thing for c in classes):
         classes.append(Class(min({*range(VOID)} - {*id_of.values()}), BACKGROUND, BLACK))
-    return Palette("own", tuple(sorted(classes, key=lambda one: one.id)), (VOID,))
+    return Palette("own", tuple(sorted(classes, key=lambda c: c.id)), (VOID,))
 
 
 def background_of(palette: Palette) -> int | None:
-    return next((one.id for one in palette.classes if one.name.lower() == BACKGROUND), None)
+    return next((c.id for c in palette.classes if c.name.lower() == BACKGROUND), None)
 
 
-def _class_of(line: str, number: int, path: Path) -> tuple[str, Colour]:
+def _parse_labelmap_line(line: str, number: int, path: Path) -> tuple[str, Colour]:
     match = LINE.fullmatch(line)
     if not match or any(int(value or 0) > 255 for value in match.groups()[1:]):
         raise InputError(
@@ -120,7 +141,7 @@ def _class_of(line: str, number: int, path: Path) -> tuple[str, Colour]:
     return match[1], (int(match[2]), int(match[3]), int(match[4])) if match[2] else colours.of_voc(number)
 
 
-def _palette(classes: list[tuple[str, Colour]], where: str) -> Palette:
+def _make_palette(classes: list[tuple[str, Colour]], where: str) -> Palette:
     if not 2 <= len(classes) <= VOID:
         raise InputError(f"{where}: has {len(classes)} classes, but a palette needs 2 to {VOID}")
     name_of: dict[Colour, str] = {}
@@ -129,7 +150,7 @@ def _palette(classes: list[tuple[str, Colour]], where: str) -> Palette:
             raise InputError(
                 f"{where}: {name_of[colour]} and {name} both have the colour {colour}: change one, and export again"
             )
-    things = _things()
+    things = _names_of_things()
     made = (
         Class(id_, name, colour, thing=name.lower() in things, learned=name != "ignored")
         for id_, (name, colour) in enumerate(classes)
@@ -137,7 +158,6 @@ def _palette(classes: list[tuple[str, Colour]], where: str) -> Palette:
     return Palette("own", tuple(made), (VOID,))
 
 
-def _things() -> set[str]:
-    return THINGS | {
-        one.name for known in ("camvid", "cityscapes", "voc") for one in palettes.load(known).classes if one.thing
-    }
+def _names_of_things() -> set[str]:
+    built_in = [palettes.load(name) for name in ("camvid", "cityscapes", "voc")]
+    return THINGS | {c.name for palette in built_in for c in palette.classes if c.thing}

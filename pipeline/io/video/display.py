@@ -1,5 +1,6 @@
-"""Converts decoded frames to what a video player shows: the right colours and shape, upright,
-mirrored if the file says so, and black where they are transparent.
+"""Converts decoded frames to what a video player shows.
+
+They get the right colours and shape, are upright, mirrored if the file says so, and black where they are transparent.
 """
 
 from collections.abc import Callable
@@ -12,8 +13,7 @@ import numpy as np
 from av.video.reformatter import Interpolation
 from jaxtyping import UInt8
 
-from pipeline.io.images import on_black
-from pipeline.io.images.pixels import resized
+from pipeline.io.images.pixels import on_black, resized
 from pipeline.io.video import hdr
 from pipeline.io.video.reformatting import reformatted
 
@@ -57,12 +57,14 @@ class DisplayProperties:
 
     @classmethod
     def of(cls, first: Any, stream: Any) -> "DisplayProperties":
-        """`first` is the first frame of the stream."""
-        ratio, curve = stream.sample_aspect_ratio, hdr.CURVES.get(stream.codec_context.color_trc)
+        """Reads the properties from a stream and its first frame."""
+        ratio = stream.sample_aspect_ratio
+        curve = hdr.CURVES.get(stream.codec_context.color_trc)
         is_stretched = ratio and abs(ratio - 1) > LEAST_STRETCH
         matrix = first.side_data.get("DISPLAYMATRIX")
         a, b, _, c, d = np.frombuffer(matrix, np.int32)[:5].tolist() if matrix else (1, 0, 0, 0, 1)
-        assumed = hdr.BT2020 if curve else BT709 if first.height > SD_HEIGHT else None
+        by_size = BT709 if first.height > SD_HEIGHT else None
+        assumed = hdr.BT2020 if curve else by_size
         return cls(
             height=first.height,
             width=first.width,
@@ -83,8 +85,9 @@ class DisplayProperties:
     def rgb(
         self, frame: Any, *, accurate: bool = True, size: tuple[int, int] | None = None
     ) -> UInt8[np.ndarray, "h w 3"]:
-        """Without `accurate`, the frame is a little too dark: see `source.accurate_colours`.
+        """Converts a decoded frame to upright RGB.
 
+        Without `accurate`, the frame is a little too dark: see `source.accurate_colours`.
         `size`: the width and height to scale it to.
         """
         if self.colours:
@@ -109,15 +112,6 @@ class DisplayProperties:
         mirrored = image[self._mirroring]
         turned = np.ascontiguousarray(mirrored.swapaxes(0, 1) if self._is_turned else mirrored)
         return resized(turned, (self.width, self.height))
-
-    def conversion(self) -> dict[str, Any]:
-        """Returns what the first release did not do.
-
-        It is a part of the result's key, so that such videos are read again.
-        """
-        a, b, c, d = self.matrix
-        found = {"colours": self.colours == BT709 and "BT.709", "width": self.stretched, "mirrored": a * d < b * c}
-        return {name: value for name, value in found.items() if value}
 
     @property
     def _is_turned(self) -> bool:

@@ -4,6 +4,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from fractions import Fraction
 from itertools import count
+from math import ceil
 from pathlib import Path
 from typing import Any
 
@@ -41,7 +42,7 @@ def write_mp4(
     *,
     generated: bool = False,
 ) -> None:
-    """If this is interrupted, `path` does not change."""
+    """Writes RGB frames as H.264. If this is interrupted, `path` does not change."""
     with (
         outputs.replacing(path) as unfinished,
         encoding(unfinished, Fraction(frames_per_second), crf, generated=generated) as append,
@@ -75,8 +76,9 @@ def encoding(
             container.metadata["comment"] = GENERATED if generated else EDITED
         stream = _add_stream(container, rate, crf, format)
         stream.options |= x264 or {}
-        tick = Fraction(1, rate.numerator * -(-TICKS // rate.numerator)) if seconds else 1 / rate
-        stream.codec_context.time_base, times = tick, _ticks(seconds, rate, tick)
+        tick = Fraction(1, rate.numerator * ceil(TICKS / rate.numerator)) if seconds else 1 / rate
+        stream.codec_context.time_base = tick
+        times = _frame_times(seconds, rate, tick)
         if sound:
             sound.add_to(container, prores=format.is_prores)
 
@@ -89,13 +91,11 @@ def encoding(
             frame = _from_rgb(given, format) if isinstance(given, np.ndarray) else given
             if not stream.codec_context.is_open:
                 stream.height, stream.width = frame.height, frame.width
-            frame.pts, frame.time_base = (time := next(times)), tick
+            time = next(times)
+            frame.pts, frame.time_base = time, tick
             if format.is_prores:  # it stores these in each frame
-                frame.colorspace, frame.color_primaries, frame.color_trc = (
-                    format.matrix,
-                    format.primaries,
-                    format.transfer,
-                )
+                frame.colorspace = format.matrix
+                frame.color_primaries, frame.color_trc = format.primaries, format.transfer
             mux(stream.encode(frame))
             if sound:
                 sound.write_until(time * tick + 1 / rate)
@@ -113,7 +113,7 @@ def _from_rgb(rgb: UInt8[np.ndarray, "h w 3"], format: Format) -> Any:
 
 
 def _add_stream(container: Any, rate: Fraction, crf: int, format: Format) -> Any:
-    stream = container.add_stream(_encoder(format), rate=rate)
+    stream = container.add_stream(_encoder_name(format), rate=rate)
     stream.pix_fmt = format.pixels
     if format.is_prores:
         stream.options = {"profile": PRORES_4444 if format.has_full_chroma else PRORES_422_HQ}
@@ -132,22 +132,31 @@ def _add_stream(container: Any, rate: Fraction, crf: int, format: Format) -> Any
     return stream
 
 
-def _encoder(format: Format) -> str:
-    """prores_aw is three times as fast as prores_ks, but makes opaque pixels a little transparent, and drops most
-    transfer functions.
+def _encoder_name(format: Format) -> str:
+    """Returns FFmpeg's name of the encoder for a format.
+
+    prores_aw is three times as fast as prores_ks, but makes opaque pixels a little transparent, and drops most transfer
+    functions.
     """
     if not format.is_prores:
         return "libx264"
     return "prores_ks" if format.has_full_chroma or format.transfer not in (BT709, UNSPECIFIED) else "prores_aw"
 
 
-def _ticks(seconds: Sequence[float], rate: Fraction, tick: Fraction) -> Iterator[int]:
-    """Yields the time of each frame.
+def _frame_times(seconds: Sequence[float], rate: Fraction, tick: Fraction) -> Iterator[int]:
+    """Yields the time of each frame, in ticks.
 
     A rate that is constant but for rounding to milliseconds, as in Matroska, becomes constant.
     """
     is_constant = all(abs(time - seconds[0] - t / rate) < 0.0015 for t, time in enumerate(seconds))
-    last, step = -1, round(1 / rate / tick)
+    num_given = min(1, len(seconds)) if is_constant else len(seconds)
+    interval = round(1 / rate / tick)
+    time = -1
     for t in count():
-        is_given = t < (min(1, len(seconds)) if is_constant else len(seconds))
-        yield (last := max(last + 1, round(seconds[t] / tick)) if is_given else last + step if t else 0)
+        if t < num_given:
+            time = max(time + 1, round(seconds[t] / tick))
+        elif t == 0:
+            time = 0
+        else:
+            time += interval
+        yield time

@@ -1,38 +1,20 @@
 """Tells which files of a folder are videos."""
 
 import re
-from pathlib import Path, PurePosixPath
+from pathlib import Path, PurePath, PurePosixPath
 
+from pipeline.errors import InputError
+from pipeline.io import folders
 from pipeline.progress import notice
 
 COMMON = (".mp4", ".mov", ".mkv", ".avi", ".webm", ".m4v")
 MPEG = (".mts", ".m2ts", ".m2t", ".ts", ".trp", ".mod", ".tod", ".mpg", ".mpeg", ".vob", ".vro", ".m2v", ".m1v")
 """Camcorders, dashcams, DVDs and television recorders write these."""
-VIDEOS = (
-    *COMMON,
-    *MPEG,
-    *(
-        ".3gp",
-        ".3gpp",
-        ".3g2",
-        ".qt",
-        ".f4v",
-        ".insv",
-        ".360",
-        ".wmv",
-        ".asf",
-        ".flv",
-        ".mxf",
-        ".ogv",
-        ".divx",
-        ".dv",
-        ".wtv",
-        ".rm",
-        ".rmvb",
-    ),
-    *(".h264", ".264", ".h265", ".265", ".hevc", ".mjpeg", ".mjpg", ".ivf", ".obu", ".y4m", ".nut", ".dav"),
-)
-"""If two videos have the same name, the one that comes first here is used."""
+LESS_COMMON = (".3gp", ".3gpp", ".3g2", ".qt", ".f4v", ".insv", ".360", ".wmv", ".asf", ".flv", ".mxf", ".ogv")
+RARE = (".divx", ".dv", ".wtv", ".rm", ".rmvb")
+STREAMS = (".h264", ".264", ".h265", ".265", ".hevc", ".mjpeg", ".mjpg", ".ivf", ".obu", ".y4m", ".nut", ".dav")
+VIDEOS = (*COMMON, *MPEG, *LESS_COMMON, *RARE, *STREAMS)
+"""The endings of videos. If two videos have the same name, the one that comes first here is used."""
 
 OTHER_FORMATS = (".braw", ".r3d", ".ari", ".crm", ".cine", ".gif", ".apng", ".swf")
 """Footage that cannot be read."""
@@ -40,7 +22,24 @@ OTHER_FORMATS = (".braw", ".r3d", ".ari", ".crm", ".cine", ".gif", ".apng", ".sw
 ALSO_TEXT = (".ts", ".mts", ".mod")
 """TypeScript, translations of Qt, and modules of Go end like these videos."""
 START_OF_MPEG = re.compile(rb"\0\0\x01\xba|(?:G.{187}){4}G|(?:G.{191}){4}G", re.DOTALL)
-"""Of a program stream, or the packets of a transport stream, which may begin anywhere."""
+"""Matches the start of a program stream, or the packets of a transport stream, which may begin anywhere."""
+
+
+def find_videos(folder: Path, endings: tuple[str, ...], files: list[str] | None = None) -> dict[str, Path]:
+    """Returns the videos in a folder by the name of their clip: CLIP.mp4, or CLIP/video.mp4 as the stages write it.
+
+    `files`: those to look at; None = all.
+    """
+    videos: dict[str, Path] = {}
+    for file in videos_among(folder, folders.files(folder) if files is None else files):
+        if PurePath(file).suffix.lower() in endings:
+            clip = PurePath(file).with_suffix("").as_posix().removesuffix("/video")
+            if clip in videos:
+                raise InputError(
+                    f"{folder}: has two videos of {clip}, {videos[clip].relative_to(folder)} and {file}: remove one"
+                )
+            videos[clip] = folder / file
+    return videos
 
 
 def videos_among(folder: Path, files: list[str]) -> list[str]:
@@ -48,27 +47,26 @@ def videos_among(folder: Path, files: list[str]) -> list[str]:
 
     If there are any, a notice names footage that cannot be read.
     """
-    starts = {file: _start(folder / file) for file in files if _ending(file) in ALSO_TEXT}
+    starts = {file: _first_bytes(folder / file) for file in files if _ending(file) in ALSO_TEXT}
     no_mpeg = {file: start for file, start in starts.items() if start is not None and not START_OF_MPEG.search(start)}
-    found = [file for file in files if _ending(file) in VIDEOS and file not in no_mpeg]
+    videos = [file for file in files if _ending(file) in VIDEOS and file not in no_mpeg]
     best: dict[str, str] = {}
-    for file in sorted(found, key=lambda file: VIDEOS.index(_ending(file))):
+    for file in sorted(videos, key=lambda file: VIDEOS.index(_ending(file))):
         best.setdefault(str(PurePosixPath(file).with_suffix("")), file)
-    copies = {file for file in found if _ending(file) not in COMMON} - {*best.values()}
+    copies = {file for file in videos if _ending(file) not in COMMON} - {*best.values()}
     say_left_out(folder, sorted(copies), "a video of the same name is used")
-    say_left_out(
-        folder, [file for file, start in no_mpeg.items() if b"\0" in start or not start], "this is no MPEG video"
-    )
-    if found:
+    not_text = [file for file, start in no_mpeg.items() if b"\0" in start or not start]
+    say_left_out(folder, not_text, "this is no MPEG video")
+    if videos:
         say_left_out(folder, [file for file in files if _ending(file) in OTHER_FORMATS], "convert this format to mp4")
-    return [file for file in found if file not in copies]
+    return [file for file in videos if file not in copies]
 
 
 def _ending(file: str) -> str:
     return file[file.rfind(".") :].lower()  # with a million files, pathlib would take a minute
 
 
-def _start(path: Path) -> bytes | None:
+def _first_bytes(path: Path) -> bytes | None:
     """Returns the first bytes of a file, or None if it is not here."""
     try:
         with path.open("rb") as file:

@@ -30,13 +30,13 @@ SHOULDER = 0.85
 """Brighter colours are compressed. 1 would be white paper without compression."""
 
 GAMMA = 2.4
-"""Of ordinary screens: BT.1886."""
+"""The gamma of ordinary screens: BT.1886."""
 
 STEPS = 65
 """Entries of the table for each of red, green and blue."""
 
 FORMAT = "gbrp16le"
-"""The filter is fastest with this one."""
+"""The pixel format with which the filter is fastest."""
 
 FULL = 255 * 256 / 65535
 """How FFmpeg stores a signal of 1 in 16 bits, as a fraction of the largest number."""
@@ -74,12 +74,13 @@ def _cube_file(curve: str) -> str:
     steps = np.minimum(np.linspace(0, 1 / FULL, STEPS), 1)
     blue, green, red = np.meshgrid(steps, steps, steps, indexing="ij")
     rows = FULL * to_bt709(np.stack([red, green, blue], axis=-1).reshape(-1, 3), curve)
-    return f"LUT_3D_SIZE {STEPS}\n" + "%.5f %.5f %.5f\n" * len(rows) % tuple(rows.ravel().tolist())
+    template = "%.5f %.5f %.5f\n" * len(rows)  # formats all rows in one call
+    return f"LUT_3D_SIZE {STEPS}\n" + template % tuple(rows.ravel().tolist())
 
 
 def to_bt709(signal: Float[np.ndarray, "n 3"], curve: str) -> Float[np.ndarray, "n 3"]:
     """Converts RGB values from 0 to 1. Bright colours are compressed by their largest channel, which keeps the hue."""
-    light = np.maximum((_hlg(signal) if curve == "HLG" else _pq(signal)) / WHITE @ TO_BT709.T, 0)
+    light = np.maximum((_hlg_to_light(signal) if curve == "HLG" else _pq_to_light(signal)) / WHITE @ TO_BT709.T, 0)
     largest = light.max(axis=-1, keepdims=True) ** (1 / GAMMA)
     excess, most = ((value - SHOULDER) / (1 - SHOULDER) for value in (largest, (PEAK / WHITE) ** (1 / GAMMA)))
     excess = excess.clip(0, most)
@@ -88,13 +89,13 @@ def to_bt709(signal: Float[np.ndarray, "n 3"], curve: str) -> Float[np.ndarray, 
     return light ** (1 / GAMMA) * shown / np.maximum(largest, 1e-9)
 
 
-def _hlg(signal: Float[np.ndarray, "n 3"]) -> Float[np.ndarray, "n 3"]:
+def _hlg_to_light(signal: Float[np.ndarray, "n 3"]) -> Float[np.ndarray, "n 3"]:
     """Returns the light of a screen with the brightness PEAK, in cd/m2."""
     scene = np.where(signal <= 0.5, signal**2 / 3, (np.exp((signal - 0.55991073) / 0.17883277) + 0.28466892) / 12)
     return PEAK * scene * (scene @ BRIGHTNESS)[:, None] ** 0.2
 
 
-def _pq(signal: Float[np.ndarray, "n 3"]) -> Float[np.ndarray, "n 3"]:
+def _pq_to_light(signal: Float[np.ndarray, "n 3"]) -> Float[np.ndarray, "n 3"]:
     """Returns light in cd/m2."""
     power = signal ** (1 / 78.84375)
     return 10000 * (np.maximum(power - 0.8359375, 0) / (18.8515625 - 18.6875 * power)) ** (1 / 0.1593017578125)

@@ -12,12 +12,12 @@ def deinterlaced(frames: Iterator[Any]) -> Iterator[Any]:
     """Yields as many frames as it gets. Those that are not marked as interlaced stay as they are."""
     for frame in frames:
         if frame.interlaced_frame:
-            yield from _filtered(frame, frames)
+            yield from _apply_yadif(frame, frames)
         else:
             yield frame
 
 
-def _filtered(first: Any, others: Iterator[Any]) -> Iterator[Any]:
+def _apply_yadif(first: Any, others: Iterator[Any]) -> Iterator[Any]:
     """Applies FFmpeg's filter yadif, which compares each frame with its neighbours.
 
     The filter bwdif is sharper, but keeps both moments where lines do not change from frame to frame.

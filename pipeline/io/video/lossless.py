@@ -13,11 +13,12 @@ X264 = {"qp": "0", "preset": "ultrafast", "threads": "1"}
 
 
 def write(path: Path, frames: Iterable[np.ndarray], rate: Fraction) -> None:
-    """RGB frames become H.264 in RGB, for an .mp4 file. Frames `h w` of 8 or 16 bits become FFV1, for an .mkv file."""
+    """Writes RGB frames as H.264 in RGB, for an .mp4 file, and frames `h w` of 8 or 16 bits as FFV1, for .mkv."""
     with av.open(str(path), "w") as file:
         stream: Any = None
         for frame in frames:
-            pixels = "rgb24" if frame.ndim == 3 else "gray" if frame.dtype == np.uint8 else "gray16le"
+            grey = "gray" if frame.dtype == np.uint8 else "gray16le"
+            pixels = "rgb24" if frame.ndim == 3 else grey
             if stream is None:
                 codec, options = ("libx264rgb", X264) if frame.ndim == 3 else ("ffv1", {})
                 stream = file.add_stream(

@@ -1,4 +1,5 @@
 """Adds an edit to frames in the format of their video.
+
 Only the change is converted from RGB, so other pixels stay as they were decoded.
 
 A frame has three planes: luma, and two planes of chroma, which may be smaller. Here they are floats in levels of 255,
@@ -85,17 +86,17 @@ class Format:
         )
 
     def as_h264(self) -> "Format":
-        """All players and browsers show 8 bits and 4:2:0."""
+        """Returns this format with 8 bits and 4:2:0, which all players and browsers show."""
         return replace(self, bits=8, subsampling="420", has_alpha=False)
 
     def as_prores(self) -> "Format":
-        """ProRes 4444 if that keeps more, and otherwise ProRes 422 HQ. Neither has the full range."""
+        """Returns ProRes 4444 if that keeps more, and otherwise ProRes 422 HQ. Neither has the full range."""
         needs_4444 = self.has_alpha or self.subsampling in ("444", None)
         return replace(self, bits=10, subsampling="444" if needs_4444 else "422", is_full_range=False)
 
     @property
     def is_prores(self) -> bool:
-        """For the format of a result."""
+        """Whether a result in this format is written as ProRes."""
         return self.bits == 10
 
     @property
@@ -105,7 +106,9 @@ class Format:
     @property
     def pixels(self) -> str:
         """FFmpeg's name for the layout of the planes."""
-        return f"yuv{'a' * self.has_alpha}{self.subsampling}p" + (f"{self.bits}le" if self.bits > 8 else "")
+        alpha = "a" if self.has_alpha else ""
+        depth = f"{self.bits}le" if self.bits > 8 else ""
+        return f"yuv{alpha}{self.subsampling}p{depth}"
 
     def from_rgb(self) -> Float32[np.ndarray, "3 3"]:
         """Returns the matrix that converts RGB to luma and chroma."""
@@ -124,7 +127,7 @@ class Format:
             luma, chroma = (0, highest / 255), (128 * scale, highest / 255)
         else:
             luma, chroma = (16 * scale, 219 * scale / 255), (128 * scale, 224 * scale / 255)
-        return [luma, chroma, chroma, (0, highest)][: 3 + self.has_alpha]
+        return [luma, chroma, chroma, (0, highest)] if self.has_alpha else [luma, chroma, chroma]
 
 
 H264 = Format()
@@ -143,19 +146,19 @@ def edited_frame(
     hidden = None if hidden is None else source.display.as_stored(hidden.view(np.uint8)) > 0
     is_same_format = (source.pixels, source.codes()) == (result.pixels, result.codes())
     if is_same_format and not result.has_alpha and frame.width % 2 == frame.height % 2 == 0:
-        return _edited_in_stripes(_planar(frame, source), before, after, result, hidden)
-    return _edited(_read_planes(frame, source), before, after, result, hidden)
+        return _edit_in_stripes(_to_planar(frame, source), before, after, result, hidden)
+    return _edit_planes(_read_planes(frame, source), before, after, result, hidden)
 
 
-def _edited_in_stripes(frame: Any, before: Picture, after: Levels, format: Format, hidden: Hidden = None) -> Any:
-    """A faster `_edited` for a frame that keeps its format.
+def _edit_in_stripes(frame: Any, before: Picture, after: Levels, format: Format, hidden: Hidden = None) -> Any:
+    """Does the same as `_edit_planes` for a frame that keeps its format, but faster.
 
     It copies the frame, and converts only the stripes that have changed.
     """
     edited = av.VideoFrame(frame.width, frame.height, format.pixels)
-    stored = [_numbers(plane, format) for plane in edited.planes]
+    stored = [_plane_array(plane, format) for plane in edited.planes]
     for numbers, plane in zip(stored, frame.planes, strict=True):
-        numbers[:] = _numbers(plane, format)
+        numbers[:] = _plane_array(plane, format)
     for top in range(0, frame.height, STRIPE):
         rows = slice(top, top + STRIPE)
         hidden_here = hidden[rows] if hidden is not None and hidden[rows].any() else None
@@ -164,32 +167,32 @@ def _edited_in_stripes(frame: Any, before: Picture, after: Levels, format: Forma
                 numbers[rows.start * len(numbers) // frame.height : rows.stop * len(numbers) // frame.height]
                 for numbers in stored
             ]
-            _store_edited(stripes, _in_levels(stripes, format), before[rows], after[rows], format, hidden_here)
+            _store_edited(stripes, _to_levels(stripes, format), before[rows], after[rows], format, hidden_here)
     return edited
 
 
 def edited_image(image: StoredImage, before: Picture, after: Levels, result: Format, hidden: Hidden = None) -> Any:
-    """Like `edited_frame`, for RGB footage."""
+    """Returns an image of RGB footage plus the change from `before` to `after`, as a frame in the format `result`."""
     planes = list(cv2.split(cv2.transform(image.colours(), result.from_rgb())))
     if (opacity := image.opacity()) is not None:
         planes.append(opacity)
-    return _edited(planes, before, after, result, hidden)
+    return _edit_planes(planes, before, after, result, hidden)
 
 
 def with_opacity(frame: Any, levels: np.ndarray, format: Format) -> Any:
     """Multiplies the alpha channel of a frame by an image of the shown size, in levels of 255."""
-    stored = _numbers(frame.planes[3], format)
+    stored = _plane_array(frame.planes[3], format)
     levels = format.display.as_stored(levels) if format.display else levels
     stored[:] = np.rint(stored * (with_even_size(levels) / np.float32(255)))
     return frame
 
 
-def _edited(planes: list[Plane], before: Picture, after: Levels, result: Format, hidden: Hidden = None) -> Any:
+def _edit_planes(planes: list[Plane], before: Picture, after: Levels, result: Format, hidden: Hidden = None) -> Any:
     height, width = before.shape[:2]
     if result.has_alpha and len(planes) == 3:
         planes = [*planes, np.ones((height, width), np.float32)]
     frame = av.VideoFrame(width + width % 2, height + height % 2, result.pixels)
-    _store_edited([_numbers(plane, result) for plane in frame.planes], planes, before, after, result, hidden)
+    _store_edited([_plane_array(plane, result) for plane in frame.planes], planes, before, after, result, hidden)
     return frame
 
 
@@ -204,9 +207,8 @@ def _store_edited(
     for number, (zero, step) in enumerate(result.codes()):
         stored = out[number]
         size = stored.shape[::-1]
-        plane = resized(
-            with_even_size(planes[number]) if planes[number].shape == before.shape[:2] else planes[number], size
-        )
+        is_full_size = planes[number].shape == before.shape[:2]
+        plane = resized(with_even_size(planes[number]) if is_full_size else planes[number], size)
         if number < 3:
             new_plane = resized(new_planes[number], size)
             plane = with_change(plane, resized(old_planes[number], size), new_plane, resized(painted, size), ROUNDING)
@@ -227,36 +229,34 @@ def as_image(frame: Any, rgb: Picture, display: DisplayProperties, source: Forma
         colours = cv2.transform(cv2.merge(planes[:3]), np.linalg.inv(source.from_rgb())) / 255
         channels = np.rint(65535 * np.dstack([colours, *planes[3:]]).clip(0, 1)).astype(np.uint16)
     else:
-        channels = in_16_bits(frame)[..., : 3 + source.has_alpha]
+        channels = in_16_bits(frame)[..., : 4 if source.has_alpha else 3]
     shown = display.upright(resized(channels, (display.stretched or display.width, display.height)))
     return StoredImage.of(shown if source.bits > 8 else np.rint(shown / 257).astype(np.uint8))
 
 
 def with_even_size(image: np.ndarray) -> np.ndarray:
-    """Video needs even sizes. If one is odd, the last row or column is repeated."""
+    """Repeats the last row or column if their number is odd, because video needs even sizes."""
     height, width = image.shape[:2]
-    return (
-        cv2.copyMakeBorder(image, 0, height % 2, 0, width % 2, cv2.BORDER_REPLICATE)
-        if height % 2 or width % 2
-        else image
-    )
+    if height % 2 or width % 2:
+        return cv2.copyMakeBorder(image, 0, height % 2, 0, width % 2, cv2.BORDER_REPLICATE)
+    return image
 
 
 def _read_planes(frame: Any, format: Format) -> list[Plane]:
-    return _in_levels([_numbers(plane, format) for plane in _planar(frame, format).planes], format)
+    return _to_levels([_plane_array(plane, format) for plane in _to_planar(frame, format).planes], format)
 
 
-def _planar(frame: Any, format: Format) -> Any:
+def _to_planar(frame: Any, format: Format) -> Any:
     return frame if frame.format.name.replace("yuvj", "yuv") == format.pixels else frame.reformat(format=format.pixels)
 
 
-def _in_levels(stored: list[np.ndarray], format: Format) -> list[Plane]:
+def _to_levels(stored: list[np.ndarray], format: Format) -> list[Plane]:
     return [
         (numbers.astype(np.float32) - zero) / step for numbers, (zero, step) in zip(stored, format.codes(), strict=True)
     ]
 
 
-def _numbers(plane: Any, format: Format) -> np.ndarray:
+def _plane_array(plane: Any, format: Format) -> np.ndarray:
     """Returns the memory of a plane of PyAV as an array, without the padding of its rows."""
     rows = np.frombuffer(plane, np.dtype("<u2" if format.bits > 8 else "u1")).reshape(plane.height, -1)
     return rows[:, : plane.width]

@@ -17,9 +17,9 @@ _REFORMATTERS = _Reformatters()
 
 
 def reformatted(frame: Any, format: str, **options: Any) -> Any:
-    """Like `frame.reformat`, which sets up a new reformatter for each frame.
+    """Does the same as `frame.reformat`, but keeps the reformatter.
 
-    For small frames, that takes most of the time.
+    For small frames, setting up a new one for each frame takes most of the time.
     """
     reformatter = _REFORMATTERS.by_format.setdefault(format, VideoReformatter())
     # further threads would be missing after a fork

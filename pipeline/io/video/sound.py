@@ -22,6 +22,7 @@ from pipeline.progress import notice
 IN_BOTH = ("aac", "mp3", "ac3", "eac3", "alac")
 PCM = ("pcm_s16le", "pcm_s16be", "pcm_s24le", "pcm_s24be", "pcm_s32le", "pcm_s32be", "pcm_f32le", "pcm_f32be")
 COPIED = {"mp4": (*IN_BOTH, "opus", "flac"), "mov": (*IN_BOTH, *PCM)}
+"""The codecs that each format can hold."""
 MOV_LANGUAGES = {
     "deu": "ger",
     "fre": "fra",
@@ -51,35 +52,35 @@ class Sound:
     """All sound tracks of an open container. They are written in step with the frames, so that memory does not grow."""
 
     def __init__(self, path: Path, source: Any, start: float, *, dry_run: bool = False) -> None:
-        """`start`: the time of `source`, in seconds, at which the new video begins.
+        """Finds the tracks of `source`.
 
-        A dry run neither encodes nor prints.
+        `start`: the time of `source`, in seconds, at which the new video begins. A dry run neither encodes nor prints.
         """
         self._path, self._source, self._start, self._dry_run = path, source, start, dry_run
-        tracks = [track for track in source.streams.audio if _is_known(track)]
-        self._packets: Iterator[Any] = (
-            (packet for packet in source.demux(tracks) if packet.size) if tracks else iter(())
-        )
+        tracks = [track for track in source.streams.audio if _has_known_format(track)]
+        packets = source.demux(tracks) if tracks else ()  # without tracks, it would yield the packets of all streams
+        self._packets: Iterator[Any] = (packet for packet in packets if packet.size)
         self._waiting: Any = None
         self._copies: dict[int, Any] = {}
         self._encoders: dict[int, SoundEncoder] = {}
         self.notices: list[str] = []
 
     def add_to(self, container: Any, *, prores: bool) -> None:
-        """Call it before the first frame is written."""
-        self._container, self._format = container, "mov" if prores else "mp4"
-        for part in (self._source, *self._source.streams):
-            if "timecode" in part.metadata:  # editors line videos up by it
-                container.metadata["timecode"] = part.metadata["timecode"]
+        """Adds the tracks and the timecode to the new file. Call it before the first frame is written."""
+        self._container = container
+        self._format = "mov" if prores else "mp4"
+        for holder in (self._source, *self._source.streams):
+            if "timecode" in holder.metadata:  # editors line videos up by it
+                container.metadata["timecode"] = holder.metadata["timecode"]
         for track in self._source.streams:
             is_timecode = "timecode" in track.metadata
             is_chapters = track.discard == Discard.all  # FFmpeg marks the track with their titles in this way
-            if track.type == "audio" and _is_known(track):
-                self._describe(self._add_track(track), like=track)
+            if track.type == "audio" and _has_known_format(track):
+                self._copy_metadata(self._add_track(track), like=track)
             elif track.type == "audio":
-                self._notice(f"{_label(track)} is left out, because its format is unknown")
+                self._notice(f"{_describe_track(track)} is left out, because its format is unknown")
             elif track.type != "video" and not is_timecode and not is_chapters:
-                self._notice(f"{_label(track)} is left out of the .{self._format}")
+                self._notice(f"{_describe_track(track)} is left out of the .{self._format}")
         if chapters := self._source.chapters():
             titles = ", ".join(chapter["metadata"].get("title", "untitled") for chapter in chapters)
             self._notice(f"the chapters ({titles}) are left out of the .{self._format}")
@@ -114,10 +115,10 @@ class Sound:
             self._copies[track.index] = self._container.add_stream_from_template(track, opaque=True)
             return self._copies[track.index]
         encoder = self._encoders[track.index] = SoundEncoder(track, self._container, self._format)
-        self._notice(f"{_label(track)} {encoder.description}")
+        self._notice(f"{_describe_track(track)} {encoder.description}")
         return encoder.stream
 
-    def _describe(self, new: Any, like: Any) -> None:
+    def _copy_metadata(self, new: Any, like: Any) -> None:
         """Copies the default flag, the names and the language."""
         new.disposition = like.disposition.value
         title = _title(like)
@@ -127,7 +128,9 @@ class Sound:
         language = like.metadata.get("language", "und")
         new.metadata["language"] = MOV_LANGUAGES.get(language, language) if self._format == "mov" else language
         if language != "und" and not _holds_language(new.metadata["language"], self._format):
-            self._notice(f"the language of {_label(like)} is left out, because .{self._format} has no code for it")
+            self._notice(
+                f"the language of {_describe_track(like)} is left out, because .{self._format} has no code for it"
+            )
 
     def _write(self, packet: Any) -> None:
         index = packet.stream.index
@@ -141,12 +144,15 @@ class Sound:
                 self._container.mux(self._encoders[index].encode(frame))
 
 
-def _is_known(track: Any) -> bool:
+def _has_known_format(track: Any) -> bool:
     return bool(track.codec_context and track.codec_context.rate)
 
 
 def _can_copy(track: Any, format_name: str) -> bool:
-    """Asks the muxer too, because the codec alone does not decide: .mp4 holds MP3 only from 16 kHz, for example."""
+    """Returns whether the new file can hold the track as it is.
+
+    Asks the muxer too, because the codec alone does not decide: .mp4 holds MP3 only from 16 kHz, for example.
+    """
     if track.codec_context.codec.canonical_name not in COPIED[format_name]:
         return False
     try:
@@ -176,8 +182,8 @@ def _title(track: Any) -> str:
     return _tags(track).get("title") or _tags(track).get("name", "")
 
 
-def _label(track: Any) -> str:
-    """For example: sound track 2 (Mix, eng)."""
+def _describe_track(track: Any) -> str:
+    """Returns the name of a track for notices, such as `sound track 2 (Mix, eng)`."""
     number = [other.index for other in track.container.streams if other.type == track.type].index(track.index) + 1
     name = _title(track) or _tags(track).get("handler_name", "")
     details = [

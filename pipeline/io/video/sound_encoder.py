@@ -32,7 +32,8 @@ class SoundEncoder:
         self.stream.options = {"mapping_family": "255"} if codec == "libopus" else {}  # 255: independent channels
         if codec == "flac":
             self.stream.format = "s32"  # stored as 24 bits
-        self._resampler, self._input = av.AudioResampler(), ("", 0, "")
+        self._resampler = av.AudioResampler()
+        self._input = ("", 0, "")  # the format, rate and layout that the resampler takes
         self._end: float | None = None  # of what is encoded, in seconds
         channels = "1 channel" if old.nb_channels == 1 else f"{old.nb_channels} channels"
         self.description = f"has {channels} of {decoder.codec.canonical_name} at {decoder.rate} Hz: "
@@ -47,9 +48,9 @@ class SoundEncoder:
             return self._encode_resampled(frame)
         packets = self._encode_resampled(None)  # the format of a broadcast can change at any time
         layout = frame.layout if frame.layout.nb_channels == self.stream.channels else self.stream.layout
-        fill_gaps = (
-            {"async": "1"} if self._end is None else {"async": "1", "first_pts": str(round(self._end * frame.rate))}
-        )
+        fill_gaps = {"async": "1"}
+        if self._end is not None:
+            fill_gaps["first_pts"] = str(round(self._end * frame.rate))
         self._resampler = av.AudioResampler("dbl", layout, self.stream.rate, FRAME_SIZE, options=fill_gaps)
         self._input = given
         return packets + self._encode_resampled(frame)
@@ -88,6 +89,9 @@ def _choose_codec(layout: av.AudioLayout, rate: int, format_name: str) -> tuple[
 
 
 def _speakers(layout: av.AudioLayout) -> list[str]:
-    """Side speakers count as back speakers, because formats disagree about which the surround speakers are."""
+    """Returns the names of the channels.
+
+    Side speakers count as back speakers, because formats disagree about which the surround speakers are.
+    """
     names = [channel.name for channel in layout.channels if channel.name != "NONE"]
     return [{"SL": "BL", "SR": "BR"}.get(name, name) for name in names]

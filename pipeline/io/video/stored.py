@@ -1,4 +1,4 @@
-"""The frames of a clip as an H.264 file, for `clips.storage: video`. The decoded frames are the data.
+"""Stores the frames of a clip as an H.264 file, for `clips.storage: video`. The decoded frames are the data.
 
 An index says where each frame is in the file. So a window is read without parsing the file, and damage is noticed
 although the decoder would hide it.
@@ -85,7 +85,7 @@ def index_of(path: Path) -> dict[str, Any]:
 
 
 class StoredVideo:
-    """Holds no open file, so threads and forked processes may share it."""
+    """Reads single frames. It holds no open file, so threads and forked processes may share it."""
 
     def __init__(self, folder: Path, index: dict[str, Any]) -> None:
         self.path = folder / Path(index["file"]).name

@@ -1,6 +1,4 @@
-"""Writes a result that fits the footage that it was made from: in its format, with each frame at the same time, and
-with its sound.
-"""
+"""Writes a video that fits the footage that it was made from: with its format, its frame times and its sound."""
 
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
@@ -66,14 +64,16 @@ def writing_video(
     fast: bool = False,
 ) -> Iterator[Callable[[np.ndarray], None]]:
     """Yields a function that appends a frame: see `write_video`.
+
     `shows_original`: false if the frames are no edit of `like`.
 
     An edit may be RGBA. A .mov file keeps its alpha channel, and an .mp4 file shows it on black.
     `fast`: encode H.264 with less effort, for a copy that is only looked at.
     """
-    path, original = Path(path).expanduser(), read_video(like) if isinstance(like, str | Path) else like
+    path = Path(path).expanduser()
+    original = read_video(like) if isinstance(like, str | Path) else like
     outputs.require_file("write_video", path, FORMATS, [original.path] if original is not None else [])
-    rate = _rate(path, frames_per_second, original)
+    rate = _output_rate(path, frames_per_second, original)
     with outputs.replacing(path) as unfinished, ExitStack() as stack:
         seconds, tracks = list[float](), None
         if isinstance(original, Video):
@@ -103,8 +103,11 @@ def writing_video(
             tracks.write_until(inf)
 
 
-def _rate(path: Path, given: SupportsFloat | str | None, original: Recording | None) -> Fraction:
-    """`given` may be any kind of number, or a text such as 30000/1001."""
+def _output_rate(path: Path, given: SupportsFloat | str | None, original: Recording | None) -> Fraction:
+    """Returns the frame rate of the result: the `given` one, or else that of the original.
+
+    `given` may be any kind of number, or a text such as 30000/1001.
+    """
     if given is None and original is not None:
         return original.frames_per_second
     with suppress(ValueError, ZeroDivisionError):
@@ -124,7 +127,8 @@ def _conversion(
 
     `shape`: that of the frames.
     """
-    is_prores, size = path.suffix.lower() == ".mov", shape[:2]
+    is_prores = path.suffix.lower() == ".mov"
+    size = shape[:2]
     if shape[2] == 4:
         return _conversion_with_alpha(path, original, size)
     plain = PRORES if is_prores else H264
@@ -133,12 +137,13 @@ def _conversion(
         return plain, as_levels
     source = original.format
     is_edit = shows_original and size == (original.height, original.width)
-    notice_all(lost_in_picture(original, is_prores=is_prores) if is_edit else ())
+    if is_edit:
+        notice_all(lost_in_picture(original, is_prores=is_prores))
     has_planes_to_keep = source.subsampling and (is_prores or not source.has_alpha)
     has_more_than_rgb = is_prores and (source.bits > 8 or source.has_alpha)
     if is_edit and (has_planes_to_keep or has_more_than_rgb):
         result = source.as_prores() if is_prores else source.as_h264()
-        return result, _adding_changes(original, result)
+        return result, _change_adder(original, result)
     primaries, transfer = (BT709 if tag == UNSPECIFIED else tag for tag in (source.primaries, source.transfer))
     return replace(plain, primaries=primaries, transfer=transfer), as_levels
 
@@ -156,17 +161,23 @@ def _conversion_with_alpha(
     if path.suffix.lower() != ".mov":
         notice(f"{path.name} shows what is cut out on black: a .mov file keeps the alpha channel")
         format, convert = _conversion(path, original, (*size, 3), True)
-        return format, lambda rgba: convert(
-            with_hidden(rgba[..., :3] * (rgba[..., 3:] / np.float32(255)), hidden_in(rgba))
-        )
+
+        def convert_on_black(rgba: np.ndarray) -> Any:
+            on_black = rgba[..., :3] * (rgba[..., 3:] / np.float32(255))
+            return convert(with_hidden(on_black, hidden_in(rgba)))
+
+        return format, convert_on_black
     result = replace(original.format, has_alpha=True).as_prores()
-    add_changes = _adding_changes(original, result)
-    return result, lambda rgba: planes.with_opacity(
-        add_changes(with_hidden(rgba[..., :3], hidden_in(rgba))), rgba[..., 3], result
-    )
+    add_changes = _change_adder(original, result)
+
+    def convert_with_alpha(rgba: np.ndarray) -> Any:
+        frame = add_changes(with_hidden(rgba[..., :3], hidden_in(rgba)))
+        return planes.with_opacity(frame, rgba[..., 3], result)
+
+    return result, convert_with_alpha
 
 
-def _adding_changes(original: Recording, result: Format) -> Callable[[Levels], Any]:
+def _change_adder(original: Recording, result: Format) -> Callable[[Levels], Any]:
     """Returns a function that takes the next frame after the edit, and returns that of `original` plus the change."""
     has_planes = isinstance(original, Video) and original.format.subsampling
     originals = original.decoded() if isinstance(original, Video) and has_planes else original.stored()
@@ -221,13 +232,13 @@ def saving_images(
     originals = original.stored() if original is not None and is_edit else None
     for t, rgb in enumerate(frames):
         before, image = next(originals) if originals else (rgb, StoredImage.of(rgb))
-        name = (
-            PurePosixPath(original.files[t]).with_suffix(".png")
-            if isinstance(original, FrameFolder)
-            else f"{t:06d}.png"
-        )
+        name = PurePosixPath(f"{t:06d}.png")
+        if isinstance(original, FrameFolder):
+            name = PurePosixPath(original.files[t]).with_suffix(".png")
         image = image.with_change(before, np.asarray(rgb[..., :3]), hidden_in(rgb) if originals else None)
-        (image.with_opacity(rgb[..., 3]) if rgb.shape[2] == 4 else image).save(folder / name)
+        if rgb.shape[2] == 4:
+            image = image.with_opacity(rgb[..., 3])
+        image.save(folder / name)
         yield rgb
 
 
@@ -242,8 +253,9 @@ def _times_and_sound(original: Video, new_rate: Fraction | None, stack: ExitStac
         for track in source.streams.audio
         if track.start_time and track.time_base
     ]
-    has_sound_from_zero = len(starts) < len(source.streams.audio)
-    start = min([original.seconds[0], *(max(one, 0) for one in starts), *([0.0] if has_sound_from_zero else [])])
+    if len(starts) < len(source.streams.audio):  # the other tracks begin at 0
+        starts.append(0.0)
+    start = min([original.seconds[0], *(max(time, 0) for time in starts)])
     seconds = [time - start for time in original.seconds]
     if new_rate:
         length = seconds[-1] - seconds[0] + 1 / original.frames_per_second
@@ -259,7 +271,7 @@ def _times_and_sound(original: Video, new_rate: Fraction | None, stack: ExitStac
 
 
 def checked_frames(frames: Iterable[np.ndarray]) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
-    """Raises InputError unless there are frames, and all are RGB images of one size."""
+    """Yields the frames. Raises InputError unless there are some, and all are RGB images of one size."""
     shape = None
     for t, given in enumerate(frames):
         rgb = np.asarray(given)

@@ -8,7 +8,6 @@ import pytest
 from PIL import Image, ImageCms
 
 from pipeline.errors import InputError
-from pipeline.io import images
 from pipeline.io.images import read_conversion, read_exact, read_frames, read_size
 
 ORIENTATION = 274
@@ -193,6 +192,6 @@ def test_other_kinds_of_colours(tmp_path):
 
 def test_huge_image_is_refused_by_its_header(tmp_path, monkeypatch):
     Image.new("L", (50, 30)).save(tmp_path / "a.png")
-    monkeypatch.setattr(images, "MOST_PIXELS", 1499)
+    monkeypatch.setattr("pipeline.io.images.headers.MOST_PIXELS", 1499)
     with pytest.raises(InputError, match=r"a\.png: has 50x30 pixels, more than 1,499: scale it down"):
         read_size(tmp_path / "a.png")

@@ -97,7 +97,7 @@ def test_stripes_give_the_same_numbers_as_whole_frames(tmp_path, kind, rows):
     frame, before, format = next(source.decoded()), next(iter(source)), source.format
     after = before.copy()
     after[rows] = np.random.default_rng(0).integers(0, 256, after[rows].shape)
-    whole = planes._edited(planes._read_planes(frame, format), before, after, format)
+    whole = planes._edit_planes(planes._read_planes(frame, format), before, after, format)
     np.testing.assert_equal(numbers(planes.edited_frame(frame, before, after, format, format)), numbers(whole))
 
 

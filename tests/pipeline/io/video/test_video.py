@@ -9,6 +9,7 @@ import pytest
 from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.io.images.pixels import hidden_in, with_hidden
+from pipeline.io.video import decoding
 
 HEIGHT, WIDTH = 33, 47
 
@@ -57,7 +58,7 @@ def test_truncated_video_raises(written, ending, share):
     """Matroska files store the duration, mp4 files the number of frames."""
     path = written.with_suffix(f".{ending}")
     if ending == "mkv":
-        with video.av.open(str(written)) as source, video.av.open(str(path), "w") as target:
+        with av.open(str(written)) as source, av.open(str(path), "w") as target:
             stream = target.add_stream_from_template(source.streams.video[0])
             for packet in source.demux(video=0):
                 if packet.size:
@@ -103,8 +104,10 @@ def numbered_video(path, codec: str, options: dict) -> None:
 @pytest.fixture
 def decoded(monkeypatch) -> list:
     """Gets an entry for each frame that is decoded."""
-    seen, decode = [], video._decode
-    monkeypatch.setattr(video, "_decode", lambda *arguments: (seen.append(1) or frame for frame in decode(*arguments)))
+    seen, decode = [], decoding.decode
+    monkeypatch.setattr(
+        decoding, "decode", lambda *arguments: (seen.append(1) or frame for frame in decode(*arguments))
+    )
     return seen
 
 

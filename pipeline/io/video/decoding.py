@@ -1,0 +1,111 @@
+"""Opens video files and decodes their frames with PyAV. Its errors become InputError, with their cause."""
+
+import errno
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+import av
+from av.stream import Disposition
+
+from pipeline.errors import BadFootage, InputError
+from pipeline.fingerprint import file_sha256
+from pipeline.io.video import timestamps
+from pipeline.io.video.display import SUPPORTED
+from pipeline.progress import notice, with_heartbeats
+
+ALPHA_DECODERS = {"vp8": "libvpx", "vp9": "libvpx-vp9"}
+"""Codec -> decoder that reads its alpha channel. FFmpeg's own one leaves it out."""
+
+
+@contextmanager
+def open_video(path: Path) -> Iterator[tuple[Any, Any]]:
+    """Yields the container and its video stream. Converts errors of PyAV to InputError."""
+    if not path.is_file():
+        raise InputError(f"{path}: file not found")
+    if path.stat().st_size == 0:
+        raise BadFootage(f"{path}: is empty")
+    strict = {"err_detect": "explode"}  # report damaged frames instead of repairing them silently
+    try:
+        with av.open(str(path.absolute()), options=strict, metadata_errors="replace") as container:
+            stream = _video_stream(path, container)
+            stream.codec_context.thread_count = 1
+            stream.codec_context.options = strict
+            yield container, stream
+    except (av.FFmpegError, UnicodeDecodeError) as error:
+        raise _explain_error(path, error) from None
+
+
+def _video_stream(path: Path, container: Any) -> Any:
+    """Returns the main video of a file. Raises BadFootage if there is none that can be read."""
+    stream = container.streams.best("video")
+    if stream is None or stream.codec_context is None:
+        raise BadFootage(f"{path}: has no video that can be decoded")
+    if stream.disposition & Disposition.attached_pic:
+        raise BadFootage(f"{path}: has no video, only a cover picture")
+    videos = [video for video in container.streams.video if not video.disposition & Disposition.attached_pic]
+    if len(videos) > 1:
+        notice(f"{path}: has {len(videos)} videos; only the one with {stream.width}x{stream.height} pixels is read")
+    if stream.codec_context.colorspace not in SUPPORTED:
+        raise BadFootage(f"{path}: stores colours in a rare way that cannot be read; convert it to BT.709 first")
+    return stream
+
+
+def _explain_error(path: Path, error: Exception) -> InputError:
+    """Returns an error that says whether the machine, the drive or the file is the cause of an error of PyAV."""
+    if isinstance(error, MemoryError | BlockingIOError):
+        return InputError(f"{path}: the machine lacks memory or threads to decode it: lower machine.workers")
+    # FFmpeg also has these two for damaged files
+    if isinstance(error, OSError) and error.errno not in (errno.EIO, errno.EPERM):
+        return _cannot_read(path, error)
+    try:
+        file_sha256(path)  # reads every byte
+    except OSError as drive_error:
+        return _cannot_read(path, drive_error)
+    return BadFootage(f"{path}: is damaged or not a video ({getattr(error, 'strerror', None) or error})")
+
+
+def _cannot_read(path: Path, error: OSError) -> InputError:
+    return InputError(f"{path}: cannot be read ({error.strerror}): check its drive and its permissions")
+
+
+def decode(container: Any, stream: Any) -> Iterator[Any]:
+    """Yields the frames of a stream, as PyAV decodes them.
+
+    In a video that was cut without re-encoding, the first ones may refer to missing frames: they are left out.
+    """
+    decoder = _choose_decoder(stream)
+    has_keyframe, start = False, None
+    for packet in with_heartbeats(container.demux(stream)):
+        if packet.is_keyframe and not has_keyframe:
+            has_keyframe, start = True, packet.pts
+        is_shown_earlier = start is not None and packet.size and (packet.pts is None or packet.pts < start)
+        try:
+            yield from decoder.decode(packet)
+        except av.InvalidDataError:
+            if has_keyframe and not is_shown_earlier:
+                raise
+
+
+def _choose_decoder(stream: Any) -> Any:
+    """Returns the decoder of the stream, or one that reads its alpha channel."""
+    own = stream.codec_context
+    if stream.metadata.get("alpha_mode") != "1" or own.name not in ALPHA_DECODERS:
+        return own
+    decoder: Any = av.CodecContext.create(ALPHA_DECODERS[own.name], "r")
+    decoder.thread_count, decoder.options = own.thread_count, own.options
+    decoder.colorspace, decoder.color_range = own.colorspace, own.color_range
+    return decoder
+
+
+def first_frame(path: Path, decoded: Iterator[Any]) -> Any:
+    first = next(decoded, None)
+    if first is None:
+        raise BadFootage(f"{path}: has no frames")
+    return first
+
+
+def read_times(path: Path) -> timestamps.Times:
+    with open_video(path) as (container, stream):
+        return timestamps.read(path, container, stream, decode)

@@ -1,0 +1,246 @@
+"""Reads the frames of a video as RGB, the way a video player shows them.
+
+`frames` gives them at a constant frame rate, as the stages need them. `Video` gives each frame of the file once.
+"""
+
+from collections.abc import Iterator, Sequence
+from copy import copy
+from dataclasses import replace
+from itertools import chain, dropwhile, islice, repeat
+from pathlib import Path
+from typing import Any
+
+import av
+import numpy as np
+from av.video.frame import PictureType
+from jaxtyping import UInt8
+
+from pipeline.errors import BadFootage
+from pipeline.io.images.stored import StoredImage
+from pipeline.io.video import decoding, frame_rate
+from pipeline.io.video.display import DisplayProperties, opacity
+from pipeline.io.video.interlaced import deinterlaced
+from pipeline.io.video.planes import Format, as_image
+from pipeline.progress import notice
+
+REORDERED = 17
+"""Fewer frames than this are shown before a keyframe, but stored after it (an open GOP).
+They need the keyframe before that one."""
+
+SHORTEST_JUMP = 40
+"""In frames. Shorter gaps are decoded, because a jump has to begin at a keyframe."""
+
+MOST_PAUSED = 3
+"""The number of decoders that wait for the next piece of a video that allows no jumps."""
+
+
+def frames(
+    path: Path, frames_per_second: float | None = None, *, accurate: bool = True, size: tuple[int, int] | None = None
+) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
+    """Yields all frames, at a constant frame rate.
+
+    With `frames_per_second`, converts the video to this rate by choosing the frame nearest in time. Without it, a video
+    whose frame rate varies is converted to its usual rate.
+    `accurate`, `size`: see `DisplayProperties.rgb`.
+    """
+    for frame, copies, display in _selected_frames(path, frames_per_second, as_filmed=False):
+        yield from repeat(display.rgb(frame, accurate=accurate, size=size), copies)
+
+
+def frames_at(
+    path: Path, frames_per_second: float | None, numbers: Sequence[int], *, accurate: bool = True
+) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
+    """Yields those of `frames` that have these ascending numbers. Jumps over long gaps."""
+    in_file = numbers_in_file(path, frames_per_second)[list(numbers)]
+    whole = Video(path, accurate=accurate)
+    for group in filter(len, np.split(in_file, np.flatnonzero(np.diff(in_file) > SHORTEST_JUMP) + 1)):
+        read = whole.read(range(group[0], group[-1] + 1))
+        for rgb, count in zip(read, np.bincount(group - group[0]), strict=True):
+            yield from repeat(rgb, count)
+
+
+def numbers_in_file(path: Path, frames_per_second: float | None) -> np.ndarray:
+    """Returns the number in `Video` of each frame that `frames` yields."""
+    with decoding.open_video(path) as (container, stream):
+        first = decoding.first_frame(path, decoding.decode(container, stream))
+        copies = frame_rate.select(path, decoding.read_times(path), frames_per_second, first).copies
+    return np.repeat(np.arange(len(copies)), copies)
+
+
+class Video:
+    """The RGB frames of a file, each exactly once, also if the frame rate varies.
+
+    They are decoded again in each loop.
+    """
+
+    def __init__(self, path: str | Path, *, accurate: bool = True) -> None:
+        """Reads the times and the first frame. `accurate`: see `DisplayProperties.rgb`."""
+        self.path, self.accurate = Path(path).expanduser(), accurate
+        times = decoding.read_times(self.path)
+        with decoding.open_video(self.path) as (container, stream):
+            first = decoding.first_frame(self.path, decoding.decode(container, stream))
+            selected = frame_rate.select(self.path, times, None, first, as_filmed=True)
+            self.display = _display_properties(self.path, first, stream)
+            self.format = Format.of(first, stream, self.display)
+        self.height, self.width = self.display.size
+        self.size = self.width, self.height
+        self.bits: int = first.format.components[0].bits
+        self._can_seek = not first.interlaced_frame
+        self.frames_per_second = selected.rate
+        """The usual rate, if it varies."""
+        self.seconds = times.seconds[len(times.seconds) - len(selected.copies) :]
+        """When each frame is shown."""
+        self.numbers: Sequence[int] = range(len(self))
+        """The number by which users name each frame."""
+        self._paused: dict[int, Iterator[Any]] = {}
+        """Decoders that `read` has left, by their next frame."""
+
+    def __len__(self) -> int:
+        return len(self.seconds)
+
+    def __iter__(self) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
+        return map(self._rgb, self.decoded())
+
+    def read(self, frames: range) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
+        """Yields successive frames.
+
+        Jumps to the first one if the file allows that, and otherwise decodes all before it.
+        """
+        if frames and frames.start and self._can_seek:
+            with decoding.open_video(self.path) as (container, stream):
+                wanted = self.seconds[frames.start]
+                earlier = self.seconds[max(frames.start - REORDERED, 0)]
+                decoded = _seek(container, stream, wanted, jump=wanted)
+                if decoded is None:
+                    decoded = _seek(container, stream, wanted, jump=earlier)
+                if decoded is not None:
+                    first, others = next(decoded), islice(decoded, len(frames) - 1)
+                    yield from map(self._rgb, _check_frames(self.path, first, others, len(frames), frames.start))
+                    return
+        yield from self._read_without_seeking(frames)
+
+    def _read_without_seeking(self, frames: range) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
+        """Goes on where an earlier call has stopped, so that reading piece by piece decodes each frame once.
+
+        Threads may share a video.
+        """
+        position = max((t for t in [*self._paused] if t <= frames.start), default=0)
+        decoded = self._paused.pop(position, None)
+        if decoded is None:
+            position, decoded = 0, self.decoded()
+        wanted = islice(decoded, frames.start - position, frames.stop - position)
+        for t, frame in enumerate(wanted, start=frames.start + 1):
+            rgb = self._rgb(frame)
+            if t == frames.stop < len(self):  # callers need not ask for more after the last frame
+                self._paused[t] = decoded
+                for oldest in [*self._paused][:-MOST_PAUSED]:
+                    self._paused.pop(oldest, None)
+            yield rgb
+
+    def decoded(self) -> Iterator[Any]:
+        """Yields the frames of PyAV, before they are converted to RGB."""
+        return (frame for frame, _, _ in _selected_frames(self.path, None, as_filmed=True))
+
+    def stored(self) -> Iterator[tuple[UInt8[np.ndarray, "h w 3"], StoredImage]]:
+        """Yields each frame, and the same with all its bits and its alpha channel."""
+        for frame in self.decoded():
+            rgb = self._rgb(frame)
+            yield rgb, as_image(frame, rgb, self.display, self.format)
+
+    def with_other_reader(self) -> "Video":
+        """Returns the same video with the opposite of `accurate`."""
+        other = copy(self)
+        other.accurate = not self.accurate
+        return other
+
+    def __getstate__(self) -> dict[str, Any]:
+        """Leaves out the paused decoders, so that a copy, also in another process, has its own."""
+        return {**self.__dict__, "_paused": {}}
+
+    def _rgb(self, frame: Any) -> UInt8[np.ndarray, "h w 3"]:
+        return self.display.rgb(frame, accurate=self.accurate)
+
+    def __repr__(self) -> str:
+        return (
+            f"<video {self.path}: "
+            f"{len(self)} frames of {self.width}x{self.height} at {float(self.frames_per_second):.4g} frames/s>"
+        )
+
+
+def _seek(container: Any, stream: Any, seconds: float, jump: float) -> Iterator[Any] | None:
+    """Jumps to the time `jump`, and returns the frames from the one that is shown at `seconds`.
+
+    Returns None if that frame is not reached in this way.
+    """
+    # others have no index, or guess the times
+    if not any(name in container.format.name for name in ("mov", "matroska")):
+        return None
+    container.seek(round(jump / stream.time_base), stream=stream)
+    decoded = decoding.decode(container, stream)
+    try:
+        keyframe = next(decoded, None)
+        # Recordings of streams refresh each keyframe only in part (intra refresh).
+        # They must be decoded from their start.
+        if keyframe is None or keyframe.pict_type in (PictureType.P, PictureType.B):
+            return None
+        later = dropwhile(
+            lambda frame: frame.time is not None and frame.time < seconds - 1e-6, chain([keyframe], decoded)
+        )
+        first = next(later, None)
+    except av.InvalidDataError:
+        return None
+    if first is None or first.time is None or first.time > seconds + 1e-6:
+        return None
+    return chain([first], later)
+
+
+def _selected_frames(
+    path: Path, frames_per_second: float | None, *, as_filmed: bool
+) -> Iterator[tuple[Any, int, DisplayProperties]]:
+    """Yields each decoded frame that is used, how often it is, and how it is shown."""
+    times = decoding.read_times(path)
+    with decoding.open_video(path) as (container, stream):
+        decoded = decoding.decode(container, stream)
+        first = decoding.first_frame(path, decoded)
+        selected = frame_rate.select(path, times, frames_per_second, first, as_filmed=as_filmed)
+        for change in selected.changes:
+            notice(f"{path}: {change}")
+        display = _display_properties(path, first, stream)
+        others = islice(decoded, len(selected.copies) - 1) if times.ends_early else decoded
+        whole = _check_frames(path, first, others, len(selected.copies))
+        for copies, frame in zip(selected.copies, deinterlaced(whole), strict=True):
+            if copies:
+                yield frame, copies, display
+
+
+def _display_properties(path: Path, first: Any, stream: Any) -> DisplayProperties:
+    display = DisplayProperties.of(first, stream)
+    return replace(display, has_alpha=False) if display.has_alpha and not _any_visible(path) else display
+
+
+def _check_frames(path: Path, first: Any, others: Iterator[Any], num_frames: int, start: int = 0) -> Iterator[Any]:
+    """Yields all frames. Raises InputError if one is damaged, missing or has another size.
+
+    `start`: the number of the first.
+    """
+    number = 0
+    for number, frame in enumerate(chain([first], others), start=1):
+        if frame.is_corrupt or number > num_frames:
+            raise BadFootage(f"{path}: frame {start + number - 1} is damaged")
+        if (frame.width, frame.height) != (first.width, first.height):
+            sizes = f"{frame.width}x{frame.height}, the first frame is {first.width}x{first.height}"
+            raise BadFootage(
+                f"{path}: the frame size changes: frame {start + number - 1} is {sizes}; convert the video to one size"
+            )
+        yield frame
+    if number < num_frames:
+        raise BadFootage(f"{path}: only {number} of its {num_frames} frames can be decoded")
+
+
+def _any_visible(path: Path) -> bool:
+    """Returns False if all frames are transparent everywhere.
+
+    Some programs write such an alpha channel beside good colours.
+    """
+    with decoding.open_video(path) as (container, stream):
+        return any(opacity(frame).any() for frame in decoding.decode(container, stream))

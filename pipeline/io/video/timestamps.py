@@ -1,0 +1,170 @@
+"""Reads when each frame of a video is shown, and notices truncated files."""
+
+import re
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from fractions import Fraction
+from itertools import pairwise
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import av
+
+from pipeline.errors import BadFootage
+from pipeline.progress import with_heartbeats
+
+WITHOUT_INDEX = ("mpegts", "mpeg", "mpegvideo", "h264", "hevc")
+"""Formats of camcorders, dashcams and television, in which only decoding tells the number of frames.
+
+A frame may be stored as two fields, and recordings often end within a frame.
+"""
+
+FIELDS_PER_SECOND = 47
+"""The lowest rate of fields in use: two fields for each frame of a film."""
+
+
+@dataclass(frozen=True)
+class Times:
+    """What a file says about the frames that are shown. Others are only decoded."""
+
+    seconds: list[float]
+    """Sorted."""
+    before_keyframe: int
+    """The number of frames before the first keyframe. If the video was cut there, they refer to missing frames."""
+    rates: list[Fraction]
+    """In frames per second: the average, and a guess of the usual one. May be empty."""
+    ends_early: bool = False
+    """Whether the recording was cut off within a frame. The last frames are then left out."""
+
+
+_counted: dict[tuple[Path, int, int], Times] = {}
+"""The times of files that had to be decoded, by path, size and time of the last change."""
+
+
+class _Packet(NamedTuple):
+    """A compressed frame."""
+
+    time: int | None
+    """When it is shown, in units of the stream."""
+    duration: int
+    is_keyframe: bool
+    is_whole: bool
+    is_shown: bool
+    """Whether it is shown at all. Other frames only help to decode later ones."""
+
+
+def read(path: Path, container: Any, stream: Any, decode: Callable[[Any, Any], Iterator[Any]]) -> Times:
+    """Returns when the frames are shown. Raises InputError if the file is truncated.
+
+    `decode` yields the frames of a container's stream.
+    """
+    if container.format.name in WITHOUT_INDEX or _stores_fields(container, stream, decode):
+        state = path.stat()
+        file = path.resolve(), state.st_size, state.st_mtime_ns
+        if file not in _counted:
+            _counted[file] = _times_by_decoding(container, stream, decode)
+        return _counted[file]
+    return _times_of_packets(path, container, stream)
+
+
+def _times_of_packets(path: Path, container: Any, stream: Any) -> Times:
+    """Reads the times without decoding any frame. Raises BadFootage if the file is truncated."""
+    unit = float(stream.time_base)
+    rates = [rate for rate in (stream.average_rate, stream.guessed_rate) if rate]
+    rate = float(rates[0]) if rates else 1.0
+    packets = _read_packets(container, stream)
+    whole = sum(packet.is_whole for packet in packets)
+    promised = max(_expected_frames(path, container, stream), len(packets))
+    if whole < promised:
+        raise BadFootage(f"{path}: is truncated: only {whole} of {promised} frames are there")
+    end = max((packet.time + packet.duration for packet in packets if packet.time is not None), default=0) * unit
+    if _duration(stream) > end + 2 / rate:
+        raise BadFootage(f"{path}: is truncated: the last {_duration(stream) - end:.2f} s are missing")
+
+    times = [packet.time for packet in packets if packet.is_shown]
+    keyframe = next((packet.time for packet in packets if packet.is_keyframe), None)
+    if keyframe is not None and "matroska" in container.format.name:  # it cannot store times before the start
+        times = [keyframe - 1 if time is None else time for time in times]
+    known = [time for time in times if time is not None]
+    if len(known) < len(times):
+        return Times([t / rate for t in range(len(times))], 0, rates)
+    before_keyframe = 0 if keyframe is None else sum(time < keyframe for time in known)
+    return Times(sorted(time * unit for time in known), before_keyframe, rates)
+
+
+def _read_packets(container: Any, stream: Any) -> list[_Packet]:
+    is_vp8 = stream.codec_context.name == "vp8"  # there, a bit of the first byte says whether the frame is shown
+    return [
+        _Packet(
+            time=packet.pts,
+            duration=packet.duration or 0,
+            is_keyframe=packet.is_keyframe,
+            is_whole=not packet.is_corrupt,
+            is_shown=not (packet.is_discard or (is_vp8 and not bytes(packet)[0] & 16)),
+        )
+        for packet in with_heartbeats(container.demux(stream))
+        if packet.size
+    ]
+
+
+def _stores_fields(container: Any, stream: Any, decode: Callable[[Any, Any], Iterator[Any]]) -> bool:
+    """Returns whether two packets may make a frame.
+
+    That happens in an mp4 file to which an AVCHD video was copied without encoding it again.
+    """
+    if stream.codec_context.name != "h264" or (stream.average_rate or 0) < FIELDS_PER_SECOND:
+        return False
+    first = next(decode(container, stream), None)
+    container.seek(0)
+    return first is not None and first.interlaced_frame
+
+
+def _times_by_decoding(container: Any, stream: Any, decode: Callable[[Any, Any], Iterator[Any]]) -> Times:
+    """Decodes the whole video. Raises an error of PyAV if it is damaged before its end."""
+    rates = [rate for rate in (stream.average_rate, stream.guessed_rate) if rate] or [Fraction(25)]
+    if container.format.name in ("h264", "hevc", "mpegvideo"):  # their average is always 25
+        rates.reverse()
+    times: list[float | None] = []
+    ends_early = False
+    try:
+        for frame in decode(container, stream):
+            times.append(frame.time)
+    except av.InvalidDataError:
+        if any(packet.size for packet in container.demux(stream)):
+            raise
+        ends_early = True
+    return Times(_repair_times(times, float(rates[0]), stream.codec_context.name), 0, rates, ends_early)
+
+
+def _repair_times(times: list[float | None], rate: float, codec: str) -> list[float]:
+    """Returns the times, or those of a constant rate if some are missing or begin again, as in joined recordings."""
+    known = [time for time in times if time is not None]
+    is_whole = len(known) == len(times) and all(a < b for a, b in pairwise(known))
+    # FFmpeg guesses most times of MPEG-1 and MPEG-2, and often leaves a gap of one frame.
+    length = (known[-1] - known[0]) * rate if known else 0.0
+    has_gap = codec in ("mpeg1video", "mpeg2video") and len(times) - 0.5 < length < len(times) + 0.5
+    return known if is_whole and not has_gap else [t / rate for t in range(len(times))]
+
+
+def _expected_frames(path: Path, container: Any, stream: Any) -> int:
+    """Returns the number of frames that the file should have.
+
+    AVI stores nothing for a frame that repeats the one before.
+    """
+    return stream.frames if container.format.name == "avi" and _is_truncated_avi(path) else len(stream.index_entries)
+
+
+def _is_truncated_avi(path: Path) -> bool:
+    """Returns whether the last chunk of an AVI file is longer than the file."""
+    size, end = path.stat().st_size, 0
+    with path.open("rb") as file:
+        while end < size and file.read(4) == b"RIFF":
+            end += 8 + int.from_bytes(file.read(4), "little")
+            file.seek(end)
+    return end > size
+
+
+def _duration(stream: Any) -> float:
+    """Returns the duration in seconds from Matroska's metadata, or 0 for other containers."""
+    written = re.match(r"(\d+):(\d+):(\d+\.?\d*)", stream.metadata.get("DURATION", ""))
+    return int(written[1]) * 3600 + int(written[2]) * 60 + float(written[3]) if written else 0.0
