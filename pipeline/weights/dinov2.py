@@ -48,25 +48,24 @@ class DinoV2(nn.Module):
         patches = self.patch(image)
         size = patches.shape[-2:]
         patches = patches + F.interpolate(self.positions, size, mode="bicubic", antialias=True)
-        tokens = torch.cat(
-            [(self.first + self.first_position).expand(len(image), 1, WIDTH), patches.flatten(2).mT], dim=1
-        )
-        found = []
+        class_token = (self.first + self.first_position).expand(len(image), 1, WIDTH)
+        tokens = torch.cat([class_token, patches.flatten(2).mT], dim=1)
+        features = []
         for number, layer in enumerate(self.layers):
             tokens = layer(tokens)
             if number in layers:
-                found.append(self.norm(tokens[:, 1:]).mT.reshape(len(image), WIDTH, *size))
-        return torch.cat(found, dim=1)
+                features.append(self.norm(tokens[:, 1:]).mT.reshape(len(image), WIDTH, *size))
+        return torch.cat(features, dim=1)
 
 
 def dinov2_small() -> DinoV2:
     """Returns the trained network, frozen and in eval mode."""
     network = DinoV2()
-    network.load_state_dict(_renamed(load_file(path_of("dinov2-small"))))
+    network.load_state_dict(_convert_weights(load_file(path_of("dinov2-small"))))
     return network.eval().requires_grad_(False)
 
 
-def _renamed(weights: dict[str, Tensor]) -> dict[str, Tensor]:
+def _convert_weights(weights: dict[str, Tensor]) -> dict[str, Tensor]:
     """Converts the weights of transformers to those of `DinoV2`."""
     position = weights["embeddings.position_embeddings"]
     named = {
@@ -87,7 +86,6 @@ def _renamed(weights: dict[str, Tensor]) -> dict[str, Tensor]:
             named[f"{new}.attention_out.{kind}"] = weights[f"{old}.attention.output.dense.{kind}"] * attention_scale
             named[f"{new}.mlp_in.{kind}"] = weights[f"{old}.mlp.fc1.{kind}"]
             named[f"{new}.mlp_out.{kind}"] = weights[f"{old}.mlp.fc2.{kind}"] * mlp_scale
-            named[f"{new}.norm1.{kind}"], named[f"{new}.norm2.{kind}"] = (
-                weights[f"{old}.norm{n}.{kind}"] for n in (1, 2)
-            )
+            for n in (1, 2):
+                named[f"{new}.norm{n}.{kind}"] = weights[f"{old}.norm{n}.{kind}"]
     return named

@@ -40,13 +40,14 @@ class Hed:
         image = torch.from_numpy(frames[..., ::-1].copy()).to(self._mean.device).movedim(-1, 1) - self._mean
         if (scale := LARGEST / max(image.shape[-2:])) < 1:
             image = F.interpolate(image, scale_factor=scale, mode="bilinear", antialias=True)
-        found: Features = []
+        outputs: Features = []
         for block in self._blocks:
-            image = F.max_pool2d(image, 2) if found else image
+            if outputs:
+                image = F.max_pool2d(image, 2)
             for weight, bias in block:
                 image = F.conv2d(image, weight, bias, padding=1).relu_()
-            found.append(image)
-        return found
+            outputs.append(image)
+        return outputs
 
     @torch.inference_mode()
     def edges(self, frames: UInt8[np.ndarray, "t h w 3"]) -> Float32[np.ndarray, "t h w"]:

@@ -68,13 +68,14 @@ def find(name: str) -> HubModel:
     from huggingface_hub import HfApi, get_session  # takes a second
     from huggingface_hub.errors import RepositoryNotFoundError, RevisionNotFoundError
 
-    api, (model, _, revision) = HfApi(), name.removeprefix(SHARED).partition("@")
+    api = HfApi()
+    model, _, revision = name.removeprefix(SHARED).partition("@")
     # for get_repo_discussions, which has no such argument and would wait forever
     get_session().timeout = TIMEOUT_SECONDS
     with unreadable(f"{name}: the Hugging Face hub cannot be asked"):
         try:
             info = api.model_info(model, revision=revision or None, files_metadata=True, timeout=TIMEOUT_SECONDS)
-            if not revision and not _has_weights(_files(info)):
+            if not revision and not _has_weights(_file_sizes(info)):
                 offers = api.get_repo_discussions(
                     model, author=CONVERTER, discussion_type="pull_request", discussion_status="open"
                 )
@@ -89,17 +90,18 @@ def find(name: str) -> HubModel:
     architecture, *_ = (info.config or {}).get("architectures") or [""]
     card: Any = info.card_data or {}
     licence = card.get("license_name") or card.get("license") or "not stated"
-    return HubModel(f"{model}@{info.sha}", architecture, str(licence), _files(info))
+    return HubModel(f"{model}@{info.sha}", architecture, str(licence), _file_sizes(info))
 
 
 def download(name: str, folder: Path) -> None:
     """Saves OWNER/MODEL@COMMIT in a new folder."""
     from huggingface_hub import hf_hub_download  # takes a second
 
-    found, (model, _, commit) = find(name), name.removeprefix(SHARED).partition("@")
-    print(f"downloading {found}", file=sys.stderr, flush=True)
+    hub_model = find(name)
+    model, _, commit = name.removeprefix(SHARED).partition("@")
+    print(f"downloading {hub_model}", file=sys.stderr, flush=True)
     with unreadable(f"{name}: the download failed"), outputs.replacing(folder) as new:
-        for file in found.files:
+        for file in hub_model.files:
             outputs.link_or_copy(Path(hf_hub_download(model, file, revision=commit)).resolve(), new / file)
 
 
@@ -127,11 +129,11 @@ def architecture_of(folder: Path) -> str:
     return str(architecture)
 
 
-def _files(info: "ModelInfo") -> dict[str, int]:
+def _file_sizes(info: "ModelInfo") -> dict[str, int]:
     return {
-        one.rfilename: one.size or 0
-        for one in info.siblings or []
-        if any(fnmatch(one.rfilename, pattern) for pattern in FILES)
+        file.rfilename: file.size or 0
+        for file in info.siblings or []
+        if any(fnmatch(file.rfilename, pattern) for pattern in FILES)
     }
 
 

@@ -46,7 +46,7 @@ class Square:
 
 
 @contextmanager
-def _hiding(beginning: bytes) -> Iterator[None]:
+def _hide_stderr_lines(beginning: bytes) -> Iterator[None]:
     """Hides lines on standard error that begin like this.
 
     A library writes them there without Python, and has no setting for it.
@@ -70,7 +70,7 @@ class Network:
 
     def __init__(self, name: str) -> None:
         file = weights.path_of(f"mediapipe-{name}")
-        with _hiding(b"INFO: Created TensorFlow Lite"):
+        with _hide_stderr_lines(b"INFO: Created TensorFlow Lite"):
             self._interpreter = Interpreter(str(file), num_threads=1)
             self._interpreter.allocate_tensors()
         self._input = self._interpreter.get_input_details()[0]["index"]
@@ -87,15 +87,15 @@ class Network:
     def points(
         self, rgb: UInt8[np.ndarray, "h w 3"], region: Square, values: int = 3
     ) -> tuple[Float32[np.ndarray, "n values"], float]:
-        """Returns the points in a region, and the network's score, if it has one: a logit for faces, a probability for
-        bodies and hands.
+        """Returns the points in a region, and the network's score, if it has one.
 
-        The first two values of a point are x and y in pixels of the frame.
+        The first two values of a point are x and y in pixels of the frame. The score is a logit for faces, and a
+        probability for bodies and hands.
         """
         to_input = region.to_input(self.size)
         image = cv2.warpAffine(rgb, to_input, (self.size, self.size), flags=cv2.INTER_LINEAR)
-        found, *scores = self.run(image.astype(np.float32) / 255)
-        points = found.reshape(-1, values).copy()
+        coordinates, *scores = self.run(image.astype(np.float32) / 255)
+        points = coordinates.reshape(-1, values).copy()
         to_frame = cv2.invertAffineTransform(to_input)
         # networks count from the corner of the first pixel
         points[:, :2] = (points[:, :2] - 0.5) @ to_frame[:, :2].T + to_frame[:, 2]
@@ -115,14 +115,15 @@ class Detector:
     min_score: float
 
     def detect(self, rgb: UInt8[np.ndarray, "h w 3"]) -> list[Float32[np.ndarray, "n 2"]]:
-        """Returns points (x, y) for each object, in pixels: the upper left and lower right corner of its box, then
-        those of the network.
+        """Returns points (x, y) for each object, in pixels.
+
+        The first two are the upper left and the lower right corner of its box. Those of the network follow.
         """
-        net, (height, width) = network(self.name), rgb.shape[:2]
+        net = network(self.name)
+        height, width = rgb.shape[:2]
         scale = net.size / max(height, width)
-        small = cv2.resize(
-            rgb, (max(1, round(width * scale)), max(1, round(height * scale))), interpolation=cv2.INTER_AREA
-        )
+        small_size = max(1, round(width * scale)), max(1, round(height * scale))
+        small = cv2.resize(rgb, small_size, interpolation=cv2.INTER_AREA)
         image = np.zeros((net.size, net.size, 3), np.uint8)
         top, left = (net.size - small.shape[0]) // 2, (net.size - small.shape[1]) // 2
         image[top : top + small.shape[0], left : left + small.shape[1]] = small
@@ -132,7 +133,7 @@ class Detector:
         points = values[sure].reshape(-1, values.shape[1] // 2, 2)  # the centre of the box, its size, and other points
         points[:, 0], points[:, 1] = points[:, 0] - points[:, 1] / 2, points[:, 0] + points[:, 1] / 2
         points += net.size * self._cells()[sure, None] - (left, top)
-        return [(found / scale - 0.5).astype(np.float32) for found in _merged(points, scores[sure])]
+        return [(detection / scale - 0.5).astype(np.float32) for detection in _merge_detections(points, scores[sure])]
 
     def _cells(self) -> Float[np.ndarray, "n 2"]:
         """Returns the centre of the cell of each detection, from 0 to 1."""
@@ -142,19 +143,20 @@ class Detector:
         return np.concatenate([centre.repeat(number, axis=0) for centre, number in centres])
 
 
-def _merged(
+def _merge_detections(
     points: Float32[np.ndarray, "detection n 2"], scores: Float32[np.ndarray, " detection"]
 ) -> list[Float32[np.ndarray, "n 2"]]:
     """Averages the detections of each object, weighted by their scores.
 
     The object with the highest score comes first.
     """
-    found, order = [], np.argsort(-scores, kind="stable")
+    merged = []
+    order = np.argsort(-scores, kind="stable")
     while len(order):
         low, high = points[order, 0], points[order, 1]
         shared = (np.minimum(high, high[0]) - np.maximum(low, low[0])).clip(0).prod(axis=1)
         areas = (high - low).prod(axis=1)
         same = shared >= MIN_OVERLAP * (areas + areas[0] - shared)
-        found.append(np.average(points[order[same]], axis=0, weights=scores[order[same]]))
+        merged.append(np.average(points[order[same]], axis=0, weights=scores[order[same]]))
         order = order[~same]
-    return found
+    return merged

@@ -23,9 +23,9 @@ class Block(nn.Module):
         self.downsample = around if channels != 4 * width else nn.Identity()
 
     def forward(self, image: Float[Tensor, "b _ _ _"]) -> Float[Tensor, "b _ _ _"]:
-        found = self.bn1(self.conv1(image)).relu_()
-        found = self.bn2(self.conv2(found)).relu_()
-        return (self.bn3(self.conv3(found)) + self.downsample(image)).relu_()
+        residual = self.bn1(self.conv1(image)).relu_()
+        residual = self.bn2(self.conv2(residual)).relu_()
+        return (self.bn3(self.conv3(residual)) + self.downsample(image)).relu_()
 
 
 class ResNet50(nn.Module):
@@ -42,12 +42,12 @@ class ResNet50(nn.Module):
 
     def forward(self, image: Float[Tensor, "b 3 h w"]) -> list[Float[Tensor, "b _ _ _"]]:
         """Returns the features at a half, a quarter, an eighth, a 16th and a 32nd of the size."""
-        found = [self.bn1(self.conv1(image)).relu_()]
-        image = F.max_pool2d(found[0], 3, 2, padding=1)
+        features = [self.bn1(self.conv1(image)).relu_()]
+        image = F.max_pool2d(features[0], 3, 2, padding=1)
         for layer in (self.layer1, self.layer2, self.layer3, self.layer4):
             image = layer(image)
-            found.append(image)
-        return found
+            features.append(image)
+        return features
 
 
 def resnet50(device: str) -> ResNet50:

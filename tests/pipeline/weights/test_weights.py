@@ -46,7 +46,7 @@ def entry(server: str, project: Path, monkeypatch: pytest.MonkeyPatch) -> weight
     urls = {"net": "right.pth", "wrong": "wrong.pth", "missing": "missing.pth"}
     rows = [f"{name},{server}/{file},{SHA256},,MIT,x\n" for name, file in urls.items()]
     (project / "table.csv").write_text("name,url,sha256,bytes,licence,used_by\n" + "".join(rows))
-    monkeypatch.setattr(weights, "TABLE", project / "table.csv")
+    monkeypatch.setattr("pipeline.weights.weights.TABLE", project / "table.csv")
     monkeypatch.setenv("V2V_WEIGHTS", str(project / "weights"))
     return weights.named("net")
 

@@ -42,7 +42,7 @@ def index(project, monkeypatch):
 def set_table(project, monkeypatch, rows):
     lines = [f"{name},{row},,MIT,x" for name, row in rows.items()]
     (project / "table.csv").write_text("\n".join(["name,url,sha256,bytes,licence,used_by", *lines]))
-    monkeypatch.setattr(weights, "TABLE", project / "table.csv")
+    monkeypatch.setattr("pipeline.weights.weights.TABLE", project / "table.csv")
 
 
 def test_the_package_is_downloaded_once_when_two_need_it(index, capsys):
