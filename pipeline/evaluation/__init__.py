@@ -1,1 +1,1 @@
-"""Step 6: real and synthesized video -> scores."""
+"""Step 6: scores synthesized video against the real one. scoring.py calls the function of each score."""

@@ -33,14 +33,15 @@ def distances(c: Comparison) -> Scores:
     possible = len(clip.times) - spacing
     chosen = min(c.p.pairs, possible)
     for number in range(chosen):
-        t = int((number + 0.5) * possible / chosen)  # the middle of one of `chosen` equal parts
+        t = int((number + 0.5) * possible / chosen)  # the middle of one of `chosen` equal segments
         real = np.stack([clip.rgb(t), clip.rgb(t + spacing)])
         real_features, real_movement = network(real), motion_distance.movement(real)
         for method, video in videos.items():
-            fake = real if method == REAL else np.stack([video(t), video(t + spacing)])
-            features, movement = (
-                (real_features, real_movement) if method == REAL else (network(fake), motion_distance.movement(fake))
-            )
+            if method == REAL:
+                features, movement = real_features, real_movement
+            else:
+                fake = np.stack([video(t), video(t + spacing)])
+                features, movement = network(fake), motion_distance.movement(fake)
             differences[method] += perceptual_distance.differences(features, real_features)
             movements[method] += motion_distance.differences(movement, real_movement)
             if clouds:
@@ -84,10 +85,10 @@ def of_frames(c: Comparison) -> Scores:
                 values[method, "own_flicker"].append(own_flicker(frames[-1].small, frames[-2].small))
         if clip.optical_flow and t >= stride:
             pairs = [(frames[-1].rgb, frames[0].rgb) for frames in recent.values()]
-            errors = warping_errors(pairs, *_motion(clip.optical_flow, clip.times[t], stride, real.shape[1::-1]))
+            errors = warping_errors(pairs, *_read_flow(clip.optical_flow, clip.times[t], stride, real.shape[1::-1]))
             for method, error in zip(recent, errors, strict=False):
                 values[method, "warping_error"].append(error)
-    means = {key: float(np.mean(found)) for key, found in values.items()}
+    means = {key: float(np.mean(of_all_frames)) for key, of_all_frames in values.items()}
     return {
         method: {
             "warping_error": means.get((method, "warping_error")),
@@ -99,7 +100,7 @@ def of_frames(c: Comparison) -> Scores:
     }
 
 
-def _motion(folder: Path, time: int, stride: int, size: tuple[int, ...]) -> tuple[np.ndarray, np.ndarray]:
+def _read_flow(folder: Path, time: int, stride: int, size: tuple[int, ...]) -> tuple[np.ndarray, np.ndarray]:
     """Returns optical flow and its confidence with this width and height. They may be stored at a smaller size."""
     file = arrays.reading(folder / "optical_flow.zip")
     optical_flow, confidence = file[f"optical_flow_{stride}"][time], file[f"confidence_{stride}"][time]

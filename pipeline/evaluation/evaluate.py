@@ -39,7 +39,7 @@ def run(
     for_clips: ForClips = one_by_one,
     scored_as: Callable[[RealClip], RealClip] = lambda clip: clip,
 ) -> None:
-    """The paths are the folders of the stages.
+    """Writes metrics.json. The paths are the folders of the stages.
 
     Only applications pass `scored_as`, to score other frames than the generator's.
     """
@@ -57,22 +57,24 @@ def _videos(
     """Returns the video of each method."""
     first = clip.rgb(0)
     size = first.shape[1], first.shape[0]
-    found: dict[str, ReadFrame] = {
+    videos: dict[str, ReadFrame] = {
         "vid2vid": clip.synthesized(synthesize),
         "copy_first_frame": lambda t: first,
         REAL: clip.rgb,
     }
     if segmentation and colours is not None:
         label = labels_of(segmentation, clip.name)
-        found["mean_colour_per_label"] = lambda t: resized(
-            cv2.applyColorMap(label[clip.times[t]], colours[:, None]), size
-        )
-    return found | clip.baselines(synthesize)
+
+        def paint_labels(t: int) -> np.ndarray:
+            return resized(cv2.applyColorMap(label[clip.times[t]], colours[:, None]), size)
+
+        videos["mean_colour_per_label"] = paint_labels
+    return videos | clip.baselines(synthesize)
 
 
 def mean_colours(frames: Iterable[FrameAndLabel]) -> Colours:
     """Returns the mean colour of each label id. Ids that never occur get the mean of all pixels."""
-    return _means(_sums(frames))
+    return _colour_means(_colour_sums(frames))
 
 
 def _training_colours(clips: Path, segmentation: Path, dataset: Path, for_clips: ForClips) -> Colours:
@@ -80,26 +82,26 @@ def _training_colours(clips: Path, segmentation: Path, dataset: Path, for_clips:
     frames = {row["clip"]: range(row["start"], row["start"] + row["num_frames"]) for row in index.to_dict("records")}
     calls = {name: partial(_sums_of_clip, clips / name, segmentation, used) for name, used in frames.items()}
     pixels = int((index["num_frames"] * index["width"] * index["height"]).sum())
-    return _means(np.sum(for_clips("mean colours", calls, pixels), axis=0))
+    return _colour_means(np.sum(for_clips("mean colours", calls, pixels), axis=0))
 
 
 def _sums_of_clip(clip: Path, segmentation: Path, frames: range) -> list[list[int]]:
     rgb, label = arrays.reading(clip / "frames.zip")["rgb"], labels_of(segmentation, clip.name)
-    return _sums((rgb[t], label[t]) for t in frames).tolist()
+    return _colour_sums((rgb[t], label[t]) for t in frames).tolist()
 
 
-def _sums(frames: Iterable[FrameAndLabel]) -> Int64[np.ndarray, "256 4"]:
+def _colour_sums(frames: Iterable[FrameAndLabel]) -> Int64[np.ndarray, "256 4"]:
     """Returns the sums of red, green and blue for each label id, and its number of pixels."""
     sums = np.zeros((256, 4), np.int64)
     for rgb, label in frames:
         ids = label.ravel()
-        # of runs of one id, which are far fewer than pixels
+        # Sum over runs of one id, which are far fewer than pixels
         starts = np.append(0, np.flatnonzero(ids[1:] != ids[:-1]) + 1)
         of_runs = [np.add.reduceat(channel.ravel(), starts, dtype=np.int64) for channel in cv2.split(rgb)]
         np.add.at(sums, ids[starts], np.column_stack([*of_runs, np.diff(starts, append=ids.size)]))
     return sums
 
 
-def _means(sums: Int64[np.ndarray, "256 4"]) -> Colours:
+def _colour_means(sums: Int64[np.ndarray, "256 4"]) -> Colours:
     sums = np.where(sums[:, 3:] > 0, sums, sums.sum(axis=0))
     return np.round(sums[:, :3] / sums[:, 3:]).astype(np.uint8)

@@ -44,8 +44,7 @@ def warping_error(
     optical_flow: Float16[np.ndarray, "h w 2"],
     confidence: UInt8[np.ndarray, "h w"],
 ) -> float | None:
-    """Returns the mean squared difference between a frame and an earlier one that was warped by optical flow (Lai et
-    al. 2018).
+    """Returns the mean squared difference between a frame and an earlier one, warped onto it (Lai et al. 2018).
 
     `optical_flow` is from `frame` to `earlier`. Returns None if no pixel has confident optical flow.
     """
@@ -57,7 +56,7 @@ def warping_errors(
     optical_flow: Float16[np.ndarray, "h w 2"],
     confidence: UInt8[np.ndarray, "h w"],
 ) -> list[float]:
-    """Like `warping_error` for several pairs of a frame and an earlier one.
+    """Returns the `warping_error` of several pairs of a frame and an earlier one.
 
     Empty if no pixel has confident optical flow.
     """
@@ -65,7 +64,7 @@ def warping_errors(
     num_values = 3 * cv2.countNonZero(confident)
     if not num_values:
         return []
-    warp = _warp_by(stored_flow.as_float32(optical_flow))
+    warp = _warp_function(stored_flow.as_float32(optical_flow))
     sums = (
         cv2.norm(frame.astype(np.float32), warp(earlier.astype(np.float32)), cv2.NORM_L2SQR, confident)
         for frame, earlier in pairs
@@ -73,8 +72,11 @@ def warping_errors(
     return [total / num_values / 255**2 for total in sums]
 
 
-def _warp_by(flow: warping.Flow) -> Callable[[np.ndarray], np.ndarray]:
-    """OpenCV is faster than torch, but rounds positions to 1/32 pixel. That is exact for flow as it is stored."""
+def _warp_function(flow: warping.Flow) -> Callable[[np.ndarray], np.ndarray]:
+    """Returns a function that warps an image by this flow.
+
+    OpenCV is faster than torch, but rounds positions to 1/32 pixel. That is exact for flow as it is stored.
+    """
     steps = flow * cv2.INTER_TAB_SIZE
     if np.array_equal(steps, np.rint(steps)):
         return partial(warping.sampled, points=flow + warping.pixel_grid(*flow.shape[:2]))
@@ -93,7 +95,7 @@ def shrunk(frame: Picture) -> Picture:
 
 
 def own_flicker(frame: UInt8[np.ndarray, "h w 3"], earlier: UInt8[np.ndarray, "h w 3"]) -> float:
-    """Like `warping_error`, but along the optical flow between these very frames, and in all pixels.
+    """Returns the warping error along the optical flow between these very frames, and in all pixels.
 
     Large frames are shrunk.
     """

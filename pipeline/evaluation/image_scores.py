@@ -24,8 +24,8 @@ def ssim(c: Comparison) -> Scores:
 
 
 def lpips(c: Comparison, key: str = "lpips", backbone: str = "alex") -> Scores:
-    """Zhang et al. 2018, version 0.1."""
-    network = load_once(_load, path_of(BY_KEY[key].weights), backbone, c.device)
+    """Returns the LPIPS of each method (Zhang et al. 2018, version 0.1)."""
+    network = load_once(_load_lpips, path_of(BY_KEY[key].weights), backbone, c.device)
 
     @torch.inference_mode()
     def distance(real: Picture, fake: Picture) -> float:
@@ -38,8 +38,11 @@ def lpips_vgg(c: Comparison) -> Scores:
     return lpips(c, "lpips_vgg", "vgg")
 
 
-def _load(file: Path, backbone: Any, device: str) -> torch.nn.Module:
-    """TorchMetrics has the authors' linear layers. Its public class would download the backbone by itself."""
+def _load_lpips(file: Path, backbone: Any, device: str) -> torch.nn.Module:
+    """Returns the network, with the weights of its backbone from `file`.
+
+    TorchMetrics has the authors' linear layers. Its public class would download the backbone by itself.
+    """
     from torchmetrics.functional.image.lpips import _LPIPS  # takes seconds
 
     network, saved = _LPIPS(net=backbone, pnet_rand=True), read_weights(file)

@@ -1,4 +1,4 @@
-"""Does a video follow its maps? Labels, edges and poses are found again in its frames."""
+"""Scores how well a video follows its maps: labels, edges and poses are found again in its frames."""
 
 from collections.abc import Iterator
 from functools import partial
@@ -27,7 +27,10 @@ Bodies = Float32[np.ndarray, "_ 17 3"]
 
 
 def edge_f1(c: Comparison) -> Scores:
-    """An edge pixel is right if the other frame has one nearby. Precision and recall count all frames of the clip."""
+    """Returns the F1 score of each method's Canny edges against those of the real video.
+
+    An edge pixel is right if the other frame has one nearby. Precision and recall count all frames of the clip.
+    """
     draw = canny.build()
     nearby = np.ones([2 * BY_KEY["edge_f1"].recorded["tolerance"] + 1] * 2, np.uint8)
 
@@ -37,26 +40,26 @@ def edge_f1(c: Comparison) -> Scores:
     counts = {method: np.zeros(4, np.int64) for method in c.videos}
     for t in c.times("edges"):
         edges = {method: draw(video(t))[..., 0] for method, video in c.videos.items()}
-        for method, own in edges.items():
-            counts[method] += [*count(own, edges[REAL]), *count(edges[REAL], own)]
-    return {method: {"edge_f1": _f1(*own.tolist())} for method, own in counts.items()}
+        for method, of_method in edges.items():
+            counts[method] += [*count(of_method, edges[REAL]), *count(edges[REAL], of_method)]
+    return {method: {"edge_f1": _f1(*of_method.tolist())} for method, of_method in counts.items()}
 
 
-def _f1(right: int, drawn: int, found: int, wanted: int) -> float | None:
-    """The harmonic mean of precision and recall. None if neither video has edges."""
+def _f1(right: int, drawn: int, recalled: int, wanted: int) -> float | None:
+    """Returns the harmonic mean of precision and recall, or None if neither video has edges."""
     if not right:
         return 0.0 if drawn or wanted else None
-    return 2 / (drawn / right + wanted / found)
+    return 2 / (drawn / right + wanted / recalled)
 
 
 def pck(c: Comparison) -> Samples:
-    """A sample is a person in a real frame."""
-    found = {method: _keypoints(c, video) for method, video in c.videos.items()}
+    """Returns the samples for the percentage of correct keypoints: one for each person in each real frame."""
+    keypoints = {method: _keypoints(c, video) for method, video in c.videos.items()}
     samples: Samples = {method: [] for method in c.videos}
     for _ in c.times("poses"):
-        bodies = {method: next(of_video) for method, of_video in found.items()}
-        for method, own in bodies.items():
-            samples[method] += correct_keypoints(bodies[REAL], own)
+        bodies = {method: next(of_video) for method, of_video in keypoints.items()}
+        for method, of_method in bodies.items():
+            samples[method] += correct_keypoints(bodies[REAL], of_method)
     return samples
 
 
@@ -96,7 +99,7 @@ def share(samples: np.ndarray, real: np.ndarray) -> float | None:
 def true_labels(segmentation: Path | None, segmentation_model: Path, clip: str) -> TrueLabels | None:
     """Returns None if there is no segmentation model, or if one has made the labels."""
     network = segmentation_model / "network.safetensors"
-    if segmentation and network.is_file() and not _are_found(segmentation, clip):
+    if segmentation and network.is_file() and not _are_predicted(segmentation, clip):
         return TrueLabels(segmentation, network)
     return None
 
@@ -105,7 +108,7 @@ def labels_of(segmentation: Path, clip: str) -> arrays.ArrayView:
     return arrays.reading(segmentation / clip / "segmentation.zip")["label"]
 
 
-def _are_found(segmentation: Path, clip: str) -> bool:
+def _are_predicted(segmentation: Path, clip: str) -> bool:
     """Returns whether a network has found the labels. Otherwise, they came with the data."""
     made_by = arrays.reading(segmentation / clip / "segmentation.zip").attributes
     return bool(made_by.get("parameters", {}).get("p", {}).get("backend", "given") != "given")
@@ -132,10 +135,10 @@ def confusions(c: Comparison) -> Samples:
     chosen = np.linspace(0, len(clip.times) - 1, min(2 * c.p.pairs, len(clip.times))).round().astype(int).tolist()
     for method, video in c.videos.items():
         for t in chosen:
-            found = model.predict(resized(video(t), label.shape[:0:-1])[None])[0]
-            counted = confusion(model.palette.learned_labels(label[clip.times[t]]), found, model.palette.num_labels)
-            counts[method] = counts.get(method, 0) + counted
-    return {method: [counted.tolist()] for method, counted in counts.items()}
+            predicted = model.predict(resized(video(t), label.shape[:0:-1])[None])[0]
+            matrix = confusion(model.palette.learned_labels(label[clip.times[t]]), predicted, model.palette.num_labels)
+            counts[method] = counts.get(method, 0) + matrix
+    return {method: [matrix.tolist()] for method, matrix in counts.items()}
 
 
 def miou(samples: np.ndarray, real: np.ndarray) -> float:

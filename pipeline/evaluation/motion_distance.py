@@ -1,4 +1,4 @@
-"""Compare the movements in two videos by their optical flow.
+"""Compares the movements in two videos by their optical flow.
 
 The distance is the difference of both flows, as a share of their lengths together. It is 0 if everything moves as in
 the real video, and 1 at most: in a still picture, or if everything moves the other way.
@@ -39,6 +39,6 @@ def differences(fake: Float32[np.ndarray, "h w 2"], real: Float32[np.ndarray, "h
 
 
 def distance(differences: Float64[np.ndarray, "2"]) -> float | None:
-    """Returns None if nothing moves in either video."""
+    """Returns the distance from the sum of `differences`, or None if nothing moves in either video."""
     difference, both = differences
     return float(difference / both) if both else None

@@ -1,4 +1,4 @@
-"""Compare frames by the features of a ResNet-50 that was trained to name what pictures show.
+"""Compares frames by the features of a ResNet-50 that was trained to name what pictures show.
 
 It neither trains nor labels anything here, so that no model is made to please it.
 
@@ -28,17 +28,16 @@ Features = list[Float[Tensor, "_ _ _ _"]]
 class FrameFeatures:
     def __init__(self, device: str) -> None:
         self._network = resnet50(device)
-        self._mean, self._deviation = (
-            torch.tensor(of, device=device)[:, None, None] for of in (IMAGENET_MEAN, IMAGENET_DEVIATION)
-        )
+        self._mean = torch.tensor(IMAGENET_MEAN, device=device)[:, None, None]
+        self._deviation = torch.tensor(IMAGENET_DEVIATION, device=device)[:, None, None]
 
     @torch.inference_mode()
     def __call__(self, frames: UInt8[np.ndarray, "t h w 3"]) -> Features:
         image = torch.from_numpy(frames).to(self._mean.device).movedim(-1, 1) / 255
         if (scale := LARGEST / max(image.shape[-2:])) < 1:
             image = F.interpolate(image, scale_factor=scale, mode="bilinear", antialias=True)
-        found: Features = self._network((image - self._mean) / self._deviation)
-        return found
+        features: Features = self._network((image - self._mean) / self._deviation)
+        return features
 
     def of_window(self, window: UInt8[np.ndarray, "t h w 3"]) -> Float64[np.ndarray, " d"]:
         """Returns the mean of each feature in the last layer, for the video FID."""
@@ -49,7 +48,7 @@ class FrameFeatures:
 def differences(fake: Features, real: Features) -> Float64[np.ndarray, "2 layers"]:
     """Returns the mean absolute difference (first row) and the mean absolute real feature (second row) of each layer.
 
-    For the distance of a whole video, add up the results of its parts and give the sum to `distance`.
+    For the distance of a whole video, add up the results of its frames and give the sum to `distance`.
     """
     means = [[(a - b).abs().mean().item(), b.abs().mean().item()] for a, b in zip(fake, real, strict=True)]
     return np.array(means, np.float64).T

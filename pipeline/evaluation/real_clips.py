@@ -110,7 +110,7 @@ class Comparison:
         return self.track(range(len(self.clip.times)), title)
 
     def mean_of_frames(self, key: str, compare: Callable[[np.ndarray, np.ndarray], Any]) -> Scores:
-        """`compare` takes a real frame and a generated one."""
+        """Returns the score `key` of each method: the mean of `compare(real frame, generated frame)`."""
         videos = {method: video for method, video in self.videos.items() if method != REAL or not self.only}
         values = []
         for t in self.times(key):
@@ -121,16 +121,17 @@ class Comparison:
 
 def real_clips(clips: Path, optical_flow: Path | None, dataset: Path, synthesize: Path) -> list[RealClip]:
     """Returns the test clips that have scored frames, in the order of the data set."""
-    found = []
+    test_clips = []
     for row in read_index(dataset, "test").to_dict("records"):
         name, start = row["clip"], row["start"]
         given = arrays.reading(synthesize / name / "frames.zip").attributes["given_frames"]
         if given < row["num_frames"]:
             times = range(start + given, start + row["num_frames"])
-            found.append(RealClip(name, times, given, clips / name, optical_flow and optical_flow / name))
-    if not found:
+            flow_folder = optical_flow / name if optical_flow else None
+            test_clips.append(RealClip(name, times, given, clips / name, flow_folder))
+    if not test_clips:
         raise InputError(
             "there is nothing to score: all frames of the test clips were given to vid2vid; "
             "use longer test clips or another synthesize.first_frame"
         )
-    return found
+    return test_clips

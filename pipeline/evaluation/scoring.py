@@ -12,9 +12,7 @@ import numpy as np
 
 from pipeline import params, paths, progress, weights
 from pipeline.errors import InputError, some_names
-from pipeline.evaluation.frame_metrics import (
-    rounded,
-)
+from pipeline.evaluation.frame_metrics import rounded
 from pipeline.evaluation.real_clips import Comparison, RealClip, TrueLabels, Videos
 from pipeline.params.metrics import BY_KEY, METRICS, PACKAGE, REAL, Metric
 
@@ -47,27 +45,29 @@ def score(
     only: Sequence[str] = (),
 ) -> dict[str, Any]:
     """Returns the content of metrics.json: the mean scores of each method, and the scores of each clip.
+
     Undefined scores are None.
 
     The video FID is computed if `with_fid` is true or the settings name a network for it.
     With `only`, just the scores with these keys are computed.
     """
     is_on = {"always": True, "with labels": labels, "with a video network": with_fid or p.video_network}
-    chosen = [metric for metric in METRICS if metric.key in p.metrics or is_on.get(metric.when)]
     if only:
         chosen = [metric for metric in METRICS if metric.key in only]
+    else:
+        chosen = [metric for metric in METRICS if metric.key in p.metrics or is_on.get(metric.when)]
     for metric in chosen:
         _require_suitable(metric, clips, p)
     comparisons = {clip.name: Comparison(clip, videos, p, device, labels, only) for clip in clips}
 
     def of_each_clip(title: str, function: Callable[[Comparison], Any]) -> list[Any]:
-        calls = {name: partial(_call, function, one, device=device) for name, one in comparisons.items()}
+        calls = {name: partial(_call, function, c, device=device) for name, c in comparisons.items()}
         return for_clips(title, calls, pixels_of(clips))
 
     functions = list(dict.fromkeys(metric.function for metric in chosen if not metric.pool))
-    rows = [row for part in of_each_clip("scores", partial(_rows, functions)) for row in part["rows"]]
+    rows = [row for result in of_each_clip("scores", partial(_score_clip, functions)) for row in result["rows"]]
     methods = dict.fromkeys(row["method"] for row in rows)  # without duplicates, in order
-    scores = {method: _means([row for row in rows if row["method"] == method]) for method in methods}
+    scores = {method: _mean_scores([row for row in rows if row["method"] == method]) for method in methods}
     test: dict[str, Any] = {
         "clips": len(clips),
         "frames": sum(len(clip.times) for clip in clips),
@@ -76,37 +76,40 @@ def score(
     for metric in chosen:
         count = test["frames"]
         if metric.pool:
-            parts = of_each_clip(metric.key, _imported(metric.function))
-            samples = {method: np.array([one for part in parts for one in part[method]]) for method in methods}
+            results = of_each_clip(metric.key, _import_function(metric.function))
+            samples = {
+                method: np.array([sample for result in results for sample in result[method]]) for method in methods
+            }
             for method in methods:
-                scores[method] |= rounded({metric.key: _imported(metric.pool)(samples[method], samples[REAL])})
+                scores[method] |= rounded({metric.key: _import_function(metric.pool)(samples[method], samples[REAL])})
             count = len(samples[REAL])
-        test |= {f"{metric.key}_{name}": value for name, value in _record(metric, count, clips, p).items()}
+        test |= {f"{metric.key}_{name}": value for name, value in _score_details(metric, count, clips, p).items()}
     return {**scores, "test": test, "clips": rows}
 
 
 def score_sets(
     sets: Mapping[str, list[RealClip]], keys: Sequence[str], p: params.Evaluate, device: str
 ) -> dict[str, Any]:
-    """Like `score` for videos without partners. `sets`: the videos of each method, one of which is REAL."""
+    """Returns the same as `score` for videos without partners. `sets`: the videos of each method, including REAL."""
     chosen = [BY_KEY[key] for key in keys]
     for metric, clips in product(chosen, sets.values()):
         _require_suitable(metric, clips, p)
     scores: dict[str, dict[str, Any]] = {method: {} for method in sets}
     test: dict[str, Any] = {f"{method}_videos": len(clips) for method, clips in sets.items()}
     for metric in chosen:
-        samples = {method: _samples_of(metric, clips, p, device) for method, clips in sets.items()}
+        samples = {method: _own_samples(metric, clips, p, device) for method, clips in sets.items()}
         for method in sets:
-            scores[method] |= rounded({metric.key: _imported(metric.pool)(samples[method], samples[REAL])})
-        record = _record(metric, min(map(len, samples.values())), list(chain.from_iterable(sets.values())), p)
-        record |= {f"{method}_samples": len(own) for method, own in samples.items()}
+            scores[method] |= rounded({metric.key: _import_function(metric.pool)(samples[method], samples[REAL])})
+        record = _score_details(metric, min(map(len, samples.values())), list(chain.from_iterable(sets.values())), p)
+        record |= {f"{method}_samples": len(of_method) for method, of_method in samples.items()}
         test |= {f"{metric.key}_{name}": value for name, value in record.items()}
     return {**scores, "test": test, "clips": []}
 
 
-def _samples_of(metric: Metric, clips: list[RealClip], p: params.Evaluate, device: str) -> np.ndarray:
+def _own_samples(metric: Metric, clips: list[RealClip], p: params.Evaluate, device: str) -> np.ndarray:
     """Returns the samples of the clips themselves."""
-    function, samples = _imported(metric.function), list[np.ndarray]()
+    function = _import_function(metric.function)
+    samples: list[np.ndarray] = []
     for clip in progress.track(clips, metric.key, len(clips)):
         samples += map(np.array, function(Comparison(clip, lambda own: {REAL: own.rgb}, p, device))[REAL])
     return np.array(samples)
@@ -133,34 +136,34 @@ def without_unsuitable(p: params.Evaluate, clips: list[RealClip]) -> params.Eval
 
 def _require_suitable(metric: Metric, clips: list[RealClip], p: params.Evaluate) -> None:
     if metric.check:
-        _imported(metric.check)(clips, p)
-    for clip in clips if metric.min_side else ():
-        if min(clip.size) < metric.min_side:
+        _import_function(metric.check)(clips, p)
+    for clip in clips:
+        if metric.min_side and min(clip.size) < metric.min_side:
             raise InputError(f"{clip.name}: {metric.key} needs frames of {metric.min_side} pixels a side or more")
 
 
-def _imported(function: str) -> Any:
+def _import_function(function: str) -> Any:
     return resolve_name(f"{PACKAGE}.{function}")
 
 
 def _call(function: Callable[[Comparison], Any], comparison: Comparison, device: str) -> Any:
-    """Works on a copy, so that the files which it opens are closed afterwards."""
+    """Calls the function with a copy of the comparison, so that the files which it opens are closed afterwards."""
     return function(replace(comparison, device=device))
 
 
-def _rows(functions: list[str], c: Comparison) -> dict[str, Any]:
+def _score_clip(functions: list[str], c: Comparison) -> dict[str, Any]:
     """Returns a row of scores for each method."""
     rows: dict[str, dict[str, Any]] = {
         method: {"clip": c.clip.name, "method": method, "frames": len(c.clip.times)} for method in c.videos
     }
     for function in functions:
-        for method, values in _imported(function)(c).items():
+        for method, values in _import_function(function)(c).items():
             assert values.keys() <= BY_KEY.keys(), f"{function} returns a score that is not in METRICS"
             rows[method] |= rounded({key: value for key, value in values.items() if c.needs(key)})
     return {"rows": list(rows.values())}
 
 
-def _record(metric: Metric, samples: int, clips: list[RealClip], p: params.Evaluate) -> dict[str, Any]:
+def _score_details(metric: Metric, samples: int, clips: list[RealClip], p: params.Evaluate) -> dict[str, Any]:
     """Returns what is needed to compare the score with another one. Warns of too few samples."""
     if metric.when == "with a video network":
         return {"network": p.video_network.name if p.video_network else "ResNet-50", "windows": samples}
@@ -178,12 +181,11 @@ def _record(metric: Metric, samples: int, clips: list[RealClip], p: params.Evalu
     return record
 
 
-def _means(rows: list[dict[str, Any]]) -> dict[str, float | None]:
+def _mean_scores(rows: list[dict[str, Any]]) -> dict[str, float | None]:
     """Averages the scores of one method's clips, weighted by their numbers of frames."""
     means: dict[str, float | None] = {}
     for key in [metric.key for metric in METRICS if metric.key in rows[0]]:
         known = [row for row in rows if row[key] is not None]
-        means[key] = (
-            float(np.average([row[key] for row in known], weights=[row["frames"] for row in known])) if known else None
-        )
+        values, frames = [row[key] for row in known], [row["frames"] for row in known]
+        means[key] = float(np.average(values, weights=frames)) if known else None
     return rounded(means)

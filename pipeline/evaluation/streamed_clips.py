@@ -35,7 +35,8 @@ class StreamedClip(RealClip):
 @lru_cache(maxsize=2)
 def reader(decode: Decode) -> ReadFrame:
     """Returns a function that reads frames by their number. Only the real and the fake video of one clip stay open."""
-    frames, recent, count = decode(), deque[Picture](maxlen=KEPT_FRAMES), 0
+    frames, count = decode(), 0
+    recent = deque[Picture](maxlen=KEPT_FRAMES)
 
     def read(t: int) -> Picture:
         nonlocal frames, count

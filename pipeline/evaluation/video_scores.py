@@ -25,7 +25,7 @@ FRAMES_FOR_FID = 2000
 
 
 def fvd(c: Comparison) -> Samples:
-    """Unterthiner et al. 2018. A sample has I3D's 400 logits. Windows do not overlap."""
+    """Returns the samples for FVD (Unterthiner et al. 2018): I3D's 400 logits for windows that do not overlap."""
     network = load_once(_load_i3d, path_of(BY_KEY["fvd"].weights), c.device)
 
     @torch.inference_mode()
@@ -36,7 +36,7 @@ def fvd(c: Comparison) -> Samples:
 
 
 def scaled_for_fvd(window: UInt8[np.ndarray, "t h w 3"]) -> Float[Tensor, "3 t side side"]:
-    """Like `resize_bilinear` of TensorFlow 1, which the reference code calls.
+    """Scales frames like `resize_bilinear` of TensorFlow 1, which the reference code calls.
 
     It has no antialiasing, and takes pixel i from position i * scale, without the usual half pixel.
     """
@@ -79,7 +79,10 @@ def check_video_fid(clips: list[RealClip], p: params.Evaluate) -> None:
 
 
 def frechet(samples: np.ndarray, real: np.ndarray) -> float | None:
-    """For the real video, compares every second window with the others. That shows what chance alone gives."""
+    """Returns the Fréchet distance of the samples from the real ones.
+
+    For the real video, compares every second window with the others. That shows what chance alone gives.
+    """
     if samples is not real:
         return frechet_distance(real, samples)
     return frechet_distance(real[::2], real[1::2]) if len(real) >= 4 else None
@@ -92,7 +95,7 @@ def _load_i3d(file: Path, device: str) -> nn.Module:
 
 
 def _fid_windows(clip: RealClip, p: params.VideoNetwork | None) -> list[range]:
-    """Without a video network, a window is a single frame."""
+    """Returns the frames of each window. Without a video network, a window is a single frame."""
     return _windows(clip, p.window_frames, p.window_stride) if p else _windows(clip, 1, 1)
 
 

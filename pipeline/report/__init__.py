@@ -1,1 +1,1 @@
-"""Step 7: the results of all stages -> web pages in reports/."""
+"""Step 7: shows results as web pages in reports/. The commands `score`, `grid` and `study` are here, too."""

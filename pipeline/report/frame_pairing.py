@@ -1,4 +1,4 @@
-"""Says which frame of a fake video belongs to which real frame, and to which part of it."""
+"""Says which frame of a fake video belongs to which real frame, and to which region of it."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
@@ -23,6 +23,7 @@ FITS: dict[Fit, str] = {
 }
 """What a fake frame shows of the real one."""
 RULES = ("name", "number", "time", "length")
+"""By what frames can be paired: see `Pair.step` and `Pair.real_numbers`."""
 
 SAME_RATE = 0.005
 """30 and 29.97 frames per second count as equal."""
@@ -56,7 +57,7 @@ class Pair:
 
     def in_real_order(self) -> "Pair":
         """Returns the pair with the fake images in the order of their real namesakes, which a suffix may change."""
-        order = sorted(self._named, key=self._named.__getitem__)
+        order = sorted(self._real_numbers_by_name, key=self._real_numbers_by_name.__getitem__)
         if order == sorted(order):
             return self
         files = tuple(self.fake.files[t] for t in order)
@@ -64,8 +65,8 @@ class Pair:
 
     @property
     def usual_rule(self) -> str:
-        """Images are paired by their names, and videos by time, unless they have as many frames."""
-        if self.real.frame_names and self.fake.frame_names and self._named:
+        """The default of --pair-by: images by their names, and videos by time, unless they have as many frames."""
+        if self.real.frame_names and self.fake.frame_names and self._real_numbers_by_name:
             return "name"
         has_rates = self.real.frames_per_second and self.fake.frames_per_second
         is_resampled = has_rates and abs(self.step("time") - 1) > SAME_RATE
@@ -76,7 +77,7 @@ class Pair:
         """The fits that are possible, and that differ."""
         boxes: dict[object, Fit] = {}
         for fit in FITS:
-            if all(own <= whole for own, whole in zip(self.real_size(fit), self.real.size, strict=True)):
+            if all(side <= whole for side, whole in zip(self.real_size(fit), self.real.size, strict=True)):
                 boxes.setdefault((self.real_size(fit), fit == "corner" and self.real.size != self.fake.size), fit)
         return list(boxes.values())
 
@@ -97,9 +98,10 @@ class Pair:
 
         Of a faster fake video, only the frame that is nearest to each real one counts.
         """
-        step, position = self.step(by), self.step(by) * fake
+        step = self.step(by)
+        position = step * fake
         if by == "name":
-            position = np.array([self._named.get(t, np.nan) for t in fake])
+            position = np.array([self._real_numbers_by_name.get(t, np.nan) for t in fake])
         real = np.floor(offsets + position + ROUNDING)
         is_used = (real >= 0) & (real < self.real.num_frames)
         if step < 1:
@@ -117,7 +119,7 @@ class Pair:
         return real[real >= 0], fake[real >= 0]
 
     def real_size(self, fit: Fit) -> tuple[int, int]:
-        """Returns the width and height of the part of a real frame that is compared."""
+        """Returns the width and height of the region of a real frame that is compared."""
         (width, height), (fake_width, fake_height) = self.real.size, self.fake.size
         if fit == "crop":
             wider = fake_width / fake_height / (width / height)
@@ -143,7 +145,7 @@ class Pair:
             yield rgb if size == self.fake.size else np.asarray(Image.fromarray(rgb).resize(size))
 
     @cached_property
-    def _named(self) -> dict[int, int]:
+    def _real_numbers_by_name(self) -> dict[int, int]:
         """The number of the real image that has the name of each fake one."""
         reals, fakes = ({name: t for t, name in enumerate(side.frame_names)} for side in (self.real, self.fake))
         return {fakes[fake]: reals[real] for real, fake in partners(reals, fakes).items()} if reals and fakes else {}

@@ -1,5 +1,6 @@
 """`vid2vid grid`: show videos side by side in one video or animation, as in the figures of the paper."""
 
+from collections.abc import Iterator, Sequence
 from fractions import Fraction
 from itertools import islice, pairwise
 from math import ceil
@@ -33,16 +34,19 @@ def run(*, videos: list[Path], columns: int, out: Path) -> None:
                 "all videos must have the same size and frame rate"
             )
     # zip ends with the shortest video.
-    grids = (
-        np.concatenate(
-            [np.concatenate(frames[first : first + columns], axis=1) for first in range(0, len(frames), columns)]
-        )
-        for frames in zip(*map(video.frames, videos), strict=False)
-    )
+    grids = (_tile(frames, columns) for frames in zip(*map(video.frames, videos), strict=False))
     if out.suffix.lower() == ".mp4":
         video.write_mp4(out, grids, expected.frames_per_second, CRF)
-        return
-    rate = Fraction(expected.frames_per_second)
+    else:
+        _write_animation(out, grids, Fraction(expected.frames_per_second))
+
+
+def _tile(frames: Sequence[np.ndarray], columns: int) -> np.ndarray:
+    rows = [np.concatenate(frames[first : first + columns], axis=1) for first in range(0, len(frames), columns)]
+    return np.concatenate(rows)
+
+
+def _write_animation(out: Path, grids: Iterator[np.ndarray], rate: Fraction) -> None:
     every = ceil(rate / 50)  # GIF counts time in 1/100 s, and browsers show frames of 1/100 s for 1/10 s
     images = list(map(Image.fromarray, islice(grids, 0, None, every)))
     ends = [10 * round(100 * every * t / rate) for t in range(len(images) + 1)]

@@ -14,7 +14,9 @@ SAME = 0.98
 LEAST_CONTRAST = 2.0
 """In levels of 255. Frames whose details have a lower standard deviation look alike by chance."""
 COARSE = 2
-"""So many of the lowest frequencies along each axis are no details: most streets have a bright sky above a dark road.
+"""The number of lowest frequencies along each axis that are ignored.
+
+They are no details: most streets have a bright sky above a dark road.
 """
 SEARCHED, NEIGHBOURS = 4, 16
 """The nearest frames are searched in so many frequencies along each axis, and so many are then compared in full."""
@@ -27,7 +29,7 @@ def originals(clips: Sequence[Row], thumbnails: Sequence[UInt8[np.ndarray, "n si
     """
     if not clips:
         return {}
-    owners = np.repeat(np.arange(len(clips)), [len(own) for own in thumbnails])
+    owners = np.repeat(np.arange(len(clips)), [len(of_clip) for of_clip in thumbnails])
     details, has_contrast = _details(np.concatenate(thumbnails))
     owners, details = owners[has_contrast], details[has_contrast]
     if len(details) < 2:
@@ -35,22 +37,22 @@ def originals(clips: Sequence[Row], thumbnails: Sequence[UInt8[np.ndarray, "n si
     searched = details[:, :SEARCHED, :SEARCHED].reshape(len(details), -1)
     reach = (2 - 2 * SAME) ** 0.5  # the distance of two unit vectors with that correlation
     _, nearest = KDTree(searched).query(searched, min(NEIGHBOURS, len(details)), distance_upper_bound=reach, eps=1)
-    found: dict[str, Row] = {}
+    original_of: dict[str, Row] = {}
     for frame, rank in np.argwhere(nearest < len(details)):
         other = nearest[frame, rank]
         pair = (clips[n] for n in sorted(owners[[frame, other]]))
         original, copy = sorted(pair, key=lambda clip: clip["split"] != "test")
         if original["sequence"] == copy["sequence"] or np.vdot(details[frame], details[other]) < SAME:
             continue
-        if copy["clip"] not in found or original["split"] != copy["split"]:
-            found[copy["clip"]] = original
-    return found
+        if copy["clip"] not in original_of or original["split"] != copy["split"]:
+            original_of[copy["clip"]] = original
+    return original_of
 
 
 def _details(thumbnails: UInt8[np.ndarray, "n side side"]) -> tuple[Float32[np.ndarray, "n side side"], np.ndarray]:
-    """Returns the cosine transform of each thumbnail without its coarse part, with a norm of 1.
+    """Returns the cosine transform of each thumbnail, and whether the thumbnail has enough contrast.
 
-    Also returns whether it has enough contrast.
+    The transform lacks the COARSE frequencies, and has a norm of 1.
     """
     frequencies = dctn(thumbnails.astype(np.float32), axes=(1, 2), norm="ortho")
     frequencies[:, :COARSE, :COARSE] = 0

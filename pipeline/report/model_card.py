@@ -1,4 +1,4 @@
-"""What people need beside a model's weights when it is shared: a model card, and maps to begin with.
+"""Writes what people need beside the weights of a shared model: a model card, and maps to begin with.
 
 README.md, picture.jpg   the card, as the Hugging Face hub shows it
 example.npz              the maps with which `vid2vid play` begins
@@ -51,7 +51,7 @@ def write(dataset: str, folder: Path, licence: str | None) -> None:
     values = {
         "name": dataset,
         "licence": licence,
-        "licence_id": licence and licence_id(licence),
+        "licence_id": licence_id(licence) if licence else licence,
         "picture": "picture.jpg" if generated.is_dir() else None,
         "maps": " and ".join(kind.names()),
         "frames": sum(row["num_frames"] for row in seen),
@@ -73,7 +73,7 @@ def write(dataset: str, folder: Path, licence: str | None) -> None:
 
 
 def licence_id(licence: str) -> str:
-    """The hub accepts only ids in lower case, such as apache-2.0. Its id for any other terms is `other`."""
+    """Returns the hub's id of a licence. It accepts only lower case, such as apache-2.0, and `other` for the rest."""
     return licence.lower() if re.fullmatch(r"[A-Za-z][A-Za-z0-9.+-]*", licence) else "other"
 
 
@@ -84,6 +84,9 @@ def _picture(dataset: str, generated: Path, model: Model) -> np.ndarray:
     file = model.frames_file if (generated / name / model.frames_file).is_file() else "frames.zip"
     made, real = (arrays.reading(folder / name / file)["rgb"] for folder in (generated, paths.stage(dataset, "clips")))
     size = fitting_size(made.shape[2:0:-1], 640) if model.full_size else made.shape[2:0:-1]
-    maps, times = Maps.of_clip(dataset, name), np.linspace(0, len(made) - 1, COLUMNS).round().astype(int).tolist()
+    maps = Maps.of_clip(dataset, name)
+    times = np.linspace(0, len(made) - 1, COLUMNS).round().astype(int).tolist()
     rows = [[maps.picture(start + t) for t in times], [made[t] for t in times], [real[start + t] for t in times]]
-    return np.concatenate([visualize.side_by_side([resized(one, size) for one in row], gap=0)[..., :3] for row in rows])
+    return np.concatenate(
+        [visualize.side_by_side([resized(frame, size) for frame in row], gap=0)[..., :3] for row in rows]
+    )

@@ -1,4 +1,4 @@
-"""Write web pages from the templates in this folder, or from others by their path in pipeline/."""
+"""Writes web pages from the templates in this folder, or from others by their path in pipeline/."""
 
 from pathlib import Path
 from typing import Any

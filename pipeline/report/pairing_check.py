@@ -62,16 +62,20 @@ def checked_pairing(pair: Pair, chosen: Chosen) -> Pairing:
     pairing = Pairing(chosen.by or pair.usual_rule, chosen.offset or 0.0, chosen.fit or "crop")
     if min(np.subtract(pair.real.size, pair.real_size(pairing.fit))) < 0:
         raise InputError(f"--fit {pairing.fit}: the fake video {pair.name} is larger than the real one: choose another")
-    pair.numbers(pairing)
+    pair.numbers(pairing)  # raises InputError if no frames belong together
     samples = _sampled_frames(pair.fake.num_frames)
-    errors = _errors(pair, samples, [chosen.fit] if chosen.fit else pair.fits)
+    errors = _frame_errors(pair, samples, [chosen.fit] if chosen.fit else pair.fits)
     candidates = [
-        one for fit in errors for one in _candidates(pair, chosen, samples, errors, replace(pairing, fit=fit))
+        candidate
+        for fit in errors
+        for candidate in _candidates(pair, chosen, samples, errors, replace(pairing, fit=fit))
     ]
     best = _simplest_of_best(candidates) or pairing
     if _is_clearly_better(pair, samples, errors, best, pairing):
         differing = [option for option, value in best.options().items() if value != pairing.options()[option]]
-        better, usual = (" ".join(f"{name} {one.options()[name]}" for name in differing) for one in (best, pairing))
+        better, usual = (
+            " ".join(f"{name} {choice.options()[name]}" for name in differing) for choice in (best, pairing)
+        )
         raise InputError(
             f"{pair.name}: the fake frames fit the real ones clearly better with {better} ({described(pair, best)}). "
             f"Add that if the video was made so, or else {usual}"
@@ -79,7 +83,7 @@ def checked_pairing(pair: Pair, chosen: Chosen) -> Pairing:
     kept = np.prod(pair.real_size("crop")) / np.prod(pair.real.size)
     if not chosen.fit and kept < 1 / OTHER_SHAPE:
         raise InputError(
-            f"{pair.name}: the fake video is {_size(pair.fake.size)}, the real one {_size(pair.real.size)}: "
+            f"{pair.name}: the fake video is {_format_size(pair.fake.size)}, the real one {_format_size(pair.real.size)}: "
             "crop both to the same view, say with --fit crop or --fit squeeze how it was made, or add --unpaired"
         )
     return pairing
@@ -96,7 +100,7 @@ def described(pair: Pair, pairing: Pairing) -> str:
         return text
     size = pair.real_size(pairing.fit)
     part = "" if size == pair.real.size else f", {FITS[pairing.fit]}"
-    return f"{text}; {_size(pair.fake.size)} is compared at {_size(size)}{part}"
+    return f"{text}; {_format_size(pair.fake.size)} is compared at {_format_size(size)}{part}"
 
 
 def _sampled_frames(count: int) -> Numbers:
@@ -104,14 +108,14 @@ def _sampled_frames(count: int) -> Numbers:
     return np.unique(starts[:, None] + np.arange(min(count, RUN_FRAMES)))
 
 
-def _errors(pair: Pair, samples: Numbers, fits: list[Fit]) -> dict[Fit, Errors]:
+def _frame_errors(pair: Pair, samples: Numbers, fits: list[Fit]) -> dict[Fit, Errors]:
     """Returns the mean squared error between each sampled fake frame and each real frame, for each fit."""
     fakes = np.stack([_thumbnail(rgb) for rgb in frames_at(pair.fake, samples)])
     columns: dict[Fit, list[np.ndarray]] = {fit: [] for fit in fits}
     for rgb in pair.real.frames():
-        for fit, own in columns.items():
-            own.append(np.square(fakes - _thumbnail(pair.real_part(rgb, fit))).mean(axis=1))
-    return {fit: np.stack(own, axis=1).clip(NOISE) for fit, own in columns.items()}
+        for fit, of_fit in columns.items():
+            of_fit.append(np.square(fakes - _thumbnail(pair.real_part(rgb, fit))).mean(axis=1))
+    return {fit: np.stack(of_fit, axis=1).clip(NOISE) for fit, of_fit in columns.items()}
 
 
 def _thumbnail(rgb: Picture) -> Float32[np.ndarray, " pixels"]:
@@ -125,31 +129,35 @@ def _candidates(
     pair: Pair, chosen: Chosen, samples: Numbers, errors: dict[Fit, Errors], usual: Pairing
 ) -> Iterator[PairingCandidate]:
     """Yields the best offset for each rule, with the fit of `usual`. The usual rule comes first."""
-    nearest = np.min([own.min(axis=1) for own in errors.values()], axis=0)
+    nearest = np.min([of_fit.min(axis=1) for of_fit in errors.values()], axis=0)
     has_rates = pair.real.frames_per_second and pair.fake.frames_per_second
     others = ["number", "time", *STEPS, "length"] if has_rates else ["number", *STEPS, "length"]
-    for by in [chosen.by] if chosen.by else dict.fromkeys([usual.by, *others]):
+    rules = [chosen.by] if chosen.by else dict.fromkeys([usual.by, *others])
+    for by in rules:
         step = pair.step(by)
         overlap = min(pair.fake.num_frames, pair.real.num_frames / step) * min(1, step) / pair.fake.num_frames
         least = max(FEWEST_FRAMES, overlap * len(samples) / 2)
 
-        def best_of(offsets: Any, by: str = by, least: float = least) -> PairingCandidate:
+        def best_candidate(offsets: Any, by: str = by, least: float = least) -> PairingCandidate:
             offsets = np.array(sorted(offsets, key=lambda offset: (offset % 1 != 0, abs(offset))), float)
             real = pair.real_numbers(by, offsets[:, None], samples)
             excess = _mean_of_paired(errors[usual.fit] - nearest[:, None], real, least)
             return PairingCandidate(Pairing(by, float(offsets[excess.argmin()]), usual.fit), float(excess.min()))
 
         if chosen.offset is not None:
-            yield best_of([chosen.offset])
+            yield best_candidate([chosen.offset])
             continue
-        best = best_of(range(-round(step * pair.fake.num_frames), pair.real.num_frames))
+        best = best_candidate(range(-round(step * pair.fake.num_frames), pair.real.num_frames))
         yield best
         if step % 1 and by != "length":  # programs round the times of the frames in different ways
-            yield best_of(np.round(best.pairing.offset + np.arange(-20, 21) / 20, 2))
+            yield best_candidate(np.round(best.pairing.offset + np.arange(-20, 21) / 20, 2))
 
 
 def _mean_of_paired(errors: Errors, real: Numbers, least: float) -> Float[np.ndarray, " pairing"]:
-    """Takes the real frame of each sample for several pairings. Those with fewer than `least` get infinity."""
+    """Returns the mean error of several pairings, or infinity for those that pair fewer than `least` samples.
+
+    `real`: the real frame of each sample, for each pairing.
+    """
     counts = (real >= 0).sum(axis=1)
     sums = np.where(real >= 0, errors[np.arange(len(errors)), real], 0).sum(axis=1)
     return np.where(counts >= least, sums / counts.clip(1), np.inf)
@@ -159,13 +167,16 @@ def _simplest_of_best(candidates: list[PairingCandidate]) -> Pairing | None:
     """Returns the first of those that are as good as the best one. One without an offset loses no frames."""
     candidates = sorted(candidates, key=lambda candidate: candidate.pairing.offset != 0)
     least = min(candidate.excess for candidate in candidates)
-    return next((one.pairing for one in candidates if one.excess <= 1.05 * least and np.isfinite(least)), None)
+    return next(
+        (candidate.pairing for candidate in candidates if candidate.excess <= 1.05 * least and np.isfinite(least)), None
+    )
 
 
 def _is_clearly_better(pair: Pair, samples: Numbers, errors: dict[Fit, Errors], best: Pairing, usual: Pairing) -> bool:
     """Compares both on the samples to which `best` gives a real frame."""
-    of_best, of_usual = (pair.real_numbers(one.by, np.array(one.offset), samples) for one in (best, usual))
-    paired, both = np.flatnonzero(of_best >= 0), np.flatnonzero((of_best >= 0) & (of_usual >= 0))
+    of_best, of_usual = (pair.real_numbers(pairing.by, np.array(pairing.offset), samples) for pairing in (best, usual))
+    paired = np.flatnonzero(of_best >= 0)
+    both = np.flatnonzero((of_best >= 0) & (of_usual >= 0))
     if not len(paired):
         return False
     error = errors[best.fit][paired, of_best[paired]].mean()
@@ -175,5 +186,5 @@ def _is_clearly_better(pair: Pair, samples: Numbers, errors: dict[Fit, Errors], 
     return bool(error < CLEARLY_BETTER * errors[usual.fit][compared, of_usual[compared]].mean())
 
 
-def _size(size: tuple[int, int]) -> str:
+def _format_size(size: tuple[int, int]) -> str:
     return f"{size[0]}x{size[1]}"

@@ -60,15 +60,16 @@ class Flaw:
 
 
 def _draw_unsure_flow(files: Files, t: int) -> Pictures:
-    rgb, unsure = files["frames"]["rgb"], files["optical_flow"]["confidence_1"][t] < CONFIDENT
-    return {"the previous frame": rgb[t - 1], "the frame": rgb[t], "unsure pixels in red": _mark(rgb[t], unsure)}
+    rgb = files["frames"]["rgb"]
+    unsure = files["optical_flow"]["confidence_1"][t] < CONFIDENT
+    return {"the previous frame": rgb[t - 1], "the frame": rgb[t], "unsure pixels in red": _mark_in_red(rgb[t], unsure)}
 
 
 def _draw_changed_labels(files: Files, t: int) -> Pictures:
     label, motion = files["segmentation"]["label"], files["optical_flow"]
     palette = palettes.Palette(**files["segmentation"].attributes["palette"])
     changed, _ = changed_labels(label[t - 1], label[t], motion["optical_flow_1"][t], motion["confidence_1"][t])
-    marked = _mark(files["frames"]["rgb"][t], changed)
+    marked = _mark_in_red(files["frames"]["rgb"][t], changed)
     return {
         "the previous labels": palette.paint(label[t - 1]),
         "the labels": palette.paint(label[t]),
@@ -90,13 +91,10 @@ def _draw_edges(files: Files, t: int) -> Pictures:
 
 
 def _draw_poses(files: Files, t: int) -> Pictures:
-    names = [
-        name for key, name in {"iuv": "the body surface", "keypoints": "the keypoints"}.items() if key in files["pose"]
-    ]
-    return {
-        "the frame": files["frames"]["rgb"][t],
-        **dict(zip(names, pictures(pose_map(files["pose"], t)), strict=True)),
-    }
+    captions = {"iuv": "the body surface", "keypoints": "the keypoints"}
+    shown = [caption for array, caption in captions.items() if array in files["pose"]]
+    drawings = dict(zip(shown, pictures(pose_map(files["pose"], t)), strict=True))
+    return {"the frame": files["frames"]["rgb"][t], **drawings}
 
 
 FLAWS = (
@@ -134,15 +132,17 @@ def run(
     made_by: dict[str, Any],
 ) -> None:
     """Writes `index.html` with its pictures, and `quality.csv`: the clips with their flaws, the worst first."""
-    limits, rows = p.limits.model_dump(), {row["clip"]: row for row in manifest.clips(clips)}
+    limits = p.limits.model_dump()
+    rows = {row["clip"]: row for row in manifest.clips(clips)}
     ranked = rank(list(rows.values()), quality, limits)
     ranked.drop(columns=["panels", "score_of_maps"]).to_csv(out / "quality.csv", index=False, lineterminator="\n")
     folders = {"frames": clips, **({"optical_flow": optical_flow} if optical_flow else {}), **maps.folders}
     flaws = [flaw for flaw in FLAWS if flaw.key in ranked]
     measured: list[Any] = ranked.to_dict("records")
     cards = [_card(rows[row["clip"]] | row, flaws, limits) for row in measured]
-    for name in (card["name"] for card in cards if card["has_preview"]):
-        outputs.link_or_copy(quality / name / clip_preview.FILE, out / "media" / f"{name}.mp4")
+    for card in cards:
+        if card["has_preview"]:
+            outputs.link_or_copy(quality / card["name"] / clip_preview.FILE, out / "media" / f"{card['name']}.mp4")
     suggested = to_exclude(ranked.assign(score=ranked["score_of_maps"]))  # a fixed camera may only look like a copy
     values = {
         "name": dataset_name,
@@ -236,9 +236,8 @@ def _save_pictures(
     """Saves pictures of the worst frames of the worst clips. Returns the values that the page shows beside them."""
     key, limit = flaw.key, p.limits.model_dump()[flaw.key]
     captions = []
-    for row in (
-        ranked[ranked[key] > 0].sort_values([key, "clip"], ascending=[False, True]).head(p.clips).to_dict("records")
-    ):
+    worst_first = ranked[ranked[key] > 0].sort_values([key, "clip"], ascending=[False, True])
+    for row in worst_first.head(p.clips).to_dict("records"):
         clip, frame = row["clip"], int(row[f"{key}_frame"])
         files = {modality: arrays.reading(folder / clip / f"{modality}.zip") for modality, folder in folders.items()}
         pictures = flaw.draw(files, frame)
@@ -251,7 +250,7 @@ def _save_pictures(
     return captions
 
 
-def _mark(rgb: UInt8[np.ndarray, "h w 3"], where: Bool[np.ndarray, "h w"]) -> UInt8[np.ndarray, "h w 3"]:
+def _mark_in_red(rgb: UInt8[np.ndarray, "h w 3"], where: Bool[np.ndarray, "h w"]) -> UInt8[np.ndarray, "h w 3"]:
     """Marks pixels in red on a grey picture."""
     grey = np.repeat(rgb.mean(axis=2, keepdims=True) * 0.7 + 60, 3, axis=2).astype(np.uint8)
     return np.where(where[..., None], np.array(RED, np.uint8), grey)

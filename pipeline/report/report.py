@@ -1,4 +1,4 @@
-"""Show the results on one page -> reports/<dataset>/index.html.
+"""Shows the results of a data set on one page -> reports/<dataset>/index.html.
 
 The page can be opened from disk. It has no dates, host names or paths, so that equal inputs give equal bytes.
 """
@@ -48,9 +48,8 @@ def run(
     shown_as: ShownAs = lambda videos, clip, made, first: videos,
 ) -> None:
     """Writes `index.html`, and the videos and pictures that it shows."""
-    longest_first = (
-        read_index(dataset, "test").sort_values("num_frames", ascending=False, kind="stable").to_dict("records")
-    )
+    test_clips = read_index(dataset, "test")
+    longest_first = test_clips.sort_values("num_frames", ascending=False, kind="stable").to_dict("records")
     clip = longest_first[0]["clip"]
     kind = maps.of(clip).kind
     values = {
@@ -64,7 +63,7 @@ def run(
         ],
         "live": "what you draw" if kind.palette else "what a camera sees",
         "takes_video": not kind.palette,
-        "classes": _classes(dataset, kind.palette) if kind.palette else [],
+        "classes": _classes_by_frequency(dataset, kind.palette) if kind.palette else [],
         **about_scores(evaluate, name_of_real(arrays.reading(clips / clip / "frames.zip"))),
         **about_training(train, training, synthesize / clip, out / "media"),
     }
@@ -120,10 +119,10 @@ def _write_videos(
     }
 
 
-def _classes(dataset: Path, palette: Palette) -> list[Class]:
+def _classes_by_frequency(dataset: Path, palette: Palette) -> list[Class]:
     """Returns the classes that occur in the training clips, the most frequent first."""
     shares = pd.read_csv(dataset / "train_classes.csv").set_index("id")["share"]
-    return sorted((one for one in palette.classes if shares.get(one.id, 0) > 0), key=lambda one: -shares[one.id])
+    return sorted((c for c in palette.classes if shares.get(c.id, 0) > 0), key=lambda c: -shares[c.id])
 
 
 def loss_curves(losses: pd.DataFrame) -> list[dict[str, Any]]:
@@ -147,9 +146,9 @@ def loss_curves(losses: pd.DataFrame) -> list[dict[str, Any]]:
 
 def _copy_previews(train: Path, media: Path) -> list[dict[str, Any]]:
     """Copies a few of the pictures that the training saved, from the first to the last."""
-    found = sorted(paths.previews(train).glob("*.png"))
-    places = np.linspace(0, len(found) - 1, PREVIEWS).round().astype(int).tolist() if found else []
-    chosen = [found[i] for i in sorted(set(places))]  # without duplicates, if there are few pictures
+    previews = sorted(paths.previews(train).glob("*.png"))
+    places = np.linspace(0, len(previews) - 1, PREVIEWS).round().astype(int).tolist() if previews else []
+    chosen = [previews[i] for i in sorted(set(places))]  # without duplicates, if there are few pictures
     for path in chosen:
         shutil.copyfile(path, media / f"preview.{path.name}")
     return [{"step": int(path.stem), "file": f"preview.{path.name}"} for path in chosen]

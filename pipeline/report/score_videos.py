@@ -35,7 +35,7 @@ IMAGES_PER_SECOND = Fraction(15)
 FOR_ONLY = [
     *OPTIONAL,
     "video_fid",
-    *(one.key for one in METRICS if one.when == "always" and one.key != "frechet_distance"),
+    *(metric.key for metric in METRICS if metric.when == "always" and metric.key != "frechet_distance"),
 ]
 """The scores that --only may name. Only places have the Fréchet distance of single clips."""
 MANY_VIDEOS = 20
@@ -61,7 +61,8 @@ def run(
     fit: Fit | None = None,
 ) -> None:
     """Prints the scores. Also writes them into the new folder `out`, with a page unless `only` names scores."""
-    all_params, chosen = load_or_released(), Chosen(pair_by, offset, fit)
+    all_params = load_or_released()
+    chosen = Chosen(pair_by, offset, fit)
     named, p = _named_scores(all_params.shared(params.Evaluate), metrics, only, fid=fid)
     require_weights(p)
     if out:
@@ -70,24 +71,26 @@ def run(
     if only and all(BY_KEY[key].of_sets for key in named):  # numbered samples may have some partners by chance
         most = max(len(reals), len(fakes))
         unpaired |= most > 1 and len(scored_files.partners(reals, fakes)) < most
-    partners = {} if unpaired else _partners(real, fake, reals, fakes)
+    partners = {} if unpaired else _find_partners(real, fake, reals, fakes)
     device = prepare_torch(all_params.machine, None)
     with TemporaryDirectory() as temporary:
-        folder, clips = Path(temporary), list[RealClip]()
+        folder = Path(temporary)
+        clips: list[RealClip] = []
         if not partners:
             _require_set_scores(named, real, fake, is_asked=unpaired)
-            scores = score_sets({FAKE: _as_set(fakes), REAL: _as_set(reals)}, named, p, device)
+            scores = score_sets({FAKE: _open_set(fakes), REAL: _open_set(reals)}, named, p, device)
         else:
-            paired = _paired({name: (reals[name], fakes[other]) for name, other in partners.items()}, chosen)
+            paired = _pair_videos({name: (reals[name], fakes[other]) for name, other in partners.items()}, chosen)
             if only and "warping_error" not in named:  # it needs stored optical flow
                 scores = _score_streamed(paired, named, p, device)
             else:
                 motion = all_params.shared(params.OpticalFlow)
                 motion = motion.model_copy(update={"strides": [p.stride], "coarse_strides": []})
-                clips = [_store(*one, folder, motion, device) for one in track(paired, "optical flow", len(paired))]
+                for pair, pairing in track(paired, "optical flow", len(paired)):
+                    clips.append(_store_pair(pair, pairing, folder, motion, device))
                 videos = partial(_stored_videos, folder / FAKE)
                 scores = score(videos, clips, p, device, with_fid=fid, only=named if only else ())
-            scores["pairing"] = _record_of(paired)
+            scores["pairing"] = _summarize_pairings(paired)
         if out:
             with outputs.replacing(out) as new:
                 new.mkdir()
@@ -96,7 +99,7 @@ def run(
                     _write_page(new, clips, folder / FAKE, scores, all_params.shared(params.Report), real, fake)
     if not sys.stdout.isatty():  # for programs
         print(json.dumps({key: values for key, values in scores.items() if key != "clips"}, indent=1))
-    print(_table(scores), file=sys.stdout if sys.stdout.isatty() else sys.stderr)
+    print(_format_table(scores), file=sys.stdout if sys.stdout.isatty() else sys.stderr)
 
 
 def _named_scores(p: params.Evaluate, metrics: str, only: str, *, fid: bool) -> tuple[list[str], params.Evaluate]:
@@ -115,7 +118,7 @@ def _checked_only(text: str) -> list[str]:
     return names
 
 
-def _partners(real: Path, fake: Path, reals: Files, fakes: Files) -> dict[str, str]:
+def _find_partners(real: Path, fake: Path, reals: Files, fakes: Files) -> dict[str, str]:
     """Returns the name of the fake video of each real one that has a partner."""
     if len(reals) == len(fakes) == 1:
         return dict(zip(reals, fakes, strict=True))
@@ -142,7 +145,7 @@ def _require_set_scores(named: list[str], real: Path, fake: Path, *, is_asked: b
     notice(f"{cause}, so they are compared as two sets. All other scores need partners")
 
 
-def _as_set(files: Files) -> list[RealClip]:
+def _open_set(files: Files) -> list[RealClip]:
     clips: list[RealClip] = []
     for name in track(files, "opening the videos" if len(files) > MANY_VIDEOS else "", len(files)):
         video = ScoredVideo.open(files[name])
@@ -150,22 +153,23 @@ def _as_set(files: Files) -> list[RealClip]:
     return clips
 
 
-def _paired(files: dict[str, tuple[list[Path], list[Path]]], chosen: Chosen) -> Paired:
+def _pair_videos(files: dict[str, tuple[list[Path], list[Path]]], chosen: Chosen) -> Paired:
     """Opens the real and the fake video of each name, and prints how their frames are paired."""
     paired = []
     for name in track(files, "pairing the frames", len(files)):
         pair = Pair(name, *map(ScoredVideo.open, files[name])).in_real_order()
         paired.append((pair, checked_pairing(pair, chosen)))
-    for record in _record_of(paired):
+    for record in _summarize_pairings(paired):
         others = f" and {record['videos'] - 1} more" if record["videos"] > 1 else ""
         by = record["by"] if record["by"].isalpha() else f"steps of {record['by']}"
         notice(f"paired by {by}: {record['example']}{others}: {record['frames']}")
     return paired
 
 
-def _record_of(paired: Paired) -> list[dict[str, Any]]:
+def _summarize_pairings(paired: Paired) -> list[dict[str, Any]]:
     """Returns an entry for each pairing, with the number of its videos, and the frames of the first of them."""
-    counts, first = Counter(pairing for _, pairing in paired), {pairing: pair for pair, pairing in reversed(paired)}
+    counts = Counter(pairing for _, pairing in paired)
+    first = {pairing: pair for pair, pairing in reversed(paired)}
     return [
         asdict(pairing)
         | {"videos": count, "example": first[pairing].name, "frames": described(first[pairing], pairing)}
@@ -177,7 +181,8 @@ def _score_streamed(paired: Paired, only: list[str], p: params.Evaluate, device:
     clips: list[RealClip] = []
     fakes = {}
     for pair, pairing in paired:
-        times, size = range(len(pair.numbers(pairing)[0])), pair.real_size(pairing.fit)
+        times = range(len(pair.numbers(pairing)[0]))
+        size = pair.real_size(pairing.fit)
         clips.append(StreamedClip(pair.name, times, decode=partial(pair.real_frames, pairing), frame_size=size))
         fakes[pair.name] = partial(pair.fake_frames, pairing)
     return score(lambda clip: {FAKE: reader(fakes[clip.name]), REAL: clip.rgb}, clips, p, device, only=only)
@@ -187,22 +192,21 @@ def _stored_videos(fakes: Path, clip: RealClip) -> dict[str, Callable[[int], Any
     return {FAKE: clip.synthesized(fakes), REAL: clip.rgb}
 
 
-def _table(scores: dict[str, Any]) -> str:
-    """Has the names of the report."""
+def _format_table(scores: dict[str, Any]) -> str:
+    """Returns the scores as a table for the terminal, with the names that they have in the report."""
     rows = [("", METHOD_LABELS[FAKE], METHOD_LABELS[REAL])]
-    for metric in (metric for metric in METRICS if scores[FAKE].get(metric.key) is not None):
-        fake, real = (
-            "" if (value := scores[method].get(metric.key)) is None else _number(value) for method in (FAKE, REAL)
-        )
-        rows.append((metric.label_and_arrow, fake, real))
+    for metric in METRICS:
+        fake, real = scores[FAKE].get(metric.key), scores[REAL].get(metric.key)
+        if fake is not None:
+            rows.append((metric.label_and_arrow, _format_score(fake), "" if real is None else _format_score(real)))
     return "\n".join(f"{name:32}{fake:>12}{real:>12}" for name, fake, real in rows)
 
 
-def _number(value: float) -> str:
+def _format_score(value: float) -> str:
     return f"{value:.0f}" if value >= 100 else f"{value:.3g}"
 
 
-def _store(pair: Pair, pairing: Pairing, folder: Path, motion: params.OpticalFlow, device: str) -> RealClip:
+def _store_pair(pair: Pair, pairing: Pairing, folder: Path, motion: params.OpticalFlow, device: str) -> RealClip:
     """Saves both videos and the optical flow of the real one, in the format of the stages."""
     name = short_name(pair.name)
     real, fake = folder / REAL / name, folder / FAKE / name
@@ -223,7 +227,7 @@ def _store(pair: Pair, pairing: Pairing, folder: Path, motion: params.OpticalFlo
 def _write_page(
     out: Path, clips: list[RealClip], fakes: Path, scores: dict[str, Any], p: params.Report, real: Path, fake: Path
 ) -> None:
-    """`fakes`: folder with the stored fake videos."""
+    """Writes index.html and its videos. `fakes`: the folder with the stored fake videos."""
 
     def players(clip: RealClip) -> dict[str, Any]:
         videos = (

@@ -49,8 +49,13 @@ class ScoredVideo:
             return cls(tuple(files), len(pages), images.read_size(files[0]), rate, pages)
         if len(files) > 1 or ending in (*IMAGES, *ANIMATIONS):
             return cls(tuple(files), len(files), images.read_size(files[0]))
-        found = video.properties(files[0])
-        return cls(tuple(files), found.num_frames, (found.width, found.height), Fraction(found.frames_per_second))
+        properties = video.properties(files[0])
+        return cls(
+            tuple(files),
+            properties.num_frames,
+            (properties.width, properties.height),
+            Fraction(properties.frames_per_second),
+        )
 
     @property
     def frame_names(self) -> list[str]:
@@ -78,20 +83,23 @@ def find(path: Path) -> dict[str, list[Path]]:
     others = [file for file in files if not file.lower().endswith(tuple(endings))]
     of_images, num_images = _folders_of_images(path, others)
     videos = {name: [file] for name, file in video.find_videos(path, VIDEOS, others).items()}
-    found = videos or (animations if len(animations) > num_images else of_images)
-    if not found:
+    without_videos = animations if len(animations) > num_images else of_images
+    scored = videos or without_videos
+    if not scored:
         raise InputError(f"{path}: has no videos, GIF or WebP animations, or images")
-    if left_out := sorted((animations.keys() | of_images.keys()) - found.keys()):
+    if left_out := sorted((animations.keys() | of_images.keys()) - scored.keys()):
         notice(f"{path}: these are not scored, because the folder has videos of another kind: {some_names(left_out)}")
-    return found
+    return scored
 
 
 def _folders_of_images(path: Path, files: list[str]) -> tuple[dict[str, list[Path]], int]:
     """Returns each subfolder of images, or else the images in `path` itself, and the number of either."""
     groups = by_folder(files, ".")
-    own = groups.pop(".", [])
-    if own and sum(len(group) > len(own) for group in groups.values()) < 2:  # otherwise they are plots, or the like
-        return {path.resolve().name: [path / file for file in in_order(own)]}, len(own)
+    at_top = groups.pop(".", [])
+    if (
+        at_top and sum(len(group) > len(at_top) for group in groups.values()) < 2
+    ):  # otherwise they are plots, or the like
+        return {path.resolve().name: [path / file for file in in_order(at_top)]}, len(at_top)
     return {name: [path / file for file in in_order(group)] for name, group in groups.items()}, len(groups)
 
 
@@ -114,18 +122,18 @@ def partners(real: Collection[str], fake: Collection[str]) -> dict[str, str]:
     They are equal, or differ only by a prefix or suffix that all names of a side have: walk_gt and gen_walk.
     Or they differ only in leading zeros.
     """
-    ways = product(_without_affixes(real), _without_affixes(fake))
+    ways = product(_ways_to_shorten(real), _ways_to_shorten(fake))
     reals, fakes = max(ways, key=lambda way: len(way[0].keys() & way[1].keys()))
     return {name: fakes[core] for core, name in reals.items() if core in fakes}
 
 
-def _without_affixes(names: Collection[str]) -> list[dict[str, str]]:
+def _ways_to_shorten(names: Collection[str]) -> list[dict[str, str]]:
     """Returns each way to cut off words that all names begin or end with, the shortest cuts first.
 
     A way has the full name of each shortened one.
     """
     tokens = [TOKEN.findall(name) for name in names]
-    before, after = _shared_lengths(tokens), _shared_lengths([own[::-1] for own in tokens])
+    before, after = _shared_lengths(tokens), _shared_lengths([of_name[::-1] for of_name in tokens])
     shortest = min(map(len, names))
     cuts = sorted((cut for cut in product(before, after) if sum(cut) < shortest), key=sum) or [(0, 0)]
     ways = [{name[start : len(name) - end]: name for name in names} for start, end in cuts]
@@ -142,8 +150,8 @@ def _shared_lengths(tokens: list[list[str]]) -> list[int]:
 
 def _are_animated(folder: Path, files: list[str], ending: str) -> bool:
     """Returns whether most files with this ending are animations. Looks at a few."""
-    own = [file for file in files if file.lower().endswith(ending)]
-    sample = own[:: 1 + len(own) // 8]
+    with_ending = [file for file in files if file.lower().endswith(ending)]
+    sample = with_ending[:: 1 + len(with_ending) // 8]
     return bool(sample) and 2 * sum(_is_animated(folder / file) for file in sample) >= len(sample)
 
 

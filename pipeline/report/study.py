@@ -93,8 +93,8 @@ def read(files: Sequence[Path]) -> pd.DataFrame:
 
     `files`: pairs.csv, and the answers of the page or of Mechanical Turk.
     """
-    found = [_read_csv(path) for path in files]
-    pairs, answers = ([table for table in found if column in table] for column in ("clip", "answer"))
+    all_tables = [_read_csv(path) for path in files]
+    pairs, answers = ([table for table in all_tables if column in table] for column in ("clip", "answer"))
     if not (pairs and answers):
         raise InputError("name the study's pairs.csv and at least one file with answers")
     last = pd.concat(answers).drop_duplicates(["person", "pair"], keep="last")  # a person may send two files

@@ -1,4 +1,4 @@
-"""What a trial has found, as a table for the terminal and as a page with the maps of its sample."""
+"""Shows what a trial run has measured: as a table in the terminal, and as a page with the maps of its sample."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field
@@ -59,9 +59,10 @@ class Findings:
         return [f"{result.title} failed: {result.problem}" for result in self.results if result.problem]
 
     def rows(self) -> Iterator[list[str]]:
-        """Yields the cells of each stage and part, as in COLUMNS. A remark takes the place of missing figures."""
+        """Yields the cells of each stage and of its phases, as in COLUMNS. A remark replaces missing figures."""
         for result in self.results:
-            if remark := "; ".join(filter(None, [result.problem and "failed", result.note])):
+            status = "failed" if result.problem else ""
+            if remark := "; ".join(filter(None, [status, result.note])):
                 yield [result.title, remark]
             else:
                 yield [result.title, *_cells(result.estimate)]
@@ -99,11 +100,13 @@ class Findings:
 
 
 def _cells(estimate: CostEstimate) -> list[str]:
-    cost, disk = estimate.cost, as_bytes(estimate.disk) if estimate.disk else ""
+    cost = estimate.cost
+    disk = as_bytes(estimate.disk) if estimate.disk else ""
     if cost is None:
         return ["", "", disk, "", "", ""]
+    decimals = 2 if cost.seconds >= 0.1 else 4
     return [
-        f"{cost.seconds:.{2 if cost.seconds >= 0.1 else 4}f} s a {estimate.unit}" if estimate.unit else "",
+        f"{cost.seconds:.{decimals}f} s a {estimate.unit}" if estimate.unit else "",
         duration(estimate.total_seconds),
         disk,
         str(estimate.processes),
@@ -115,7 +118,8 @@ def _cells(estimate: CostEstimate) -> list[str]:
 def duration(seconds: float) -> str:
     for unit, length in (("days", 86400), ("hours", 3600), ("minutes", 60)):
         if seconds >= 2 * length:
-            return f"{seconds / length:.{0 if seconds >= 10 * length else 1}f} {unit}"
+            decimals = 0 if seconds >= 10 * length else 1
+            return f"{seconds / length:.{decimals}f} {unit}"
     return f"{seconds:.0f} s"
 
 
@@ -160,11 +164,11 @@ def _pictures(clip: Path, results: list[StageResult]) -> dict[str, np.ndarray]:
 def _classes(folder: Path) -> list[dict[str, Any]]:
     """Returns the name and the colour of each class that occurs in the labels."""
     file = arrays.reading(folder / "segmentation.zip")
-    found = np.unique(file["label"][:])
+    ids = np.unique(file["label"][:])
     return [
-        {"name": one["name"], "colour": tuple(one["colour"])}
-        for one in file.attributes["palette"]["classes"]
-        if one["id"] in found
+        {"name": c["name"], "colour": tuple(c["colour"])}
+        for c in file.attributes["palette"]["classes"]
+        if c["id"] in ids
     ]
 
 

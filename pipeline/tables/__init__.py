@@ -1,3 +1,4 @@
-"""The paper's comparison with other methods -> reports/<data set>.tables/. Runs only when asked:
-`make tables DATASET=NAME`.
+"""Compares vid2vid with other methods, as the paper does -> reports/<data set>.tables/.
+
+It runs only when asked: `make tables DATASET=NAME`.
 """

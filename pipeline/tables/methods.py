@@ -1,4 +1,4 @@
-"""Train one method of the paper's tables with one random seed, and generate the videos of the test clips."""
+"""Trains one method of the paper's tables with one random seed, and generates the videos of the test clips."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -47,7 +47,7 @@ class Method:
         return self.network in (PredNet, MCNet, MapPredictor)
 
 
-def _generator(**changes: Any) -> Callable[[params.Train], params.Train]:
+def _change_generator(**changes: Any) -> Callable[[params.Train], params.Train]:
     return lambda train: train.model_copy(update={"generator": train.generator.model_copy(update=changes)})
 
 
@@ -58,14 +58,19 @@ def _no_video_discriminator(train: params.Train) -> params.Train:
 
 
 def _covst(train: params.Train) -> params.Train:
-    """Discriminators may judge single frames, but not the blend of frames: its paper trains the blend without them."""
+    """Returns the settings for COVST.
+
+    Discriminators may judge single frames, but not the blend of frames: its paper trains the blend without them.
+    """
     return train.with_phases(lambda phase: {"discriminators": phase.discriminators and phase.window_frames == 1})
 
 
-def _prediction(
+def _change_for_prediction(
     *, max_width: int = 1024, warping: bool = False, **weights: float
 ) -> Callable[[params.Train], params.Train]:
-    """Each sequence is one window, so gradients pass through all predicted frames.
+    """Returns the change of the settings for a method that predicts frames.
+
+    Each sequence is one window, so gradients pass through all predicted frames.
 
     `max_width`: the width that was published.
     """
@@ -91,16 +96,20 @@ METHODS = {
     "vid2vid": Method("vid2vid", lambda train: train, "FID 4.66 / 0.15"),
     "pix2pix_hd": Method("pix2pixHD, frame by frame", params.per_frame, "FID 5.57 / 0.18"),
     "covst": Method("COVST", _covst, "FID 5.55 / 0.18", Covst),
-    "no_foreground": Method("without foreground prior", _generator(foreground=False), "full model preferred: 80 %"),
+    "no_foreground": Method(
+        "without foreground prior", _change_generator(foreground=False), "full model preferred: 80 %"
+    ),
     "no_video_discriminator": Method(
         "without video discriminator", _no_video_discriminator, "full model preferred: 84 %"
     ),
-    "no_warping": Method("without flow warping", _generator(warping=False), "full model preferred: 67 %"),
-    "prednet": Method("PredNet", _prediction(max_width=48, reconstruction=1.0), "FID 11.18 / 0.59", PredNet),
-    "mcnet": Method("MCNet", _prediction(max_width=64, reconstruction=1.0, perceptual=0.5), "FID 10.00 / 0.43", MCNet),
+    "no_warping": Method("without flow warping", _change_generator(warping=False), "full model preferred: 67 %"),
+    "prednet": Method("PredNet", _change_for_prediction(max_width=48, reconstruction=1.0), "FID 11.18 / 0.59", PredNet),
+    "mcnet": Method(
+        "MCNet", _change_for_prediction(max_width=64, reconstruction=1.0, perceptual=0.5), "FID 10.00 / 0.43", MCNet
+    ),
     "predicted_maps": Method(
         "vid2vid on predicted maps",
-        _prediction(warping=True, reconstruction=20.0, optical_flow=1.0, flow_warp=1.0),
+        _change_for_prediction(warping=True, reconstruction=20.0, optical_flow=1.0, flow_warp=1.0),
         "FID 3.44 / 0.18",
         MapPredictor,
     ),
@@ -125,13 +134,13 @@ def run(
     models: dict[str, Path] | None = None,
     trial: Path | None = None,
 ) -> None:
-    """Writes the trained networks and, unless the method predicts the next frames, a folder with the video of each test
-    clip.
+    """Writes the trained networks, and a folder with the video of each test clip unless the method predicts frames.
 
     `models`: the outputs of the trainings that it takes, by stage. None without `tables.from_train`.
     """
     chosen = METHODS[method]
-    full, p = p, chosen.change(p)
+    full = p
+    p = chosen.change(full)
     if method != "vid2vid" and chosen.network is VideoGenerator and p == full:
         raise InputError(
             f"tables.methods: {method} is the same as vid2vid here, because `train` does not use this part: remove it"

@@ -1,4 +1,4 @@
-"""Score how well the methods predict the next frames of the test clips, as in Table 3 of the paper."""
+"""Scores how well the methods predict the next frames of the test clips, as in Table 3 of the paper."""
 
 from collections import defaultdict
 from pathlib import Path
@@ -31,12 +31,14 @@ COPY, MAPS = "copy_last_frame-0", "predicted_maps"
 def score(
     methods: Path, names: list[str], clips: list[RealClip], maps: Maps, device: str, media: Path
 ) -> dict[str, dict[str, Any]]:
-    """Returns the scores of each of `names` (METHOD-SEED) and of copies of the last seen frame: {"psnr_1": ...,
-    "psnr_5": ...}.
+    """Returns the scores of each of `names` (METHOD-SEED), and of copies of the last seen frame.
+
+    They look like {"psnr_1": ..., "psnr_5": ...}.
 
     Also writes a prediction of each method to `media`, as a picture of the scored frames.
     """
-    network, found = FrameFeatures(device), defaultdict[tuple[str, int], list[Any]](list)
+    network = FrameFeatures(device)
+    measured = defaultdict[tuple[str, int], list[Any]](list)  # by method and frame
     generators = {name: TrainedGenerator(paths.networks(methods / name), device) for name in names}
     vid2vid = {
         name: TrainedGenerator(paths.networks(methods / name.replace(MAPS, "vid2vid")), device)
@@ -62,12 +64,12 @@ def score(
                 fake, real = frames[n - 1], rgb[seen + n - 1]
                 compared = differences(network(fake[None]), real_features[n])
                 truth, labels = (_labels(x[n - 1], num_labels) for x in (real_maps[seen:], predicted))
-                found[name, n].append((squared_error(real, fake), compared, confusion(truth, labels, num_labels)))
+                measured[name, n].append((squared_error(real, fake), compared, confusion(truth, labels, num_labels)))
     for name, picture in pictures.items():
         visualize.save(media / f"{name}.png", picture)
     scores: dict[str, dict[str, Any]] = {name: {} for name in (COPY, *names)}
-    for (name, n), values in found.items():
-        error, compared, counts = (np.sum(part, axis=0) for part in zip(*values, strict=True))
+    for (name, n), values in measured.items():
+        error, compared, counts = (np.sum(column, axis=0) for column in zip(*values, strict=True))
         scores[name] |= {f"psnr_{n}": psnr(error / len(values)), f"resnet_distance_{n}": distance(compared)}
         if name == COPY or MAPS in name:
             scores[name][f"miou_{n}"] = mean_iou(counts)
@@ -81,12 +83,13 @@ def _continuations(clips: list[RealClip], seen: int) -> list[tuple[RealClip, ran
     """
     if max(len(clip.times) for clip in clips) <= seen:
         raise InputError(f"predictions need test clips of more than {seen} frames, but all are shorter")
-    found = list[tuple[RealClip, range]]()
+    continuations = list[tuple[RealClip, range]]()
     for clip in sorted(clips, key=lambda clip: -len(clip.times)):
         length = seen + max((n for n in FRAMES if seen + n <= len(clip.times)), default=0)
-        starts = range(clip.times.start, clip.times.stop - length + 1, SPACING) if length > seen else ()
-        found += [(clip, range(start, start + length)) for start in starts]
-    return found
+        if length > seen:
+            starts = range(clip.times.start, clip.times.stop - length + 1, SPACING)
+            continuations += [(clip, range(start, start + length)) for start in starts]
+    return continuations
 
 
 def _predict(

@@ -1,4 +1,4 @@
-"""Score the videos of all methods -> reports/<dataset>.tables/ with index.html and tables.csv."""
+"""Scores the videos of all methods -> reports/<dataset>.tables/ with index.html and tables.csv."""
 
 from collections.abc import Sequence
 from functools import partial
@@ -48,7 +48,7 @@ def run(
     }
     videos = partial(_videos, trained)
     labels = true_labels(maps.folders.get("segmentation"), segmentation_model, test[0].name)
-    found = {
+    scores_by_length = {
         length: score(videos, group, without_unsuitable(p, group), device, labels=labels, for_clips=for_clips)
         for length, group in lengths.items()
         if group
@@ -56,7 +56,7 @@ def run(
     table = pd.concat(
         [
             as_table(scores, list(trained)).assign(sequences=length, **_records(scores, p))
-            for length, scores in found.items()
+            for length, scores in scores_by_length.items()
         ]
     )
     table.to_csv(out / "tables.csv", index=False)
@@ -67,7 +67,7 @@ def run(
         scores = prediction_scores.score(methods, predictors, test, maps, device, out / "media")
         predictions = as_table(scores, list(scores))
         predictions.to_csv(out / "predictions.csv", index=False)
-    tests = [scores["test"] for scores in found.values()]
+    tests = [scores["test"] for scores in scores_by_length.values()]
     values = {
         "name": dataset_name,
         "key": made_by["key"],
@@ -80,7 +80,7 @@ def run(
         "predicted_frames": [n for n in prediction_scores.FRAMES if f"psnr_{n}" in predictions],
         "methods": METHODS,
         "metrics": [metric for metric in METRICS if metric.key in table],
-        "test": {name: " and ".join(str(one[name]) for one in tests if name in one) for name in chain(*tests)},
+        "test": {name: " and ".join(str(record[name]) for record in tests if name in record) for name in chain(*tests)},
         "seeds": settings.seeds,
     }
     page.write(out, "tables.html.j2", values)
@@ -100,15 +100,14 @@ def as_table(scores: dict[str, Any], names: Sequence[str]) -> pd.DataFrame:
 
     `names`: the keys of `scores` to use, as METHOD-SEED.
     """
-    rows = pd.DataFrame([{"method": name.rpartition("-")[0], **scores[name]} for name in names]).astype(
-        {"method": "category"}
-    )
+    records = [{"method": name.rpartition("-")[0], **scores[name]} for name in names]
+    rows = pd.DataFrame(records).astype({"method": "category"})
     groups = rows.groupby("method", sort=False, observed=True)
     return groups.mean().join(groups.std(ddof=1), rsuffix="_std").reset_index()
 
 
 def _method(name: str) -> Method:
-    """`name`: METHOD-SEED."""
+    """Returns the method of a name METHOD-SEED."""
     return METHODS[name.rpartition("-")[0]]
 
 
