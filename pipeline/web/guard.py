@@ -16,7 +16,7 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 HOST = "127.0.0.1"
 
 MOST_BYTES = 500_000_000
-"""In the body of a request. A keyframe of 8K with 16 bits has 270 MB there."""
+"""The largest body of a request. A keyframe of 8K with 16 bits has 270 MB there."""
 
 TABLES = (Path("/proc/net/tcp"), Path("/proc/net/tcp6"))
 """Linux lists each end of a connection here, with its owner."""
@@ -29,7 +29,10 @@ Address = Sequence[Any]
 
 
 class Guard(TrustedHostMiddleware):
-    """The base class refuses pages that reach the server under a host name of their own."""
+    """Refuses requests of other web sites and other users, and too large ones.
+
+    The base class refuses pages that reach the server under a host name of their own.
+    """
 
     def __init__(self, app: ASGIApp) -> None:
         super().__init__(app, allowed_hosts=[HOST, "localhost"])
@@ -44,7 +47,8 @@ class Guard(TrustedHostMiddleware):
             await send(message)
 
         refusal = self._refusal(scope) if scope["type"] == "http" else None
-        await (refusal or super().__call__)(scope, receive, send_unframed)
+        respond = refusal or super().__call__
+        await respond(scope, receive, send_unframed)
 
     def _refusal(self, scope: Scope) -> PlainTextResponse | None:
         headers = Headers(scope=scope)
@@ -62,7 +66,7 @@ class Guard(TrustedHostMiddleware):
         return None
 
 
-class _End(NamedTuple):
+class _ConnectionEnd(NamedTuple):
     """One end of a connection. Addresses are written as in TABLES."""
 
     local: str
@@ -79,22 +83,29 @@ def is_own_user(client: Address | None, server: Address | None) -> bool:
     """
     if not client or not server or server[0] != HOST:
         return True
-    ours, ends = _written(server), _ends()
+    ours = _format_address(server)
+    ends = _connection_ends()
     if not any(end.local == ours and end.state == LISTENING for end in ends):
         return True
-    theirs = _written(client)
+    theirs = _format_address(client)
     if users := [end.user for end in ends if (end.local, end.remote) == (theirs, ours)]:
         return users[0] in (os.geteuid(), 0)
     # The other end is outside of this system, or has been reset to hide its owner. Then our end is gone, too.
-    return any((end.local, end.remote, end.state) == (ours, theirs, ESTABLISHED) for end in _ends())
+    return any((end.local, end.remote, end.state) == (ours, theirs, ESTABLISHED) for end in _connection_ends())
 
 
-def _ends() -> list[_End]:
-    """IPv6 addresses are cut to their end, which is the IPv4 address that they stand for."""
+def _connection_ends() -> list[_ConnectionEnd]:
+    """Returns the ends of all TCP connections on this computer.
+
+    IPv6 addresses are cut to their end, which is the IPv4 address that they stand for.
+    """
     rows = [line.split() for table in TABLES if table.is_file() for line in table.read_text().splitlines()[1:]]
     length = len("0100007F:1072")
-    return [_End(row[1][-length:], row[2][-length:], row[3], int(row[7]) if row[9] != "0" else None) for row in rows]
+    return [
+        _ConnectionEnd(row[1][-length:], row[2][-length:], row[3], int(row[7]) if row[9] != "0" else None)
+        for row in rows
+    ]
 
 
-def _written(address: Address) -> str:
+def _format_address(address: Address) -> str:
     return f"{int.from_bytes(socket.inet_aton(address[0]), sys.byteorder):08X}:{address[1]:04X}"

@@ -36,14 +36,15 @@ def reading_request() -> AbstractContextManager[None]:
 def _refusal(_request: Request, error: Exception) -> Response:
     if isinstance(error, ValidationError):
         first = error.errors()[0]
-        return PlainTextResponse(
-            first["msg"].removeprefix("Value error, ") + "".join(f" ({part})" for part in first["loc"][:1]), 400
-        )
-    return PlainTextResponse((storage_problem(error) if isinstance(error, OSError) else None) or str(error), 400)
+        field = f" ({first['loc'][0]})" if first["loc"] else ""
+        return PlainTextResponse(first["msg"].removeprefix("Value error, ") + field, 400)
+    explanation = storage_problem(error) if isinstance(error, OSError) else None
+    return PlainTextResponse(explanation or str(error), 400)
 
 
 def listen(port: int | None) -> socket.socket:
-    for number in [PORT, 0] if port is None else [port]:
+    ports = [PORT, 0] if port is None else [port]  # with 0, the system chooses a free one
+    for number in ports:
         try:
             return socket.create_server((HOST, number))
         except (OSError, OverflowError) as error:
@@ -59,6 +60,5 @@ def serve(application: Starlette, listener: socket.socket, does: str, browser: b
     if browser:
         Timer(0.5, webbrowser.open, [address]).start()
     # With proxy headers, a request could name the connection of another user as its own.
-    uvicorn.Server(
-        uvicorn.Config(application, log_level="error", timeout_graceful_shutdown=1, proxy_headers=False)
-    ).run(sockets=[listener])
+    config = uvicorn.Config(application, log_level="error", timeout_graceful_shutdown=1, proxy_headers=False)
+    uvicorn.Server(config).run(sockets=[listener])

@@ -1,4 +1,4 @@
-"""Labels follow the strokes of a person: patches that look like those under a stroke get its class.
+"""Spreads a person's strokes over the labels: patches that look like those under a stroke get its class.
 
 This is the regression of a Gaussian process: the found labels are its mean, and the strokes are what has been observed.
 Where somebody confirms a label, it also holds against strokes elsewhere.
@@ -39,7 +39,7 @@ BALANCE = 0.5
 class LabelPropagator:
     def __init__(self, rgb: UInt8[np.ndarray, "n h w 3"]) -> None:
         self.backbone = PatchFeatures()
-        self._store(torch.cat([self._features(one) for one in rgb]), torch.from_numpy(rgb).movedim(-1, 1) / 255)
+        self._store(torch.cat([self._features(picture) for picture in rgb]), torch.from_numpy(rgb).movedim(-1, 1) / 255)
 
     @torch.no_grad()
     def _features(self, rgb: UInt8[np.ndarray, "h w 3"]) -> Float[Tensor, "1 c rows columns"]:
@@ -47,7 +47,7 @@ class LabelPropagator:
         return features
 
     def _store(self, features: Float[Tensor, "n c rows columns"], colours: Float[Tensor, "n 3 h w"]) -> None:
-        points = _points(features[:, -dinov2.WIDTH :])  # the last layer
+        points = _flatten_patches(features[:, -dinov2.WIDTH :])  # the last layer
         self.features, self.colours, self.size = features, colours, features.shape[-2:]
         self.points = F.normalize(points - points.mean(dim=0), dim=1)
 
@@ -56,11 +56,9 @@ class LabelPropagator:
 
         They are learned from the `labels` of the others, with all corrections so far.
         """
-        features, colours, ids = (
-            self._features(rgb),
-            torch.from_numpy(rgb[None]).movedim(-1, 1) / 255,
-            np.unique(labels),
-        )
+        features = self._features(rgb)
+        colours = torch.from_numpy(rgb[None]).movedim(-1, 1) / 255
+        ids = np.unique(labels)
         shares = shares_of(labels, ids.tolist(), [CELLS * side for side in self.size])
         scores = fitted(list(self.features), list(shares), BALANCE)(features).softmax(dim=1)
         self._store(torch.cat([self.features, features]), torch.cat([self.colours, colours]))
@@ -68,28 +66,33 @@ class LabelPropagator:
 
     @torch.inference_mode()
     def labels(
-        self, found: UInt8[np.ndarray, "n h w"], drawn: UInt8[np.ndarray, "n h w"], is_drawn: Bool[np.ndarray, "n h w"]
+        self,
+        initial: UInt8[np.ndarray, "n h w"],
+        drawn: UInt8[np.ndarray, "n h w"],
+        is_drawn: Bool[np.ndarray, "n h w"],
     ) -> UInt8[np.ndarray, "n h w"]:
-        """`found`: the labels before anybody has drawn."""
+        """Returns the labels that follow from the strokes. `initial`: the labels before anybody has drawn."""
         if not is_drawn.any():
-            return found
-        ids = np.unique(np.concatenate([found[~is_drawn], drawn[is_drawn]]))
-        shares = _points(shares_of(found, ids.tolist(), self.size))
-        strokes = _points(shares_of(np.where(is_drawn, drawn.astype(np.int16), -1), ids.tolist(), self.size))
+            return initial
+        ids = np.unique(np.concatenate([initial[~is_drawn], drawn[is_drawn]]))
+        shares = _flatten_patches(shares_of(initial, ids.tolist(), self.size))
+        strokes = _flatten_patches(shares_of(np.where(is_drawn, drawn.astype(np.int16), -1), ids.tolist(), self.size))
         covered = strokes.sum(dim=1)
         seen = covered >= min(COVERED, covered.max().item())
         alike = torch.exp((self.points @ self.points[seen].T - 1) / REACH)
         uncertainty = torch.diag(NOISE / covered[seen])
         change = torch.linalg.solve(alike[seen] + uncertainty, strokes[seen] / covered[seen, None] - shares[seen])
-        before, added = (one.unflatten(0, (len(found), *self.size)).movedim(-1, 1) for one in (shares, alike @ change))
+        before, added = (
+            scores.unflatten(0, (len(initial), *self.size)).movedim(-1, 1) for scores in (shares, alike @ change)
+        )
         best = sharpened(before + added, self.colours).argmax(dim=1, keepdim=True)
         nearby, gain = (
-            F.interpolate(one, found.shape[1:], mode="bilinear").gather(1, best)[:, 0].numpy()
-            for one in (before, added)
+            F.interpolate(scores, initial.shape[1:], mode="bilinear").gather(1, best)[:, 0].numpy()
+            for scores in (before, added)
         )
-        changes = (gain > LEAST_GAIN) & ((nearby < NEARBY) | np.isin(found, found[is_drawn]))
-        return np.where(is_drawn, drawn, np.where(changes, ids[best[:, 0].numpy()], found))
+        changes = (gain > LEAST_GAIN) & ((nearby < NEARBY) | np.isin(initial, initial[is_drawn]))
+        return np.where(is_drawn, drawn, np.where(changes, ids[best[:, 0].numpy()], initial))
 
 
-def _points(maps: Float[Tensor, "n c rows columns"]) -> Float[Tensor, "m c"]:
+def _flatten_patches(maps: Float[Tensor, "n c rows columns"]) -> Float[Tensor, "m c"]:
     return maps.movedim(1, -1).flatten(0, 2)

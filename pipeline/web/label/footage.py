@@ -1,4 +1,4 @@
-"""Any frame of the footage, as the clips would show it.
+"""Reads any frame of the footage for `vid2vid label`, as the clips would show it.
 
 The clips leave out some frames, and most of those of a long video.
 """
@@ -22,10 +22,9 @@ class FootageFrames:
 
     def __init__(self, source: params.Videos | params.Frames, clips: params.Clips) -> None:
         path = paths.raw(source.path)
-        self.clips, self.sequences = (
-            clips,
-            [_Sequence(sequence, raw_files.root(path)) for sequence in find_sequences(source, raw_files.names(path))],
-        )
+        self.clips = clips
+        sequences = find_sequences(source, raw_files.names(path))
+        self.sequences = [_SequenceReader(sequence, raw_files.root(path)) for sequence in sequences]
         self.starts = np.cumsum([0, *map(len, self.sequences)]).tolist()
 
     def __len__(self) -> int:
@@ -37,7 +36,7 @@ class FootageFrames:
         return fit_to_clip(SourceFrame(reader.frame(number - self.starts[n])), self.clips, reader.sequence.name).rgb
 
 
-class _Sequence:
+class _SequenceReader:
     def __init__(self, sequence: SourceSequence, root: Path) -> None:
         self.sequence, self.root = sequence, root
         accurate = sequence.parameters.get("accurate_colours", False)
@@ -47,22 +46,17 @@ class _Sequence:
         return len(self.sequence.files if self.video is None else self.video)
 
     def frame(self, t: int) -> UInt8[np.ndarray, "h w 3"]:
-        return (
-            next(trimming.cropped([self._whole(t)], self._picture))
-            if self.sequence.parameters.get("cut_bars")
-            else self._whole(t)
-        )
+        if self.sequence.parameters.get("cut_bars"):
+            return next(trimming.cropped([self._uncropped_frame(t)], self._picture))
+        return self._uncropped_frame(t)
 
-    def _whole(self, t: int) -> UInt8[np.ndarray, "h w 3"]:
+    def _uncropped_frame(self, t: int) -> UInt8[np.ndarray, "h w 3"]:
         if self.video is not None:
             return next(self.video.read(range(t, t + 1)))
-        return next(
-            image_files.read_images(
-                self.root, self.sequence.files[t : t + 1], self.sequence.parameters.get("pages", ())[t : t + 1]
-            )
-        )
+        files, pages = self.sequence.files, self.sequence.parameters.get("pages", ())
+        return next(image_files.read_images(self.root, files[t : t + 1], pages[t : t + 1]))
 
     @cached_property
     def _picture(self) -> Box:
         """A few frames are enough to find the bars."""
-        return trimming.find(map(self._whole, range(0, len(self), len(self) // 12 + 1))).picture
+        return trimming.find(map(self._uncropped_frame, range(0, len(self), len(self) // 12 + 1))).picture

@@ -1,6 +1,4 @@
-"""The pictures of `vid2vid label`: frames that differ, with the labels that were found in them, or that somebody has
-saved.
-"""
+"""Chooses, loads and saves the pictures of `vid2vid label`: a few frames that differ, with their labels."""
 
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -16,6 +14,7 @@ from pipeline.io import arrays, manifest, outputs, palettes
 from pipeline.io.palettes import VOID, Class, Palette
 
 COUNT = 6
+"""The number of pictures that the page begins with."""
 
 CANDIDATES = 200
 """Pictures are chosen from this many frames, evenly spread over the training clips."""
@@ -34,15 +33,16 @@ class Pictures:
 def found(clips: Path, segmentation_model: Path) -> Pictures:
     """Chooses frames that differ, and labels them."""
     segmenter = Segmenter.load(segmentation_model / "network.safetensors", "cpu")
-    rgb = _smaller(different(_candidates(clips)))
-    return Pictures(rgb, np.concatenate([segmenter.predict(one[None]) for one in rgb]), segmenter.palette.classes)
+    rgb = _shrink(different(_candidate_frames(clips)))
+    labels = np.concatenate([segmenter.predict(frame[None]) for frame in rgb])
+    return Pictures(rgb, labels, segmenter.palette.classes)
 
 
 def saved(folder: Path) -> Pictures:
     pictures, palette = labelled_pictures(folder)
-    return Pictures(
-        np.stack([one.rgb() for one in pictures]), np.stack([one.label() for one in pictures]), palette.classes
-    )
+    rgb = np.stack([picture.rgb() for picture in pictures])
+    labels = np.stack([picture.label() for picture in pictures])
+    return Pictures(rgb, labels, palette.classes)
 
 
 def save(pictures: Pictures, folder: Path) -> None:
@@ -50,10 +50,11 @@ def save(pictures: Pictures, folder: Path) -> None:
 
     Ids follow one another, because each is a channel of the maps.
     """
-    new_ids, classes = np.full(256, VOID, np.uint8), list[Class]()
-    for number, one in enumerate(pictures.classes):
-        new_ids[one.id] = number
-        classes.append(replace(one, id=number))
+    new_ids = np.full(256, VOID, np.uint8)
+    classes: list[Class] = []
+    for number, c in enumerate(pictures.classes):
+        new_ids[c.id] = number
+        classes.append(replace(c, id=number))
     palette = Palette("own", tuple(classes), (VOID,))
     colours = palette.paint(np.arange(256, dtype=np.uint8)[None])
     with outputs.replacing(folder) as new:
@@ -67,26 +68,26 @@ def save(pictures: Pictures, folder: Path) -> None:
         palettes.save(palette, new / "palette.yaml")
 
 
-def _candidates(clips: Path) -> UInt8[np.ndarray, "n h w 3"]:
+def _candidate_frames(clips: Path) -> UInt8[np.ndarray, "n h w 3"]:
     frames = [(row["clip"], t) for row in manifest.clips(clips, "train") for t in range(row["num_frames"])]
     chosen = [frames[n] for n in np.linspace(0, len(frames) - 1, min(CANDIDATES, len(frames))).round().astype(int)]
     return np.stack([arrays.reading(clips / clip / "frames.zip")["rgb"][t] for clip, t in chosen])
 
 
 def different(rgb: UInt8[np.ndarray, "n h w 3"]) -> UInt8[np.ndarray, "m h w 3"]:
-    """Begins with the frame in the middle, and adds the one that differs most from all chosen ones."""
-    small = np.stack([cv2.resize(one, (16, 16), interpolation=cv2.INTER_AREA).ravel() for one in rgb]).astype(
-        np.float32
-    )
-    chosen, distance = [len(rgb) // 2], np.full(len(rgb), np.inf, np.float32)
+    """Returns COUNT frames: the one in the middle, and then always the one that differs most from those chosen."""
+    thumbnails = [cv2.resize(frame, (16, 16), interpolation=cv2.INTER_AREA).ravel() for frame in rgb]
+    small = np.stack(thumbnails).astype(np.float32)
+    chosen = [len(rgb) // 2]
+    distance = np.full(len(rgb), np.inf, np.float32)
     while len(chosen) < min(COUNT, len(rgb)):
         distance = np.minimum(distance, np.linalg.norm(small - small[chosen[-1]], axis=1))
         chosen.append(int(distance.argmax()))
     return rgb[sorted(chosen)]
 
 
-def _smaller(rgb: UInt8[np.ndarray, "n h w 3"]) -> UInt8[np.ndarray, "n height width 3"]:
+def _shrink(rgb: UInt8[np.ndarray, "n h w 3"]) -> UInt8[np.ndarray, "n height width 3"]:
     height, width = rgb.shape[1:3]
     scale = min(1.0, (MOST_PIXELS / (height * width)) ** 0.5)
     size = round(width * scale), round(height * scale)
-    return np.stack([cv2.resize(one, size, interpolation=cv2.INTER_AREA) for one in rgb])
+    return np.stack([cv2.resize(frame, size, interpolation=cv2.INTER_AREA) for frame in rgb])

@@ -31,57 +31,54 @@ KNOWN = ("camvid", "cityscapes_train")
 def application(
     name: str, pictures: Pictures, after: str, save: Callable[[Pictures], str], frames: FootageFrames | None = None
 ) -> Starlette:
-    """`after` says what `vid2vid run` then does.
+    """Returns the server of the page.
 
-    `save` returns a sentence for the page. `frames` can be added to the pictures.
+    `after` says what `vid2vid run` then does. `save` returns a sentence for the page. `frames` can be added to the
+    pictures.
     """
-    follower, (height, width) = LabelPropagator(pictures.rgb), pictures.label.shape[1:]
-    known = {one.name: one.thing for palette in KNOWN for one in palettes.load(palette).classes if one.learned}
+    propagator = LabelPropagator(pictures.rgb)
+    height, width = pictures.label.shape[1:]
+    known = {c.name: c.thing for palette in KNOWN for c in palettes.load(palette).classes if c.learned}
     things = (
         {name for name, thing in known.items() if thing}
-        | {one.name for one in pictures.classes if one.thing}
+        | {c.name for c in pictures.classes if c.thing}
         | of_tools.THINGS
     )
 
-    def about(_request: Request) -> Response:
-        taken = {one.id: one.colour for one in pictures.classes}
+    def describe(_request: Request) -> Response:
+        taken = {c.id: c.colour for c in pictures.classes}
         ids = [id_ for id_ in range(VOID) if id_ not in taken][: MOST_CLASSES - len(taken)]
         free = zip(ids, colours.distinct(len(ids), list(taken.values())), strict=True)
         answer = {
-            **{
-                "name": name,
-                "width": width,
-                "height": height,
-                "names": sorted(known),
-                "run": f"vid2vid run {name}",
-                "after": after,
-            },
+            "name": name,
+            "width": width,
+            "height": height,
+            "names": sorted(known),
+            "run": f"vid2vid run {name}",
+            "after": after,
             "frames": len(frames or ()),
-            "classes": [_described(one.id, one.colour, name=one.name) for one in pictures.classes],
-            "free": [_described(id_, colour) for id_, colour in free],
+            "classes": [_class_as_json(c.id, c.colour, name=c.name) for c in pictures.classes],
+            "free": [_class_as_json(id_, colour) for id_, colour in free],
         }
         return JSONResponse(answer)
 
     def picture(request: Request) -> Response:
-        return _png(pictures.rgb[request.path_params["number"]])
+        return _png_response(pictures.rgb[request.path_params["number"]])
 
     async def frame(request: Request) -> Response:
         """Shows a frame. POST takes the ids of all pictures, adds the frame to them, and returns its ids."""
         nonlocal pictures
         if not frames or request.path_params["number"] >= len(frames):
             return Response("The footage has no such frame.", 404)
-        rgb = cv2.resize(
-            await run_in_threadpool(frames.__getitem__, request.path_params["number"]),
-            (width, height),
-            interpolation=cv2.INTER_AREA,
-        )
+        original = await run_in_threadpool(frames.__getitem__, request.path_params["number"])
+        rgb = cv2.resize(original, (width, height), interpolation=cv2.INTER_AREA)
         if request.method == "GET":
-            return _png(rgb)
+            return _png_response(rgb)
         with reading_request():
             ids = np.frombuffer(await request.body(), np.uint8).reshape(pictures.label.shape)
-        label = await run_in_threadpool(follower.add, rgb, ids)
-        # if the page is loaded again
-        known_label = np.where(np.isin(label, [one.id for one in pictures.classes]), label, np.uint8(VOID))
+        label = await run_in_threadpool(propagator.add, rgb, ids)
+        # kept in case the page is loaded again
+        known_label = np.where(np.isin(label, [c.id for c in pictures.classes]), label, np.uint8(VOID))
         pictures = replace(
             pictures, rgb=np.concatenate([pictures.rgb, [rgb]]), label=np.concatenate([pictures.label, [known_label]])
         )
@@ -92,20 +89,22 @@ def application(
         if request.method == "GET":
             return Response(pictures.label.tobytes())
         with reading_request():
-            found, drawn, is_drawn = np.frombuffer(await request.body(), np.uint8).reshape(3, *pictures.label.shape)
-        return Response((await run_in_threadpool(follower.labels, found, drawn, is_drawn.astype(bool))).tobytes())
+            initial, drawn, is_drawn = np.frombuffer(await request.body(), np.uint8).reshape(3, *pictures.label.shape)
+        return Response((await run_in_threadpool(propagator.labels, initial, drawn, is_drawn.astype(bool))).tobytes())
 
     async def store(request: Request) -> Response:
         with reading_request():
             given = await request.json()
             label = np.array(given["ids"], np.uint8).reshape(pictures.label.shape)
             classes = tuple(
-                Class(**one, thing=one["name"].lower() in things) for one in given["classes"] if one["id"] in label
+                Class(**fields, thing=fields["name"].lower() in things)
+                for fields in given["classes"]
+                if fields["id"] in label
             )
         return Response(await run_in_threadpool(save, replace(pictures, label=label, classes=classes)))
 
     routes = [
-        Route("/about.json", about),
+        Route("/about.json", describe),
         Route("/pictures/{number:int}.png", picture),
         Route("/frames/{number:int}.png", frame, methods=["GET", "POST"]),
         Route("/labels", labels, methods=["GET", "POST"]),
@@ -115,9 +114,9 @@ def application(
     return guarded(routes)
 
 
-def _png(rgb: UInt8[np.ndarray, "h w 3"]) -> Response:
+def _png_response(rgb: UInt8[np.ndarray, "h w 3"]) -> Response:
     return Response(as_png(rgb), media_type="image/png")
 
 
-def _described(id_: int, colour: colours.Colour, **more: str) -> dict[str, Any]:
+def _class_as_json(id_: int, colour: colours.Colour, **more: str) -> dict[str, Any]:
     return {"id": id_, "colour": colour, **more}

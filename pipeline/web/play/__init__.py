@@ -1,3 +1,1 @@
-"""A trained model that people can touch: a web page with the model running, and the same page as a folder for any web
-server.
-"""
+"""The page of `vid2vid play`, on which people try a trained model. An export has the same page as static files."""

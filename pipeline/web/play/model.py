@@ -1,8 +1,7 @@
-"""A trained model as `vid2vid play` needs it: with an example, a camera, and a copy in ONNX that is kept
-between runs.
-"""
+"""Prepares a trained model for `vid2vid play`: with an example, a camera, and a copy in ONNX that is kept."""
 
 import json
+import re
 import shutil
 from collections.abc import Callable
 from pathlib import Path
@@ -30,7 +29,9 @@ from pipeline.trained.onnx.step_module import StepByStep
 
 
 class TrainedModel:
-    """`name`: see `ModelFolder.find`. `size`: width and height of the frames; None = those of the training.
+    """A model to play or to export to ONNX.
+
+    `name`: see `ModelFolder.find`. `size`: width and height of the frames; None = those of the training.
 
     Raises InputError if the task of the model lacks the `ability`.
     """
@@ -39,11 +40,9 @@ class TrainedModel:
         self.model = load(name)
         self.folder, self.task = self.model.folder, self.model.task
         self.entry, self.name, self.networks = self.folder.entry, self.folder.name, self.folder.networks
-        self.shared = (
-            None
-            if self.entry or size or not (self.networks / examples.FILE).is_file()
-            else ExampleMaps.load(self.networks)
-        )
+        has_own_example = not self.entry and not size and (self.networks / examples.FILE).is_file()
+        self.shared = ExampleMaps.load(self.networks) if has_own_example else None
+        """The example that came with a shared model."""
         if self.entry and size:
             raise InputError(
                 f"--size: {self.name} is played at {self.entry.clips.width}x{self.entry.clips.height}, "
@@ -64,11 +63,11 @@ class TrainedModel:
 
     def write(self, folder: Path, *, fast: bool = False) -> None:
         """Exports the model. `folder` must not exist yet. `fast`: see `export.write`."""
-        export.write(self.generator, self._example(), folder, self._about(), fast=fast)
+        export.write(self.generator, self._example(), folder, self._description(), fast=fast)
 
     def start(self, folder: Path) -> StepByStep:
         """Returns the model as it can run before it is exported. Writes all but the exported model to `folder`."""
-        export.describe(self.generator, self._example(), folder, self._about() | {"converting": True})
+        export.describe(self.generator, self._example(), folder, self._description() | {"converting": True})
         return StepByStep(self.generator, json.loads((folder / "model.json").read_text()))
 
     def _example(self) -> ExampleMaps:
@@ -77,21 +76,19 @@ class TrainedModel:
             return examples.of_dataset(self.name, self.kind)
         return self.shared or examples.without_dataset(self.kind, *self.size)
 
-    def _about(self) -> dict[str, Any]:
+    def _description(self) -> dict[str, Any]:
         return {
             "name": self.name,
             "people": self.kind.shows_person,
-            "canny": self._canny(),
+            "canny": self._canny_thresholds(),
             "own": self.entry is not None,
         }
 
-    def _canny(self) -> list[float] | None:
-        """The thresholds with which a browser can find the edges of a camera picture by itself."""
-        section = (
-            self._camera_preprocessing(EdgeCondition(), *self.size).section(EdgeCondition.stage)
-            if self.kind.only == EdgeCondition()
-            else None
-        )
+    def _canny_thresholds(self) -> list[float] | None:
+        """Returns the thresholds with which a browser can find the edges of a camera picture by itself, or None."""
+        if self.kind.only != EdgeCondition():
+            return None
+        section = self._camera_preprocessing(EdgeCondition(), *self.size).section(EdgeCondition.stage)
         if not section or section.backend != "canny":
             return None
         return [section.options.get("low", 100.0), section.options.get("high", 200.0)]
@@ -104,15 +101,14 @@ class TrainedModel:
             f"{self.name} does not say how its {only.title} are found, so a camera uses {only.finder}: "
             "export it again to change that"
         )
-        section = load_or_released().shared(params.SECTIONS[only.stage]).model_dump() | {
-            "backend": only.finder,
-            "options": {},
-        }
+        defaults = load_or_released().shared(params.SECTIONS[only.stage]).model_dump()
+        section = defaults | {"backend": only.finder, "options": {}}
         return Preprocessing(width=width, height=height, face_crop=None, stages={only.stage: section})
 
     def exported(self) -> Path | None:
-        """Returns the folder with the exported model, or None if the model, its size or the code that exports it has
-        changed since.
+        """Returns the folder with the exported model.
+
+        Returns None if the model, its size or the code that exports it has changed since.
         """
         folder = paths.weights() / "played" / self.name
         return folder if (folder / "key").is_file() and (folder / "key").read_text() == self._key() else None
@@ -134,20 +130,31 @@ class TrainedModel:
         }
         used = ("generator.json", "generator.safetensors", *([examples.FILE] if self.shared else []))
         files = {name: fingerprint.file_sha256(self.networks / name) for name in used}
-        return fingerprint.key_of({**code, **files, "size": self.size, "about": self._about()})
+        return fingerprint.key_of({**code, **files, "size": self.size, "about": self._description()})
 
     def backdrop(self) -> Callable[[np.ndarray], np.ndarray] | None:
-        """See `Model.backdrop`."""
+        """Returns `Model.backdrop` for the size at which the model is played."""
         return self.model.backdrop(*self.size)
 
     def camera(self, exported: Path) -> Camera | None:
-        """Returns None for models that need maps that are not found in single pictures, such as labels."""
+        """Returns what finds the maps in a camera picture.
+
+        Returns None for models that need maps that are not found in single pictures, such as labels.
+        """
         if not self.kind.only or self.kind.palette or (self.preprocessing and self.preprocessing.unavailable):
             return None
         if self.kind.has(ExtraMapCondition):
             return None
         about = json.loads((exported / "model.json").read_text())
         preprocessing = self._camera_preprocessing(self.kind.only, about["width"], about["height"])
-        return self.kind.only.camera(
-            preprocessing, self.folder.training_statistics(self.kind) if preprocessing == self.preprocessing else {}
-        )
+        statistics = self.folder.training_statistics(self.kind) if preprocessing == self.preprocessing else {}
+        return self.kind.only.camera(preprocessing, statistics)
+
+
+def parse_size(text: str | None) -> tuple[int, int] | None:
+    """Returns the width and height in the option --size."""
+    if text is None:
+        return None
+    if not (match := re.fullmatch(r"(\d{2,4})x(\d{2,4})", text)):
+        raise InputError(f"--size {text}: write WIDTHxHEIGHT, such as 256x128")
+    return int(match[1]), int(match[2])

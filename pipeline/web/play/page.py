@@ -29,7 +29,7 @@ def write(folder: Path) -> None:
     for static in STATIC:
         shutil.copytree(static, folder, dirs_exist_ok=True)
     try:
-        _copy(_runtime(), folder / "ort")
+        _copy_runtime(_download_runtime(), folder / "ort")
     except InputError as problem:
         print(
             f"The web page is not complete ({problem}). Install npm and export again, "
@@ -39,7 +39,7 @@ def write(folder: Path) -> None:
         )
 
 
-def _copy(runtime: Path, ort: Path) -> None:
+def _copy_runtime(runtime: Path, ort: Path) -> None:
     """Copies ONNX Runtime Web in a form that every web host can serve.
 
     Many send .mjs files with a type that browsers refuse, and some take no files above 25 MiB, so .wasm files are
@@ -54,7 +54,7 @@ def _copy(runtime: Path, ort: Path) -> None:
             (ort / name.replace(".mjs", ".js")).write_bytes(content)
 
 
-def _runtime() -> Path:
+def _download_runtime() -> Path:
     """Returns a folder with the files of ONNX Runtime Web. Downloads them once."""
     kept = paths.weights() / RUNTIME
     if kept.is_dir():

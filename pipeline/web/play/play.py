@@ -2,7 +2,6 @@
 
 import logging
 import os
-import re
 import signal
 from multiprocessing import get_context, resource_tracker
 from pathlib import Path
@@ -18,18 +17,20 @@ from pipeline.trained.folder import ModelFolder
 from pipeline.trained.onnx.run_model import Model
 from pipeline.web import local_page
 from pipeline.web.play import page
-from pipeline.web.play.model import TrainedModel
+from pipeline.web.play.model import TrainedModel, parse_size
 from pipeline.web.play.server import Player, application
 
 
 def play(model: str, size: str | None, port: int | None, browser: bool) -> None:
     """Opens the page, and runs the model until Ctrl-C."""
-    listener, folder, does = local_page.listen(port), Path(model), f"plays {model}"
+    listener = local_page.listen(port)
+    folder = Path(model)
+    does = f"plays {model}"
     if (folder / "model.json").is_file():
         if size:
             raise InputError(f"--size: {model} is an exported model of one size: export it again with another --size")
         return local_page.serve(application(folder, None), listener, does, browser)
-    trained = TrainedModel(model, _size(size))
+    trained = TrainedModel(model, parse_size(size))
     if own_page := applications.function(trained.folder.application(trained.task), "page"):
         with TemporaryDirectory() as described:
             return local_page.serve(own_page(trained.model, Path(described)), listener, does, browser)
@@ -40,22 +41,22 @@ def play(model: str, size: str | None, port: int | None, browser: bool) -> None:
     with TemporaryDirectory() as described:
         folder = Path(described)
         player = Player(trained.start(folder), trained.backdrop())
-        Thread(target=_convert, args=(player, model, _size(size)), daemon=True).start()
+        Thread(target=_convert, args=(player, model, parse_size(size)), daemon=True).start()
         does += ", and faster in a minute or two, when the model is converted to ONNX"
         local_page.serve(application(folder, trained.camera(folder), player, place), listener, does, browser)
 
 
 def _convert(player: Player, model: str, size: tuple[int, int] | None) -> None:
     """Gives the player the exported model as soon as it is written.
-    Another process writes it, so that the video goes on.
 
-    It starts after the first frame, which would have to wait for it.
+    Another process writes it, so that the video goes on. It starts after the first frame, which would have to wait for
+    it.
     """
     player.has_begun.wait()
     resource_tracker.ensure_running()  # its start would unblock the signal
     # the process inherits this, and prints no traceback after Ctrl-C
     signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGINT])
-    writing = get_context("spawn").Process(target=_export, args=(model, size, os.getpid()), daemon=True)
+    writing = get_context("spawn").Process(target=_export_in_background, args=(model, size, os.getpid()), daemon=True)
     writing.start()
     writing.join()
     player.model.about["converting"] = False  # also if the process was killed
@@ -64,7 +65,7 @@ def _convert(player: Player, model: str, size: tuple[int, int] | None) -> None:
 
 
 @outputs.cleaning_up()
-def _export(model: str, size: tuple[int, int] | None, parent: int) -> None:
+def _export_in_background(model: str, size: tuple[int, int] | None, parent: int) -> None:
     launch.terminate_when(lambda: os.getppid() != parent)
     logging.disable(logging.WARNING)  # ONNX Runtime's advice about quantization is not for the user
     TrainedModel(model, size).export()
@@ -72,29 +73,25 @@ def _export(model: str, size: tuple[int, int] | None, parent: int) -> None:
 
 @outputs.cleaning_up()
 def export(model: str, folder: Path, onnx: bool, size: str | None, licence: str | None = None) -> None:
-    if not onnx:
-        if size:
-            raise InputError("--size needs --onnx")
-        found = ModelFolder.find(model)
-        pretrained.export(model, folder)
-        if found.entry:
-            write_card = applications.function(found.application(found.task()), "card") or model_card.write
-            write_card(found.name, folder, licence)
-        return
+    """Copies a trained model to a new folder, with a model card. With `onnx`, converts it and adds a web page."""
+    if onnx:
+        return _export_onnx(model, folder, size, licence)
+    if size:
+        raise InputError("--size needs --onnx")
+    source = ModelFolder.find(model)
+    pretrained.export(model, folder)
+    if source.entry:
+        write_card = applications.function(source.application(source.task()), "card") or model_card.write
+        write_card(source.name, folder, licence)
+
+
+def _export_onnx(model: str, folder: Path, size: str | None, licence: str | None) -> None:
     if licence:
         raise InputError("--licence is for the model card, which --onnx does not write")
     outputs.require_new_folder("FOLDER", folder)
-    trained = TrainedModel(model, _size(size), "onnx")
+    trained = TrainedModel(model, parse_size(size), "onnx")
     print("converting the model to ONNX takes about a minute", flush=True)
     with outputs.replacing(folder) as unfinished:
         trained.write(unfinished)
         page.write(unfinished)
     print(f"{folder} is ready. Try it: python -m http.server --directory {folder}, then open http://localhost:8000")
-
-
-def _size(text: str | None) -> tuple[int, int] | None:
-    if text is None:
-        return None
-    if not (found := re.fullmatch(r"(\d{2,4})x(\d{2,4})", text)):
-        raise InputError(f"--size {text}: write WIDTHxHEIGHT, such as 256x128")
-    return int(found[1]), int(found[2])

@@ -1,6 +1,4 @@
-"""The local web server of `vid2vid play`: the page, the exported model's files, and the model itself, run by ONNX
-Runtime.
-"""
+"""The local web server of `vid2vid play`. It serves the page and the model's files, and runs the model."""
 
 from collections.abc import Callable, Iterator
 from fractions import Fraction
@@ -33,18 +31,19 @@ class Player:
     """Runs one step after another, for several pages."""
 
     def __init__(self, model: Any, finish: Callable[[np.ndarray], np.ndarray] | None = None) -> None:
-        """`model` has `about`, `state` and `frame`, as in run_model.py.
+        """Takes a `model` with `about`, `state` and `frame`, as in run_model.py.
 
         `finish` changes each frame before it is shown.
         """
-        self.model, self.finish, self.lock = model, finish, Lock()
+        self.model, self.finish = model, finish
+        self.lock = Lock()
         self.states: dict[str, dict[str, np.ndarray]] = {}
-        """By video."""
+        """The state of the model in each video."""
         self.has_begun = Event()
         """Set after the first frame."""
 
     def frame(self, video: str, maps: dict[str, np.ndarray]) -> bytes:
-        """A new name of a `video` begins a new one."""
+        """Generates the next frame of the `video` with this name. A new name begins a new video."""
         with self.lock:
             self.model.state = self.states.pop(video, {})
             rgb = self.model.frame(**maps)
@@ -57,7 +56,9 @@ class Player:
 
 def rendered(place: trained.Model, maps: np.ndarray, frames_per_second: float, seed: int) -> Iterator[bytes]:
     """Yields a byte when a frame is finished, and then an mp4 of all frames, at the size of the footage."""
-    frames = place.generate({one.name: maps[one.name] for one in place.kind}, seed=seed, full_size=True)
+    frames = place.generate(
+        {condition.name: maps[condition.name] for condition in place.kind}, seed=seed, full_size=True
+    )
     with TemporaryDirectory() as folder:
         file = Path(folder) / "film.mp4"
         with encoding(file, Fraction(frames_per_second).limit_denominator(1001), FILM_CRF, generated=True) as append:
@@ -70,19 +71,19 @@ def rendered(place: trained.Model, maps: np.ndarray, frames_per_second: float, s
 def application(
     folder: Path, camera: Camera | None, player: Player | None = None, place: trained.Model | None = None
 ) -> Starlette:
-    """`folder` has an exported model, or only its description if there is a `player`, whose model can change at any
-    time.
+    """Returns the server of the page.
+
+    `folder` has an exported model, or only its description if there is a `player`, whose model can change at any time.
 
     `place`: the trained model, if it can render a film at the size of its footage.
     """
     player = player or Player(Model(folder))
     described = player.model.about["inputs"]
-    inputs = np.dtype([(name, one["type"], tuple(one["shape"])) for name, one in described.items()])
+    inputs = np.dtype([(name, array["type"], tuple(array["shape"])) for name, array in described.items()])
 
-    def about(_request: Request) -> Response:
-        return JSONResponse(
-            {**player.model.about, "server": True, "camera": camera is not None, "full_size": place and place.full_size}
-        )
+    def describe(_request: Request) -> Response:
+        abilities = {"server": True, "camera": camera is not None, "full_size": place.full_size if place else None}
+        return JSONResponse({**player.model.about, **abilities})
 
     async def frame(request: Request) -> Response:
         """Takes the maps of a frame in the order of model.json. Returns the frame."""
@@ -107,9 +108,8 @@ def application(
             maps, drawing = await run_in_threadpool(camera, np.ascontiguousarray(rgba[..., :3]))
         except InputError as problem:
             return Response(str(problem), 422)
-        return Response(
-            await run_in_threadpool(player.frame, request.query_params.get("video", ""), maps) + drawing.tobytes()
-        )
+        generated = await run_in_threadpool(player.frame, request.query_params.get("video", ""), maps)
+        return Response(generated + drawing.tobytes())
 
     async def film(request: Request) -> Response:
         """Takes the maps of all frames, one after the other. Returns what `rendered` yields."""
@@ -118,7 +118,8 @@ def application(
                 "this model holds no real frames, so it has no film at the size of its footage: see clips.full_size"
             )
         with reading_request():
-            maps, look = np.frombuffer(await request.body(), inputs), abs(int(request.query_params["look"]))
+            maps = np.frombuffer(await request.body(), inputs)
+            look = abs(int(request.query_params["look"]))
         if not len(maps):
             raise InputError("the film has no frames: reload the page")
         return StreamingResponse(
@@ -126,8 +127,8 @@ def application(
         )
 
     answers = [
-        Route("/model.json", about),
-        *(Route(f"/{one.__name__}", one, methods=["POST"]) for one in (frame, picture, film)),
+        Route("/model.json", describe),
+        *(Route(f"/{handler.__name__}", handler, methods=["POST"]) for handler in (frame, picture, film)),
     ]
     files = StaticFiles(
         directory=folder, packages=[("pipeline.web.play", "static"), ("pipeline.web", "static")], html=True
