@@ -22,7 +22,7 @@ WESTERN = re.compile(rb"(?:[\x00-\x7f]|(?<![\x80-\xff])[\xc0-\xff](?![\x80-\xff]
 characters."""
 
 FORMULA = re.compile(r"'*[=+\-@\t\r]")
-"""Matches the start of text that a spreadsheet would run as a formula, also after the apostrophes that `safe` adds."""
+"""Matches the start of text that a spreadsheet would run as a formula, also if it is escaped already."""
 
 
 def read_text(path: Path) -> str:

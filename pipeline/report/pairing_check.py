@@ -73,17 +73,18 @@ def checked_pairing(pair: Pair, chosen: Chosen) -> Pairing:
     best = _simplest_of_best(candidates) or pairing
     if _is_clearly_better(pair, samples, errors, best, pairing):
         differing = [option for option, value in best.options().items() if value != pairing.options()[option]]
-        better, usual = (
-            " ".join(f"{name} {choice.options()[name]}" for name in differing) for choice in (best, pairing)
-        )
+        better = " ".join(f"{name} {best.options()[name]}" for name in differing)
+        usual = " ".join(f"{name} {pairing.options()[name]}" for name in differing)
+        frames = described(pair, best)
         raise InputError(
-            f"{pair.name}: the fake frames fit the real ones clearly better with {better} ({described(pair, best)}). "
+            f"{pair.name}: the fake frames fit the real ones clearly better with {better} ({frames}). "
             f"Add that if the video was made so, or else {usual}"
         )
     kept = np.prod(pair.real_size("crop")) / np.prod(pair.real.size)
     if not chosen.fit and kept < 1 / OTHER_SHAPE:
+        fake_size, real_size = _format_size(pair.fake.size), _format_size(pair.real.size)
         raise InputError(
-            f"{pair.name}: the fake video is {_format_size(pair.fake.size)}, the real one {_format_size(pair.real.size)}: "
+            f"{pair.name}: the fake video is {fake_size}, the real one {real_size}: "
             "crop both to the same view, say with --fit crop or --fit squeeze how it was made, or add --unpaired"
         )
     return pairing

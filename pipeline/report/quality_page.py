@@ -183,7 +183,10 @@ def rank(clips: list[Row], quality: Path, limits: dict[str, float | None]) -> pd
 
 
 def _row(clip: Row, result: dict[str, Any], original: Row, limits: dict[str, float | None]) -> Row:
-    """Returns a row of `rank`. `result`: the attributes of quality.zip. `original`: empty if the clip is no copy."""
+    """Returns a row of `rank`.
+
+    `result`: the attributes of quality.zip. `original`: empty if the clip is no copy.
+    """
     findings, flat_maps = result["findings"], result.get("flat_maps", [])
     scores = [finding["value"] / limit for name, finding in findings.items() if (limit := limits[name])]
     if flat_maps:

@@ -60,10 +60,10 @@ def test_given_frames_are_not_scored(tmp_path):
 def test_test_clips_do_not_keep_files_open(tmp_path):
     """Cityscapes has 500 test clips, and a process may often open only 1024 files."""
     clips = SynthesizedClips(tmp_path)
-    arrays._opened.cache_clear()
+    arrays._open_cached.cache_clear()
     before = psutil.Process().num_fds()
     found = real_clips(**clips.folders("clips", "optical_flow", "dataset", "synthesize"))
-    arrays._opened.cache_clear()
+    arrays._open_cached.cache_clear()
     assert len(found) == 2 and psutil.Process().num_fds() == before
 
 
@@ -92,11 +92,11 @@ def test_miou_ignores_labels_that_the_segmentation_model_does_not_learn(learned,
     assert evaluated(clips)["vid2vid"]["miou"] == pytest.approx(
         (counted == SKY).mean() / len(np.unique(counted)), abs=1e-6
     )
-    monkeypatch.setattr(map_scores, "_are_found", lambda segmentation, clip: True)
+    monkeypatch.setattr(map_scores, "_are_predicted", lambda segmentation, clip: True)
     assert "miou" not in evaluated(clips)["vid2vid"]
 
 
 def test_labels_that_a_network_has_found_are_known(tmp_path):
     """tests/releases/0.1.0 has such labels."""
-    assert map_scores._are_found(REPOSITORY / "tests/releases/0.1.0/data/small/segmentation", "test-0000_000000")
-    assert not map_scores._are_found(SynthesizedClips(tmp_path).folder("segmentation"), "drive-1")
+    assert map_scores._are_predicted(REPOSITORY / "tests/releases/0.1.0/data/small/segmentation", "test-0000_000000")
+    assert not map_scores._are_predicted(SynthesizedClips(tmp_path).folder("segmentation"), "drive-1")

@@ -41,8 +41,8 @@ def index(project, monkeypatch):
 
 def set_table(project, monkeypatch, rows):
     lines = [f"{name},{row},,MIT,x" for name, row in rows.items()]
-    (project / "table.csv").write_text("\n".join(["name,url,sha256,bytes,licence,used_by", *lines]))
-    monkeypatch.setattr("pipeline.weights.weights.TABLE", project / "table.csv")
+    (project / "weights.csv").write_text("\n".join(["name,url,sha256,bytes,licence,used_by", *lines]))
+    monkeypatch.setattr("pipeline.weights.weights.TABLE", project / "weights.csv")
 
 
 def test_the_package_is_downloaded_once_when_two_need_it(index, capsys):
@@ -59,7 +59,7 @@ def test_a_wrong_file_is_refused_and_the_old_one_stays(index, project, monkeypat
     set_table(project, monkeypatch, {"a": "pkg:pypi/tiny@1.0#tiny/first.h5,123"})
     monkeypatch.setattr(wheels, "download", lambda package, folder: next(index.iterdir()))
     with pytest.raises(
-        InputError, match=r"^tiny/first.h5 in tiny-1.0-\S+ is not a: its sha256 is \w+, but table.csv has 123$"
+        InputError, match=r"^tiny/first.h5 in tiny-1.0-\S+ is not a: its sha256 is \w+, but weights.csv has 123$"
     ):
         weights.fetch(["a"])
     assert weights.path_of("a").read_bytes() == b"old"

@@ -148,7 +148,7 @@ def test_no_web_host_refuses_the_files_of_the_runtime(tmp_path, monkeypatch):
     for name in page.RUNTIME_FILES:
         (tmp_path / "runtime" / name).parent.mkdir(exist_ok=True)
         (tmp_path / "runtime" / name).write_bytes(name.encode())
-    monkeypatch.setattr(page, "_runtime", lambda: tmp_path / "runtime")
+    monkeypatch.setattr(page, "_download_runtime", lambda: tmp_path / "runtime")
     page.write(tmp_path / "folder")
     ort = tmp_path / "folder/ort"
     assert {path.name.split(".", 1)[1] for path in ort.iterdir()} == {
