@@ -1,1 +1,8 @@
-"""Step 4: data set -> trained networks."""
+"""Step 4: data set -> trained networks.
+
+train.py     the stage and its loop: begin here
+trainer.py   one step: generates frames, computes the gradients, and updates the networks
+losses.py    the loss terms of a step, and how to add one
+windows.py   reads the frames and maps of a step; batch.py converts them to floats on the device
+setup.py     builds the networks and optimizers
+"""

@@ -20,11 +20,11 @@ HIGHEST_ID = 2**15 - 1
 SCALES = 0.6, 2.0
 """Smallest and largest size, relative to the real one. The page of `vid2vid play` stays between them."""
 
-DRAWN, STRETCH = 0.2, 1.3
+DRAWN_SHARE, STRETCH = 0.2, 1.3
 """This share of objects is labelled as with a brush: by a rounded box, which is up to STRETCH times as wide or as
 narrow as the object."""
 
-MOST_COVERED = 0.3
+MAX_COVERED_SHARE = 0.3
 """No more objects are added when they cover this share of the frame."""
 
 CutOut = dict[str, np.ndarray]
@@ -33,6 +33,8 @@ CutOut = dict[str, np.ndarray]
 
 @dataclass(frozen=True)
 class AddedObject:
+    """An object at its place in the frames of a training sequence."""
+
     pixels: Bool[np.ndarray, "h w"]
     values: dict[str, np.ndarray | int]
     """What these pixels get, by the name of the array."""
@@ -41,8 +43,8 @@ class AddedObject:
     is_drawn: bool
 
 
-def cut_out(objects: dict[str, np.ndarray]) -> list[CutOut]:
-    """Takes frames with one object in each: see conditions/objects.py."""
+def crop_objects(objects: dict[str, np.ndarray]) -> list[CutOut]:
+    """Crops each frame to its object. `objects` has frames with one object in each: see conditions/objects.py."""
     boxes = [find_objects((instance > 0).view(np.uint8))[0] for instance in objects.get("instance", ())]
     return [{name: frames[t][box] for name, frames in objects.items()} for t, box in enumerate(boxes)]
 
@@ -54,26 +56,27 @@ def random_objects(
     sides = np.sqrt([obj["instance"].size for obj in objects])
     added = list[AddedObject]()
     for number in range(random.integers(most + 1)):
-        if sum(obj.pixels.mean() for obj in added) < MOST_COVERED:
-            added.append(_placed(random, objects[random.choice(len(objects), p=sides / sides.sum())], number, size))
+        if sum(obj.pixels.mean() for obj in added) < MAX_COVERED_SHARE:
+            added.append(
+                _place_randomly(random, objects[random.choice(len(objects), p=sides / sides.sum())], number, size)
+            )
     return added
 
 
-def _placed(random: np.random.Generator, obj: CutOut, number: int, size: tuple[int, int]) -> AddedObject:
-    is_drawn, own_size = random.random() < DRAWN, np.array(obj["instance"].shape)
+def _place_randomly(random: np.random.Generator, obj: CutOut, number: int, size: tuple[int, int]) -> AddedObject:
+    """Gives an object a random size and place. `number` counts the added objects."""
+    is_drawn = random.random() < DRAWN_SHARE
+    own_size = np.array(obj["instance"].shape)
     scale = min(np.exp(random.uniform(*np.log(SCALES))), *(size / own_size))
     stretch = STRETCH ** random.uniform(-1, 1) if is_drawn else 1
     height, width = np.clip(np.rint(own_size * scale * (1, stretch)), 1, size).astype(int).tolist()
-    maps, opacity = _resized(obj, height, width)
+    maps, opacity = _resize_object(obj, height, width)
     inside = maps["instance"] > 0
     if is_drawn:
         inside = _rounded_box(height, width, power=random.uniform(2, 6))
         maps["label"][:] = np.bincount(obj["label"][obj["instance"] > 0]).argmax()
-    pixels, top, left = (
-        np.zeros(size, bool),
-        random.integers(size[0] - height + 1),
-        random.integers(size[1] - width + 1),
-    )
+    top, left = random.integers(size[0] - height + 1), random.integers(size[1] - width + 1)
+    pixels = np.zeros(size, bool)
     pixels[top : top + height, left : left + width] = inside
     values = {name: array[inside] for name, array in maps.items()}
     return AddedObject(
@@ -84,32 +87,31 @@ def _placed(random: np.random.Generator, obj: CutOut, number: int, size: tuple[i
     )
 
 
-def _resized(obj: CutOut, height: int, width: int) -> tuple[CutOut, Float[np.ndarray, "h w"]]:
-    """Also returns the opacity.
+def _resize_object(obj: CutOut, height: int, width: int) -> tuple[CutOut, Float[np.ndarray, "h w"]]:
+    """Returns the object in this size, and its opacity.
 
-    Its outline is smooth, and a little tighter than the label, which often has some background.
+    The opacity's outline is smooth, and a little tighter than the label, which often has some background.
     """
 
-    def resized(values: np.ndarray, interpolation: int) -> np.ndarray:
-        return cv2.resize(values, (width, height), interpolation=interpolation).reshape(
-            height, width, *values.shape[2:]
-        )
+    def resize(values: np.ndarray, interpolation: int) -> np.ndarray:
+        scaled = cv2.resize(values, (width, height), interpolation=interpolation)
+        return scaled.reshape(height, width, *values.shape[2:])
 
     inside = (obj["instance"] > 0).astype(np.float32)
-    maps = {name: resized(values, cv2.INTER_NEAREST_EXACT) for name, values in obj.items()}
-    share = resized(inside, cv2.INTER_CUBIC)[..., None].clip(0.1)  # the zeros around the object must not darken it
-    maps["rgb"] = (resized(obj["rgb"].astype(np.float32), cv2.INTER_CUBIC) / share).clip(0, 255)
-    blurred = resized(gaussian_filter(inside, 1.0, mode="constant"), cv2.INTER_CUBIC)
+    maps = {name: resize(values, cv2.INTER_NEAREST_EXACT) for name, values in obj.items()}
+    share = resize(inside, cv2.INTER_CUBIC)[..., None].clip(0.1)  # the zeros around the object must not darken it
+    maps["rgb"] = (resize(obj["rgb"].astype(np.float32), cv2.INTER_CUBIC) / share).clip(0, 255)
+    blurred = resize(gaussian_filter(inside, 1.0, mode="constant"), cv2.INTER_CUBIC)
     return maps, (4 * blurred - 2).clip(0, 1)
 
 
 def _rounded_box(height: int, width: int, power: float) -> Bool[np.ndarray, "h w"]:
-    """With power 2, an ellipse."""
+    """Returns the mask of a box with round corners. With power 2, it is an ellipse."""
     y, x = (np.abs(2 * np.arange(side) + 1 - side) / side for side in (height, width))
     return np.asarray(y[:, None] ** power + x**power <= 1)
 
 
-def with_objects(frames: np.ndarray, name: str, objects: list[AddedObject]) -> np.ndarray:
+def paste_objects(frames: np.ndarray, name: str, objects: list[AddedObject]) -> np.ndarray:
     """Puts the objects into all frames (t h w ...) of the array with this name. They stand still."""
     frames = frames.copy() if objects else frames
     for obj in objects:

@@ -28,15 +28,17 @@ SAMPLES = 4000
 
 def fit(networks: Path, clips: Path, maps: Maps, index: pd.DataFrame, device: str) -> None:
     """Adds the mixtures to the generator in `networks`. `index` lists the clips to use."""
-    generator, found = TrainedGenerator(networks, device), []
+    generator = TrainedGenerator(networks, device)
+    instances = []
     assert generator.network.encoder is not None
     for _, clip in index.iterrows():
         frames = np.linspace(clip["start"], clip["start"] + clip["num_frames"] - 1, FRAMES).astype(int).tolist()
         rgb = arrays.reading(clips / clip["clip"] / "frames.zip")["rgb"].take(frames)
-        found.append(describe(generator.network.encoder, rgb, maps.of(clip["clip"]), frames))
-    by_class = pd.concat(found).groupby("label")
+        instances.append(describe(generator.network.encoder, rgb, maps.of(clip["clip"]), frames))
+    by_class = pd.concat(instances).groupby("label")
     mixtures = {
-        str(label): mixture(np.stack(rows["features"].tolist()), rows["pixels"].to_numpy()) for label, rows in by_class
+        str(label): fit_mixture(np.stack(rows["features"].tolist()), rows["pixels"].to_numpy())
+        for label, rows in by_class
     }
     save_mixtures(networks, mixtures)
 
@@ -55,8 +57,8 @@ def describe(
     return classes(zip(labels, instances, strict=True)).assign(features=list(by_pixel[first_pixels]))
 
 
-def mixture(features: Float[np.ndarray, "n features"], pixels: Integer[np.ndarray, " n"]) -> dict[str, Any]:
-    """Larger instances count more.
+def fit_mixture(features: Float[np.ndarray, "n features"], pixels: Integer[np.ndarray, " n"]) -> dict[str, Any]:
+    """Fits a mixture of Gaussians to the features of instances. Larger instances count more.
 
     OpenCV's EM has no weights, so it gets instances drawn in proportion to their pixels.
     """

@@ -8,38 +8,38 @@ from jaxtyping import Bool, UInt8
 
 from pipeline import params
 from pipeline.conditions.transform import Transform
-from pipeline.extraction.pose_map import LIMBS, Dropped
+from pipeline.extraction.pose_map import LIMBS, DroppedBodyParts
 from pipeline.io.keypoints import PARTS
 
 
 def random_transform(random: np.random.Generator, p: params.Augmentation, height: int, width: int) -> Transform:
-    """`height` and `width` are those of the clip."""
+    """Chooses a scale, a crop and a flip. `height` and `width` are those of the clip."""
     enlarge, top, left, flip = random.random(4).tolist()
     smallest, largest = p.scale_range
     scale = smallest * (largest / smallest) ** enlarge  # its logarithm is evenly distributed
     size = (p.crop[1], p.crop[0]) if p.crop else (height, width)
     rows, columns = (
-        _part(length, round(side / scale), position)
+        _crop_slice(length, round(side / scale), position)
         for length, side, position in zip((height, width), size, (top, left), strict=True)
     )
     return Transform(rows, columns, size, flipped=flip < p.flip)
 
 
-def random_dropped_parts(random: np.random.Generator, p: params.Augmentation) -> Dropped:
+def random_dropped_parts(random: np.random.Generator, p: params.Augmentation) -> DroppedBodyParts:
     """Chooses the body parts to leave out of all poses of a sequence."""
 
-    def chosen(count: int) -> frozenset[int]:
+    def choose(count: int) -> frozenset[int]:
         return frozenset(np.flatnonzero(random.random(count) < p.drop_parts).tolist())
 
-    return Dropped(
-        parts=frozenset(index + 1 for index in chosen(PARTS)),  # DensePose counts from 1
-        limbs=chosen(len(LIMBS)),
-        hands=chosen(2),
-        face=bool(chosen(1)),
+    return DroppedBodyParts(
+        parts=frozenset(index + 1 for index in choose(PARTS)),  # DensePose counts from 1
+        limbs=choose(len(LIMBS)),
+        hands=choose(2),
+        face=bool(choose(1)),
     )
 
 
-def random_classes(random: np.random.Generator, p: params.Augmentation, num_labels: int) -> list[int]:
+def random_edgeless_classes(random: np.random.Generator, p: params.Augmentation, num_labels: int) -> list[int]:
     """Chooses the classes whose edges are left out in all frames of a sequence."""
     return np.flatnonzero(random.random(num_labels) < p.drop_edges).tolist() if p.drop_edges else []
 
@@ -47,8 +47,9 @@ def random_classes(random: np.random.Generator, p: params.Augmentation, num_labe
 def without_edges(
     edges: UInt8[np.ndarray, "t h w 1"], label: UInt8[np.ndarray, "t h w"], classes: list[int]
 ) -> UInt8[np.ndarray, "t h w 1"]:
-    """Replaces the edges in and at these classes by the borders of classes, as `vid2vid play` does where somebody
-    draws.
+    """Replaces the edges in and at these classes by the borders of classes.
+
+    `vid2vid play` does the same where somebody draws.
     """
     right, below = _neighbours(label)
     changed = np.isin(label, classes) | np.isin(right, classes) | np.isin(below, classes)
@@ -56,7 +57,7 @@ def without_edges(
 
 
 def borders(label: np.ndarray) -> Bool[np.ndarray, "*t h w"]:
-    """True where the pixel on the right or the one below has another label."""
+    """Returns True where the pixel on the right or the one below has another label."""
     right, below = _neighbours(label)
     return np.asarray((label != right) | (label != below))
 
@@ -68,8 +69,7 @@ def _neighbours(label: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
 
 
 def random_spacing(random: np.random.Generator, p: params.Augmentation, clip_frames: int, needed: int) -> int:
-    """Chooses the distance between successive frames of a sequence, so that `needed` frames fit into a clip of
-    `clip_frames`.
+    """Chooses a distance between the frames of a sequence at which `needed` frames fit into `clip_frames`.
 
     If they fit at no distance, returns the smallest.
     """
@@ -77,10 +77,10 @@ def random_spacing(random: np.random.Generator, p: params.Augmentation, clip_fra
     return fitting[int(random.random() * len(fitting))]
 
 
-def _part(length: int, part_length: int, position: float) -> slice:
+def _crop_slice(length: int, crop_length: int, position: float) -> slice:
     """Returns the rows or columns of a crop.
 
     `position` moves it from the start (0) to the end (almost 1) of `length`.
     """
-    start = int(position * (length - part_length + 1))
-    return slice(start, start + part_length)
+    start = int(position * (length - crop_length + 1))
+    return slice(start, start + crop_length)

@@ -1,6 +1,4 @@
-"""What a training step works on: a window as floats at the image size of the phase, and the frames that earlier steps
-generated.
-"""
+"""Converts a window to floats at the image size of the phase, and carries generated frames from step to step."""
 
 import os
 from collections.abc import Iterator, Sequence
@@ -40,8 +38,7 @@ class VideoGroups:
 
 @dataclass(frozen=True)
 class Batch:
-    """What is known about the `t` frames to generate, and about the `past` frames before them, which the generator also
-    sees.
+    """What is known about the `t` frames to generate, and the `past` frames before them that the generator sees.
 
     Colours are in [-1, 1].
     """
@@ -71,48 +68,42 @@ class Batch:
 
     @classmethod
     def of(cls, window: Window, step: TrainingStep, kind: MapKind, device: torch.device, p: params.Train) -> "Batch":
+        """Moves a window to the device, and converts it to floats at the image size of the step's phase."""
         halvings = p.generator.scales - step.phase.scales  # each unused scale halves the size of the frames
-        # on the CPU, because reading values from a GPU would wait for it
+        # Find the faces on the CPU, because reading values from a GPU would wait for it
         faces = _face_points(window["faces"], halvings)
         window = {name: x.to(device, non_blocking=True) for name, x in window.items()}
         if halvings and p.downscaling == "paper":
-            window = _resized(window, kind, 2**halvings)
+            window = _downscale_window(window, kind, 2**halvings)
             halvings = 0
-        stored: Window = {one.name: window[one.name] for one in kind}
-        # one frame after the other: together, the unhalved channels would need more memory than the training
-        if halvings:
-            frames = [
-                dict(zip(stored, frame, strict=True))
-                for frame in zip(*(x.unbind(dim=1) for x in stored.values()), strict=True)
-            ]
-            maps = torch.stack([_halved(network_input(frame, kind), halvings) for frame in frames], dim=1)
-        else:
-            maps = window_input(stored, kind)
-        confidence = _halved((window["confidence"] >= CONFIDENT).float().unsqueeze(-3), halvings)
-        # by stride
-        group_flows = {int(name.split("/")[1]): flow for name, flow in window.items() if name.startswith("group_flow/")}
+        maps = _map_channels(window, kind, halvings)
+        confidence = _halve((window["confidence"] >= CONFIDENT).float().unsqueeze(-3), halvings)
+        flow_by_stride = {
+            int(name.split("/")[1]): flow for name, flow in window.items() if name.startswith("group_flow/")
+        }
+        instance = None
+        if "appearance_id" in window:
+            instance = window["appearance_id"][..., :: 2**halvings, :: 2**halvings]
         return cls(
             maps=maps,
             foreground=foreground_of(maps, kind),
-            before=_halved_frames(window["before"], halvings),
-            real=_halved_frames(window["real"], halvings),
-            optical_flow=_halved_flow(window["optical_flow"], halvings),
+            before=_halve_frames(window["before"], halvings),
+            real=_halve_frames(window["real"], halvings),
+            optical_flow=_halve_flow(window["optical_flow"], halvings),
             confidence=(confidence >= 0.5).float(),  # halving gives values between 0 and 1
             groups={
-                stride: VideoGroups(frame_groups(step, stride), _halved_flow(flow, halvings))
-                for stride, flow in group_flows.items()
+                stride: VideoGroups(frame_groups(step, stride), _halve_flow(flow, halvings))
+                for stride, flow in flow_by_stride.items()
             },
             faces=faces,
             extra={name.removeprefix("extra/"): x for name, x in window.items() if name.startswith("extra/")},
-            seen=_halved_frames(window["seen"], halvings) if "seen" in window else None,
-            instance=window["appearance_id"][..., :: 2**halvings, :: 2**halvings]
-            if "appearance_id" in window
-            else None,
+            seen=_halve_frames(window["seen"], halvings) if "seen" in window else None,
+            instance=instance,
         )
 
 
 @dataclass(frozen=True)
-class Carried:
+class CarriedState:
     """What a step passes to the next step of the same sequence, without gradients."""
 
     state: State
@@ -126,11 +117,11 @@ class StepInput:
 
     step: TrainingStep
     batch: Batch
-    carried: Carried | None
+    carried: CarriedState | None
     """None at the start of a sequence."""
 
     def past(self, past_frames: int) -> State | Float[Tensor, "b past 3 h w"] | None:
-        """What the generator continues: its own state, real frames, or None to start from nothing."""
+        """Returns what the generator continues: its own state, real frames, or None to start from nothing."""
         if self.carried:
             return self.carried.state
         if past_frames == 0 or self.batch.before.shape[1] < past_frames:
@@ -138,11 +129,11 @@ class StepInput:
         return self.batch.before[:, -past_frames:]
 
     def is_only_first_frame(self, past_frames: int) -> bool:
-        """Whether the step generates nothing but a frame without a past."""
+        """Returns whether the step generates nothing but a frame without a past."""
         return self.batch.real.shape[1] == 1 and self.past(past_frames) is None
 
 
-def carry(generated: Generated, carried: Carried | None, strides: Sequence[int]) -> Carried:
+def carry(generated: Generated, carried: CarriedState | None, strides: Sequence[int]) -> CarriedState:
     """Returns what the next step needs of the frames generated so far.
 
     `strides` are those of the video discriminators.
@@ -151,11 +142,15 @@ def carry(generated: Generated, carried: Carried | None, strides: Sequence[int])
     if carried:
         frames = torch.cat([carried.frames, frames], dim=1)
     needed = max(1, 2 * max(strides, default=0))  # a discriminator's group starts two strides before its last frame
-    return Carried(generated.state.detached(), frames[:, -needed:])
+    return CarriedState(generated.state.detached(), frames[:, -needed:])
 
 
 def generated_frames(step_input: StepInput, fake: Generated, p: params.Train) -> list[Float[Tensor, "b_t 3 h w"]]:
-    """The generated frames. If any was blended with the warped previous frame, also all frames before blending."""
+    """Returns the versions of the generated frames that the losses compare with the real ones.
+
+    The first is the result. If any frame was blended with the warped previous one, the second has all frames before
+    blending.
+    """
     blended = p.generator.warping and not step_input.is_only_first_frame(p.generator.past_frames)
     return [frames_of(fake.image), frames_of(fake.raw)] if blended else [frames_of(fake.image)]
 
@@ -165,48 +160,63 @@ def frames_of(video: Float[Tensor, "b t c h w"]) -> Float[Tensor, "b*t c h w"]:
     return video.flatten(0, 1)
 
 
-def _resized(window: Window, kind: MapKind, factor: int) -> Window:
+def _map_channels(window: Window, kind: MapKind, halvings: int) -> Float[Tensor, "b past_and_t c _ _"]:
+    """Returns the generator's input, with height and width halved `halvings` times."""
+    stored: Window = {condition.name: window[condition.name] for condition in kind}
+    if not halvings:
+        return window_input(stored, kind)
+    # One frame after the other: together, the unhalved channels would need more memory than the training.
+    frames = [
+        dict(zip(stored, frame, strict=True)) for frame in zip(*(x.unbind(dim=1) for x in stored.values()), strict=True)
+    ]
+    return torch.stack([_halve(network_input(frame, kind), halvings) for frame in frames], dim=1)
+
+
+def _downscale_window(window: Window, kind: MapKind, factor: int) -> Window:
     """Divides height and width by `factor`, as NVIDIA's code does with Pillow. The optical flow is averaged."""
     size = [ceil(side / factor) for side in window["real"].shape[2:4]]
 
-    def scaled(x: Shaped[Tensor, "*b h w c"], mode: str) -> Float[Tensor, "*b _ _ c"]:
+    def resize(x: Shaped[Tensor, "*b h w c"], mode: str) -> Float[Tensor, "*b _ _ c"]:
         if not x.numel():  # CUDA cannot scale an empty batch, such as `before` in a sequence that starts from nothing
             return x.new_empty((*x.shape[:-3], *size, x.shape[-1]), dtype=torch.float32)
         images = x.flatten(0, -4).movedim(-1, 1).float()
         smaller = F.interpolate(images, size, mode=mode, antialias=mode == "bicubic")
         return smaller.movedim(1, -1).reshape(*x.shape[:-3], *size, x.shape[-1])
 
-    found = dict(window)
+    smaller_window = dict(window)
     for name, x in window.items():
         if name in ("before", "real", "seen"):
-            found[name] = scaled(x, "bicubic").round().clamp(0, 255).to(x.dtype)
+            smaller_window[name] = resize(x, "bicubic").round().clamp(0, 255).to(x.dtype)
         elif name.startswith(("optical_flow", "group_flow/")):
-            found[name] = scaled(x, "area") / factor
-        elif name in ("confidence", "appearance_id", *(one.name for one in kind)):
-            nearest = scaled(x, "nearest-exact") if x.ndim == 5 else scaled(x[..., None], "nearest-exact")[..., 0]
-            found[name] = nearest.to(x.dtype)
-    return found
+            smaller_window[name] = resize(x, "area") / factor
+        elif name in ("confidence", "appearance_id", *(condition.name for condition in kind)):
+            nearest = resize(x, "nearest-exact") if x.ndim == 5 else resize(x[..., None], "nearest-exact")[..., 0]
+            smaller_window[name] = nearest.to(x.dtype)
+    return smaller_window
 
 
-def _halved_frames(rgb: UInt8[Tensor, "b t h w 3"], times: int) -> Float[Tensor, "b t 3 _ _"]:
-    return _halved(rgb.movedim(-1, -3).float() / 127.5 - 1, times)
+def _halve_frames(rgb: UInt8[Tensor, "b t h w 3"], times: int) -> Float[Tensor, "b t 3 _ _"]:
+    return _halve(rgb.movedim(-1, -3).float() / 127.5 - 1, times)
 
 
 def _face_points(faces: Int16[Tensor, "b t 2"], halvings: int) -> list[ImagePoint]:
-    """Leaves out frames without a face, which have negative coordinates."""
+    """Returns the centre of each face, in the halved frames.
+
+    Leaves out frames without a face, which have negative coordinates.
+    """
     points = enumerate((faces // 2**halvings).flatten(0, 1).tolist())
     return [ImagePoint(number, x, y) for number, (x, y) in points if min(x, y) >= 0]
 
 
-def _halved(x: Float[Tensor, "*b c h w"], times: int) -> Float[Tensor, "*b c _ _"]:
+def _halve(x: Float[Tensor, "*b c h w"], times: int) -> Float[Tensor, "*b c _ _"]:
     for _ in range(times):
         x = halved(x) if x.numel() else x[..., ::2, ::2]  # pooling does not accept empty tensors
     return x
 
 
-def _halved_flow(stored: Tensor, times: int) -> Float[Tensor, "*b 2 _ _"]:
-    """Also halves the values, because they are in pixels."""
-    return _halved(stored.movedim(-1, -3).float(), times) / 2**times
+def _halve_flow(stored: Tensor, times: int) -> Float[Tensor, "*b 2 _ _"]:
+    """Halves the size of the optical flow `times` times, and also its values, because they are in pixels."""
+    return _halve(stored.movedim(-1, -3).float(), times) / 2**times
 
 
 def batches(windows: Windows, numbers: Sequence[int], devices: Devices) -> Iterator[tuple[TrainingStep, Batch]]:
@@ -217,14 +227,16 @@ def batches(windows: Windows, numbers: Sequence[int], devices: Devices) -> Itera
             return {name: x.pin_memory() for name, x in windows[number].items()}
 
     on_gpu = devices.device.type == "cuda"
-    found = map_ahead(read, numbers, num_threads(windows.p.batch_size)) if on_gpu else map(windows.__getitem__, numbers)
-    for number, window in zip(numbers, found, strict=True):
+    loaded = (
+        map_ahead(read, numbers, num_threads(windows.p.batch_size)) if on_gpu else map(windows.__getitem__, numbers)
+    )
+    for number, window in zip(numbers, loaded, strict=True):
         step = windows.schedule[number]
         yield step, _batch(window, step, windows, devices)
 
 
 def num_threads(batch_size: int) -> int:
-    """The number of threads that read the next batches: this process's share of the cores."""
+    """Returns the number of threads that read the next batches: this process's share of the cores."""
     share = len(os.sched_getaffinity(0)) // launch.this_process().local_world_size
     return max(1, min(share, MAX_SEQUENCES // batch_size))
 
@@ -234,6 +246,6 @@ def _batch(window: Window, step: TrainingStep, windows: Windows, devices: Device
 
 
 def start_of_sequence(windows: Windows, number: int, devices: Devices) -> StepInput:
-    """The input of the step that started the sequence of this one."""
+    """Returns the input of the first step of the sequence to which the step `number` belongs."""
     step = windows.schedule[windows.schedule[number].sequence_start]
     return StepInput(step, _batch(windows[step.number], step, windows, devices), None)

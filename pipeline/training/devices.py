@@ -1,6 +1,6 @@
 """Communication between the processes of a training, if there are several.
 
-Each computes its part of every batch on its own device.
+Each computes its share of every batch on its own device.
 """
 
 from collections.abc import Callable, Iterable
@@ -18,7 +18,9 @@ class Devices:
     """This process's device, and its connection to the other processes. A single process can call the same methods."""
 
     def __init__(self, device: str | torch.device, *, alone: bool = False) -> None:
-        """`device` is cpu or cuda. With several processes, each gets a GPU of its own.
+        """Connects to the other processes, if there are any.
+
+        `device` is cpu or cuda. With several processes, each gets a GPU of its own.
 
         `alone`: do not communicate with them.
         """
@@ -45,12 +47,13 @@ class Devices:
         return self.rank == 0
 
     def mean(self, values: Tensor) -> Tensor:
-        """The mean over all processes."""
+        """Returns the mean over all processes."""
         return self._accelerator.reduce(values, reduction="mean") if self._accelerator else values
 
     def average_gradients(self, parameters: Iterable[Tensor]) -> None:
-        """From now on, each gradient of these parameters is averaged over all processes, while the backward pass still
-        computes others.
+        """From now on, averages each gradient of these parameters over all processes.
+
+        This happens while the backward pass still computes other gradients.
         """
         if self._accelerator:
             for parameter in parameters:
@@ -62,7 +65,7 @@ class Devices:
         self._averages.append(distributed.all_reduce(parameter.grad, async_op=True))
 
     def wait_for_averages(self) -> None:
-        """The gradients can be used afterwards."""
+        """Waits until the gradients have been averaged, so that they can be used."""
         for average in self._averages:
             average.wait()
         self._averages.clear()
@@ -72,7 +75,8 @@ class Devices:
 
         Only the function waits for the GPU.
         """
-        copy, copied = self.mean(values).to("cpu", non_blocking=True), None
+        copy = self.mean(values).to("cpu", non_blocking=True)
+        copied = None
         if self.device.type == "cuda":
             copied = torch.cuda.Event()  # type: ignore[no-untyped-call]
             copied.record()
@@ -80,17 +84,17 @@ class Devices:
         def read() -> list[float]:
             if copied:
                 copied.synchronize()
-            found: list[float] = copy.tolist()
-            return found
+            means: list[float] = copy.tolist()
+            return means
 
         return read
 
     def gather(self, batch: Tensor) -> Tensor:
-        """Joins the parts of a batch from all processes."""
+        """Joins the shares of a batch from all processes."""
         return self._accelerator.gather(batch) if self._accelerator else batch
 
     def any(self, flag: bool) -> bool:
-        """Whether `flag` is true in any process. It does not wait for GPUs."""
+        """Returns whether `flag` is true in any process. It does not wait for GPUs."""
         if self.world_size == 1:
             return flag
         number = torch.tensor([int(flag)])

@@ -1,12 +1,12 @@
-"""Measures whether more steps still help, and whether the discriminators and the blending mask do their work: columns
-of losses.csv.
+"""Measures whether more steps still help, and whether the discriminators and the blending mask do their work.
 
-test_perceptual  the perceptual loss in test clips, which the networks never learn from
-image_auc      the probability that the image discriminator gives a real patch a higher score than a generated one, in
-               test clips;
-               0.5 is chance
-image_share    the part of the gradient in the generated frames that comes from this discriminator
-mask_decided   1 if the mask chooses between the new and the warped frame, 0 if it averages them
+The results are columns of losses.csv:
+
+test_perceptual   the perceptual loss in test clips, which the networks never learn from
+image_auc         the probability that the image discriminator gives a real patch a higher score than a generated one,
+                  in test clips; 0.5 is chance
+image_share       the share of the gradient in the generated frames that comes from this discriminator
+mask_decided      1 if the mask chooses between the new and the warped frame, 0 if it averages them
 blend_sharpness   the sharpness of the blended frames, relative to the new ones before blending
 """
 
@@ -26,13 +26,15 @@ from pipeline.training.schedule import TrainingStep
 from pipeline.training.windows import Windows
 
 OTHERS = "others"
+"""The source of the loss terms that come from no discriminator."""
+
 TEST_LOSS = "test_perceptual"
 
-PAYS = 0.03
+MIN_IMPROVEMENT = 0.03
 """A training that goes on gives better frames if the test loss still falls by this share.
 With CamVid, it fell by 2 % in the last third of four times the steps, and the frames got no better."""
 
-EVERY = 20
+MEASURE_EVERY = 20
 """Steps between two measurements."""
 
 TEST_WINDOWS = 8
@@ -40,16 +42,16 @@ TEST_WINDOWS = 8
 
 
 def is_due(step: TrainingStep) -> bool:
-    return step.number % EVERY == 0
+    return step.number % MEASURE_EVERY == 0
 
 
-def same_window(step: TrainingStep) -> int:
+def fixed_window_number(step: TrainingStep) -> int:
     """Returns the number of the window on which the test loss is measured after this step."""
-    return step.number - step.done + step.done // EVERY % TEST_WINDOWS
+    return step.number - step.done + step.done // MEASURE_EVERY % TEST_WINDOWS
 
 
-def same_windows(test_windows: Windows) -> Windows:
-    """Single windows of the test clips, without random changes."""
+def fixed_windows(test_windows: Windows) -> Windows:
+    """Returns the windows on which the test loss is measured: single ones of the test clips, without augmentation."""
     # Each step begins a sequence, so that each number is another window.
     p = test_windows.p.with_phases(
         lambda phase: {"batch_size": 1, "sequence_frames": phase.window_frames, "double_every": None}
@@ -58,7 +60,7 @@ def same_windows(test_windows: Windows) -> Windows:
 
 
 def test_windows(windows: Windows, test_clips: pd.DataFrame) -> Windows | None:
-    """Windows of the test clips, which the networks never learn from. None if these clips are too short."""
+    """Returns windows of the test clips, which the networks never learn from, or None if the clips are too short."""
     try:
         return windows.of(test_clips, windows.p)
     except InputError:
@@ -67,52 +69,53 @@ def test_windows(windows: Windows, test_clips: pd.DataFrame) -> Windows | None:
 
 def aucs(outputs: Mapping[str, DiscriminatorOutput]) -> dict[str, float]:
     """Returns the AUC of each discriminator, averaged over its scales."""
-    found = {}
+    by_column = {}
     for name, output in outputs.items():
         scales = [
             auc(real[-1].flatten(), fake[-1].flatten()) for real, fake in zip(output.real, output.fakes[0], strict=True)
         ]
-        found[_column(name, "auc")] = sum(scales) / len(scales)
-    return found
+        by_column[_column_name(name, "auc")] = sum(scales) / len(scales)
+    return by_column
 
 
 def auc(real: Float[Tensor, " n"], fake: Float[Tensor, " m"]) -> float:
-    """The probability that a real patch has the higher score. Equal scores count half."""
+    """Returns the probability that a real patch has the higher score. Equal scores count half."""
     fake = fake.float().sort().values
     below, not_above = (torch.searchsorted(fake, real.float(), right=right).double().mean() for right in (False, True))
     return float((below + not_above) / 2 / len(fake))
 
 
-def by_source(terms: Terms) -> dict[str, Terms]:
+def group_by_source(terms: Terms) -> dict[str, Terms]:
     """Groups the terms of the generator's loss by the discriminator that they come from.
 
     Those of none are under OTHERS.
     """
-    found: dict[str, Terms] = defaultdict(dict)
+    groups: dict[str, Terms] = defaultdict(dict)
     for name, term in terms.items():
         kind, slash, stride = name.partition("/")
         source = kind.removesuffix("_gan").removesuffix("_feature_matching")
-        found[OTHERS if source == kind else source + slash + stride][name] = term
-    return found
+        groups[OTHERS if source == kind else source + slash + stride][name] = term
+    return groups
 
 
 def norm(gradients: Iterable[Tensor | None]) -> Float[Tensor, ""]:
     return torch.stack([gradient.float().norm() for gradient in gradients if gradient is not None]).norm()
 
 
-def shares(norms: Terms) -> Terms:
-    """Returns the part of each discriminator in the sum of `norms`, which has the norm of each source's gradient; NaN
-    if that is 0.
+def gradient_shares(norms: Terms) -> Terms:
+    """Returns each discriminator's share of the sum of `norms`, or NaN if the sum is 0.
+
+    `norms` has the norm of each source's gradient.
     """
     return {
-        _column(source, "share"): norm / torch.stack([*norms.values()]).sum()
+        _column_name(source, "share"): norm / torch.stack([*norms.values()]).sum()
         for source, norm in norms.items()
         if source != OTHERS
     }
 
 
 @torch.no_grad()
-def blending(fake: Generated) -> Terms:
+def measure_blending(fake: Generated) -> Terms:
     """Compares the frames before and after blending.
 
     Both results are NaN if no pixel was blended, as in the first frame of a video.
@@ -128,51 +131,54 @@ def blending(fake: Generated) -> Terms:
 
 
 def remarks(losses: pd.DataFrame, p: params.Train) -> list[str]:
-    """Returns a sentence for each part that did nothing, and one if the test loss hardly falls any more.
+    """Returns a sentence for each discriminator or mask that does not help, and one if the test loss hardly falls.
 
     `losses` is losses.csv.
     """
-    longer, sequences = "train longer", "train more steps with sequences"
-    to_learn = (
-        longer
-        if p.discriminators_see == "features"
-        else "it learns much faster with train.discriminators_see: features"
-    )
-    to_fit = sequences if p.generator.flow_from_maps else "they fit better with train.generator.flow_from_maps: true"
-    found = []
+    if p.discriminators_see == "features":
+        to_learn = "train longer"
+    else:
+        to_learn = "it learns much faster with train.discriminators_see: features"
+    if p.generator.flow_from_maps:
+        to_fit = "train more steps with sequences"
+    else:
+        to_fit = "they fit better with train.generator.flow_from_maps: true"
+    sentences = []
     measured = {name: losses[name].dropna() for name in losses.columns if losses[name].notna().any()}
     for name, values in measured.items():
         kind, _, stride = name.partition("/")
         which = f"The {kind.rpartition('_')[0]} discriminator" + (f" of stride {stride}" if stride else "")
         if kind.endswith("_auc") and values.max() < 0.55:
-            found.append(
+            sentences.append(
                 f"{which} did nothing: "
                 f"it never told real from generated frames (AUC {values.iloc[-1]:.2f}, chance is 0.5); {to_learn}."
             )
         elif kind.endswith("_share") and values.max() < 0.01:
-            found.append(
+            sentences.append(
                 f"{which} did nothing: {values.iloc[-1]:.1%} of the generator's gradient came from it; "
                 "raise its train.weights."
             )
-    if "blend_sharpness" in measured and (left := measured["blend_sharpness"].iloc[-1]) < 0.8:
-        found.append(
-            f"Blending with the warped frame leaves only {left:.0%} of the sharpness: "
+    if "blend_sharpness" in measured and (sharpness := measured["blend_sharpness"].iloc[-1]) < 0.8:
+        sentences.append(
+            f"Blending with the warped frame leaves only {sharpness:.0%} of the sharpness: "
             f"the mask averages frames that do not fit; {to_fit}."
         )
-    return [*found, *_plateau(losses, p)]
+    return [*sentences, *_plateau_remarks(losses, p)]
 
 
-def _plateau(losses: pd.DataFrame, p: params.Train) -> list[str]:
-    """Returns a sentence if the test loss fell by less than PAYS in the last third of the longest phase."""
+def _plateau_remarks(losses: pd.DataFrame, p: params.Train) -> list[str]:
+    """Returns a sentence if the test loss fell by less than MIN_IMPROVEMENT in the longest phase's last third."""
     phases = p.phases()
     longest = max(range(len(phases)), key=lambda number: phases[number].steps)
     before, steps = sum(phase.steps for phase in phases[:longest]), phases[longest].steps
-    if TEST_LOSS not in losses or steps < 3 * EVERY * TEST_WINDOWS:  # each third must have all windows
+    if TEST_LOSS not in losses or steps < 3 * MEASURE_EVERY * TEST_WINDOWS:  # each third must have all windows
         return []
-    whole = steps // 3 // (EVERY * TEST_WINDOWS) * EVERY * TEST_WINDOWS  # so that each window counts equally
+    whole = (
+        steps // 3 // (MEASURE_EVERY * TEST_WINDOWS) * MEASURE_EVERY * TEST_WINDOWS
+    )  # so that each window counts equally
     ends = (before + steps * 2 // 3, before + steps)
     middle, last = (losses[TEST_LOSS][losses["step"].between(end - whole + 1, end)].mean() for end in ends)
-    if not last > (1 - PAYS) * middle:  # also if there is no value: NaN
+    if not last > (1 - MIN_IMPROVEMENT) * middle:  # also if there is no value: NaN
         return []
     return [
         f"The test loss hardly fell after step {before + steps * 2 // 3}, "
@@ -181,6 +187,6 @@ def _plateau(losses: pd.DataFrame, p: params.Train) -> list[str]:
     ]
 
 
-def _column(discriminator: str, value: str) -> str:
+def _column_name(discriminator: str, value: str) -> str:
     kind, slash, stride = discriminator.partition("/")
     return f"{kind}_{value}{slash}{stride}"

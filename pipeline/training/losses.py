@@ -1,8 +1,10 @@
-"""The loss of a training step: what each discriminator sees, its scores, and the terms for colours, motion and
-features.
+"""Computes the loss terms of a training step. Their formulas are in models/losses.py.
 
-The loss has several parts. Each is computed when it is called, so the training can compute its gradients, and free its
-memory, before the next part.
+A term has one name: here, in `train.weights`, and in losses.csv. A new term that needs no other network belongs in
+`colours_and_motion`: see "Add a loss term" in CONTRIBUTING.md.
+
+The terms are grouped into components. Each component is computed when it is called, so the training can compute its
+gradients, and free its memory, before the next one.
 """
 
 from collections.abc import Callable, Mapping
@@ -33,13 +35,15 @@ from pipeline.training.batch import StepInput, frames_of, generated_frames
 
 Terms = dict[str, Float[Tensor, ""]]
 
-IMAGE, VIDEO, FACE = "image", "video", "face"
-"""Names of discriminators. PatchGANs for videos are called `video/STRIDE`."""
+# Names of discriminators. PatchGANs for videos are called `video/STRIDE`.
+IMAGE = "image"
+VIDEO = "video"
+FACE = "face"
 
 
 @dataclass(frozen=True)
 class DiscriminatorOutput:
-    """The output of a discriminator."""
+    """The features and scores that a discriminator gives to generated and to real frames."""
 
     fakes: list[DiscriminatorFeatures]
     """For one or two versions of the generated frames: see `generated_frames`."""
@@ -88,68 +92,76 @@ def generate(generator: Network, step_input: StepInput, p: params.Train) -> Gene
     return generated
 
 
-def loss_parts(
+def loss_components(
     discriminators: nn.ModuleDict,
     perceptual: PerceptualNetwork | None,
     step_input: StepInput,
     fake: Generated,
     p: params.Train,
 ) -> list[Callable[[], Losses]]:
-    """Returns a function for each PatchGAN, one for all that sees features of the perceptual network, and one for
-    colours and motion.
+    """Returns a function for each component of the loss.
+
+    The components are: colours and motion, each PatchGAN, and all terms that use the perceptual network's features.
 
     If several parts have a term of the same name, it is their sum.
     """
-    found: list[Callable[[], Losses]] = [partial(colours_and_motion, step_input, fake, p)]
-    used = dict(discriminators.items()) if step_input.step.phase.discriminators else {}
-    if p.face_discriminator and step_input.step.phase.scales < p.face_discriminator.from_scales:
-        used.pop(FACE, None)
-    for name, network in used.items():
+    phase = step_input.step.phase
+    components: list[Callable[[], Losses]] = [partial(colours_and_motion, step_input, fake, p)]
+    active = dict(discriminators.items()) if phase.discriminators else {}
+    if p.face_discriminator and phase.scales < p.face_discriminator.from_scales:
+        active.pop(FACE, None)
+    for name, network in active.items():
         _, slash, stride = name.partition("/")
-        if isinstance(network, MultiScaleDiscriminator) and (not slash or int(stride) in step_input.batch.groups):
-            found.append(partial(_patches, name, network, step_input, fake, p))
+        has_input = not slash or int(stride) in step_input.batch.groups
+        if isinstance(network, MultiScaleDiscriminator) and has_input:
+            components.append(partial(_patch_gan_losses, name, network, step_input, fake, p))
     if perceptual is not None:
-        seeing = {
+        on_features = {
             name: network
-            for name, network in used.items()
+            for name, network in active.items()
             if isinstance(network, FrameDiscriminator | MotionDiscriminator)
         }
         # To save memory, each sequence of the batch can be compared alone, but discriminators need all.
-        count = len(fake.image) if p.checkpointing and not seeing else 1
-        found += [partial(_features, seeing, perceptual, step_input, fake, p, number, count) for number in range(count)]
-    return found
+        num_chunks = len(fake.image) if p.checkpointing and not on_features else 1
+        for chunk in range(num_chunks):
+            components.append(partial(_feature_losses, on_features, perceptual, step_input, fake, p, chunk, num_chunks))
+    return components
 
 
-def _patches(
+def _patch_gan_losses(
     name: str, network: MultiScaleDiscriminator, step_input: StepInput, fake: Generated, p: params.Train
 ) -> Losses:
-    return losses_of({name: patch_scores(name, network, step_input, fake, p)}, step_input, p)
+    """Returns the terms that come from one PatchGAN."""
+    return gan_losses({name: patch_scores(name, network, step_input, fake, p)}, step_input, p)
 
 
-def _features(
+def _feature_losses(
     discriminators: dict[str, FrameDiscriminator | MotionDiscriminator],
     perceptual: PerceptualNetwork,
     step_input: StepInput,
     fake: Generated,
     p: params.Train,
-    number: int,
-    count: int,
+    chunk: int,
+    num_chunks: int,
 ) -> Losses:
-    """Compares the frames of part `number`, if the batch is cut into `count` parts."""
+    """Returns the perceptual term, and the terms of the discriminators that see features.
 
-    def seen(frames: Float[Tensor, "b_t 3 h w"]) -> list[Tensor]:
-        return perceptual(shrink(frames.chunk(count)[number]))
+    The batch is cut into `num_chunks` chunks, and only the frames of `chunk` are compared.
+    """
+
+    def layers_of(frames: Float[Tensor, "b_t 3 h w"]) -> list[Tensor]:
+        return perceptual(shrink(frames.chunk(num_chunks)[chunk]))
 
     with torch.no_grad():
-        real = seen(frames_of(step_input.batch.real))
-    features = PerceptualFeatures([seen(frames) for frames in generated_frames(step_input, fake, p)], real)
-    losses = losses_of(feature_scores(discriminators, features, step_input, fake), step_input, p)
-    terms = {"perceptual": perceptual_term(perceptual, features.fakes, real) / count}
+        real = layers_of(frames_of(step_input.batch.real))
+    features = PerceptualFeatures([layers_of(frames) for frames in generated_frames(step_input, fake, p)], real)
+    losses = gan_losses(feature_scores(discriminators, features, step_input, fake), step_input, p)
+    terms = {"perceptual": perceptual_term(perceptual, features.fakes, real) / num_chunks}
     return Losses(losses.generator | terms, losses.discriminators, losses.outputs)
 
 
 def colours_and_motion(step_input: StepInput, fake: Generated, p: params.Train) -> Losses:
-    """The terms that need no other network."""
+    """Returns the terms that need no other network: reconstruction, flicker, and those of the warping."""
     batch = step_input.batch
     real = frames_of(batch.real)
     if fake.maps is None:
@@ -157,7 +169,9 @@ def colours_and_motion(step_input: StepInput, fake: Generated, p: params.Train) 
     else:  # the baseline that predicts maps
         reconstruction = reconstruction_term([frames_of(fake.maps)], frames_of(batch.maps[:, -fake.maps.shape[1] :]))
     if step_input.is_only_first_frame(p.generator.past_frames):  # nothing has moved yet
-        names = ["temporal_warp", *(["optical_flow", "flow_warp", "mask"] if p.generator.warping else [])]
+        names = ["temporal_warp"]
+        if p.generator.warping:
+            names += ["optical_flow", "flow_warp", "mask"]
         return Losses({"reconstruction": reconstruction} | dict.fromkeys(names, reconstruction.new_zeros(())))
 
     # Before the first frame of a video, any frame will do: the confidence is 0 there.
@@ -180,25 +194,27 @@ def colours_and_motion(step_input: StepInput, fake: Generated, p: params.Train) 
     return Losses(terms)
 
 
-def losses_of(outputs: Mapping[str, DiscriminatorOutput], step_input: StepInput, p: params.Train) -> Losses:
+def gan_losses(outputs: Mapping[str, DiscriminatorOutput], step_input: StepInput, p: params.Train) -> Losses:
+    """Turns the outputs of discriminators into their own loss terms and those of the generator."""
     gan = GAN_LOSSES["hinge" if p.discriminators_see == "features" else p.gan]
     for_generator: Terms = {}
     for_discriminators: Terms = {}
     for name, output in outputs.items():
-        for_generator |= _named(name, generator_terms(output.fakes, output.real, gan), output.weight)
-        for_discriminators |= _named(name, discriminator_terms(output.fakes, output.real, gan), output.weight)
-    return Losses(for_generator if step_input.step.done >= steps_ahead(p) else {}, for_discriminators, outputs)
+        for_generator |= _prefix_and_scale(name, generator_terms(output.fakes, output.real, gan), output.weight)
+        for_discriminators |= _prefix_and_scale(
+            name, discriminator_terms(output.fakes, output.real, gan), output.weight
+        )
+    is_warming_up = step_input.step.done < discriminator_warmup_steps(p)
+    return Losses({} if is_warming_up else for_generator, for_discriminators, outputs)
 
 
 def discriminator_learning_rate(p: params.Train) -> float | None:
-    """None = that of the generator."""
+    """Returns the discriminators' own learning rate, or None if they have that of the generator."""
     return p.discriminator_learning_rate or (0.001 if p.discriminators_see == "features" else None)
 
 
-def steps_ahead(p: params.Train) -> int:
-    """The number of steps at the start of a phase in which the generator learns without the discriminators, but they
-    already learn.
-    """
+def discriminator_warmup_steps(p: params.Train) -> int:
+    """Returns for how many steps at the start of a phase the discriminators learn, but the generator ignores them."""
     default = 15 if p.discriminators_see == "features" else 0
     return default if p.discriminators_ahead is None else p.discriminators_ahead
 
@@ -206,7 +222,7 @@ def steps_ahead(p: params.Train) -> int:
 def patch_scores(
     name: str, discriminator: MultiScaleDiscriminator, step_input: StepInput, fake: Generated, p: params.Train
 ) -> DiscriminatorOutput:
-    """The scores of a PatchGAN."""
+    """Runs a PatchGAN on the generated and the real frames."""
     # If a phase leaves out the generator's finest scales, its frames are smaller, so the discriminator leaves out as
     # many.
     unused_scales = 0 if name == FACE else p.generator.scales - step_input.step.phase.scales
@@ -223,7 +239,7 @@ def feature_scores(
     step_input: StepInput,
     fake: Generated,
 ) -> dict[str, DiscriminatorOutput]:
-    """The scores of the discriminators that see `features`."""
+    """Runs the discriminators that see `features`, and returns their outputs by name."""
     outputs = {}
     for name, discriminator in discriminators.items():
         if isinstance(discriminator, FrameDiscriminator):
@@ -245,14 +261,17 @@ def feature_scores(
 
 @dataclass(frozen=True)
 class PatchInput:
+    """The images that a PatchGAN scores. `DiscriminatorOutput` explains the fields."""
+
     fakes: list[Tensor]
     real: Tensor
     weight: float = 1.0
 
 
 def patch_input(name: str, step_input: StepInput, fake: Generated, p: params.Train) -> PatchInput:
-    """What this PatchGAN sees: single frames with their maps, groups of three frames with the real optical flow, or
-    faces.
+    """Returns what the PatchGAN with this name sees.
+
+    That is single frames with their maps, groups of three frames with the real optical flow, or faces.
     """
     batch = step_input.batch
     if name.startswith(VIDEO):
@@ -269,12 +288,13 @@ def patch_input(name: str, step_input: StepInput, fake: Generated, p: params.Tra
     if not p.face_discriminator.sees_raw:
         fakes = fakes[:1]
     # Without faces, use a corner with weight 0: all processes need gradients for the same parameters.
-    centers, side = batch.faces or [ImagePoint(0, 0, 0)], p.face_discriminator.pixels(*real.shape[-2:])
+    centers = batch.faces or [ImagePoint(0, 0, 0)]
+    side = p.face_discriminator.pixels(*real.shape[-2:])
     *fake_faces, real_faces = (square_crops(x, centers, side) for x in (*fakes, real))
     return PatchInput(fake_faces, real_faces, len(batch.faces) / len(real))
 
 
-def _named(discriminator: str, terms: Terms, weight: float) -> Terms:
+def _prefix_and_scale(discriminator: str, terms: Terms, weight: float) -> Terms:
     """Adds the discriminator to the names (image_gan, video_gan/3, ...), and multiplies the terms by `weight`."""
     kind, slash, stride = discriminator.partition("/")
     return {f"{kind}_{name}{slash}{stride}": weight * term for name, term in terms.items()}

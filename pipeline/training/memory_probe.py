@@ -1,4 +1,4 @@
-"""Takes training steps with blank frames, which need as much time and memory as real ones."""
+"""Tests whether a training fits into memory, by steps with blank frames, which cost as much as real ones."""
 
 import gc
 from collections.abc import Callable
@@ -14,14 +14,14 @@ from pipeline.conditions.tensors import maps_as_tensors
 from pipeline.errors import InputError, exceeds_cuda_index, is_out_of_memory
 from pipeline.trained.generator import Network
 from pipeline.training import setup
-from pipeline.training.batch import Batch, Carried, StepInput, carry
+from pipeline.training.batch import Batch, CarriedState, StepInput, carry
 from pipeline.training.devices import Devices
 from pipeline.training.schedule import Schedule, TrainingStep
 from pipeline.training.windows import Window, frame_groups
 
 
 def late_step(schedule: Schedule, phase: int) -> TrainingStep:
-    """The last step of the phase's last whole sequence. `phase` counts from 0."""
+    """Returns the last step of the phase's last whole sequence. `phase` counts from 0."""
     first = schedule.ends[phase - 1] + 1 if phase else 1
     for number in reversed(range(first, schedule.ends[phase] + 1)):
         step = schedule[number]
@@ -33,7 +33,7 @@ def late_step(schedule: Schedule, phase: int) -> TrainingStep:
 def blank_window(
     step: TrainingStep, p: params.Train, kind: MapKind, size: tuple[int, int], *, past: int, sequences: int
 ) -> Window:
-    """A window like those of `Windows`, in which all is 0.
+    """Returns a window like those of `Windows`, in which all is 0.
 
     `size`: width and height. `past`: number of past frames that the generator sees.
     If only some sequences start from nothing, this is one of the others, which need more memory.
@@ -53,8 +53,8 @@ def blank_window(
         "optical_flow": blank(frames, height, width, 2, dtype=torch.float16),
         "confidence": blank(frames, height, width),
     }
-    for name, one in maps_as_tensors(kind.blank(height, width)).items():
-        window[name] = blank(past + frames, *one.shape, dtype=one.dtype)
+    for name, blank_map in maps_as_tensors(kind.blank(height, width)).items():
+        window[name] = blank(past + frames, *blank_map.shape, dtype=blank_map.dtype)
     if p.appearance:
         window |= {
             "seen": blank(past + frames, height, width, 3),
@@ -88,10 +88,10 @@ def repeated_step(
     devices, schedule = Devices(device, alone=True), Schedule(p.phases(), max_frames)
     late = late_step(schedule, phase % len(p.phases()))
     trainer = setup.pix2pix_hd(p, image, kind, devices) if image else setup.vid2vid(p, kind, devices, network)
-    carried = list[Carried]()
+    carried = list[CarriedState]()
 
-    def take(step: TrainingStep, earlier: Carried | None) -> Carried:
-        sequences = -(-step.phase.batch_size // processes)
+    def take(step: TrainingStep, earlier: CarriedState | None) -> CarriedState:
+        sequences = -(-step.phase.batch_size // processes)  # rounded up
         window = blank_window(step, p, kind, size, past=trainer.generator.past_frames, sequences=sequences)
         batch = Batch.of(window, step, kind, devices.device, p)
         fake, _ = trainer.step(StepInput(step, batch, earlier), p, devices)
@@ -101,7 +101,8 @@ def repeated_step(
         if late.first_frame and not carried:
             first = take(schedule[late.sequence_start], None)
             missing = min(2 * max(p.group_strides, default=0), late.first_frame) - first.frames.shape[1]
-            carried.append(Carried(first.state, torch.cat([first.frames, *[first.frames[:, :1]] * missing], dim=1)))
+            padding = [first.frames[:, :1]] * missing
+            carried.append(CarriedState(first.state, torch.cat([first.frames, *padding], dim=1)))
         take(late, carried[0] if carried else None)
         if devices.device.type == "cuda":
             torch.cuda.synchronize()
@@ -129,7 +130,10 @@ def require_memory(
 
 
 def refuse_too_large(p: params.Train, take_steps: Callable[[params.Train, int], object], devices: Devices) -> None:
-    """`take_steps` takes late steps with these settings, of the phase with this number."""
+    """Raises InputError if the steps run out of memory. The message names settings that fit, if there are any.
+
+    `take_steps` takes late steps with these settings, of the phase with this number.
+    """
     if not devices.any(not _fits(p, take_steps)):
         return
     changes: dict[str, Any] = {}
@@ -140,10 +144,10 @@ def refuse_too_large(p: params.Train, take_steps: Callable[[params.Train, int], 
         ("precision", precision),
         ("batch_size", devices.world_size),
     ):
-        if _with(p, {name: value}) == p:
+        if _change_settings(p, {name: value}) == p:
             continue
         changes[name] = value
-        if not devices.any(not _fits(_with(p, changes), take_steps)):
+        if not devices.any(not _fits(_change_settings(p, changes), take_steps)):
             settings = ", ".join(f"train.{name} {str(value).lower()}" for name, value in changes.items())
             everywhere = " (also in train.earlier_phases)" if "batch_size" in changes and p.earlier_phases else ""
             raise InputError(f"this training needs more memory than the GPU has; it fits with {settings}{everywhere}")
@@ -152,10 +156,10 @@ def refuse_too_large(p: params.Train, take_steps: Callable[[params.Train, int], 
     )
 
 
-def _with(p: params.Train, changes: dict[str, Any]) -> params.Train:
+def _change_settings(p: params.Train, changes: dict[str, Any]) -> params.Train:
     """Changes the settings of all phases."""
-    of_phases = {name: value for name, value in changes.items() if name in params.PhaseSettings.model_fields}
-    return p.with_phases(lambda _: of_phases).model_copy(update=changes)
+    phase_changes = {name: value for name, value in changes.items() if name in params.PhaseSettings.model_fields}
+    return p.with_phases(lambda _: phase_changes).model_copy(update=changes)
 
 
 def _fits(p: params.Train, take_steps: Callable[[params.Train, int], object]) -> bool:

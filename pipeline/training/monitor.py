@@ -40,6 +40,8 @@ Frames = UInt8[np.ndarray, "t h w 3"]
 
 
 class Monitor:
+    """Shows the steps of a training on a progress bar, and writes them for TensorBoard."""
+
     def __init__(self, name: str, bar: progress.Bar, writer: Any, work_after: Callable[[int], float]) -> None:
         """`name` is the stage, for messages. `writer` is a SummaryWriter of TensorBoard.
 
@@ -53,9 +55,8 @@ class Monitor:
     def step(self, step: TrainingStep, terms: dict[str, float]) -> None:
         """Adds all terms to the curves, but shows only the total losses beside the progress bar."""
         self._add_scalars("training", {**terms, "learning_rate": step.learning_rate}, step.number)
-        note = _as_text(
-            {name.removesuffix("_total"): value for name, value in terms.items() if name.endswith("_total")}
-        )
+        totals = {name.removesuffix("_total"): value for name, value in terms.items() if name.endswith("_total")}
+        note = _format_terms(totals)
         if diagnostics.TEST_LOSS in terms:
             self._test_losses.append(terms[diagnostics.TEST_LOSS])
         if self._test_losses:
@@ -67,10 +68,10 @@ class Monitor:
         (then, _, before), (now, _, left) = self._last[0], self._last[-1]
         self._bar.seconds_left = left * (now - then) / (before - left) if before > left else None
         if not on_gpu and len(self._last) >= BUSY_STEPS:
-            self._notice_waiting(torch.get_num_threads())
+            self._warn_if_threads_wait(torch.get_num_threads())
         self._bar.advance(note)
 
-    def _notice_waiting(self, threads: int) -> None:
+    def _warn_if_threads_wait(self, threads: int) -> None:
         (then, cpu_then, _), (now, cpu_now, _) = self._last[-BUSY_STEPS], self._last[-1]
         if threads > 1 and cpu_now - cpu_then < (now - then) * threads * BUSY_SHARE:
             progress.notice(
@@ -81,7 +82,7 @@ class Monitor:
 
     def validation(self, step: int, terms: dict[str, float]) -> None:
         self._add_scalars("validation", terms, step)
-        self._bar.say(f"{self._name}: step {step}, validation: {_as_text(terms)}")
+        self._bar.say(f"{self._name}: step {step}, validation: {_format_terms(terms)}")
 
     def preview(self, picture: UInt8[np.ndarray, "h w 3"], path: Path, step: int) -> None:
         """Saves the picture to `path` and adds it to TensorBoard."""
@@ -111,7 +112,7 @@ def monitoring(
         yield Monitor(name, bar, writer, lambda number: schedule.work_after(number, p.work))
 
 
-def _as_text(terms: dict[str, float]) -> str:
+def _format_terms(terms: dict[str, float]) -> str:
     return ", ".join(f"{name} {value:.4g}" for name, value in terms.items())
 
 
@@ -122,30 +123,32 @@ def preview(batch: Batch, fake: Generated, kind: MapKind, *, warping: bool) -> U
     """
     shrink = math.ceil(batch.real.shape[-1] / MAX_WIDTH)
 
-    def shown(video: Float[Tensor, "b t c h w"]) -> Float[Tensor, "_ c _ _"]:
+    def shrink_first_frames(video: Float[Tensor, "b t c h w"]) -> Float[Tensor, "_ c _ _"]:
         return F.avg_pool2d(video[0, :MAX_FRAMES].detach().float().cpu(), shrink, ceil_mode=True)
 
     maps = batch.maps[0, -batch.real.shape[1] :][:MAX_FRAMES, :, ::shrink, ::shrink]
     rows = {
         "maps": np.stack([maps_to_picture(frame, kind) for frame in maps]),
-        "real": tensor_to_frames(shown(batch.real)),
-        "fake": tensor_to_frames(shown(fake.image)),
+        "real": tensor_to_frames(shrink_first_frames(batch.real)),
+        "fake": tensor_to_frames(shrink_first_frames(fake.image)),
     }
     if warping:
-        real_flow, fake_flow = (shown(flow).movedim(1, -1).numpy() for flow in (batch.optical_flow, fake.optical_flow))
-        confidence = (shown(batch.confidence)[:, 0] * 255).byte().numpy()
+        real_flow, fake_flow = (
+            shrink_first_frames(flow).movedim(1, -1).numpy() for flow in (batch.optical_flow, fake.optical_flow)
+        )
+        confidence = (shrink_first_frames(batch.confidence)[:, 0] * 255).byte().numpy()
         # pixels shown in the strongest colours
         full = full_length(np.concatenate(list(real_flow)), np.concatenate(list(confidence)))
         rows |= {
-            "before blending": tensor_to_frames(shown(fake.raw)),
-            "mask": tensor_to_frames(shown(fake.mask).expand(-1, 3, -1, -1) * 2 - 1),
+            "before blending": tensor_to_frames(shrink_first_frames(fake.raw)),
+            "mask": tensor_to_frames(shrink_first_frames(fake.mask).expand(-1, 3, -1, -1) * 2 - 1),
             "optical flow": np.stack([optical_flow_colours(flow, full) for flow in fake_flow]),
             "real flow": np.stack([optical_flow_colours(flow, full) for flow in real_flow]),
         }
-    return np.concatenate([_row(name, frames) for name, frames in rows.items()])
+    return np.concatenate([_captioned_row(name, frames) for name, frames in rows.items()])
 
 
-def _row(name: str, frames: Frames) -> UInt8[np.ndarray, "height width 3"]:
+def _captioned_row(name: str, frames: Frames) -> UInt8[np.ndarray, "height width 3"]:
     row = Image.fromarray(np.concatenate(list(frames), axis=1))
     ImageDraw.Draw(row).text((3, 1), name, fill="white", stroke_width=1, stroke_fill="black")
     return np.asarray(row)

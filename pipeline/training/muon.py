@@ -40,16 +40,15 @@ class Muon(torch.optim.Adam):
                     state.update(step=torch.zeros(()), momentum=torch.zeros_like(weight))
                 state["momentum"].lerp_(weight.grad, 1 - MOMENTUM)
                 # Nesterov; channels_last needs no copy
-                ahead = weight.grad.lerp(state["momentum"], MOMENTUM).movedim(1, -1)
-                update = orthogonalized(ahead.flatten(1))
-                weight.sub_(
-                    update.view(ahead.shape).movedim(-1, 1), alpha=group["lr"] * STEP_SIZE * max(update.shape) ** 0.5
-                )
+                nesterov = weight.grad.lerp(state["momentum"], MOMENTUM).movedim(1, -1)
+                update = orthogonalize(nesterov.flatten(1))
+                step_size = group["lr"] * STEP_SIZE * max(update.shape) ** 0.5
+                weight.sub_(update.view(nesterov.shape).movedim(-1, 1), alpha=step_size)
                 weight.grad = None  # so that Adam skips it
         super().step()
 
 
-def orthogonalized(matrix: Float[Tensor, "rows columns"]) -> Float[Tensor, "rows columns"]:
+def orthogonalize(matrix: Float[Tensor, "rows columns"]) -> Float[Tensor, "rows columns"]:
     """Keeps the singular vectors, and brings the singular values near 1, by Newton-Schulz iteration."""
     a, b, c = POLYNOMIAL
     x = matrix / (matrix.norm() + 1e-12)

@@ -19,8 +19,8 @@ from pipeline.io import outputs
 from pipeline.params.training import PhaseSettings
 from pipeline.progress import notice
 
-ONLY_SHOWN = {"log_every", "preview_every"}
-"""They count in the key of the result, but change no weight."""
+DISPLAY_SETTINGS = {"log_every", "preview_every"}
+"""Settings that count in the key of the result, but change no weight."""
 SETTINGS = "settings.json"
 MACHINE = "machine."
 OTHER_MACHINE = (
@@ -33,23 +33,27 @@ Settings = dict[str, Any]
 
 
 class PhaseCache:
+    """The saved states of all trainings on the same clips, as seen by the training with the settings `p`."""
+
     def __init__(self, folder: Path, p: params.Train, machine: Settings) -> None:
         """`folder` is for one set of training clips and one version of the code."""
         self._folder = folder
         self._ends = list(accumulate(phase.steps for phase in p.phases()))
-        of_phases = {*PhaseSettings.model_fields, "earlier_phases"}
-        shared = {name: value for name, value in p.counted().items() if name not in ONLY_SHOWN | of_phases}
+        phase_fields = {*PhaseSettings.model_fields, "earlier_phases"}
+        shared = {name: value for name, value in p.counted().items() if name not in DISPLAY_SETTINGS | phase_fields}
         if p.validation.every:  # it uses the window of the last phase in all phases
             shared["window_frames"] = p.window_frames
-        self._machine = _flat(machine, MACHINE)
-        self._settings = json.loads(json.dumps([_flat({"train": shared}), *(phase.counted() for phase in p.phases())]))
+        self._machine = _flatten(machine, MACHINE)
+        self._settings = json.loads(
+            json.dumps([_flatten({"train": shared}), *(phase.counted() for phase in p.phases())])
+        )
         """First those that all phases share, then those of each phase."""
 
     def folder_of(self, phase: int) -> Path:
         """Returns where this machine keeps its state. Phases are counted from 1."""
-        return self._folder / key_of({"settings": self._up_to(phase)})[:16]
+        return self._folder / key_of({"settings": self._phase_settings(phase)})[:16]
 
-    def _up_to(self, phase: int) -> list[Settings]:
+    def _phase_settings(self, phase: int) -> list[Settings]:
         return [self._settings[0] | self._machine, *self._settings[1 : phase + 1]]
 
     def keep(self, work: Path, step: int) -> None:
@@ -57,9 +61,9 @@ class PhaseCache:
         phase = bisect_left(self._ends, step) + 1
         folder = self.folder_of(phase)
         with outputs.replacing(folder / SETTINGS) as new:
-            new.write_text(json.dumps(self._up_to(phase)))
+            new.write_text(json.dumps(self._phase_settings(phase)))
         _link_folder(work, folder / f"{step:010d}")
-        for older in _states(folder)[:-1]:
+        for older in _saved_states(folder)[:-1]:
             shutil.rmtree(older, ignore_errors=True)
 
     def restore(self, work: Path, stage: str) -> None:
@@ -78,7 +82,7 @@ class PhaseCache:
             notice(f"{stage}: goes on from an earlier training, {where} phase {phase} of {len(self._ends)}")
             if state.parent != self.folder_of(phase):
                 notice(f"{stage}: {OTHER_MACHINE}")
-        if not own_step and (reason := self._why_no_further(step)):
+        if not own_step and (reason := self._explain_restart(step)):
             notice(f"{stage}: {reason}")
 
     def latest_step(self) -> int:
@@ -86,8 +90,9 @@ class PhaseCache:
         return max((int(state.name) for state in self._usable()), default=0)
 
     def _usable(self) -> list[Path]:
+        """Returns the states that these settings lead to, on any machine."""
         same = (folder for folder, settings in self._kept() if settings == self._settings[: len(settings)])
-        return [state for folder in same for state in _states(folder)]
+        return [state for folder in same for state in _saved_states(folder)]
 
     def _kept(self) -> Iterator[tuple[Path, list[Settings]]]:
         """Yields the folder of each phase of all trainings, with its settings, except those of the machine."""
@@ -95,25 +100,31 @@ class PhaseCache:
             shared, *phases = json.loads(file.read_text())
             yield file.parent, [{name: shared[name] for name in shared if not name.startswith(MACHINE)}, *phases]
 
-    def _why_no_further(self, step: int) -> str:
-        """Compares the settings with those of the most similar training that has got beyond this step."""
-        found = []
+    def _explain_restart(self, step: int) -> str:
+        """Returns why the training cannot go on from a state after this step, or empty text.
+
+        It compares the settings with those of the most similar training that has got beyond this step.
+        """
+        differences = []
         for folder, settings in self._kept():
-            if any(int(state.name) > step for state in _states(folder)):
+            if any(int(state.name) > step for state in _saved_states(folder)):
                 pairs = enumerate(zip(self._settings, settings, strict=False))
-                found += [(phase, self._changes(phase, old)) for phase, (new, old) in pairs if new != old][:1]
-        if not found:
+                changed = [(phase, self._changes(phase, old)) for phase, (new, old) in pairs if new != old]
+                if changed:
+                    differences.append(changed[0])
+        if not differences:
             return ""
-        phase, changes = max(found, key=lambda one: (one[0], -len(one[1])))
+        phase, changes = max(differences, key=lambda difference: (difference[0], -len(difference[1])))
         return f"phase {max(phase, 1)} is trained anew, because {'; '.join(changes)}"
 
     def _changes(self, phase: int, old: Settings) -> list[str]:
         new, changes = self._settings[phase], []
         for name in sorted(name for name in new | old if new.get(name) != old.get(name)):
-            now, before = (json.dumps(one[name]) if name in one else "the default" for one in (new, old))
+            now, before = (json.dumps(settings[name]) if name in settings else "the default" for settings in (new, old))
             may_be_inherited = 0 < phase < len(self._ends) and new.get(name) == self._settings[-1].get(name)
-            hint = " (a phase that does not list it has the value of the last phase)" * may_be_inherited
-            changes.append(f"{'its ' * (phase > 0)}{name} is {now}, and was {before}{hint}")
+            hint = " (a phase that does not list it has the value of the last phase)" if may_be_inherited else ""
+            subject = f"its {name}" if phase > 0 else name
+            changes.append(f"{subject} is {now}, and was {before}{hint}")
         return changes
 
 
@@ -126,12 +137,12 @@ def saved_step(work: Path) -> int:
     return read_state(paths.training_state(work), lazily=True)["step"]
 
 
-def _states(folder: Path) -> list[Path]:
+def _saved_states(folder: Path) -> list[Path]:
     return sorted(folder.glob("[0-9]*"))
 
 
 def _link_folder(source: Path, destination: Path) -> None:
-    """The destination appears whole or not at all."""
+    """Copies a folder by hard links. The destination appears whole or not at all."""
     with TemporaryDirectory(prefix=".", dir=destination.parent) as temporary:
         new = Path(temporary) / "new"
         for file in filter(Path.is_file, source.rglob("*")):
@@ -140,8 +151,8 @@ def _link_folder(source: Path, destination: Path) -> None:
             new.rename(destination)
 
 
-def _flat(values: dict[str, Any], prefix: str = "") -> Settings:
-    found: Settings = {}
+def _flatten(values: dict[str, Any], prefix: str = "") -> Settings:
+    flat: Settings = {}
     for name, value in values.items():
-        found |= _flat(value, f"{prefix}{name}.") if isinstance(value, dict) else {f"{prefix}{name}": value}
-    return found
+        flat |= _flatten(value, f"{prefix}{name}.") if isinstance(value, dict) else {f"{prefix}{name}": value}
+    return flat

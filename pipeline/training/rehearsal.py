@@ -12,7 +12,7 @@ from pipeline import params, paths
 from pipeline.costs import Cost, cost_since, logging_part
 from pipeline.progress import track
 from pipeline.training.batch import Batch, batches
-from pipeline.training.diagnostics import EVERY
+from pipeline.training.diagnostics import MEASURE_EVERY
 from pipeline.training.schedule import Schedule, TrainingStep
 from pipeline.training.training_state import TrainingState
 from pipeline.training.windows import Windows
@@ -30,7 +30,7 @@ def trial_settings(p: params.Train, clip_frames: int) -> params.Train:
     """
     schedule = Schedule(p.phases(), clip_frames)
     longest = [schedule[end].sequence_frames for end in schedule.ends]
-    for_all = {"steps": EVERY * (clip_frames + 1), "double_every": None}
+    for_all = {"steps": MEASURE_EVERY * (clip_frames + 1), "double_every": None}
     earlier = [
         phase.model_copy(update={**for_all, "sequence_frames": frames})
         for phase, frames in zip(p.earlier_phases, longest, strict=False)
@@ -42,9 +42,11 @@ def trial_settings(p: params.Train, clip_frames: int) -> params.Train:
         "step_share": 1.0,
         "discriminators_ahead": 0 if p.discriminators_ahead == 0 else 1,
         "save_every": NEVER,
-        "preview_every": EVERY,
-        "validation": p.validation.model_copy(update={"every": p.validation.every and EVERY}),
-        "checkpoints": p.checkpoints.model_copy(update={"every": EVERY}),
+        "preview_every": MEASURE_EVERY,
+        "validation": p.validation.model_copy(
+            update={"every": MEASURE_EVERY if p.validation.every else p.validation.every}
+        ),
+        "checkpoints": p.checkpoints.model_copy(update={"every": MEASURE_EVERY}),
     }
     return p.model_copy(update=changes)
 
@@ -58,11 +60,13 @@ def chosen_steps(schedule: Schedule, first: int, strides: list[int]) -> list[int
     windows = step.sequence_frames // step.phase.window_frames
     carried_frames = 2 * max(strides, default=0)
     leading = max(1, min(windows - 1, ceil(carried_frames / step.phase.window_frames)))
-    return [*range(first, first + leading), first - 1 + EVERY * windows]
+    return [*range(first, first + leading), first - 1 + MEASURE_EVERY * windows]
 
 
 @dataclass(frozen=True)
 class Rehearsal:
+    """Measures the time, memory and disk that a training will need, by taking a few of its steps."""
+
     take_steps: Callable[[Iterable[tuple[TrainingStep, Batch]]], None]
     """The loop of the training."""
     windows: Windows
@@ -79,20 +83,22 @@ class Rehearsal:
         section = "train_image_generator" if self.stage == "train_image_generator" else "train"
         for number, phase in enumerate(track(phases, f"{self.stage}, phases" if is_main else "", len(phases))):
             settings = f"{section}.earlier_phases[{number}]" if number < len(phases) - 1 else section
-            with logging_part(own_log, f"phase {number + 1}", settings) as part:
-                part.cost, part.unit = self._cost_of_step(number), "step"
-                part.total_seconds = phase.steps * part.cost.seconds
-                part.disk = self._bytes_of_previews(phase.steps) if is_main else 0
-        with logging_part(own_log, "checkpoints", section) as part:
+            with logging_part(own_log, f"phase {number + 1}", settings) as measurement:
+                measurement.cost, measurement.unit = self._cost_of_step(number), "step"
+                measurement.total_seconds = phase.steps * measurement.cost.seconds
+                measurement.disk = self._bytes_of_previews(phase.steps) if is_main else 0
+        with logging_part(own_log, "checkpoints", section) as measurement:
             start = time.perf_counter()
             self.state.save()
-            part.cost, part.unit = cost_since(start), "save"
+            measurement.cost, measurement.unit = cost_since(start), "save"
             self.state.devices.wait()
             self.state.resume()
             self._take([self.state.step + 1])
-            part.total_seconds = (self.p.total_steps // self.p.save_every + len(phases)) * part.cost.seconds
+            measurement.total_seconds = (
+                self.p.total_steps // self.p.save_every + len(phases)
+            ) * measurement.cost.seconds
             states = len(phases) if self.state.cache else 1
-            part.disk = states * paths.training_state(self.state.work).stat().st_size
+            measurement.disk = states * paths.training_state(self.state.work).stat().st_size
 
     def _cost_of_step(self, phase: int) -> Cost:
         """Takes the chosen steps of the phase. Then times others, because the first of each shape are slower."""
@@ -102,7 +108,7 @@ class Rehearsal:
             torch.cuda.reset_peak_memory_stats()
         chosen = chosen_steps(schedule, first, self.p.group_strides)
         self._take(chosen)
-        for count in (min(len(chosen), EVERY - 1), EVERY - 1):
+        for count in (min(len(chosen), MEASURE_EVERY - 1), MEASURE_EVERY - 1):
             cost = self._take(range(first, first + count))
             if devices.any(cost.seconds > SHORTEST_TIMING):
                 break
@@ -112,16 +118,16 @@ class Rehearsal:
         """Takes these steps. The time counts from the first batch, because a GPU does not wait for later ones."""
         arrivals = []
 
-        def noted(batch: tuple[TrainingStep, Batch]) -> tuple[TrainingStep, Batch]:
+        def record_arrival(batch: tuple[TrainingStep, Batch]) -> tuple[TrainingStep, Batch]:
             arrivals.append(time.perf_counter())
             return batch
 
-        self.take_steps(map(noted, batches(self.windows, list(numbers), self.state.devices)))
+        self.take_steps(map(record_arrival, batches(self.windows, list(numbers), self.state.devices)))
         if self.state.devices.device.type == "cuda":
             torch.cuda.synchronize()
         return cost_since(arrivals[0])
 
     def _bytes_of_previews(self, steps: int) -> float:
-        """Each preview is in the result, and beside the curves for TensorBoard."""
+        """Estimates the disk space of the previews. Each is in the result, and beside the curves for TensorBoard."""
         newest = max(paths.previews(self.state.work).glob("*.png"))
         return 2 * newest.stat().st_size * steps / self.p.preview_every

@@ -42,7 +42,7 @@ class Schedule:
     """
 
     def __init__(self, phases: list[Phase], max_frames: int) -> None:
-        """`max_frames` limits the length of sequences."""
+        """Lays the phases end to end. `max_frames` limits the length of sequences."""
         self._phases, self._max_frames = phases, max_frames
         self.ends = list(accumulate(phase.steps for phase in phases))
         self.steps = self.ends[-1]
@@ -68,7 +68,9 @@ class Schedule:
 
 
 def learning_rate_factor(step: int, steps: int, decay_from: float, stairs: int | None = None) -> float:
-    """1 for the fraction `decay_from` of the steps, then decays linearly. It would reach 0 one step after the last.
+    """Returns 1 for the fraction `decay_from` of the steps, then decays linearly.
+
+    It would reach 0 one step after the last.
 
     With `stairs`, it is 1 on the first stair, and 1 / stairs on the last.
     """

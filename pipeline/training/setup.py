@@ -25,8 +25,8 @@ from pipeline.training.muon import Muon
 from pipeline.training.trainer import Trainer
 from pipeline.weights import imagenet, path_of
 
-MOST_OF_FIRST_STEP = 0.02
-"""Largest part of a moving average that may come from the first step, without a notice."""
+MAX_FIRST_STEP_SHARE = 0.02
+"""Largest share of a moving average that may come from the first step, without a notice."""
 
 OPTIMIZERS = {"adam": torch.optim.Adam, "muon": Muon}
 BETAS = 0.5, 0.999
@@ -36,7 +36,10 @@ VIDEO_CHANNELS = 3 * 3 + 2 * 2
 
 
 def vid2vid(p: params.Train, maps: MapKind, devices: Devices, network: type[Network] = VideoGenerator) -> Trainer:
-    """`maps` describes the generator's input. `network` is VideoGenerator, or a baseline with the same arguments."""
+    """Sets up the training of a video generator.
+
+    `maps` describes the generator's input. `network` is VideoGenerator, or a baseline with the same arguments.
+    """
     if p.generator.foreground and not maps.body_channels and not (maps.palette and maps.palette.foreground):
         raise InputError(
             f"train.generator.foreground needs labels with foreground classes, or only poses, but the maps are {maps}"
@@ -55,7 +58,7 @@ def vid2vid(p: params.Train, maps: MapKind, devices: Devices, network: type[Netw
         _initialize(generator, p)
     if p.initial_weights and isinstance(generator, VideoGenerator):
         load_generator_weights(generator, path_of(p.initial_weights), "train.initial_weights")
-    return _trainer(generator, arguments, p, maps, devices)
+    return _build_trainer(generator, arguments, p, maps, devices)
 
 
 def pix2pix_hd(p: params.Train, generator: params.ImageGenerator, maps: MapKind, devices: Devices) -> Trainer:
@@ -66,7 +69,7 @@ def pix2pix_hd(p: params.Train, generator: params.ImageGenerator, maps: MapKind,
         arguments["scales"] = p.generator.scales
     network = FrameByFrame(**arguments, checkpointing=p.checkpointing)
     _initialize(network, p)
-    return _trainer(network, arguments, p, maps, devices)
+    return _build_trainer(network, arguments, p, maps, devices)
 
 
 def _initialize(network: nn.Module, p: params.Train) -> None:
@@ -74,13 +77,16 @@ def _initialize(network: nn.Module, p: params.Train) -> None:
         initialize_as_reference(network)
 
 
-def _trainer(
+def _build_trainer(
     generator: Network, arguments: dict[str, Any], p: params.Train, maps: MapKind, devices: Devices
 ) -> Trainer:
-    """`arguments` are those that `generator` was built with. They are saved with its weights."""
+    """Adds the discriminators, the perceptual network and the optimizers to a generator.
+
+    `arguments` are those that `generator` was built with. They are saved with its weights.
+    """
     with torch.random.fork_rng(devices=[]):  # the discriminators' random weights must not depend on this network
         perceptual = _perceptual(p)
-    discriminators = _discriminators(p, maps, perceptual)
+    discriminators = _build_discriminators(p, maps, perceptual)
     for network in (generator, discriminators, perceptual):
         if network is not None:  # in the default layout, each convolution would reorder its input and its output
             network.to(devices.device, memory_format=torch.channels_last)  # type: ignore[call-overload]
@@ -88,7 +94,7 @@ def _trainer(
     if p.compile:
         _compile(generator, discriminators, perceptual)
     steps = p.total_steps
-    if (share := p.ema_decay**steps) > MOST_OF_FIRST_STEP:
+    if (share := p.ema_decay**steps) > MAX_FIRST_STEP_SHARE:
         notice(
             f"train.ema_decay is {p.ema_decay}, too high for {steps} steps: "
             f"{share:.0%} of the result will be the weights of the first step"
@@ -110,9 +116,10 @@ def _trainer(
     )
 
 
-def _discriminators(p: params.Train, maps: MapKind, perceptual: PerceptualNetwork | None) -> nn.ModuleDict:
+def _build_discriminators(p: params.Train, maps: MapKind, perceptual: PerceptualNetwork | None) -> nn.ModuleDict:
     shared: dict[str, Any] = {"norm": p.generator.norm, "checkpointing": p.checkpointing}
-    image, video = p.image_discriminator.model_dump(), p.video_discriminator.model_dump(exclude={"strides"})
+    image = p.image_discriminator.model_dump()
+    video = p.video_discriminator.model_dump(exclude={"strides"})
     networks: dict[str, nn.Module] = {}
     if p.discriminators_see == "features":
         assert perceptual is not None
@@ -135,7 +142,7 @@ def _discriminators(p: params.Train, maps: MapKind, perceptual: PerceptualNetwor
 
 
 def _perceptual(p: params.Train) -> PerceptualNetwork | None:
-    """The pretrained network whose features the perceptual loss compares, and the discriminators may see."""
+    """Loads the pretrained network whose features the perceptual loss compares, and the discriminators may see."""
     if p.weights.perceptual == 0 and p.discriminators_see != "features":
         return None
     if p.vgg_weights is None:

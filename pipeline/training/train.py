@@ -7,14 +7,12 @@ So does one whose later phases have changed: see phase_cache.py.
 import math
 import shutil
 import signal
-import threading
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from types import FrameType
 
 import torch
 
@@ -32,12 +30,11 @@ from pipeline.training.monitor import Monitor, monitoring, preview
 from pipeline.training.phase_cache import PhaseCache
 from pipeline.training.rehearsal import Rehearsal, trial_settings
 from pipeline.training.schedule import TrainingStep
+from pipeline.training.stop_signals import delayed_signals
 from pipeline.training.trainer import Trainer
 from pipeline.training.training_state import Row, TrainingState
 from pipeline.training.validation import Validation, hold_out
 from pipeline.training.windows import Windows
-
-SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
 
 
 @dataclass(frozen=True)
@@ -46,7 +43,7 @@ class HeldOut:
 
     validation: Validation
     test_windows: Windows | None
-    same_windows: Windows | None
+    fixed_windows: Windows | None
     """The test windows on which the test loss is computed each time."""
 
 
@@ -67,8 +64,9 @@ def run(
     reader: type[Windows] = Windows,
     trial: Path | None = None,
 ) -> Windows:
-    """Writes `networks/` (the trained generator), `losses.csv`, `remarks.txt` and `previews/`.
-    Returns the training data.
+    """Trains a generator, and returns the training data.
+
+    Writes `networks/` (the trained generator), `losses.csv`, `remarks.txt` and `previews/`.
 
     `image` is given only for the stage train_image_generator.
     Another `network`, such as a baseline, may need another `reader`.
@@ -89,7 +87,7 @@ def run(
     windows = reader(clips, optical_flow, maps, training_clips, step_settings, **options)
     validation = Validation(windows, validation_clips, trainer)
     test_windows = diagnostics.test_windows(windows, read_index(dataset, "test")) if reader is Windows else None
-    same_windows = test_windows and diagnostics.same_windows(test_windows)
+    fixed_windows = diagnostics.fixed_windows(test_windows) if test_windows else None
     if test_windows and test_windows.kind != kind:
         raise InputError(
             f"the maps of the test clips are {test_windows.kind}, but those of the training clips are {kind}"
@@ -104,14 +102,14 @@ def run(
     state = TrainingState(work, trainer.stateful(), devices, cache)
     state.resume()
     main_monitor = monitoring(watch, stage, windows.schedule, p, state.step, with_bar=not trial)
-    # a trial has nothing to save
-    saving_first: AbstractContextManager[list[int]] = nullcontext([]) if trial else delayed_signals()
+    # A signal waits until the state is saved. A trial has nothing to save.
+    signal_delay: AbstractContextManager[list[int]] = nullcontext([]) if trial else delayed_signals()
     with (
         _explain_too_large(p, device),
-        saving_first as signals,
+        signal_delay as signals,
         main_monitor if devices.is_main else nullcontext() as monitor,
     ):
-        held_out = HeldOut(validation, test_windows, same_windows)
+        held_out = HeldOut(validation, test_windows, fixed_windows)
         take_steps = partial(_train, trainer, windows, held_out=held_out, state=state, monitor=monitor, signals=signals)
         if trial:
             Rehearsal(take_steps, windows, state, p, stage).run(trial)
@@ -123,8 +121,8 @@ def run(
         _write_result(out, trainer, state, p)
         if not trial:
             _write_remarks(out, state, p, stage)
-        for networks in (paths.networks(out), *paths.checkpoints(out).glob("*")):
-            if p.appearance:
+        if p.appearance:
+            for networks in (paths.networks(out), *paths.checkpoints(out).glob("*")):
                 appearance.fit(networks, clips, maps, training_clips, device)
     devices.wait()
     return windows
@@ -140,7 +138,7 @@ def _train(
     monitor: Monitor | None,
     signals: list[int],
 ) -> None:
-    """The training loop. It ends after the last of `steps`, or when `signals` gets one.
+    """Runs the training loop, until the last of `steps` is done or `signals` gets one.
 
     Only the main process has a `monitor`.
     """
@@ -169,12 +167,12 @@ def _train(
                 _keep_checkpoint(trainer, state, p.checkpoints.keep)
 
         # Log and save.
-        saves = step.number in windows.schedule.ends or is_stopping or step.number % p.save_every == 0
+        should_save = step.number in windows.schedule.ends or is_stopping or step.number % p.save_every == 0
         # On a GPU, log each step one step later, because reading its terms waits for the GPU. Before saving, log all.
-        delay = 0 if saves or devices.device.type == "cpu" else 1
+        delay = 0 if should_save or devices.device.type == "cpu" else 1
         while len(unlogged) > delay:
             unlogged.popleft()()
-        if saves:
+        if should_save:
             state.save()
         if is_stopping:
             signals.append(signal.SIGTERM)  # for the processes that have not received the signal
@@ -193,11 +191,10 @@ def _test_terms(
     trainer: Trainer, step: TrainingStep, held_out: HeldOut, devices: Devices, p: params.Train
 ) -> dict[str, float]:
     """Returns the loss and the discriminators' AUC on test clips. Empty at steps at which they are not due."""
-    if not (held_out.test_windows and held_out.same_windows and diagnostics.is_due(step)):
+    if not (held_out.test_windows and held_out.fixed_windows and diagnostics.is_due(step)):
         return {}
-    terms = trainer.test_loss(
-        start_of_sequence(held_out.same_windows, diagnostics.same_window(step), devices), p, devices
-    )
+    fixed_input = start_of_sequence(held_out.fixed_windows, diagnostics.fixed_window_number(step), devices)
+    terms = trainer.test_loss(fixed_input, p, devices)
     if step.phase.discriminators:
         terms |= trainer.aucs(start_of_sequence(held_out.test_windows, step.number, devices), p, devices)
     return terms
@@ -222,18 +219,18 @@ def _validate(validation: Validation, trainer: Trainer, state: TrainingState, mo
     terms = validation.run()
     monitor.validation(state.step, terms)
     if terms[measure] < min((row[measure] for row in state.validation), default=math.inf):
-        _save_anew(trainer, paths.best(state.work))
+        _replace_saved_generator(trainer, paths.best(state.work))
     state.validation.append({"step": state.step, **terms})
 
 
-def _save_anew(trainer: Trainer, folder: Path) -> None:
+def _replace_saved_generator(trainer: Trainer, folder: Path) -> None:
     shutil.rmtree(folder, ignore_errors=True)  # the phase cache has links to the old files
     trainer.save(folder)
 
 
 def _keep_checkpoint(trainer: Trainer, state: TrainingState, count: int) -> None:
     """Saves a copy of the generator, and deletes all but the last `count` copies."""
-    _save_anew(trainer, paths.checkpoints(state.work) / f"{state.step:07d}")
+    _replace_saved_generator(trainer, paths.checkpoints(state.work) / f"{state.step:07d}")
     for old in sorted(paths.checkpoints(state.work).iterdir())[:-count]:
         shutil.rmtree(old)
 
@@ -273,32 +270,3 @@ def _explain_too_large(p: params.Train, device: str) -> Iterator[None]:
         if not p.checkpointing and p.generator.norm != "batch":
             remedies.insert(0, "train.checkpointing true")
         raise InputError(f"out of memory on {device}; these settings need less: {', '.join(remedies)}") from None
-
-
-@contextmanager
-def delayed_signals() -> Iterator[list[int]]:
-    """Lets the training finish its step and save before SIGTERM, Ctrl-C or a closed terminal ends it.
-
-    Within the `with` block, a signal is only added to the list.
-    At the end of the block, the first one has its usual effect.
-    """
-    received: list[int] = []
-
-    def receive(number: int, _frame: FrameType | None) -> None:
-        if received and number == signal.SIGINT:
-            raise KeyboardInterrupt  # a second Ctrl-C stops at once
-        received.append(number)
-
-    handlers = {}
-    if threading.current_thread() is threading.main_thread():  # Python allows signal handlers only there
-        # Signals that are already ignored stay ignored, such as SIGHUP under nohup.
-        handled = [number for number in SIGNALS if signal.getsignal(number) != signal.SIG_IGN]
-        handlers = {number: signal.signal(number, receive) for number in handled}
-    try:
-        yield received
-    finally:
-        for number, handler in handlers.items():
-            signal.signal(number, handler)
-        if received:
-            signal.raise_signal(received[0])
-            raise SystemExit(128 + received[0])  # in case the handler returned

@@ -21,7 +21,7 @@ from pipeline.trained.generator import Network, save_generator
 from pipeline.training import diagnostics
 from pipeline.training.batch import StepInput, frames_of
 from pipeline.training.devices import Devices
-from pipeline.training.losses import Losses, Terms, discriminator_learning_rate, generate, loss_parts
+from pipeline.training.losses import Losses, Terms, discriminator_learning_rate, generate, loss_components
 from pipeline.training.schedule import TrainingStep
 
 AUTOCAST = {"float32": None, "bfloat16": torch.bfloat16, "float16": torch.float16}
@@ -30,6 +30,8 @@ AUTOCAST = {"float32": None, "bfloat16": torch.bfloat16, "float16": torch.float1
 
 @dataclass
 class Trainer:
+    """The networks and optimizers of a training. `step` updates them."""
+
     generator: Network
     arguments: dict[str, Any]
     """The generator's arguments, which are saved with its weights."""
@@ -45,7 +47,7 @@ class Trainer:
     """Describes the generator's input."""
 
     def result(self) -> Network:
-        """The generator to save and validate: the moving average, if there is one."""
+        """Returns the generator to save and validate: the moving average, if there is one."""
         generator: Network = self.average.module if self.average else self.generator  # type: ignore[assignment]
         return generator
 
@@ -53,14 +55,16 @@ class Trainer:
         save_generator(folder, self.result(), self.arguments, self.kind)
 
     def stateful(self) -> dict[str, Any]:
-        """Everything that changes during training and has a state_dict."""
-        found: dict[str, Any] = {
+        """Returns everything that changes during training and has a state_dict."""
+        stateful: dict[str, Any] = {
             "generator": self.generator,
             "discriminators": self.discriminators,
             "scaler": self.scaler,
         }
-        found |= {f"{name}_optimizer": optimizer for name, optimizer in self.optimizers.items()}
-        return found | ({"average": self.average} if self.average else {})
+        stateful |= {f"{name}_optimizer": optimizer for name, optimizer in self.optimizers.items()}
+        if self.average:
+            stateful["average"] = self.average
+        return stateful
 
     def step(
         self, step_input: StepInput, p: params.Train, devices: Devices
@@ -72,35 +76,43 @@ class Trainer:
         """
         step, weights = step_input.step, p.weights.model_dump()
         for name, optimizer in self.optimizers.items():
-            if _resets(name, step, p):
+            if _should_reset(name, step, p):
                 # Adam would divide large new gradients by the size of the old ones, and take too large steps
                 optimizer.state.clear()
 
-        # Generate the frames. The losses see a copy, `cut`, which is not connected to the generator. So each part of
-        # the loss can free its memory before the next one, and the generator needs only one backward pass.
+        # Generate the frames. The losses see a copy that is detached from the generator. So each component of the
+        # loss can free its memory before the next one, and the generator needs only one backward pass.
         with _autocast(p, devices):
             fake = generate(self.generator, step_input, p)
-        cut = fake.cut()
+        detached = fake.cut()
 
-        # Compute one part of the loss after the other, with its gradients.
+        # Compute one component of the loss after the other, with its gradients.
         terms: dict[str, Terms] = {"generator": {}, "discriminator": {}}  # by optimizer
         norms: Terms = {}
-        for part in loss_parts(self.discriminators, self.perceptual, step_input, cut, p):
+        for component in loss_components(self.discriminators, self.perceptual, step_input, detached, p):
             with _autocast(p, devices):
-                losses = part()
-            found = self._collect_gradients(losses, cut, weights, by_source=diagnostics.is_due(step))
-            norms |= {
-                source: torch.hypot(norm, norms.get(source, torch.zeros_like(norm))) for source, norm in found.items()
-            }
+                losses = component()
+            new_norms = self._collect_gradients(losses, detached, weights, by_source=diagnostics.is_due(step))
+            for source, norm in new_norms.items():
+                norms[source] = torch.hypot(norm, norms.get(source, torch.zeros_like(norm)))
             add(terms["generator"], losses.generator)
             add(terms["discriminator"], losses.discriminators)
             del losses  # with all that its gradients needed
 
         # From the gradients of the frames, compute those of the generator.
-        fake.backward(cut, self._parameters("generator"))
+        fake.backward(detached, self._parameters("generator"))
         devices.wait_for_averages()
 
-        # Update the networks.
+        values = self._update_networks(terms, weights, step, p)
+        measured = diagnostics.gradient_shares(norms)
+        if diagnostics.is_due(step) and p.generator.warping:
+            measured |= diagnostics.measure_blending(detached)
+        return fake, self._reader(values, measured, step, devices)
+
+    def _update_networks(
+        self, terms: dict[str, Terms], weights: dict[str, float], step: TrainingStep, p: params.Train
+    ) -> Terms:
+        """Takes a step of each optimizer that has terms. Returns all terms, with the totals and the gradient norms."""
         values: Terms = {**terms["generator"], **terms["discriminator"]}
         for name, group in terms.items():
             if group:
@@ -114,18 +126,15 @@ class Trainer:
         self.scaler.update()
         if self.average:
             self.average.update_parameters(self.generator)
-        measured = diagnostics.shares(norms) | (
-            diagnostics.blending(cut) if diagnostics.is_due(step) and p.generator.warping else {}
-        )
-        return fake, self._reader(values, measured, step, devices)
+        return values
 
     def _parameters(self, name: str) -> list[Tensor]:
-        """What the optimizer with this name updates."""
+        """Returns the parameters that the optimizer with this name updates."""
         parameters: list[Tensor] = self.optimizers[name].param_groups[0]["params"]
         return parameters
 
     def _collect_gradients(
-        self, losses: Losses, cut: Generated, weights: dict[str, float], *, by_source: bool
+        self, losses: Losses, detached: Generated, weights: dict[str, float], *, by_source: bool
     ) -> Terms:
         """Adds to the gradients of the discriminators, and to those of the generated frames.
 
@@ -135,15 +144,16 @@ class Trainer:
             loss = self.scaler.scale(total(losses.discriminators, weights))
             torch.autograd.backward(loss, inputs=self._parameters("discriminator"), retain_graph=bool(losses.generator))
         norms: Terms = {}
-        groups = (
-            diagnostics.by_source(losses.generator) if by_source else {"": losses.generator} if losses.generator else {}
-        )
-        for left, (source, group) in zip(reversed(range(len(groups))), groups.items(), strict=True):
-            collecting = cut.with_gradients()
+        if not losses.generator:
+            return norms
+        groups = diagnostics.group_by_source(losses.generator) if by_source else {"": losses.generator}
+        for number, (source, group) in enumerate(groups.items(), start=1):
+            is_last = number == len(groups)
+            collecting = detached.with_gradients()
             loss = self.scaler.scale(total(group, weights))
-            found = torch.autograd.grad(loss, list(collecting.values()), retain_graph=left > 0, allow_unused=True)
+            computed = torch.autograd.grad(loss, list(collecting.values()), retain_graph=not is_last, allow_unused=True)
             gradients = {
-                name: gradient for name, gradient in zip(collecting, found, strict=True) if gradient is not None
+                name: gradient for name, gradient in zip(collecting, computed, strict=True) if gradient is not None
             }
             for name, gradient in gradients.items():
                 collected = collecting[name].grad
@@ -156,29 +166,32 @@ class Trainer:
     def _reader(
         self, terms: Terms, measured: Terms, step: TrainingStep, devices: Devices
     ) -> Callable[[], dict[str, float]]:
-        """`measured` may have NaN where there was nothing to measure."""
+        """Returns a function that waits for the values, and raises InputError if a term is not finite.
+
+        `measured` may have NaN where there was nothing to measure.
+        """
         names = [*terms, *measured]
         read = devices.read_later(torch.stack([value.float() for value in (*terms.values(), *measured.values())]))
 
-        def logged() -> dict[str, float]:
+        def read_values() -> dict[str, float]:
             values = dict(zip(names, read(), strict=True))
             _require_finite({name: values[name] for name in terms}, step, self.scaler)
             # float16 gradients may be infinite
             return {name: value for name, value in values.items() if math.isfinite(value)}
 
-        return logged
+        return read_values
 
     @torch.no_grad()
     def aucs(self, step_input: StepInput, p: params.Train, devices: Devices) -> dict[str, float]:
-        """How well the discriminators tell these real frames from generated ones: see diagnostics.py."""
+        """Returns how well the discriminators tell these real frames from generated ones: see diagnostics.py."""
         self.discriminators.eval()
-        found = dict[str, float]()
+        by_column = dict[str, float]()
         with _autocast(p, devices):
             fake = generate(self.generator, step_input, p)
-            for part in loss_parts(self.discriminators, self.perceptual, step_input, fake, p):
-                found |= diagnostics.aucs(part().outputs)
+            for component in loss_components(self.discriminators, self.perceptual, step_input, fake, p):
+                by_column |= diagnostics.aucs(component().outputs)
         self.discriminators.train()
-        return found
+        return by_column
 
     @torch.no_grad()
     def test_loss(self, step_input: StepInput, p: params.Train, devices: Devices) -> dict[str, float]:
@@ -190,11 +203,11 @@ class Trainer:
             return {}
         with _autocast(p, devices):
             frames = generate(self.result(), step_input, p).image, step_input.batch.real
-            made, real = (self.perceptual(shrink(frames_of(video))) for video in frames)
-            return {diagnostics.TEST_LOSS: float(self.perceptual.distance(made, real))}
+            fake, real = (self.perceptual(shrink(frames_of(video))) for video in frames)
+            return {diagnostics.TEST_LOSS: float(self.perceptual.distance(fake, real))}
 
 
-def _resets(optimizer: str, step: TrainingStep, p: params.Train) -> bool:
+def _should_reset(optimizer: str, step: TrainingStep, p: params.Train) -> bool:
     """Returns whether the optimizer with this name forgets its state before the step."""
     before = step.phase_before
     if step.done > 0:
@@ -209,6 +222,7 @@ def _autocast(p: params.Train, devices: Devices) -> torch.autocast:
 
 
 def add(sums: Terms, terms: Terms) -> None:
+    """Adds the terms to `sums`, without their gradients."""
     for name, term in terms.items():
         sums[name] = term.detach() + sums.get(name, 0)
 
@@ -227,11 +241,8 @@ def _require_finite(terms: dict[str, float], step: TrainingStep, scaler: GradSca
             f"try a learning_rate below {step.phase.learning_rate:g} for the phase that begins at step "
             f"{step.number - step.done}"
         )
-        kept = (
-            "The phases before it are kept, if they list their own learning_rate."
-            if step.number > step.done + 1
-            else ""
-        )
+        has_earlier_phases = step.number > step.done + 1
+        kept = "The phases before it are kept, if they list their own learning_rate." if has_earlier_phases else ""
         raise InputError(
             f"the training diverged at step {step.number}: NaN or infinite {', '.join(wrong)}; {advice}. {kept}".strip()
         )

@@ -11,7 +11,7 @@ from models.video_generator import State
 from pipeline import paths
 from pipeline.errors import InputError
 from pipeline.io.torch_files import read_state, save_state
-from pipeline.training.batch import Carried
+from pipeline.training.batch import CarriedState
 from pipeline.training.devices import Devices
 from pipeline.training.phase_cache import PhaseCache
 
@@ -21,6 +21,8 @@ Row = dict[str, int | float]
 
 @dataclass
 class TrainingState:
+    """All that changes during a training: the networks, the number of the step, and the logged terms."""
+
     work: Path
     """The folder for saved states. It is kept if the training is interrupted."""
     stateful: dict[str, Any]
@@ -28,7 +30,7 @@ class TrainingState:
     devices: Devices
     cache: PhaseCache | None = None
     step: int = 0
-    carried: Carried | None = None
+    carried: CarriedState | None = None
     """Passed from the last step to the next one."""
     recent: list[Row] = field(default_factory=list)
     """Loss terms of the steps after the last row of `losses`."""
@@ -41,16 +43,16 @@ class TrainingState:
             saved = read_state(paths.training_state(self.work))
             for name in ("step", "recent", "losses", "validation"):
                 setattr(self, name, saved[name])
-            for name, part in self.stateful.items():
-                part.load_state_dict(saved["parts"][name])
-                if isinstance(part, torch.optim.Optimizer):
-                    _match_layouts(part)
-            if saved["carried"]:  # the whole batch, of which each process takes its part
+            for name, component in self.stateful.items():
+                component.load_state_dict(saved["parts"][name])
+                if isinstance(component, torch.optim.Optimizer):
+                    _match_layouts(component)
+            if saved["carried"]:  # the whole batch, of which each process takes its share
                 frames, *past = (
                     x.chunk(self.devices.world_size)[self.devices.rank].to(self.devices.device)
                     for x in saved["carried"]
                 )
-                self.carried = Carried(State(tuple(past) or None), frames)
+                self.carried = CarriedState(State(tuple(past) or None), frames)
         steps = self.devices.gather(torch.tensor([self.step], device=self.devices.device))
         if len(set(steps.tolist())) > 1:
             raise InputError(
@@ -58,15 +60,18 @@ class TrainingState:
             )
 
     def save(self) -> None:
-        """Every process must call this, but only the first one writes the file."""
+        """Writes the state to the folder `work`, and adds it to the cache.
+
+        Every process must call this, but only the first one writes the file.
+        """
         # First the frames, then the state at each scale, as `resume` expects them.
-        carried = self.carried and [
-            self.devices.gather(x) for x in (self.carried.frames, *(self.carried.state.past or ()))
-        ]
+        carried = None
+        if self.carried:
+            carried = [self.devices.gather(x) for x in (self.carried.frames, *(self.carried.state.past or ()))]
         if self.devices.is_main:
             saved = {name: getattr(self, name) for name in ("step", "recent", "losses", "validation")}
-            parts = {name: part.state_dict() for name, part in self.stateful.items()}
-            save_state(paths.training_state(self.work), {**saved, "parts": parts, "carried": carried})
+            state_dicts = {name: component.state_dict() for name, component in self.stateful.items()}
+            save_state(paths.training_state(self.work), {**saved, "parts": state_dicts, "carried": carried})
             if self.cache:
                 self.cache.keep(self.work, self.step)
 
@@ -77,7 +82,7 @@ class TrainingState:
             self.losses, self.recent = self._rows(step), []
 
     def loss_table(self) -> pd.DataFrame:
-        """The content of losses.csv."""
+        """Returns the content of losses.csv."""
         return pd.DataFrame(self._rows(self.step))
 
     def _rows(self, step: int) -> list[Row]:
@@ -94,20 +99,16 @@ class TrainingState:
 
 
 def mean_terms(rows: list[Row]) -> Row:
-    """The mean of each term. Rows without the term are ignored."""
+    """Returns the mean of each term. Rows without the term are ignored."""
     return {str(name): float(mean) for name, mean in pd.DataFrame(rows).mean().items()}
 
 
 def _match_layouts(optimizer: torch.optim.Optimizer) -> None:
-    """Fused Adam needs its state in the memory layout of the weights, and does not check that.
+    """Gives the optimizer's state the memory layout of the weights. Fused Adam needs that, and does not check it.
 
     Older releases saved another layout.
     """
     for weight, state in optimizer.state.items():
-        state.update(
-            {
-                name: torch.empty_like(weight).copy_(value)
-                for name, value in state.items()
-                if value.shape == weight.shape
-            }
-        )
+        for name, value in state.items():
+            if value.shape == weight.shape:
+                state[name] = torch.empty_like(weight).copy_(value)

@@ -9,7 +9,7 @@ import torch
 from pipeline import params
 from pipeline.errors import InputError
 from pipeline.training.batch import Batch, StepInput, carry
-from pipeline.training.losses import generate, loss_parts
+from pipeline.training.losses import generate, loss_components
 from pipeline.training.trainer import Trainer
 from pipeline.training.training_state import mean_terms
 from pipeline.training.windows import Windows
@@ -32,7 +32,7 @@ class Validation:
     """
 
     def __init__(self, windows: Windows, clips: pd.DataFrame, trainer: Trainer) -> None:
-        """`windows` are those of the training."""
+        """Prepares one sequence of each of `clips`. `windows` are those of the training."""
         p, frames = windows.p, windows.p.validation.frames
         changes: dict[str, Any] = {
             "augmentation": p.augmentation.off(),
@@ -54,8 +54,9 @@ class Validation:
 
     @torch.no_grad()
     def _terms(self, windows: Windows) -> list[dict[str, float]]:
-        """The terms of each window in the clip's sequence."""
-        generator, carried, rows = self.trainer.result(), None, []
+        """Returns the terms of each window in the clip's sequence."""
+        generator = self.trainer.result()
+        carried, by_window = None, []
         device = next(generator.parameters()).device
         num_steps = windows.schedule[1].sequence_frames // self.p.window_frames
         for number in range(1, num_steps + 1):
@@ -63,9 +64,7 @@ class Validation:
             step_input = StepInput(step, Batch.of(windows[number], step, windows.kind, device, self.p), carried)
             fake = generate(generator, step_input, self.p)
             carried = carry(fake, carried, [])
-            losses = [
-                part()
-                for part in loss_parts(self.trainer.discriminators, self.trainer.perceptual, step_input, fake, self.p)
-            ]
-            rows.append({name: float(term) for one in losses for name, term in one.generator.items()})
-        return rows
+            components = loss_components(self.trainer.discriminators, self.trainer.perceptual, step_input, fake, self.p)
+            losses = [component() for component in components]
+            by_window.append({name: float(term) for loss in losses for name, term in loss.generator.items()})
+        return by_window

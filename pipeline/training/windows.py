@@ -12,7 +12,7 @@ from typing import TypeVar
 import numpy as np
 import pandas as pd
 import torch
-from jaxtyping import Float, Int16
+from jaxtyping import Int16
 from torch import Tensor
 from torch.utils.data import Dataset, default_collate
 
@@ -25,17 +25,17 @@ from pipeline.conditions.maps import Maps
 from pipeline.conditions.tensors import maps_as_tensors
 from pipeline.conditions.transform import Transform
 from pipeline.errors import InputError
-from pipeline.extraction.pose_map import LEAST_FACE_SCORE, LEAST_SCORE, Dropped
+from pipeline.extraction.pose_map import DroppedBodyParts
 from pipeline.io import arrays, stored_flow
-from pipeline.io.keypoints import EARS, EYES, FACE, HEAD_PARTS, NOSE
-from pipeline.training.added_objects import AddedObject, CutOut, cut_out, random_objects, with_objects
+from pipeline.training.added_objects import AddedObject, CutOut, crop_objects, paste_objects, random_objects
 from pipeline.training.augmentation import (
-    random_classes,
     random_dropped_parts,
+    random_edgeless_classes,
     random_spacing,
     random_transform,
     without_edges,
 )
+from pipeline.training.face_position import face_positions
 from pipeline.training.schedule import Schedule, TrainingStep
 
 T = TypeVar("T")
@@ -57,7 +57,7 @@ extra/NAME                 a further argument of the generator
 
 @dataclass(frozen=True)
 class Excerpt:
-    """A training sequence: a part of a clip, and its random augmentation."""
+    """A training sequence: successive frames of a clip, and their random augmentation."""
 
     clip: str
     start: int
@@ -69,23 +69,23 @@ class Excerpt:
     past_maps: int
     """Number of maps before position 0 that the generator sees."""
     transform: Transform
-    dropped: Dropped
+    dropped: DroppedBodyParts
     """Body parts that are left out of the poses."""
     edgeless: list[int]
     """Classes that are shown without edges."""
     added: list[AddedObject]
 
     def frames(self, positions: Iterable[int]) -> list[int]:
-        """The clip's frames at these positions of the sequence."""
+        """Returns the clip's frames at these positions of the sequence."""
         return [self.start + position * self.spacing for position in positions]
 
     def map_frames(self, positions: Iterable[int]) -> list[int]:
-        """Like `frames`, but repeats the first map where there are no earlier ones."""
+        """Returns the frames as `frames` does, but repeats the first map where there are no earlier ones."""
         return self.frames(max(position, -self.past_maps) for position in positions)
 
 
 class Windows(Dataset[Window]):
-    """`windows[number]` is the batch of the step with this number, or this process's part of it."""
+    """`windows[number]` is the batch of the step with this number, or this process's share of it."""
 
     def __init__(
         self,
@@ -99,15 +99,19 @@ class Windows(Dataset[Window]):
         rank: int = 0,
         world_size: int = 1,
     ) -> None:
-        """`index` lists the clips, and the first frame (`start`) and length (`num_frames`) of the part to use.
+        """Raises InputError if a clip is too short for a window.
+
+        `index` lists the clips, and the first frame (`start`) and length (`num_frames`) of the part to use.
 
         `past_frames`: number of past frames that the generator sees.
         `rank` of `world_size`: this process, if several train together.
         """
-        self.clips, self.optical_flow, self.maps, self.p, self.past_frames = clips, optical_flow, maps, p, past_frames
+        self.clips, self.optical_flow, self.maps = clips, optical_flow, maps
+        self.p, self.past_frames = p, past_frames
         self.rank, self.world_size = rank, world_size
         self.index, self.num_frames = index, index["num_frames"].to_numpy()
-        longest_window, spacing = max(phase.window_frames for phase in p.phases()), min(p.augmentation.spacing)
+        longest_window = max(phase.window_frames for phase in p.phases())
+        spacing = min(p.augmentation.spacing)
         if len(index) == 0 or self.num_frames.min() <= (longest_window + past_frames - 1) * spacing:
             raise InputError(
                 f"train.window_frames {longest_window} and generator.past_frames {past_frames} do not fit into the "
@@ -119,7 +123,7 @@ class Windows(Dataset[Window]):
         self.kind = maps.of(index["clip"].iloc[0]).kind
 
     def of(self, index: pd.DataFrame, p: params.Train) -> "Windows":
-        """Windows of other clips, for a single process."""
+        """Returns the windows of other clips, for a single process."""
         return type(self)(self.clips, self.optical_flow, self.maps, index, p, past_frames=self.past_frames)
 
     def __getitem__(self, number: int) -> Window:
@@ -127,10 +131,10 @@ class Windows(Dataset[Window]):
         random = np.random.Generator(np.random.Philox(key=[self.p.seed, step.sequence_start]))
         from_nothing = random.random() < self.p.start_from_nothing
         excerpts = [self._random_excerpt(random, step, from_nothing=from_nothing) for _ in range(step.phase.batch_size)]
-        parts = [self._read(excerpt, step) for excerpt in self.own_part(excerpts)]
-        if len(parts) == 1:
-            return {name: x[None] for name, x in parts[0].items()}  # without a copy
-        batch: Window = default_collate(parts)
+        samples = [self._read(excerpt, step) for excerpt in self.own_part(excerpts)]
+        if len(samples) == 1:
+            return {name: x[None] for name, x in samples[0].items()}  # without a copy
+        batch: Window = default_collate(samples)
         return batch
 
     def own_part(self, batch: list[T]) -> list[T]:
@@ -138,14 +142,12 @@ class Windows(Dataset[Window]):
         return batch[self.rank * len(batch) // self.world_size : (self.rank + 1) * len(batch) // self.world_size]
 
     def _random_excerpt(self, random: np.random.Generator, step: TrainingStep, *, from_nothing: bool) -> Excerpt:
-        """Every possible first frame, in any clip, has the same probability: `chosen` counts through those of all
-        clips.
-        """
+        """Chooses a sequence and its augmentation. Every possible first frame, in any clip, is equally likely."""
         needed, augmentation = self.past_frames + step.sequence_frames, self.p.augmentation
         spacing = random_spacing(random, augmentation, self.median_frames, needed)
         possible_starts = np.maximum(self.num_frames - (needed - 1) * spacing, 0)
         ends = possible_starts.cumsum()
-        chosen = int(random.integers(ends[-1]))
+        chosen = int(random.integers(ends[-1]))  # counts through the possible first frames of all clips
         number = int(np.searchsorted(ends, chosen, side="right"))
         clip = self.index.iloc[number]
         start = int(clip["start"]) + chosen - int(ends[number] - possible_starts[number]) + self.past_frames * spacing
@@ -156,7 +158,7 @@ class Windows(Dataset[Window]):
         # them, as for the first.
         if step.sequence_frames == 1 and random.random() < 0.5:
             past_maps = self.past_frames
-        edgeless = random_classes(random, augmentation, self.kind.num_labels)
+        edgeless = random_edgeless_classes(random, augmentation, self.kind.num_labels)
         added = random_objects(random, self._objects, augmentation.add_things, transform.size) if self._objects else []
         return Excerpt(clip["clip"], start, spacing, past_frames, past_maps, transform, dropped, edgeless, added)
 
@@ -166,13 +168,16 @@ class Windows(Dataset[Window]):
         if not (self.p.augmentation.add_things and self.kind.palette and self.kind.has(InstanceCondition)):
             return []
         choice: objects.Choice = "whole" if self.p.augmentation.whole_things else "largest"
-        return cut_out(objects.of_clips(self.clips, list(self.index["clip"]), self.maps.of, self.kind.palette, choice))
+        return crop_objects(
+            objects.find_in_clips(self.clips, list(self.index["clip"]), self.maps.of, self.kind.palette, choice)
+        )
 
     def _rgb(self, excerpt: Excerpt, frames: list[int]) -> Tensor:
         stored = arrays.reading(self.clips / excerpt.clip / "frames.zip")["rgb"].take(frames)
-        return torch.from_numpy(with_objects(excerpt.transform.rgb(stored), "rgb", excerpt.added))
+        return torch.from_numpy(paste_objects(excerpt.transform.rgb(stored), "rgb", excerpt.added))
 
     def _read(self, excerpt: Excerpt, step: TrainingStep) -> Window:
+        """Reads the window of one sequence, without the batch axis."""
         first, end = step.first_frame, step.first_frame + step.phase.window_frames
         strides = self.p.group_strides if step.phase.discriminators else []
         for_discriminators = min(first, 2 * max(strides, default=0))  # their groups start up to two strides earlier
@@ -188,19 +193,15 @@ class Windows(Dataset[Window]):
         }
 
     def _flow(self, excerpt: Excerpt, step: TrainingStep, strides: Sequence[int]) -> Window:
-        """Reads the optical flow between successive frames, and that between the frames of the
-        discriminators' groups.
-        """
+        """Reads the optical flow between successive frames, and within the groups of the video discriminators."""
         assert self.optical_flow  # only edits have none
         stored = arrays.reading(self.optical_flow / excerpt.clip / "optical_flow.zip")
         end = step.first_frame + step.phase.window_frames
         frames = excerpt.frames(range(step.first_frame, end))
         optical_flow = excerpt.transform.optical_flow(stored[f"optical_flow_{excerpt.spacing}"].take(frames))
         confidence = excerpt.transform.confidence(stored[f"confidence_{excerpt.spacing}"].take(frames), optical_flow)
-        optical_flow, confidence = (
-            with_objects(optical_flow, "flow", excerpt.added),
-            with_objects(confidence, "confidence", excerpt.added),
-        )
+        optical_flow = paste_objects(optical_flow, "flow", excerpt.added)
+        confidence = paste_objects(confidence, "confidence", excerpt.added)
         if step.starts_sequence and not excerpt.past_frames:
             confidence = np.concatenate([np.zeros_like(confidence[:1]), confidence[1:]])
         window = {"optical_flow": torch.from_numpy(optical_flow), "confidence": torch.from_numpy(confidence)}
@@ -209,16 +210,18 @@ class Windows(Dataset[Window]):
                 # the flow leads back from these frames
                 frames = excerpt.frames(end + n for group in groups for n in group[1:])
                 flow = excerpt.transform.optical_flow(stored_flow.read(stored, stride * excerpt.spacing, frames))
-                flow = with_objects(flow, "flow", excerpt.added)
+                flow = paste_objects(flow, "flow", excerpt.added)
                 window[f"group_flow/{stride}"] = torch.from_numpy(flow.reshape(len(groups), 2, *flow.shape[1:]))
         return window
 
     def _maps(self, excerpt: Excerpt, frames: list[int]) -> Window:
         stored = self.maps.of(excerpt.clip).read(frames, excerpt.dropped)
-        maps = {one.name: one.augmented(stored[one.name], excerpt.transform) for one in self.kind}
+        maps = {
+            condition.name: condition.augmented(stored[condition.name], excerpt.transform) for condition in self.kind
+        }
         if excerpt.edgeless:
             maps["edge"] = without_edges(maps["edge"], maps["label"], excerpt.edgeless)
-        maps = {name: with_objects(values, name, excerpt.added) for name, values in maps.items()}
+        maps = {name: paste_objects(values, name, excerpt.added) for name, values in maps.items()}
         window = maps_as_tensors(maps)
         if self.p.appearance:
             window["seen"] = self._rgb(excerpt, frames)
@@ -226,7 +229,7 @@ class Windows(Dataset[Window]):
         return window
 
     def _faces(self, excerpt: Excerpt, frames: list[int]) -> Int16[Tensor, "t 2"]:
-        """(x, y) of the main person's face; -1 if there is none, or if no discriminator needs it."""
+        """Returns (x, y) of the main person's face; -1 if there is none, or if no discriminator needs it."""
         if self.p.face_discriminator is None:
             return torch.full((len(frames), 2), -1, dtype=torch.int16)
         pose = self.maps.of(excerpt.clip).files()["pose"]
@@ -246,39 +249,10 @@ def single_frames(window: Window) -> Window:
 
 
 def frame_groups(step: TrainingStep, stride: int) -> list[tuple[int, ...]]:
-    """The groups of three frames that the video discriminator of this stride sees in this step.
+    """Returns the groups of three frames that the video discriminator of this stride sees in this step.
 
     Frames are counted from the end: -1 is the last frame of the step.
     Groups may start in earlier steps of the sequence.
     """
     num_frames = min(step.first_frame, 2 * stride) + step.phase.window_frames
     return [tuple(n - num_frames for n in group) for group in temporal_groups(num_frames, stride)]
-
-
-def face_positions(pose: arrays.ArrayFile, frames: Sequence[int]) -> Float[np.ndarray, "t 2"]:
-    """(x, y) in pixels of the face in each of `frames`.
-
-    NaN if no face is visible, or if the pose was copied from another frame.
-    """
-    copied = pose.attributes.get("carried", [])
-    return np.stack([np.full(2, np.nan) if t in copied else _position(pose, t) for t in frames])
-
-
-def _position(pose: arrays.ArrayFile, t: int) -> Float[np.ndarray, " 2"]:
-    """The middle of the box around the keypoints of head and face.
-    Without such keypoints, the box around DensePose's head.
-
-    `pose` has keypoints (x, y, score) and DensePose's maps, or only one of them.
-    The main person is the first one in both.
-    """
-    points = np.zeros((0, 2))
-    if "keypoints" in pose:
-        keypoints = pose["keypoints"][t][0]
-        head, face = keypoints[[NOSE, *EYES, *EARS]], keypoints[FACE]
-        points = np.concatenate([head[head[:, 2] > LEAST_SCORE, :2], face[face[:, 2] > LEAST_FACE_SCORE, :2]]).astype(
-            np.float64
-        )
-    if not len(points) and "iuv" in pose:  # the first channel of `iuv` has the number of the body part
-        rows, columns = np.nonzero(np.isin(pose["iuv"][t][..., 0], HEAD_PARTS) & (pose["person"][t] == 1))
-        points = np.stack([columns, rows], axis=-1).astype(np.float64)
-    return (points.min(axis=0) + points.max(axis=0)) / 2 if len(points) else np.full(2, np.nan)

@@ -4,7 +4,7 @@ import pandas as pd
 from pipeline import params
 from pipeline.conditions.maps import Maps
 from pipeline.io import arrays, palettes
-from pipeline.training.added_objects import MOST_COVERED, SCALES, cut_out, random_objects, with_objects
+from pipeline.training.added_objects import MAX_COVERED_SHARE, SCALES, crop_objects, paste_objects, random_objects
 from pipeline.training.augmentation import borders
 from pipeline.training.windows import Windows
 from tests.pipeline.dataset.mapped_clips import TRAINING
@@ -16,7 +16,7 @@ def added(height, width, most, seed):
     """Adds a grey car of this size to a frame of 60x40 pixels."""
     car = np.zeros((1, 40, 60), np.uint8)
     car[:, 1 : height + 1, 2 : width + 2] = 1
-    objects = cut_out(
+    objects = crop_objects(
         {
             "instance": car,
             "label": CAR * car,
@@ -38,15 +38,15 @@ def test_objects_get_all_sizes_and_keep_their_shape_and_colour():
 def test_a_drawn_object_has_the_border_that_the_page_draws():
     obj = next(obj for seed in range(100) for obj in added(10, 20, 1, seed) if obj.is_drawn)
     label, edge = (
-        with_objects(np.zeros((1, 40, 60)), "label", [obj]),
-        with_objects(np.zeros((1, 40, 60, 1)), "edge", [obj]),
+        paste_objects(np.zeros((1, 40, 60)), "label", [obj]),
+        paste_objects(np.zeros((1, 40, 60, 1)), "edge", [obj]),
     )
     np.testing.assert_array_equal(edge[..., 0], 255 * borders(label))
 
 
 def test_large_objects_fit_into_the_frame_and_leave_some_of_it_free():
     for seed in range(30):
-        assert sum(obj.pixels.mean() for obj in added(38, 15, 12, seed)[:-1]) < MOST_COVERED
+        assert sum(obj.pixels.mean() for obj in added(38, 15, 12, seed)[:-1]) < MAX_COVERED_SHARE
 
 
 def test_frames_labels_and_flow_show_the_same_added_objects(tmp_path):

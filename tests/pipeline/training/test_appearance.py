@@ -28,7 +28,7 @@ def test_the_mixture_of_two_gaussians_is_found():
     features = np.concatenate(
         [random.normal(means[n], deviations[n], (count, 3)) for n, count in enumerate((1000, 2000))]
     )
-    found = appearance.mixture(features.astype(np.float32), np.repeat([6, 1], [1000, 2000]))
+    found = appearance.fit_mixture(features.astype(np.float32), np.repeat([6, 1], [1000, 2000]))
     order = np.argsort([mean[0] for mean in found["means"]])
     assert np.array(found["weights"])[order] == pytest.approx([0.75, 0.25], abs=0.03)
     np.testing.assert_allclose(np.array(found["means"])[order], means, atol=0.02)

@@ -10,8 +10,8 @@ from pipeline.conditions.transform import Transform
 from pipeline.extraction import face_sketch
 from pipeline.extraction.pose_map import LIMBS
 from pipeline.training.augmentation import (
-    random_classes,
     random_dropped_parts,
+    random_edgeless_classes,
     random_spacing,
     random_transform,
     without_edges,
@@ -136,7 +136,9 @@ def test_a_class_without_edges_keeps_its_borders():
 
 
 def test_edges_are_dropped_with_the_given_probability():
-    classes = [random_classes(np.random.default_rng(seed), settings(drop_edges=0.3), 10) for seed in range(1000)]
+    classes = [
+        random_edgeless_classes(np.random.default_rng(seed), settings(drop_edges=0.3), 10) for seed in range(1000)
+    ]
     assert np.bincount([one for chosen in classes for one in chosen]) / 1000 == pytest.approx(0.3, abs=0.05)
 
 

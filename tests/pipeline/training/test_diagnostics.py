@@ -43,9 +43,9 @@ def test_the_shares_are_those_of_known_gradients():
         source: diagnostics.norm(
             torch.autograd.grad(total(group, weights), frames, retain_graph=True, allow_unused=True)
         )
-        for source, group in diagnostics.by_source(terms).items()
+        for source, group in diagnostics.group_by_source(terms).items()
     }
-    assert diagnostics.shares(norms) == pytest.approx({"image_share": 6 / 8, "video_share/1": 1 / 8})
+    assert diagnostics.gradient_shares(norms) == pytest.approx({"image_share": 6 / 8, "video_share/1": 1 / 8})
 
 
 def test_a_part_that_does_nothing_is_named():
@@ -82,7 +82,7 @@ def test_a_test_loss_that_hardly_falls_is_told(last, falls):
 def test_the_test_loss_is_always_measured_on_the_same_windows():
     schedule = Schedule(section(earlier_phases=[{"steps": 100}], steps=400).phases(), 2)
     due = [schedule[number] for number in range(1, 501) if diagnostics.is_due(schedule[number])]
-    windows = [diagnostics.same_window(step) for step in due]
+    windows = [diagnostics.fixed_window_number(step) for step in due]
     assert windows[:5] == [1, 2, 3, 4, 5]
     assert set(windows[5:]) == set(range(101, 109))
 

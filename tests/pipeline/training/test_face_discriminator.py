@@ -8,7 +8,7 @@ from models.discriminator import square_crops
 from pipeline.training import setup
 from pipeline.training.batch import Batch, StepInput, start_of_sequence
 from pipeline.training.devices import Devices
-from pipeline.training.losses import FACE, generate, loss_parts, patch_input
+from pipeline.training.losses import FACE, generate, loss_components, patch_input
 from pipeline.training.windows import Windows
 from tests.pipeline.training.tiny_trainings import TINY, Folder, section, terms, weights
 
@@ -75,6 +75,6 @@ def test_it_can_wait_for_the_second_scale_and_see_only_blended_frames(folder):
     trainer, versions = setup.vid2vid(p, folder.kind, devices), []
     for number in (1, 2):
         step_input = start_of_sequence(folder.windows(p), number, devices)
-        parts = loss_parts(trainer.discriminators, None, step_input, generate(trainer.generator, step_input, p), p)
+        parts = loss_components(trainer.discriminators, None, step_input, generate(trainer.generator, step_input, p), p)
         versions.append({name: len(output.fakes) for part in parts for name, output in part().outputs.items()})
     assert versions == [{"image": 2}, {"image": 2, "face": 1}]

@@ -3,7 +3,7 @@ import pytest
 
 from pipeline.io import arrays
 from pipeline.io.keypoints import POINTS
-from pipeline.training.windows import face_positions
+from pipeline.training.face_position import face_positions
 
 NOSE, EYE, OTHER_EYE, EAR, WRIST, FACE, LAST_OF_FACE = 0, 15, 16, 17, 4, 25, 94
 

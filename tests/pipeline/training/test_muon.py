@@ -6,7 +6,7 @@ from torch import nn
 from torch.amp.grad_scaler import GradScaler
 
 from pipeline.training import muon
-from pipeline.training.muon import Muon, orthogonalized
+from pipeline.training.muon import Muon, orthogonalize
 
 BETAS = 0.5, 0.999
 
@@ -15,7 +15,7 @@ BETAS = 0.5, 0.999
 def test_singular_vectors_stay_and_values_come_near_one(shape):
     torch.manual_seed(0)
     u, _, v = torch.linalg.svd(torch.randn(shape), full_matrices=False)
-    values = u.T @ orthogonalized(u * torch.logspace(-5, -6.5, len(v)) @ v) @ v.T
+    values = u.T @ orthogonalize(u * torch.logspace(-5, -6.5, len(v)) @ v) @ v.T
     torch.testing.assert_close(values, values.diagonal().diag(), rtol=0, atol=0.01)
     assert values.diagonal().min() > 0.65 and values.diagonal().max() < 1.25
 

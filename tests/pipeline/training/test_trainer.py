@@ -10,7 +10,7 @@ from models.video_generator import Generated
 from pipeline.training import setup
 from pipeline.training.batch import StepInput, batches
 from pipeline.training.devices import Devices
-from pipeline.training.losses import colours_and_motion, generate, loss_parts
+from pipeline.training.losses import colours_and_motion, generate, loss_components
 from tests.pipeline.training.tiny_trainings import PHASES, section
 
 
@@ -41,7 +41,8 @@ def test_one_discriminator_pass_gives_the_gradients_of_two(folder, see, monkeypa
     fake = generate(generator, step_input, p)
     detached = Generated(fake.image.detach(), fake.raw.detach(), fake.optical_flow, fake.mask, fake.state)
     for_generator, for_discriminators = (
-        [part() for part in loss_parts(discriminators, trainer.perceptual, step_input, x, p)] for x in (fake, detached)
+        [part() for part in loss_components(discriminators, trainer.perceptual, step_input, x, p)]
+        for x in (fake, detached)
     )
     total({name: term for losses in for_generator for name, term in losses.generator.items()}, weights).backward()
     discriminators.zero_grad()

@@ -1,0 +1,38 @@
+"""Delays the signals that stop a training, until it has saved its state."""
+
+import signal
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
+from types import FrameType
+
+SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
+
+
+@contextmanager
+def delayed_signals() -> Iterator[list[int]]:
+    """Lets the training finish its step and save before SIGTERM, Ctrl-C or a closed terminal ends it.
+
+    Within the `with` block, a signal is only added to the list.
+    At the end of the block, the first one has its usual effect.
+    """
+    received: list[int] = []
+
+    def receive(number: int, _frame: FrameType | None) -> None:
+        if received and number == signal.SIGINT:
+            raise KeyboardInterrupt  # a second Ctrl-C stops at once
+        received.append(number)
+
+    handlers = {}
+    if threading.current_thread() is threading.main_thread():  # Python allows signal handlers only there
+        # Signals that are already ignored stay ignored, such as SIGHUP under nohup.
+        handled = [number for number in SIGNALS if signal.getsignal(number) != signal.SIG_IGN]
+        handlers = {number: signal.signal(number, receive) for number in handled}
+    try:
+        yield received
+    finally:
+        for number, handler in handlers.items():
+            signal.signal(number, handler)
+        if received:
+            signal.raise_signal(received[0])
+            raise SystemExit(128 + received[0])  # in case the handler returned
