@@ -79,14 +79,16 @@ class MultiScaleDiscriminator(nn.Module):
     def forward(
         self, x: Float[Tensor, "b c h w"], *, without_finest: int = 0, sequences: int = 1, groups: int = 1
     ) -> DiscriminatorFeatures:
-        """`without_finest`: number of finest scales to skip, because `x` was already halved that many times.
+        """Returns the output of each layer at each scale.
+
+        `without_finest`: number of finest scales to skip, because `x` was already halved that many times.
 
         Each of the batch's `sequences` is split into `groups`, which have their own statistics in the batch norms.
         """
         if sequences * groups > 1:
             split = (group for sequence in x.chunk(sequences) for group in sequence.chunk(groups))
-            parts = [self.forward(part, without_finest=without_finest) for part in split]
-            return [[torch.cat(layer) for layer in zip(*scale, strict=True)] for scale in zip(*parts, strict=True)]
+            outputs = [self.forward(images, without_finest=without_finest) for images in split]
+            return [[torch.cat(layer) for layer in zip(*scale, strict=True)] for scale in zip(*outputs, strict=True)]
         networks = self.scales[without_finest:]
         x = x.contiguous(memory_format=torch.channels_last)  # otherwise, each scale converts it again in each pass
         levels = zip(networks, pyramid(x, len(networks)), strict=True)
@@ -119,13 +121,14 @@ def square_crops(
     separate = images.unbind()  # the gradient of images[i] would have the size of the whole batch
     crops = []
     for center in centers:
-        top, left = min(max(center.y - side // 2, 0), height - side), min(max(center.x - side // 2, 0), width - side)
+        top = min(max(center.y - side // 2, 0), height - side)
+        left = min(max(center.x - side // 2, 0), width - side)
         crops.append(separate[center.image][:, top : top + side, left : left + side])
     return torch.stack(crops)
 
 
 def temporal_groups(num_frames: int, stride: int) -> list[tuple[int, ...]]:
-    """Groups of three frames that are `stride` apart, for example (0, 2, 4) for stride 2.
+    """Returns groups of three frames that are `stride` apart, for example (0, 2, 4) for stride 2.
 
     As in the reference, one group ends at the last frame, the next one 3 frames earlier, and so on.
     """

@@ -5,13 +5,12 @@ It has the interface of VideoGenerator, and sees single frames.
 
 from typing import Any
 
-import torch
 import torch.nn.functional as F
 from jaxtyping import Float
 from torch import Tensor
 
 from models.plain_unet import UNet
-from models.video_generator import Generated, State
+from models.video_generator import Generated
 
 GAIN = 0.3
 """The output is multiplied by it, so that the first steps change the picture only a little."""
@@ -37,9 +36,7 @@ class EditNetwork(UNet):
         return GAIN * F.pixel_shuffle(super().forward(F.pixel_unshuffle(padded, 2)), 2)[..., :height, :width].float()
 
     def forward(self, maps: Float[Tensor, "b t 3 h w"], *_past: Any, **_unused: Any) -> Generated:  # type: ignore[override]
-        """`maps` are frames with colours in [0, 1]."""
+        """Returns the changed frames, in [-1, 1]. `maps` are frames with colours in [0, 1]."""
         image = 2 * maps.flatten(0, 1) - 1
         frames = (image + self.change(image)).reshape(maps.shape)
-        return Generated(
-            frames, frames, torch.zeros_like(frames[:, :, :2]), torch.ones_like(frames[:, :, :1]), State(None)
-        )
+        return Generated.without_warping(frames)

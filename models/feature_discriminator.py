@@ -54,36 +54,35 @@ class MotionDiscriminator(nn.Module):
         optical_flow: Float[Tensor, "videos changes 2 h w"],
         confidence: Float[Tensor, "videos changes 1 h w"],
     ) -> DiscriminatorFeatures:
-        """`layers` describe all frames, in the batch axis.
+        """Returns the scores of the colours' changes, then those of each layer.
+
+        `layers` describe all frames, in the batch axis.
         `optical_flow` is that of the real video, from each frame but the first to the one before.
         """
-        flow, seen = optical_flow.flatten(0, 1), confidence.flatten(0, 1)
-        scores = [[self.colours(torch.cat([_change(frames, flow) * seen, seen], dim=1))]]
+        flow, reliable = optical_flow.flatten(0, 1), confidence.flatten(0, 1)
+        scores = [[self.colours(torch.cat([_warped_difference(frames, flow) * reliable, reliable], dim=1))]]
         for head, layer in zip(self.heads, layers[:MOTION_LAYERS], strict=True):
             height, width = layer.shape[-2:]
             small_flow = F.interpolate(flow, (height, width), mode="area") * (width / flow.shape[-1])
-            small_seen = F.interpolate(seen, (height, width), mode="area")
+            small_reliable = F.interpolate(reliable, (height, width), mode="area")
             video = rearrange(layer, "(b t) c h w -> b t c h w", b=len(frames))
-            scores.append(
-                [
-                    head(
-                        torch.cat(
-                            [video[:, 1:].flatten(0, 1), _change(video, small_flow) * small_seen, small_seen], dim=1
-                        )
-                    )
-                ]
-            )
+            later_frames = video[:, 1:].flatten(0, 1)
+            change = _warped_difference(video, small_flow) * small_reliable
+            scores.append([head(torch.cat([later_frames, change, small_reliable], dim=1))])
         return scores
 
 
-def _change(
+def _warped_difference(
     video: Float[Tensor, "b t c h w"], flow: Float[Tensor, "b_changes 2 h w"]
 ) -> Float[Tensor, "b_changes c h w"]:
-    """The difference between each frame and the one before, warped by the optical flow."""
+    """Returns the difference between each frame and the one before, warped by the optical flow."""
     return video[:, 1:].flatten(0, 1) - warp(video[:, :-1].flatten(0, 1), flow)
 
 
 def _head(inputs: int) -> nn.Sequential:
-    """Spectral norm keeps the scores from changing faster than the generator can follow."""
+    """Builds the layers that turn features into scores.
+
+    Spectral norm keeps the scores from changing faster than the generator can follow.
+    """
     layers = [nn.Conv2d(inputs, WIDTH, 3, padding=1), nn.LeakyReLU(0.2), OutputConvolution(WIDTH, 1)]
     return nn.Sequential(*(spectral_norm(layer) if isinstance(layer, nn.Conv2d) else layer for layer in layers))

@@ -27,7 +27,9 @@ BLOCKS = {
 
 
 def i3d() -> nn.Sequential:
-    """Takes RGB videos in [-1, 1] with 224x224 pixels, `b 3 t h w`.
+    """Builds the network, with random weights.
+
+    Takes RGB videos in [-1, 1] with 224x224 pixels, `b 3 t h w`.
 
     Returns the scores of 400 classes. `logits` is the last layer.
     """

@@ -15,7 +15,7 @@ from models.video_generator import Generated, State
 
 
 class GlobalImageGenerator(nn.Module):
-    """Height and width must be multiples of `2**downsamplings`."""
+    """pix2pixHD's global generator. Height and width must be multiples of `2**downsamplings`."""
 
     def __init__(
         self, *, map_channels: int, width: int, downsamplings: int, blocks: int, norm: Norm = "instance"
@@ -31,8 +31,7 @@ class GlobalImageGenerator(nn.Module):
 
 
 class LocalImageGenerator(nn.Module):
-    """Runs a global generator on maps of half the size, then refines its features at full size (pix2pixHD's local
-    enhancer).
+    """pix2pixHD's local enhancer: it runs a global generator at half the size, and refines its features.
 
     Height and width must be multiples of `2**(downsamplings + 1)`.
     """
@@ -56,7 +55,7 @@ class LocalImageGenerator(nn.Module):
         initialize(self)
 
     def forward(self, maps: Float[Tensor, "b c h w"], only_finest: bool = False) -> Float[Tensor, "b 3 h w"]:
-        """`only_finest`: do not train the global generator."""
+        """Generates an image. `only_finest`: do not train the global generator."""
         fine = self.stem(maps)
         with torch.set_grad_enabled(torch.is_grad_enabled() and not only_finest):
             coarse = self.trunk(halved(maps))
@@ -65,7 +64,7 @@ class LocalImageGenerator(nn.Module):
 
 
 def _trunk(map_channels: int, *, width: int, downsamplings: int, blocks: int, norm: Norm) -> nn.Sequential:
-    """The global generator without its output layer."""
+    """Builds the global generator without its output layer."""
     return nn.Sequential(
         *encoder(map_channels, width=width, downsamplings=downsamplings, blocks=blocks, norm=norm),
         *decoder(width=width, upsamplings=downsamplings, blocks=0, norm=norm),
@@ -136,6 +135,4 @@ class FrameByFrame(nn.Module):
         batch = padded(maps, multiple).flatten(0, 1)  # b*t c h w
         image = (checkpointed(network, batch) if self.checkpointing else network(batch)).float()
         frames = rearrange(image[..., :height, :width], "(b t) c h w -> b t c h w", t=maps.shape[1])
-        return Generated(
-            frames, frames, torch.zeros_like(frames[:, :, :2]), torch.ones_like(frames[:, :, :1]), State(None)
-        )
+        return Generated.without_warping(frames)

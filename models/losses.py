@@ -28,7 +28,7 @@ PERCEPTUAL_MAX_WIDTH = 1024
 
 
 def masked_l1(x: Float[Tensor, "b c h w"], target: Float[Tensor, "b c h w"], confidence: Mask) -> Scalar:
-    """L1 distance. Pixels with confidence 0 count as equal."""
+    """Returns the L1 distance. Pixels with confidence 0 count as equal."""
     return ((x - target).abs() * confidence).mean()
 
 
@@ -43,7 +43,7 @@ def temporal_warp_term(fake: Image, fake_previous: Image, reference: Flow, confi
 def warping_terms(
     *, real: Image, real_previous: Image, predicted: Flow, reference: Flow, mask: Mask, confidence: Mask, scales: int
 ) -> dict[str, Scalar]:
-    """Terms for generators that warp. Weights 10, 10 and 1; the first two are L_W of equation 8.
+    """Returns the terms of generators that warp. Weights 10, 10 and 1; the first two are L_W of equation 8.
 
     `optical_flow` compares the `predicted` flow with the stored one (`reference`). Each finer scale doubles the image
     size and so the flow in pixels, therefore the term is halved for each. `flow_warp` compares the real frame with the
@@ -58,7 +58,7 @@ def warping_terms(
 
 
 def reconstruction_term(fakes: Sequence[Float[Tensor, "b c h w"]], real: Float[Tensor, "b c h w"]) -> Scalar:
-    """L1 distance of colours, summed over `fakes`.
+    """Returns the L1 distance of colours, summed over `fakes`.
 
     Not in the paper, but without VGG no other term keeps the colours right.
     """
@@ -66,19 +66,19 @@ def reconstruction_term(fakes: Sequence[Float[Tensor, "b c h w"]], real: Float[T
 
 
 def perceptual_term(network: PerceptualNetwork, fakes: Sequence[list[Tensor]], real: list[Tensor]) -> Scalar:
-    """Distance of the network's features, summed over `fakes`. Weight 10, with VGG19."""
+    """Returns the distance of the network's features, summed over `fakes`. Weight 10, with VGG19."""
     return torch.stack([network.distance(fake, real) for fake in fakes]).sum()
 
 
 def shrink(image: Image) -> Float[Tensor, "b 3 _ _"]:
-    """Images as the perceptual network sees them."""
+    """Halves images until they are narrow enough for the perceptual network."""
     while image.shape[-1] > PERCEPTUAL_MAX_WIDTH:
         image = F.avg_pool2d(image, 2)
     return image
 
 
 def total(terms: Mapping[str, Scalar], weights: Mapping[str, float]) -> Scalar:
-    """The weighted sum. The weight of `video_gan/3` is called `video_gan`."""
+    """Returns the weighted sum of the terms. The weight of `video_gan/3` is called `video_gan`."""
     return torch.stack([term * weights[name.split("/")[0]] for name, term in terms.items()]).sum()
 
 
@@ -103,31 +103,31 @@ GAN_LOSSES = {
 def discriminator_terms(
     fakes: Sequence[DiscriminatorFeatures], real: DiscriminatorFeatures, gan: GanLoss
 ) -> dict[str, Scalar]:
-    """Weight 1/2 each.
+    """Returns a discriminator's own terms, `real` and `fake`. Weight 1/2 each.
 
     The term of the real images is multiplied by the number of `fakes`, so that both count the same.
     """
     return {
-        "real": _over_scales(gan.real, real) * len(fakes),
-        "fake": torch.stack([_over_scales(gan.fake, fake) for fake in fakes]).sum(),
+        "real": _sum_over_scales(gan.real, real) * len(fakes),
+        "fake": torch.stack([_sum_over_scales(gan.fake, fake) for fake in fakes]).sum(),
     }
 
 
 def generator_terms(
     fakes: Sequence[DiscriminatorFeatures], real: DiscriminatorFeatures, gan: GanLoss
 ) -> dict[str, Scalar]:
-    """`gan` has weight 1, `feature_matching` weight 10.
+    """Returns the generator's terms from a discriminator: `gan` with weight 1, `feature_matching` with weight 10.
 
     Both are summed over `fakes`. Networks of one layer have no features to match.
     """
-    terms = {"gan": torch.stack([_over_scales(gan.generator, fake) for fake in fakes]).sum()}
+    terms = {"gan": torch.stack([_sum_over_scales(gan.generator, fake) for fake in fakes]).sum()}
     if len(real[0]) > 1:
         terms["feature_matching"] = torch.stack([feature_matching(fake, real) for fake in fakes]).sum()
     return terms
 
 
 def feature_matching(fake: DiscriminatorFeatures, real: DiscriminatorFeatures) -> Scalar:
-    """4 times the mean L1 distance of all layers except the scores.
+    """Returns 4 times the mean L1 distance of all layers except the scores.
 
     The factor makes it equal to the reference's term.
     """
@@ -140,6 +140,6 @@ def feature_matching(fake: DiscriminatorFeatures, real: DiscriminatorFeatures) -
     return 4 * torch.stack(layers).mean()
 
 
-def _over_scales(loss: Callable[[Tensor], Tensor], features: DiscriminatorFeatures) -> Scalar:
-    """The mean loss of the scores at each scale, summed over the scales."""
+def _sum_over_scales(loss: Callable[[Tensor], Tensor], features: DiscriminatorFeatures) -> Scalar:
+    """Returns the mean loss of the scores at each scale, summed over the scales."""
     return torch.stack([loss(scale[-1].float()).mean() for scale in features]).sum()

@@ -24,30 +24,31 @@ def map_flow(maps: Float[Tensor, "b c h w"], before: Float[Tensor, "b c h w"]) -
     Always in float32: bfloat16 would lose small motion.
     """
     with torch.autocast(maps.device.type, enabled=False):
-        return _found(maps, before)
+        return _lucas_kanade(maps, before)
 
 
-def _found(maps: Float[Tensor, "b c h w"], before: Float[Tensor, "b c h w"]) -> Float[Tensor, "b 2 h w"]:
-    pyramid = [(_mixed(maps), _mixed(before))]
+def _lucas_kanade(maps: Float[Tensor, "b c h w"], before: Float[Tensor, "b c h w"]) -> Float[Tensor, "b 2 h w"]:
+    pyramid = [(_mix_channels(maps), _mix_channels(before))]
     while min(pyramid[-1][0].shape[-2:]) >= 2 * SMALLEST:
         now, earlier = pyramid[-1]
-        pyramid.append((_halved(now), _halved(earlier)))
+        pyramid.append((_halve(now), _halve(earlier)))
     flow = maps.new_zeros(len(maps), 2, 1, 1, dtype=torch.float32)
     for now, earlier in reversed(pyramid):
         height, width = now.shape[-2:]
-        flow = _resized(2 * flow, -(-height // CELL), -(-width // CELL))
+        flow = _resize(2 * flow, -(-height // CELL), -(-width // CELL))
         for _ in range(ITERATIONS):
-            flow = _smooth(flow - _error_of(flow, now, earlier))
-    return _resized(flow, *maps.shape[-2:])
+            flow = _smooth(flow - _flow_error(flow, now, earlier))
+    return _resize(flow, *maps.shape[-2:])
 
 
-def _error_of(
+def _flow_error(
     flow: Float[Tensor, "b 2 _ _"], now: Float[Tensor, "b c h w"], earlier: Float[Tensor, "b c h w"]
 ) -> Float[Tensor, "b 2 _ _"]:
-    """How far the flow of each cell is off, at most one pixel: the least-squares solution of gradient * error =
-    difference.
+    """Returns how far the flow of each cell is off, at most one pixel.
+
+    This is the least-squares solution of gradient * error = difference.
     """
-    warped = warp(earlier, _resized(flow, *now.shape[-2:]))
+    warped = warp(earlier, _resize(flow, *now.shape[-2:]))
     dx = F.pad(warped[..., 2:] - warped[..., :-2], (1, 1)) / 2
     dy = F.pad(warped[..., 2:, :] - warped[..., :-2, :], (0, 0, 1, 1)) / 2
     difference = warped - now
@@ -59,14 +60,14 @@ def _error_of(
     return (torch.stack([yy * xd - xy * yd, xx * yd - xy * xd], dim=1) / (xx * yy - xy * xy)[:, None]).clamp(-1, 1)
 
 
-def _mixed(maps: Float[Tensor, "b c h w"]) -> Float[Tensor, "b mixtures h w"]:
-    """Gives each channel its own colour."""
+def _mix_channels(maps: Float[Tensor, "b c h w"]) -> Float[Tensor, "b mixtures h w"]:
+    """Mixes the maps to MIXTURES channels, by giving each of their channels its own colour."""
     numbers = torch.arange(1, maps.shape[1] + 1, device=maps.device)
     colours = torch.stack([torch.cos(2.4 * (mixture + 1) * numbers) for mixture in range(MIXTURES)])
     return torch.einsum("kc,bchw->bkhw", colours, maps.float())
 
 
-def _halved(x: Float[Tensor, "b c h w"]) -> Float[Tensor, "b c _ _"]:
+def _halve(x: Float[Tensor, "b c h w"]) -> Float[Tensor, "b c _ _"]:
     return F.avg_pool2d(x, 2, ceil_mode=True, count_include_pad=False)
 
 
@@ -74,5 +75,5 @@ def _smooth(x: Float[Tensor, "b c h w"]) -> Float[Tensor, "b c h w"]:
     return F.avg_pool2d(x, 3, stride=1, padding=1, count_include_pad=False)
 
 
-def _resized(x: Float[Tensor, "b c _ _"], height: int, width: int) -> Float[Tensor, "b c height width"]:
+def _resize(x: Float[Tensor, "b c _ _"], height: int, width: int) -> Float[Tensor, "b c height width"]:
     return F.interpolate(x, (height, width), mode="bilinear", align_corners=False)

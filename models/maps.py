@@ -9,13 +9,13 @@ from torch import Tensor
 
 
 def one_hot(label: UInt8[Tensor, "*batch h w"], num_labels: int) -> Bool[Tensor, "*batch {num_labels} h w"]:
-    """One channel for each label. Void pixels (255) are False in all channels."""
+    """Returns one channel for each label. Void pixels (255) are False in all channels."""
     ids = torch.arange(num_labels, dtype=torch.uint8, device=label.device)
     return label.unsqueeze(-3) == ids[:, None, None]
 
 
 def instance_edges(instance: Integer[Tensor, "*batch h w"]) -> Bool[Tensor, "*batch 1 h w"]:
-    """True where at least one of the four neighbours belongs to another instance."""
+    """Returns True where at least one of the four neighbours belongs to another instance."""
     across = instance[..., :, 1:] != instance[..., :, :-1]
     down = instance[..., 1:, :] != instance[..., :-1, :]
     edge = F.pad(across, (1, 0)) | F.pad(across, (0, 1)) | F.pad(down, (0, 0, 1, 0)) | F.pad(down, (0, 0, 0, 1))
@@ -25,12 +25,9 @@ def instance_edges(instance: Integer[Tensor, "*batch h w"]) -> Bool[Tensor, "*ba
 def foreground_mask(
     maps: Float[Tensor, "*batch c h w"], foreground_labels: Sequence[int]
 ) -> Float[Tensor, "*batch 1 h w"]:
-    """M of the paper: 1 on pixels with one of these labels. The first channels of `maps` are the one-hot labels."""
-    return (
-        torch.stack([maps[..., label, :, :] for label in foreground_labels], dim=-3)
-        .sum(dim=-3, keepdim=True)
-        .clamp(0, 1)
-    )
+    """Returns M of the paper: 1 on pixels with one of these labels. `maps` begins with the one-hot labels."""
+    channels = torch.stack([maps[..., label, :, :] for label in foreground_labels], dim=-3)
+    return channels.sum(dim=-3, keepdim=True).clamp(0, 1)
 
 
 def dilate(mask: Float[Tensor, "*batch 1 h w"], pixels: int) -> Float[Tensor, "*batch 1 h w"]:
@@ -41,7 +38,7 @@ def dilate(mask: Float[Tensor, "*batch 1 h w"], pixels: int) -> Float[Tensor, "*
 
 
 def pyramid(x: Float[Tensor, "*batch c h w"], num_scales: int) -> list[Float[Tensor, "*batch c _ _"]]:
-    """`x` at `num_scales` sizes. Each is half of the one before."""
+    """Returns `x` at `num_scales` sizes. Each is half of the one before."""
     levels = [x]
     for _ in range(num_scales - 1):
         levels.append(halved(levels[-1]))

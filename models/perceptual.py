@@ -58,31 +58,33 @@ class PerceptualNetwork(nn.Module):
         if self.imagenet_norm:
             image = ((image + 1) / 2 - self.mean) / self.deviation
         layers = []
-        for part in self.slices:
-            image = checkpointed(part, image) if self.checkpointing and image.requires_grad else part(image)
+        for block in self.slices:
+            image = checkpointed(block, image) if self.checkpointing and image.requires_grad else block(image)
             layers.append(image)
         return layers
 
     def channels(self) -> list[int]:
-        """The number of channels of each layer."""
+        """Returns the number of channels of each layer."""
         return [layer.shape[1] for layer in self(self.mean.new_zeros(1, 3, 64, 64))]
 
     def distance(self, layers: Sequence[Tensor], targets: Sequence[Tensor]) -> Float[Tensor, ""]:
         pairs = zip(layers, targets, strict=True)
         if self.weights is None:
-            return torch.stack(
-                [(_mean_magnitude(layer - target) / _mean_magnitude(target)).mean() for layer, target in pairs]
-            ).mean()
+            relative = [(_mean_magnitude(layer - target) / _mean_magnitude(target)).mean() for layer, target in pairs]
+            return torch.stack(relative).mean()
         return (torch.stack([_mean_magnitude(layer - target).mean() for layer, target in pairs]) * self.weights).sum()
 
 
 def _mean_magnitude(features: Float[Tensor, "b _ _ _"]) -> Float[Tensor, " b"]:
-    """Computed for each image, so that splitting a batch between processes does not change the loss."""
+    """Returns one value for each image, so that splitting a batch between processes does not change the loss."""
     return features.abs().mean(dim=(1, 2, 3), dtype=torch.float32)
 
 
 def vgg19(features: nn.Sequential, *, imagenet_norm: bool = False, checkpointing: bool = False) -> PerceptualNetwork:
-    """`imagenet_norm`: normalise images as in VGG19's own training. The reference does not."""
+    """Returns the perceptual network of the reference, from the `features` of a VGG19.
+
+    `imagenet_norm`: normalise images as in VGG19's own training. The reference does not.
+    """
     return PerceptualNetwork(
         features, layers=VGG19_LAYERS, weights=VGG19_WEIGHTS, imagenet_norm=imagenet_norm, checkpointing=checkpointing
     )

@@ -1,6 +1,6 @@
 """A small U-Net without normalization, for edits and portraits.
 
-Its statistics would differ between a crop and a whole frame.
+The statistics of a normalization would differ between a crop and a whole frame.
 """
 
 from itertools import pairwise
@@ -39,9 +39,8 @@ class UNet(nn.Module):
             levels.append(layer(levels[-1]))
         x = levels[-1] + self.middle(levels[-1])
         for level in reversed(range(len(self.decoder))):
-            x = self.decoder[level](
-                levels[level] + F.interpolate(self.narrow[level](x), scale_factor=2.0, mode="bilinear")
-            )
+            enlarged = F.interpolate(self.narrow[level](x), scale_factor=2.0, mode="bilinear")
+            x = self.decoder[level](levels[level] + enlarged)
         output: Tensor = self.head(x)
         return output
 

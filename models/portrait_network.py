@@ -1,5 +1,6 @@
-"""The network of portraits.
-It paints little: it says how to shift and mix real frames that have been moved to the landmarks.
+"""The network of portraits, which are models of one person's face.
+
+It generates few pixels itself: it says how to shift and mix real frames that have been moved to the landmarks.
 
 As in equation 4 of the paper, a mask combines warped pictures with a generated one.
 Here they are frames of the footage, two each for the head, the mouth and the eyes, and the still background.
@@ -15,7 +16,7 @@ from jaxtyping import Float, UInt8
 from torch import Tensor, nn
 
 from models.plain_unet import UNet
-from models.video_generator import Generated, State
+from models.video_generator import Generated
 
 SIDE = 128
 """The size at which the network works."""
@@ -58,41 +59,40 @@ class PortraitNetwork(nn.Module):
         shares: Float[Tensor, "b 6"],
         varies: Float[Tensor, "b 1 s s"],
     ) -> Mix:
-        """`masks`: see face_shape.MASKS.
+        """Predicts how to shift and weigh the references for one frame.
+
+        `masks`: see face_shape.MASKS.
         `references`: two for each region, then the background; colours are in [-1, 1].
 
         `flows` lead to the references. The `shares` of a region add up to 1.
         `varies` is 1 where the footage is not still.
         """
-        flows, shares, still = _resized(flows, SIDE), shares[..., None, None, None], references[:, -1:]
+        flows, shares, still = _resize(flows, SIDE), shares[..., None, None, None], references[:, -1:]
 
         def by_region(x: Float[Tensor, "b 6 c s s"]) -> Float[Tensor, "b 3 c s s"]:
             return (x * shares).reshape(len(x), REGIONS, 2, *x.shape[2:]).sum(dim=2)
 
-        unmoved, moved = (
-            by_region(references[:, :-1])[:, :1] - still,
-            by_region(_warped(references[:, :-1], flows)) - still,
-        )
+        unmoved = by_region(references[:, :-1])[:, :1] - still
+        moved = by_region(_warp(references[:, :-1], flows)) - still
         pictures = [x.flatten(1, 2) for x in (still, unmoved, moved, 10 * by_region(flows))]
-        seen = torch.cat([*pictures, masks, varies, _places(SIDE, masks.device).expand(len(masks), -1, -1, -1)], dim=1)
-        shifts, preferred, added, follows, behind = (
-            self.network(seen).float().split([2 * REGIONS, REGIONS, 3, 1, 1], dim=1)
+        seen = torch.cat(
+            [*pictures, masks, varies, _pixel_coordinates(SIDE, masks.device).expand(len(masks), -1, -1, -1)], dim=1
         )
+        outputs = self.network(seen).float()
+        shifts, preferred, added, follows, behind = outputs.split([2 * REGIONS, REGIONS, 3, 1, 1], dim=1)
 
         # Untrained, the network takes each region from its own references, and the background where the footage is
         # still.
         face, mouth, eyes = masks[:, :1], masks[:, 4:5], masks[:, 5:6] * (1 - masks[:, 4:5])
-        regions = ((torch.cat([1 - mouth - eyes, mouth, eyes], dim=1) + 1e-4).log() + 3 * preferred.tanh()).softmax(
-            dim=1
-        )
+        prior = torch.cat([1 - mouth - eyes, mouth, eyes], dim=1) + 1e-4
+        regions = (prior.log() + 3 * preferred.tanh()).softmax(dim=1)
         # A wall does not move with the head.
         # The face always does, and hides the background, which has a blurred face in it.
         face = F.avg_pool2d(face, 5, stride=1, padding=2)
         follows = 1 - (1 - face) * (3 - 4 * follows - 8 * varies).sigmoid()
         behind = (1 - face) * (4 * behind - 10 * varies + 2).sigmoid()
-        flows = flows * follows[:, None] + SHIFT * shifts.reshape(-1, REGIONS, 2, SIDE, SIDE).repeat_interleave(
-            2, dim=1
-        )
+        shift_by_region = shifts.reshape(-1, REGIONS, 2, SIDE, SIDE)
+        flows = flows * follows[:, None] + SHIFT * shift_by_region.repeat_interleave(2, dim=1)
         weights = (regions * (1 - behind))[:, :, None].repeat_interleave(2, dim=1) * shares
         return Mix(flows, torch.cat([weights, behind[:, None]], dim=1), ADDED * added)
 
@@ -109,24 +109,23 @@ class PortraitNetwork(nn.Module):
         """Generates one frame at the size of the references."""
         pictures, side = references.movedim(-1, -3).float() / 127.5 - 1, maps.shape[-1]
         mix = self.mix(
-            _resized(maps, SIDE)[:, 0], _resized(pictures, SIDE), flows.movedim(-1, -3), shares, varies[:, None]
+            _resize(maps, SIDE)[:, 0], _resize(pictures, SIDE), flows.movedim(-1, -3), shares, varies[:, None]
         )
-        layers = torch.cat([_warped(pictures[:, :-1], _resized(mix.flows, side)), pictures[:, -1:]], dim=1)
-        frame = (layers * _resized(mix.weights, side)).sum(dim=1, keepdim=True) + _resized(mix.added[:, None], side)
-        return Generated(frame, frame, torch.zeros_like(frame[:, :, :2]), torch.ones_like(frame[:, :, :1]), State(None))
+        layers = torch.cat([_warp(pictures[:, :-1], _resize(mix.flows, side)), pictures[:, -1:]], dim=1)
+        frame = (layers * _resize(mix.weights, side)).sum(dim=1, keepdim=True) + _resize(mix.added[:, None], side)
+        return Generated.without_warping(frame)
 
 
-def _resized(x: Float[Tensor, "b n c _ _"], side: int) -> Float[Tensor, "b n c s s"]:
+def _resize(x: Float[Tensor, "b n c _ _"], side: int) -> Float[Tensor, "b n c s s"]:
     return F.interpolate(x.flatten(0, 1), side, mode="bilinear").reshape(*x.shape[:3], side, side)
 
 
-def _warped(pictures: Float[Tensor, "b n 3 s s"], flows: Float[Tensor, "b n 2 s s"]) -> Float[Tensor, "b n 3 s s"]:
-    grid = (_places(flows.shape[-1], flows.device) + flows.flatten(0, 1)).movedim(1, -1)
-    return F.grid_sample(pictures.flatten(0, 1), grid, padding_mode="border", align_corners=False).reshape(
-        pictures.shape
-    )
+def _warp(pictures: Float[Tensor, "b n 3 s s"], flows: Float[Tensor, "b n 2 s s"]) -> Float[Tensor, "b n 3 s s"]:
+    grid = (_pixel_coordinates(flows.shape[-1], flows.device) + flows.flatten(0, 1)).movedim(1, -1)
+    sampled = F.grid_sample(pictures.flatten(0, 1), grid, padding_mode="border", align_corners=False)
+    return sampled.reshape(pictures.shape)
 
 
-def _places(side: int, device: torch.device) -> Float[Tensor, "2 s s"]:
+def _pixel_coordinates(side: int, device: torch.device) -> Float[Tensor, "2 s s"]:
     axis = (torch.arange(side, device=device) + 0.5) / side * 2 - 1
     return torch.stack(torch.meshgrid(axis, axis, indexing="xy"))

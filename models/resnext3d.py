@@ -16,7 +16,9 @@ BLOCKS = {"layer1": 3, "layer2": 4, "layer3": 23, "layer4": 3}
 
 
 def resnext101() -> nn.Sequential:
-    """Takes RGB videos with 112x112 pixels, `b 3 t h w`: colours of 0..255 minus their mean.
+    """Builds the network, with random weights.
+
+    Takes RGB videos with 112x112 pixels, `b 3 t h w`: colours of 0..255 minus their mean.
     Returns the scores of 400 classes.
 
     `fc` is the last layer.

@@ -1,5 +1,6 @@
-"""Turns the weights of a trained `unet` generator into those of a `slim` one, which a short training makes nearly as
-good.
+"""Turns the weights of a trained `unet` generator into those of a `slim` one.
+
+A short training then makes it nearly as good.
 """
 
 from collections.abc import Iterator, Mapping
@@ -11,7 +12,9 @@ from torch import Tensor
 
 
 def slim_weights(unet: Mapping[str, Tensor], slim: Mapping[str, Tensor]) -> dict[str, Tensor]:
-    """`slim` are the weights of a new generator.
+    """Returns the weights of `unet` in the shapes of `slim`.
+
+    `slim` are the weights of a new generator.
 
     The result keeps those that predict motion, at the scales that `unet` has.
     """
@@ -19,10 +22,10 @@ def slim_weights(unet: Mapping[str, Tensor], slim: Mapping[str, Tensor]) -> dict
     motion = {
         name: weight for name, weight in slim.items() if ".motion." in name and tuple(name.split(".")[:2]) in scales
     }
-    return {**motion, **dict(_converted(unet, slim))}
+    return {**motion, **dict(_convert_weights(unet, slim))}
 
 
-def _converted(unet: Mapping[str, Tensor], slim: Mapping[str, Tensor]) -> Iterator[tuple[str, Tensor]]:
+def _convert_weights(unet: Mapping[str, Tensor], slim: Mapping[str, Tensor]) -> Iterator[tuple[str, Tensor]]:
     for name, weight in unet.items():
         layer, _, kind = name.rpartition(".")
         before, _, up = layer.removesuffix(".0").partition(".ups.")
@@ -38,17 +41,15 @@ def _converted(unet: Mapping[str, Tensor], slim: Mapping[str, Tensor]) -> Iterat
         else:
             channels = len(slim[f"{narrow}.weight"])
             upsampled, skipped = weight.tensor_split([2 * channels if up else weight.shape[1]], dim=1)
-            first, second = factors(upsampled, channels)
+            first, second = factorize(upsampled, channels)
             yield f"{narrow}.weight", first
             yield f"{wide}.weight", torch.cat([second, skipped], dim=1)
 
 
-def factors(
+def factorize(
     weight: Float[Tensor, "out inputs h w"], channels: int
 ) -> tuple[Float[Tensor, "{channels} inputs 1 1"], Float[Tensor, "out {channels} h w"]]:
-    """Returns two convolutions that together do nearly the same as `weight`, with only `channels` channels between
-    them.
-    """
+    """Returns two convolutions that together do nearly the same as `weight`, with `channels` channels between them."""
     u, sizes, v = torch.linalg.svd(rearrange(weight.float(), "out inputs h w -> (out h w) inputs"), full_matrices=False)
     root = sizes[:channels].sqrt()
     second = rearrange(u[:, :channels] * root, "(out h w) c -> out c h w", out=len(weight), h=weight.shape[2])

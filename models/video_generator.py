@@ -31,7 +31,7 @@ class State:
 
 @dataclass(frozen=True)
 class Generated:
-    """Several generated frames. `GeneratedFrame` explains the parts."""
+    """Several generated frames. `GeneratedFrame` explains the fields."""
 
     image: Float[Tensor, "b t 3 h w"]
     raw: Float[Tensor, "b t 3 h w"]
@@ -43,32 +43,40 @@ class Generated:
     """Predicted maps, from a network that sees only those of the past."""
 
     @classmethod
-    def of(cls, frames: Sequence[GeneratedFrame], state: State) -> "Generated":
-        parts = {name: torch.stack([getattr(frame, name) for frame in frames], dim=1) for name in vars(frames[0])}
-        return cls(**parts, state=state)
+    def from_frames(cls, frames: Sequence[GeneratedFrame], state: State) -> "Generated":
+        """Stacks single frames along the time axis."""
+        fields = {name: torch.stack([getattr(frame, name) for frame in frames], dim=1) for name in vars(frames[0])}
+        return cls(**fields, state=state)
+
+    @classmethod
+    def without_warping(cls, frames: Float[Tensor, "b t 3 h w"]) -> "Generated":
+        """Wraps the frames of a network that neither warps nor keeps a state: the flow is 0, and the mask 1."""
+        return cls(frames, frames, torch.zeros_like(frames[:, :, :2]), torch.ones_like(frames[:, :, :1]), State(None))
 
     def with_gradients(self) -> dict[str, Tensor]:
-        """The parts that gradients can reach."""
-        return {name: part for name, part in vars(self).items() if isinstance(part, Tensor) and part.requires_grad}
+        """Returns the tensors that gradients can reach, by the name of their field."""
+        return {name: value for name, value in vars(self).items() if isinstance(value, Tensor) and value.requires_grad}
 
     def cut(self) -> "Generated":
-        """The same frames without the graph that made them. They collect their gradients, for `backward`."""
-        parts: dict[str, Any] = {name: part.detach().requires_grad_() for name, part in self.with_gradients().items()}
-        return replace(self, **parts)
+        """Returns the same frames without the graph that made them. They collect their gradients, for `backward`."""
+        fields: dict[str, Any] = {
+            name: tensor.detach().requires_grad_() for name, tensor in self.with_gradients().items()
+        }
+        return replace(self, **fields)
 
     def backward(self, collected: "Generated", parameters: Sequence[Tensor]) -> None:
         """Adds to the gradients of `parameters`. `collected` is the result of `cut`."""
         pairs = [
-            (getattr(self, name), part.grad)
-            for name, part in collected.with_gradients().items()
-            if part.grad is not None
+            (getattr(self, name), tensor.grad)
+            for name, tensor in collected.with_gradients().items()
+            if tensor.grad is not None
         ]
         outputs, gradients = zip(*pairs, strict=True)
         torch.autograd.backward(outputs, gradients, inputs=parameters)
 
 
 class VideoGenerator(nn.Module):
-    """`scales[0]` is the coarsest."""
+    """vid2vid's generator. It has one `GeneratorScale` for each size of the frames; `scales[0]` is the coarsest."""
 
     sees_real_flow = False
     """Whether `forward` and `step` also need the optical flow of the real video."""
@@ -154,9 +162,8 @@ class VideoGenerator(nn.Module):
         self._check_foreground(foreground)
         scales = scales or len(self.scales)
         if self.each_alone:
-            return self._each_alone(
-                maps[:, self.past_frames :], None if foreground is None else foreground[:, self.past_frames :], scales
-            )
+            new_foreground = None if foreground is None else foreground[:, self.past_frames :]
+            return self._each_alone(maps[:, self.past_frames :], new_foreground, scales)
         state = past if isinstance(past, State) else self.start(past, scales)
         map_levels, foreground_levels = self._levels(maps, scales), self._levels(foreground, scales)
         frames: list[GeneratedFrame] = []
@@ -165,11 +172,10 @@ class VideoGenerator(nn.Module):
                 state = state.detached()
             last = first + self.past_frames
             window = [level[:, first : last + 1] for level in map_levels]
-            frame, state = self._next(
-                window, [level[:, last] for level in foreground_levels], state=state, only_finest=only_finest
-            )
-            frames.append(_cropped(frame, maps.shape[-2:]))
-        return Generated.of(frames, state)
+            masks = [level[:, last] for level in foreground_levels]
+            frame, state = self._next(window, masks, state=state, only_finest=only_finest)
+            frames.append(_crop_padding(frame, maps.shape[-2:]))
+        return Generated.from_frames(frames, state)
 
     def compile(self, *arguments: Any, **keywords: Any) -> None:
         """Compiles each scale, but not the loop over frames: it would be compiled again for each number of frames."""
@@ -177,7 +183,7 @@ class VideoGenerator(nn.Module):
             scale.compile(*arguments, **keywords)
 
     def start(self, past: Float[Tensor, "b past 3 h w"] | None, scales: int | None = None) -> State:
-        """The state after the frames `past`, or before a video's first frame if `past` is None."""
+        """Returns the state after the frames `past`, or before a video's first frame if `past` is None."""
         return State(None if past is None else tuple(self._levels(past, scales or len(self.scales))))
 
     def step(
@@ -193,18 +199,19 @@ class VideoGenerator(nn.Module):
         scales = scales or len(self.scales)
         masks = [level[:, 0] for level in self._levels(None if foreground is None else foreground[:, None], scales)]
         frame, state = self._next(self._levels(maps, scales), masks, state=state)
-        return _cropped(frame, maps.shape[-2:]), self.start(None) if self.each_alone else state
+        return _crop_padding(frame, maps.shape[-2:]), self.start(None) if self.each_alone else state
 
     def _each_alone(
         self, maps: Float[Tensor, "b t c h w"], foreground: Float[Tensor, "b t 1 h w"] | None, scales: int
     ) -> Generated:
         """Generates all frames as one batch. The maps of each frame stand in for those of the frames before it."""
         windows = repeat(maps, "b t c h w -> (b t) window c h w", window=self.past_frames + 1)
-        frame, state = self.step(
-            windows, None if foreground is None else foreground.flatten(0, 1), self.start(None), scales=scales
-        )
-        parts = {name: rearrange(part, "(b t) c h w -> b t c h w", b=len(maps)) for name, part in vars(frame).items()}
-        return Generated(**parts, state=state)
+        masks = None if foreground is None else foreground.flatten(0, 1)
+        frame, state = self.step(windows, masks, self.start(None), scales=scales)
+        fields = {
+            name: rearrange(tensor, "(b t) c h w -> b t c h w", b=len(maps)) for name, tensor in vars(frame).items()
+        }
+        return Generated(**fields, state=state)
 
     def _next(
         self, maps: list[Tensor], foreground: list[Tensor], *, state: State, only_finest: bool = False
@@ -236,11 +243,11 @@ class VideoGenerator(nn.Module):
             raise ValueError(f"this generator {needed} foreground mask")
 
     def _levels(self, x: Float[Tensor, "b t c h w"] | None, scales: int) -> list[Tensor]:
-        """`x`, padded, and its smaller versions for the coarser scales. Level 0 is the finest."""
+        """Returns `x`, padded, and its smaller versions for the coarser scales. Level 0 is the finest."""
         return [] if x is None else pyramid(padded(x, self.multiple // 2 ** (len(self.scales) - scales)), scales)
 
 
-def _cropped(frame: GeneratedFrame, size: Sequence[int]) -> GeneratedFrame:
+def _crop_padding(frame: GeneratedFrame, size: Sequence[int]) -> GeneratedFrame:
     """Removes the padding of `_levels`."""
     height, width = size
-    return GeneratedFrame(*(part[..., :height, :width] for part in vars(frame).values()))
+    return GeneratedFrame(*(tensor[..., :height, :width] for tensor in vars(frame).values()))

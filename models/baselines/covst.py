@@ -67,7 +67,7 @@ class Covst(nn.Module):
         for t in range(maps.shape[1]):
             frame, state = self.step(maps[:, t : t + 1], None, state.detached(), optical_flow[:, t])
             frames.append(frame)
-        return Generated.of(frames, state)
+        return Generated.from_frames(frames, state)
 
     def step(
         self, maps: Float[Tensor, "b 1 c h w"], foreground: None, state: State, optical_flow: Float[Tensor, "b 2 h w"]
@@ -79,22 +79,22 @@ class Covst(nn.Module):
         if state.past:
             features = self._blend(features, state.past, padded(optical_flow[:, None], self.multiple)[:, 0])
         image = self.head(self.decoder(features[0], features[1:])).float()[..., :height, :width]
-        return GeneratedFrame(image, image, torch.zeros_like(image[:, :2]), torch.ones_like(image[:, :1])), State(
-            tuple(features)
-        )
+        frame = GeneratedFrame(image, image, torch.zeros_like(image[:, :2]), torch.ones_like(image[:, :1]))
+        return frame, State(tuple(features))
 
     def _blend(
         self, features: list[Tensor], past: tuple[Tensor, ...], optical_flow: Float[Tensor, "b 2 h w"]
     ) -> list[Tensor]:
         """Keeps the warped features of the previous frame where `kept` is 1."""
-        warped = [warp(earlier, _resized(optical_flow, earlier)) for earlier in past]
+        warped = [warp(earlier, _resize_flow(optical_flow, earlier)) for earlier in past]
         kept = self.mask((features[0] - warped[0]).abs())
         keeps = [F.interpolate(kept, size=new.shape[-2:], mode="bilinear") for new in features]
         return [(1 - keep) * new + keep * old for keep, new, old in zip(keeps, features, warped, strict=True)]
 
 
-def _resized(optical_flow: Float[Tensor, "b 2 h w"], features: Float[Tensor, "b _ _ _"]) -> Float[Tensor, "b 2 _ _"]:
-    """The optical flow at the size of the features, in their pixels."""
-    return F.interpolate(optical_flow, size=features.shape[-2:], mode="area") * (
-        features.shape[-1] / optical_flow.shape[-1]
-    )
+def _resize_flow(
+    optical_flow: Float[Tensor, "b 2 h w"], features: Float[Tensor, "b _ _ _"]
+) -> Float[Tensor, "b 2 _ _"]:
+    """Returns the optical flow at the size of the features, in their pixels."""
+    scale = features.shape[-1] / optical_flow.shape[-1]
+    return F.interpolate(optical_flow, size=features.shape[-2:], mode="area") * scale

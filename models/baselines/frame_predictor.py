@@ -8,10 +8,12 @@ from jaxtyping import Float
 from torch import Tensor, nn
 
 from models.maps import padded
-from models.video_generator import Generated, State
+from models.video_generator import Generated
 
 
 class FramePredictor(ABC, nn.Module):
+    """Gives a subclass with `predict` the interface of VideoGenerator."""
+
     sees_real_flow = False
     foreground = False
     each_alone = False
@@ -36,12 +38,9 @@ class FramePredictor(ABC, nn.Module):
     ) -> Generated:
         """Predicts the frames after `past`. `maps` only tells how many."""
         height, width = past.shape[-2:]
-        frames = self.predict(padded(past, self.multiple), maps.shape[1] - self.past_frames)[
-            ..., :height, :width
-        ].float()
-        return Generated(
-            frames, frames, torch.zeros_like(frames[:, :, :2]), torch.ones_like(frames[:, :, :1]), State(None)
-        )
+        predicted = self.predict(padded(past, self.multiple), maps.shape[1] - self.past_frames)
+        frames = predicted[..., :height, :width].float()
+        return Generated.without_warping(frames)
 
 
 class ConvLSTM(nn.Module):

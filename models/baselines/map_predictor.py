@@ -56,6 +56,6 @@ class MapPredictor(nn.Module):
             frames.append(warp(frames[-1], optical_flow))
             flows.append(optical_flow)
             masks.append(mask)
-        parts = (frames[1:], flows, masks, known[self.past_frames :])
-        image, flow, mask, predicted = (torch.stack(part, dim=1)[..., :height, :width] for part in parts)
+        outputs = (frames[1:], flows, masks, known[self.past_frames :])
+        image, flow, mask, predicted = (torch.stack(by_frame, dim=1)[..., :height, :width] for by_frame in outputs)
         return Generated(image, image, flow, mask, State(None), predicted)

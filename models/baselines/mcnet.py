@@ -1,5 +1,6 @@
-"""MCNet (Villegas et al., ICLR 2017): predicts the next frame from the last one ("content") and the changes before it
-("motion").
+"""MCNet (Villegas et al., ICLR 2017): a baseline that predicts the next frame of a video.
+
+It sees the last frame ("content") and the changes before it ("motion").
 """
 
 from itertools import pairwise
@@ -55,7 +56,7 @@ class MCNet(FramePredictor):
         x = self.combine(torch.cat([motion, content], dim=1))
         for level in (2, 1, 0):
             skips = torch.cat([content_skips[level], motion_skips[level]], dim=1)
-            x = self.decoder[level](_unpooled(x) + self.residuals[level](skips))
+            x = self.decoder[level](_unpool(x) + self.residuals[level](skips))
         return x
 
     @torch.no_grad()
@@ -71,7 +72,7 @@ class MCNet(FramePredictor):
 
 
 def _convolutions(*channels: int, size: int = 3) -> nn.Sequential:
-    """Convolutions that keep the image size, each followed by ReLU."""
+    """Builds convolutions that keep the image size, each followed by ReLU."""
     return nn.Sequential(
         *(
             layer
@@ -90,7 +91,7 @@ def _encode(levels: nn.ModuleList, x: Float[Tensor, "b _ h w"]) -> tuple[Float[T
     return x, skips
 
 
-def _unpooled(x: Float[Tensor, "b c h w"]) -> Float[Tensor, "b c _ _"]:
+def _unpool(x: Float[Tensor, "b c h w"]) -> Float[Tensor, "b c _ _"]:
     """Doubles the size. Each value becomes the upper left one of four pixels; the others are 0."""
     larger = x.new_zeros(*x.shape[:2], 2 * x.shape[2], 2 * x.shape[3])
     larger[..., ::2, ::2] = x

@@ -1,5 +1,6 @@
-"""PredNet (Lotter et al., ICLR 2017): each layer predicts its input, and passes only its errors on to the
-next layer.
+"""PredNet (Lotter et al., ICLR 2017): a baseline that predicts the next frame of a video.
+
+Each layer predicts its input, and passes only its errors on to the next layer.
 """
 
 from itertools import pairwise

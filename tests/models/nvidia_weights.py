@@ -1,6 +1,6 @@
 """Renames the weights of those networks of NVIDIA that only the comparisons with its code load."""
 
-from models.nvidia_checkpoint import Weights, renamed_layers, without_unused_statistics
+from models.nvidia_checkpoint import Weights, rename_layers, without_unused_statistics
 
 
 def discriminator_weights(published: Weights) -> Weights:
@@ -17,9 +17,9 @@ def discriminator_weights(published: Weights) -> Weights:
 
 def global_image_generator_weights(published: Weights) -> Weights:
     """pix2pixHD's global generator, or its feature encoder."""
-    return renamed_layers(published, {"model": "layers"}, {})
+    return rename_layers(published, {"model": "layers"}, {})
 
 
 def local_image_generator_weights(published: Weights) -> Weights:
     """pix2pixHD's local enhancer with its global part."""
-    return renamed_layers(published, {"model": "trunk", "model1_1": "stem", "model1_2": "layers"}, {})
+    return rename_layers(published, {"model": "trunk", "model1_1": "stem", "model1_2": "layers"}, {})

@@ -1,6 +1,6 @@
 import torch
 
-from models.slim import factors, slim_weights
+from models.slim import factorize, slim_weights
 from models.video_generator import VideoGenerator
 
 
@@ -19,7 +19,7 @@ def generator(architecture: str) -> VideoGenerator:
 
 def simplified(weight, channels):
     """The nearest convolution that needs only `channels` different mixtures of its inputs."""
-    first, second = factors(weight, channels)
+    first, second = factorize(weight, channels)
     return torch.einsum("ochw,ci->oihw", second, first[..., 0, 0])
 
 
