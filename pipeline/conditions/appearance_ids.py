@@ -16,16 +16,15 @@ def appearance_ids(
 
 
 def classes(frames: Iterable[tuple[UInt8[np.ndarray, "h w"], UInt16[np.ndarray, "h w"]]]) -> pd.DataFrame:
-    """Takes the labels and instances of a video.
+    """Returns the most frequent `label` and the number of `pixels` of each appearance id.
 
-    Returns the most frequent `label` and the number of `pixels` of each appearance id.
+    `frames` are the labels and instances of a video.
     """
     counts = Counter[int]()
     for label, instance in frames:
         pairs, pixels = np.unique(appearance_ids(label, instance) * 256 + label, return_counts=True)
         counts.update(dict(zip(pairs.tolist(), pixels.tolist(), strict=True)))
-    table = pd.DataFrame(
-        [(*divmod(pair, 256), pixels) for pair, pixels in counts.items()], columns=["id", "label", "pixels"]
-    )
+    rows = [(*divmod(pair, 256), pixels) for pair, pixels in counts.items()]
+    table = pd.DataFrame(rows, columns=["id", "label", "pixels"])
     by_id = table.sort_values(["pixels", "label"]).groupby("id")
     return by_id.agg(label=("label", "last"), pixels=("pixels", "sum"))

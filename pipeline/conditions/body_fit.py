@@ -12,7 +12,7 @@ from jaxtyping import Float, Float32
 
 from pipeline.io.keypoints import BODY
 
-SEEN = 0.7
+MIN_SEEN_SHARE = 0.7
 """Only points that are found in this share of the frames of both videos are compared.
 For example, the legs may be outside the picture."""
 LOWER_BODY = (1, 8), (8, 9), (9, 10), (10, 11), (11, 22), (11, 24), (8, 12), (12, 13), (13, 14), (14, 19), (14, 21)
@@ -32,11 +32,10 @@ class BodyFit:
         return np.array([[self.scale, 0, self.right], [0, self.scale, self.down]])
 
     def apply(self, keypoints: Float32[np.ndarray, "*people 137 3"]) -> Float32[np.ndarray, "*people 137 3"]:
-        """Points that were not found stay 0."""
+        """Scales and moves keypoints. Those that were not found stay 0."""
         places, score = keypoints[..., :2], keypoints[..., 2:]
-        return np.concatenate(
-            [np.where(score > 0, places * self.scale + (self.right, self.down), 0), score], axis=-1
-        ).astype(np.float32)
+        moved = np.where(score > 0, places * self.scale + (self.right, self.down), 0)
+        return np.concatenate([moved, score], axis=-1).astype(np.float32)
 
 
 def body_points(keypoints: Float32[np.ndarray, "*t 137 3"]) -> Float[np.ndarray, "*t 25 2"]:
@@ -46,25 +45,27 @@ def body_points(keypoints: Float32[np.ndarray, "*t 137 3"]) -> Float[np.ndarray,
 
 
 def find_fit(person: Float[np.ndarray, "t1 25 2"], trained: Float[np.ndarray, "t2 25 2"]) -> BodyFit | None:
-    person, trained = _with_somebody(person), _with_somebody(trained)
+    """Returns the fit that gives `person` the height and place of `trained`, or None if they share too few points."""
+    person, trained = _frames_with_person(person), _frames_with_person(trained)
     if not (len(person) and len(trained)):
         return None
-    both = (np.isfinite(person).all(axis=2).mean(axis=0) > SEEN) & (
-        np.isfinite(trained).all(axis=2).mean(axis=0) > SEEN
+    in_person, in_trained = (
+        np.isfinite(points).all(axis=2).mean(axis=0) > MIN_SEEN_SHARE for points in (person, trained)
     )
+    both = in_person & in_trained
     whole = [points[:, both][np.isfinite(points[:, both]).all(axis=(1, 2))] for points in (person, trained)]
     if both.sum() < 2 or not all(map(len, whole)):
         return None
-    (height, x, feet), (trained_height, trained_x, trained_feet) = map(_measures, whole)
+    (height, x, feet), (trained_height, trained_x, trained_feet) = map(_height_and_place, whole)
     scale = trained_height / max(height, 1.0)
     return BodyFit(scale, trained_x - scale * x, trained_feet - scale * feet)
 
 
-def _with_somebody(points: Float[np.ndarray, "t 25 2"]) -> Float[np.ndarray, "fewer 25 2"]:
+def _frames_with_person(points: Float[np.ndarray, "t 25 2"]) -> Float[np.ndarray, "fewer 25 2"]:
     return points[np.isfinite(points).any(axis=(1, 2))]
 
 
-def _measures(points: Float[np.ndarray, "t n 2"]) -> tuple[float, float, float]:
+def _height_and_place(points: Float[np.ndarray, "t n 2"]) -> tuple[float, float, float]:
     """Returns the medians of a person's height, x position, and y position of the lowest point."""
     x, y = points[..., 0], points[..., 1]
     return float(np.median(np.ptp(y, axis=1))), float(np.median(x.mean(axis=1))), float(np.median(y.max(axis=1)))
@@ -75,13 +76,17 @@ def fit_shots(
 ) -> list[BodyFit] | None:
     """Returns a fit for each frame. A shot without enough points has that of another one."""
     shots = np.split(person, cuts)
-    found = [find_fit(shot, trained) for shot in shots]
-    if not (some := next(filter(None, found), None)):
+    shot_fits = [find_fit(shot, trained) for shot in shots]
+    fallback = next(filter(None, shot_fits), None)
+    if not fallback:
         return None
-    return [one for shot, fit in zip(shots, found, strict=True) for one in _kept_inside(shot, fit or some, width)]
+    frame_fits = []
+    for shot, fit in zip(shots, shot_fits, strict=True):
+        frame_fits += _keep_inside(shot, fit or fallback, width)
+    return frame_fits
 
 
-def _kept_inside(person: Float[np.ndarray, "t 25 2"], fit: BodyFit, width: int) -> list[BodyFit]:
+def _keep_inside(person: Float[np.ndarray, "t 25 2"], fit: BodyFit, width: int) -> list[BodyFit]:
     """Shortens the way of somebody who would walk out of the picture."""
     seen = np.flatnonzero(np.isfinite(person).any(axis=(1, 2)))
     x = person[seen, :, 0] * fit.scale + fit.right
@@ -94,14 +99,14 @@ def _kept_inside(person: Float[np.ndarray, "t 25 2"], fit: BodyFit, width: int) 
     return [replace(fit, right=fit.right + shift) for shift in shifts.tolist()]
 
 
-def with_legs(
+def add_missing_legs(
     keypoints: Float32[np.ndarray, "*t 137 3"], trained: Float[np.ndarray, "t2 25 2"]
 ) -> Float32[np.ndarray, "*t 137 3"]:
     """Adds missing hips and legs, as they usually stand in the training. The keypoints must have its size."""
-    keypoints, trained = keypoints.copy(), _with_somebody(trained)
+    keypoints, trained = keypoints.copy(), _frames_with_person(trained)
     for upper, lower in LOWER_BODY:
         limbs = trained[:, lower] - trained[:, upper]
-        if np.isfinite(limbs).all(axis=1).mean() > SEEN:
+        if np.isfinite(limbs).all(axis=1).mean() > MIN_SEEN_SHARE:
             is_missing = (keypoints[..., upper, 2:] > 0) & (keypoints[..., lower, 2:] == 0)
             usual = keypoints[..., upper, :] + (*np.nanmedian(limbs, axis=0), 0)
             keypoints[..., lower, :] = np.where(is_missing, usual, keypoints[..., lower, :])

@@ -11,7 +11,7 @@ import numpy as np
 from pipeline import params, visualize
 from pipeline.conditions.preprocessing import Preprocessing, for_new_video
 from pipeline.conditions.transform import Transform
-from pipeline.extraction.pose_map import Dropped
+from pipeline.extraction.pose_map import DroppedBodyParts
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 
@@ -32,6 +32,8 @@ class FileFormat(NamedTuple):
 
 @dataclass(frozen=True)
 class Condition:
+    """One kind of map as the input of a generator: how it is stored, augmented, drawn, and found in a new video."""
+
     stage = ""
     """The stage that stores the maps, as STAGE.zip."""
     name = ""
@@ -60,11 +62,11 @@ class Condition:
     # Stored maps and models
 
     @classmethod
-    def stored_in(cls, file: arrays.ArrayFile) -> "Condition | None":
-        """Returns None if the file of the stage has another kind of maps."""
+    def from_file(cls, file: arrays.ArrayFile) -> "Condition | None":
+        """Returns the condition whose maps a file of the stage has, or None if it has another kind."""
         return cls()
 
-    def read(self, file: arrays.ArrayFile, frames: Sequence[int], dropped: Dropped) -> np.ndarray:
+    def read(self, file: arrays.ArrayFile, frames: Sequence[int], dropped: DroppedBodyParts) -> np.ndarray:
         return file[self.name].take(frames)
 
     def description(self) -> dict[str, Any]:
@@ -72,13 +74,15 @@ class Condition:
         return {self.stage: self.channels}
 
     @classmethod
-    def described_by(cls, description: dict[str, Any]) -> "Condition | None":
-        """Returns None if the model does not see this kind."""
+    def from_description(cls, description: dict[str, Any]) -> "Condition | None":
+        """Returns the condition that generator.json describes, or None if the model does not see this kind."""
         return cls() if description.get(cls.stage) == cls().channels else None
 
     def file_formats(self) -> dict[str, FileFormat]:
         """Returns the stored arrays that exports write, if they are there."""
-        return {self.name: FileFormat(self.stage, ".png", lambda path, one: visualize.save(path, one[..., 0]))}
+        return {
+            self.name: FileFormat(self.stage, ".png", lambda path, frame_map: visualize.save(path, frame_map[..., 0]))
+        }
 
     # Training and pictures
 
@@ -87,11 +91,12 @@ class Condition:
         return np.zeros((height, width, self.channels), np.uint8)
 
     def augmented(self, maps: np.ndarray, transform: Transform) -> np.ndarray:
+        """Crops, scales and flips the maps of a training sequence."""
         return transform.maps(maps)
 
-    def draw(self, one: np.ndarray) -> list[Picture]:
+    def draw(self, frame_map: np.ndarray) -> list[Picture]:
         """Returns layers of a picture of one map. Black is transparent."""
-        return [cv2.cvtColor(one[..., 0], cv2.COLOR_GRAY2RGB)]
+        return [cv2.cvtColor(frame_map[..., 0], cv2.COLOR_GRAY2RGB)]
 
     # New videos
 
@@ -100,33 +105,43 @@ class Condition:
         return {self.stage: for_new_video(getattr(entry, self.stage), self.finder)}
 
     def frame_size(self, aspect_ratio: float, preprocessing: Preprocessing) -> tuple[int, int]:
-        """Returns width and height at which the maps of a video are found: its own shape, with the shorter side of the
-        training.
+        """Returns the width and height at which the maps of a video are found.
+
+        The video keeps its shape, and gets the shorter side of the training.
         """
         short = min(preprocessing.width, preprocessing.height)
         long = 2 * round(short * max(aspect_ratio, 1 / aspect_ratio) / 2)
         return (long, short) if aspect_ratio > 1 else (short, long)
 
     def training_statistics(self, dataset: str, source: params.Source) -> TrainingStatistics:
-        """Returns what `fit` and `in_picture` need to know of the training."""
+        """Returns what `fit` and `picture_finder` need to know of the training."""
         return {}
 
     def fit(
-        self, found: arrays.ArrayFile, preprocessing: Preprocessing, statistics: TrainingStatistics, out: Path
+        self, new_maps: arrays.ArrayFile, preprocessing: Preprocessing, statistics: TrainingStatistics, out: Path
     ) -> str | None:
-        """May write the maps of a new video to the file `out`, adapted to the training.
-        Then returns a sentence that says how.
+        """Adapts the maps of a new video to the training, if this kind needs that.
+
+        It then writes them to the file `out`, and returns a sentence that says how. Otherwise, it returns None.
 
         frames.zip in the same folder has the frames, and the attribute `cuts`.
         """
         return None
 
-    def in_picture(
+    def picture_finder(
         self, preprocessing: Preprocessing, statistics: TrainingStatistics
     ) -> Callable[[Picture], np.ndarray] | None:
         """Returns a function that finds the map of a camera's next picture, or None if that needs whole clips."""
         return None
 
     def camera(self, preprocessing: Preprocessing, statistics: TrainingStatistics) -> Camera | None:
-        find = self.in_picture(preprocessing, statistics)
-        return (lambda rgb: ({self.name: (one := find(rgb))}, self.draw(one)[-1])) if find else None
+        """Returns a function that finds and draws the map of a camera's next picture, or None: see `picture_finder`."""
+        find = self.picture_finder(preprocessing, statistics)
+        if not find:
+            return None
+
+        def find_and_draw(rgb: Picture) -> tuple[dict[str, np.ndarray], Picture]:
+            frame_map = find(rgb)
+            return {self.name: frame_map}, self.draw(frame_map)[-1]
+
+        return find_and_draw

@@ -18,10 +18,10 @@ class EdgeCondition(Condition):
     stage, name, title, finder = "edges", "edge", "edges", "canny"
 
     @classmethod
-    def stored_in(cls, file: arrays.ArrayFile) -> Condition | None:
+    def from_file(cls, file: arrays.ArrayFile) -> Condition | None:
         return None if "landmarks" in file else cls()
 
-    def in_picture(
+    def picture_finder(
         self, preprocessing: Preprocessing, statistics: TrainingStatistics
     ) -> Callable[[Picture], np.ndarray]:
         draw = backends.load(preprocessing.section(self.stage), device="cpu")

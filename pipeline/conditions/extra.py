@@ -13,7 +13,7 @@ import numpy as np
 from pipeline import params
 from pipeline.conditions.condition import Condition, FileFormat
 from pipeline.errors import InputError, unreadable
-from pipeline.extraction.pose_map import NOTHING, Dropped
+from pipeline.extraction.pose_map import NOTHING, DroppedBodyParts
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 
@@ -56,26 +56,29 @@ class ExtraMapCondition(Condition):
         return self.num_channels
 
     def __str__(self) -> str:
-        return f"{self.title} with {self.channels} channel{'s' * (self.channels > 1)}"
+        return f"{self.title} with {self.channels} channel{'s' if self.channels > 1 else ''}"
 
     @classmethod
     def of_clips(
         cls, name: str, p: params.ExtraMap, clips: Sequence[Path], training: Sequence[Path]
     ) -> "ExtraMapCondition":
-        """Takes the files of all clips, and of those for training. Raises InputError if they differ in their form."""
+        """Returns the condition for the files of all `clips`, with the range of those for `training`.
+
+        Raises InputError if they differ in their channels or type.
+        """
         views = ((file.parent.name, arrays.reading(file)[name]) for file in clips)
         forms = {(view.shape[-1], view.dtype.name): clip for clip, view in views}
         if len(forms) > 1:
-            found = ", but ".join(f"{clip} has {c} x {dtype}" for (c, dtype), clip in forms.items())
-            raise InputError(f"extra_maps.{name}: all clips need the same channels and type: {found}")
+            differences = ", but ".join(f"{clip} has {c} x {dtype}" for (c, dtype), clip in forms.items())
+            raise InputError(f"extra_maps.{name}: all clips need the same channels and type: {differences}")
         ((channels, dtype),) = forms
         is_distance = dtype != "uint8" and arrays.reading(clips[0]).attributes.get("is_distance", False)
         meaning = p.meaning or ("distance" if is_distance else "picture")
         inverse = meaning == "distance" if p.inverse is None else p.inverse
         is_picture = dtype == "uint8" and not inverse
-        low, high = p.range or ((0.0, 255.0) if is_picture else _found_range(training, inverse=inverse))
+        low, high = p.range or ((0.0, 255.0) if is_picture else _stored_range(training, inverse=inverse))
         if meaning == "mask" and channels == 1 and not (p.range or inverse):
-            low, high = 0.0, _found_range(training, inverse=False, including=[0.0])[1]
+            low, high = 0.0, _stored_range(training, inverse=False, including=[0.0])[1]
         if inverse and low <= 0:
             raise InputError(f"extra_maps.{name}.range must begin above 0 for distances; or set meaning to disparity")
         reverse = meaning == "relative_distance" and not inverse
@@ -85,7 +88,7 @@ class ExtraMapCondition(Condition):
         """Returns this map with the range of one clip, if `stretch` is set."""
         if not self.stretch:
             return self
-        low, high = _found_range([file], inverse=self.inverse)
+        low, high = _stored_range([file], inverse=self.inverse)
         return replace(self, low=low, high=high)
 
     def as_json(self) -> dict[str, Any]:
@@ -102,7 +105,7 @@ class ExtraMapCondition(Condition):
 
     @classmethod
     def of_clip(cls, name: str, folder: Path) -> "ExtraMapCondition":
-        """Outside a data set, a map has the range of its own values."""
+        """Returns the condition for the folder of a clip. Outside a data set, a map has the range of its own values."""
         if folder.parent.parts[-2:] == ("extra_maps", name):
             return cls.load(folder.parent)
         file = folder / f"{name}.zip"
@@ -112,10 +115,10 @@ class ExtraMapCondition(Condition):
         return {f"extra_maps/{self.name}": replace(self, stretch=False).as_json()}
 
     @classmethod
-    def all_described_by(cls, description: dict[str, Any]) -> list["ExtraMapCondition"]:
+    def all_from_description(cls, description: dict[str, Any]) -> list["ExtraMapCondition"]:
         return [cls(**description[key]) for key in sorted(description) if key.startswith("extra_maps/")]
 
-    def read(self, file: arrays.ArrayFile, frames: Sequence[int], dropped: Dropped = NOTHING) -> np.ndarray:
+    def read(self, file: arrays.ArrayFile, frames: Sequence[int], dropped: DroppedBodyParts = NOTHING) -> np.ndarray:
         values = file[self.name].take(frames).astype(np.float32, copy=False)
         if self.reverse:  # a frame without a map may be stored as zeros, which would be white
             return np.where(values.any(axis=(1, 2, 3), keepdims=True), values, np.nan)
@@ -133,7 +136,7 @@ class ExtraMapCondition(Condition):
         return ((where(is_brighter, values, dark) - dark) / (bright - dark)).clip(0, 1)
 
     def values(self, levels: np.ndarray) -> np.ndarray:
-        """The reverse of `levels`."""
+        """Turns levels from 0 to 1 back into values: the reverse of `levels`."""
         dark, bright = self._ends
         scaled = (dark + levels * (bright - dark)).astype(np.float32)
         return 1 / scaled if self.inverse else scaled
@@ -144,9 +147,9 @@ class ExtraMapCondition(Condition):
             return self.high, self.low
         return (1 / self.high, 1 / self.low) if self.inverse else (self.low, self.high)
 
-    def draw(self, one: np.ndarray) -> list[Picture]:
-        """One channel is grey. Of more, the first three are red, green and blue."""
-        picture = np.rint(255 * self.levels(one[..., :3])).astype(np.uint8)
+    def draw(self, frame_map: np.ndarray) -> list[Picture]:
+        """Draws one channel in grey. Of more channels, the first three are red, green and blue."""
+        picture = np.rint(255 * self.levels(frame_map[..., :3])).astype(np.uint8)
         if self.channels == 1:
             return [cv2.cvtColor(picture, cv2.COLOR_GRAY2RGB)]
         return [np.pad(picture, ((0, 0), (0, 0), (0, 3 - picture.shape[-1])))]
@@ -158,8 +161,8 @@ class ExtraMapCondition(Condition):
         return {self.name: entry.extra_maps.get(self.name, params.ExtraMap(backend="given"))}
 
 
-def _found_range(files: Sequence[Path], *, inverse: bool, including: Sequence[float] = ()) -> tuple[float, float]:
-    """See pipeline/extraction/extra_maps.py for these attributes."""
+def _stored_range(files: Sequence[Path], *, inverse: bool, including: Sequence[float] = ()) -> tuple[float, float]:
+    """Returns the lowest and the highest value in the files, from the attributes of extraction/extra_maps.py."""
     ends = [end for file in files for end in arrays.reading(file).attributes["distances" if inverse else "range"]]
     ends += including
     low, high = min(ends, default=1.0), max(ends, default=1.0)

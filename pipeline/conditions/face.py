@@ -1,5 +1,4 @@
-"""Face sketches, as uint8 `h w 15`: the lines of a face with the edges around it, and the distance to each of its 14
-lines.
+"""Face sketches, as uint8 `h w 15`: a face's lines with the edges around it, and the distance to each of the 14 lines.
 
 In a new video, each landmark moves from its usual place in the training as it moves from its usual place there. Hair,
 clothes and background are edges of the training frame in which the head is held most alike, because the model knows no
@@ -34,10 +33,10 @@ ENLARGE = 2.2
 HEAD = slice(0, 31)
 """Landmarks of the jaw, the brows and the bridge of the nose, which show how the head is held."""
 
-MOST_FRAMES = 1000
+MAX_FRAMES = 1000
 """From longer trainings, this many frames are used, evenly spread."""
 
-JUMP = 0.5
+JUMP_COST = 0.5
 """Cost of a movement of the head between two chosen frames, relative to the difference from the new face.
 With less than 1, they follow each movement, but do not jump to and fro."""
 
@@ -52,11 +51,14 @@ class FaceCondition(Condition):
         return face_sketch.CHANNELS
 
     @classmethod
-    def stored_in(cls, file: arrays.ArrayFile) -> Condition | None:
+    def from_file(cls, file: arrays.ArrayFile) -> Condition | None:
         return cls() if "landmarks" in file and "edge" in file else None
 
     def augmented(self, maps: np.ndarray, transform: Transform) -> np.ndarray:
-        """Enlarging the image also enlarges the distances. Flipping it swaps the channels of left and right lines."""
+        """Crops, scales and flips the sketches.
+
+        Enlarging the image also enlarges the distances. Flipping it swaps the channels of left and right lines.
+        """
         changed = transform.maps(maps)
         if (scale := math.sqrt(math.prod(transform.scale))) != 1:
             distances = changed[..., 1:]
@@ -71,7 +73,7 @@ class FaceCondition(Condition):
         return super().file_formats() | {"landmarks": FileFormat("keypoints", ".txt", keypoint_files.write_landmarks)}
 
     def training_statistics(self, dataset: str, source: params.Source) -> TrainingStatistics:
-        """Landmarks and edges of training frames, if they show one person."""
+        """Returns the landmarks and edges of training frames, if they show one person."""
         if not isinstance(source, params.FaceForensics) or source.test_share:
             return {}
         clips = [row["clip"] for row in manifest.clips(paths.stage(dataset, "clips"), "train")]
@@ -81,21 +83,21 @@ class FaceCondition(Condition):
         frames = [
             (clip, t) for clip, points in landmarks.items() for t in range(len(points)) if np.isfinite(points[t]).all()
         ]
-        frames = frames[:: 1 + len(frames) // MOST_FRAMES]
+        frames = frames[:: 1 + len(frames) // MAX_FRAMES]
         pictures = (arrays.reading(paths.stage(dataset, "clips") / clip / "frames.zip")["rgb"][t] for clip, t in frames)
         edges = [np.packbits(face_sketch.edges(rgb), axis=-1) for rgb in pictures]
         return {"face_landmarks": np.stack([landmarks[clip][t] for clip, t in frames]), "face_edges": np.stack(edges)}
 
     def fit(
-        self, found: arrays.ArrayFile, preprocessing: Preprocessing, statistics: TrainingStatistics, out: Path
+        self, new_maps: arrays.ArrayFile, preprocessing: Preprocessing, statistics: TrainingStatistics, out: Path
     ) -> str | None:
         if not statistics:
             return None
         trained = statistics["face_landmarks"]
         cuts = arrays.reading(out.with_name("frames.zip")).attributes["cuts"]  # what is usual differs from shot to shot
-        moved = np.concatenate([moved_to(shot, trained) for shot in np.split(found["landmarks"][:], cuts)])
-        chosen = zip(moved, most_alike(moved[:, HEAD], trained[:, HEAD]), strict=True)
-        with arrays.writing(out, found.attributes) as writer:
+        moved = np.concatenate([transfer_movements(shot, trained) for shot in np.split(new_maps["landmarks"][:], cuts)])
+        chosen = zip(moved, match_training_frames(moved[:, HEAD], trained[:, HEAD]), strict=True)
+        with arrays.writing(out, new_maps.attributes) as writer:
             for points, number in track(chosen, "drawing sketches", len(moved)):
                 under_the_hair = points + (trained[number, HEAD] - points[HEAD]).mean(axis=0)
                 edges = 255 * np.unpackbits(statistics["face_edges"][number], axis=-1, count=preprocessing.width)
@@ -103,23 +105,18 @@ class FaceCondition(Condition):
                 writer.append("landmarks", under_the_hair)
         return "the movements of the face are given to the person in the training"
 
-    def in_picture(
+    def picture_finder(
         self, preprocessing: Preprocessing, statistics: TrainingStatistics
     ) -> Callable[[Picture], np.ndarray]:
-        from pipeline.clips import (
-            face_mesh,
-            face_tracking,  # slow to import
-        )
+        from pipeline.clips import face_mesh, face_tracking  # slow to import
 
         follow = face_tracking.follower(preprocessing.face_crop.enlarge if preprocessing.face_crop else ENLARGE)
 
         def find(rgb: Picture) -> np.ndarray:
             corners, box = follow(rgb)
             cropped = fit(SourceFrame(rgb), box, preprocessing.width, preprocessing.height).rgb
-            face = (corners - (box.left, box.top)) * (
-                preprocessing.width / box.width,
-                preprocessing.height / box.height,
-            )
+            scale = preprocessing.width / box.width, preprocessing.height / box.height
+            face = (corners - (box.left, box.top)) * scale
             points = face_mesh.landmarks(cropped, face_tracking.FaceBox(*face.ravel().tolist()))
             if points is None:
                 raise InputError("The face cannot be seen well enough.")
@@ -128,7 +125,7 @@ class FaceCondition(Condition):
         return find
 
 
-def moved_to(
+def transfer_movements(
     landmarks: Float32[np.ndarray, "t 68 2"], trained: Float32[np.ndarray, "n 68 2"]
 ) -> Float32[np.ndarray, "t 68 2"]:
     """Returns the movements of the landmarks around their median places in the training.
@@ -142,13 +139,13 @@ def moved_to(
     return (trained_median + scale * (landmarks - median)).astype(np.float32)
 
 
-def most_alike(heads: Float[np.ndarray, "t p 2"], trained: Float[np.ndarray, "n p 2"]) -> list[int]:
+def match_training_frames(heads: Float[np.ndarray, "t p 2"], trained: Float[np.ndarray, "n p 2"]) -> list[int]:
     """Returns the index of a training frame for each head.
 
     The sequence has the smallest sum of differences and jumps (Viterbi).
     """
     places = trained.mean(axis=1)
-    jumps = JUMP * np.linalg.norm(places[:, None] - places, axis=-1)
+    jumps = JUMP_COST * np.linalg.norm(places[:, None] - places, axis=-1)
     total, earlier = np.zeros(len(trained)), []
     for head in track(heads, "choosing views", len(heads)):
         through = total[:, None] + jumps  # from each frame (row) to each next one (column)

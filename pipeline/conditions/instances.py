@@ -32,12 +32,10 @@ class InstanceCondition(Condition):
     def file_formats(self) -> dict[str, FileFormat]:
         return {self.name: FileFormat("inst", ".png", lambda path, ids: Image.fromarray(ids).save(path))}
 
-    def draw(self, one: np.ndarray) -> list[Picture]:
+    def draw(self, frame_map: np.ndarray) -> list[Picture]:
         return []
 
     def stages(self, entry: params.Entry) -> dict[str, params.Backend]:
-        """Objects are tracked by optical flow."""
-        optical_flow = for_new_video(entry.optical_flow, "opencv_dis", preset="medium").model_copy(
-            update={"strides": [1]}
-        )
-        return {"optical_flow": optical_flow, **super().stages(entry)}
+        """Returns the stage `instances`, and before it `optical_flow`, by which objects are tracked."""
+        optical_flow = for_new_video(entry.optical_flow, "opencv_dis", preset="medium")
+        return {"optical_flow": optical_flow.model_copy(update={"strides": [1]}), **super().stages(entry)}

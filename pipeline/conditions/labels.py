@@ -27,14 +27,14 @@ class LabelCondition(Condition):
         return f"labels of palette {self.palette.name}"
 
     @classmethod
-    def stored_in(cls, file: arrays.ArrayFile) -> Condition | None:
-        return cls.described_by(file.attributes)
+    def from_file(cls, file: arrays.ArrayFile) -> Condition | None:
+        return cls.from_description(file.attributes)
 
     def description(self) -> dict[str, Any]:
         return {"palette": self.palette.as_attributes()}
 
     @classmethod
-    def described_by(cls, description: dict[str, Any]) -> Condition | None:
+    def from_description(cls, description: dict[str, Any]) -> Condition | None:
         return cls(Palette(**description["palette"])) if description["palette"] else None
 
     def blank(self, height: int, width: int) -> np.ndarray:
@@ -43,5 +43,5 @@ class LabelCondition(Condition):
     def file_formats(self) -> dict[str, FileFormat]:
         return {self.name: FileFormat("A", ".png", visualize.save)}
 
-    def draw(self, one: np.ndarray) -> list[Picture]:
-        return [self.palette.paint(one)]
+    def draw(self, frame_map: np.ndarray) -> list[Picture]:
+        return [self.palette.paint(frame_map)]

@@ -16,7 +16,7 @@ from pipeline.conditions.condition import Condition, TrainingStatistics
 from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.errors import InputError
 from pipeline.extraction import face_shape
-from pipeline.extraction.pose_map import Dropped
+from pipeline.extraction.pose_map import DroppedBodyParts
 from pipeline.io import arrays, manifest
 from pipeline.io.images.pixels import Picture
 
@@ -36,10 +36,10 @@ class Landmarks(Condition):
         return face_shape.MASKS
 
     @classmethod
-    def stored_in(cls, file: arrays.ArrayFile) -> Condition | None:
+    def from_file(cls, file: arrays.ArrayFile) -> Condition | None:
         return None if "edge" in file else cls()
 
-    def read(self, file: arrays.ArrayFile, frames: Sequence[int], dropped: Dropped) -> np.ndarray:
+    def read(self, file: arrays.ArrayFile, frames: Sequence[int], dropped: DroppedBodyParts) -> np.ndarray:
         side = file.attributes["width"]
         return np.stack(
             [face_shape.masks(face_shape.from_pixels(points, side), side) for points in file[self.name].take(frames)]
@@ -49,11 +49,11 @@ class Landmarks(Condition):
         return {"landmarks": True}
 
     @classmethod
-    def described_by(cls, description: dict[str, Any]) -> Condition | None:
+    def from_description(cls, description: dict[str, Any]) -> Condition | None:
         return cls() if description.get("landmarks") else None
 
-    def draw(self, one: np.ndarray) -> list[Picture]:
-        return [(one[..., : len(COLOURS)] / 255 @ COLOURS).clip(0, 255).astype(np.uint8)]
+    def draw(self, frame_map: np.ndarray) -> list[Picture]:
+        return [(frame_map[..., : len(COLOURS)] / 255 @ COLOURS).clip(0, 255).astype(np.uint8)]
 
     def frame_size(self, aspect_ratio: float, preprocessing: Preprocessing) -> tuple[int, int]:
         return SIDE, SIDE
@@ -65,14 +65,11 @@ class Landmarks(Condition):
 
     @staticmethod
     def of_largest_face(rgb: Picture) -> Float32[np.ndarray, "68 2"]:
-        """For a camera. Returns x and y in pixels."""
-        from pipeline.clips import (
-            face_mesh,
-            face_tracking,  # slow to import
-        )
+        """Returns x and y of the landmarks of the largest face in a camera's picture, in pixels."""
+        from pipeline.clips import face_mesh, face_tracking  # slow to import
 
         faces = face_tracking.detect_faces([rgb], every=1)[0]
-        points = face_mesh.landmarks(rgb, max(faces, key=lambda one: one.right - one.left)) if faces else None
+        points = face_mesh.landmarks(rgb, max(faces, key=lambda face: face.right - face.left)) if faces else None
         if points is None:
             raise InputError("There is no face in the picture.")
         return points

@@ -13,7 +13,7 @@ from pipeline.conditions import KINDS
 from pipeline.conditions.condition import Condition
 from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.conditions.labels import LabelCondition
-from pipeline.extraction.pose_map import NOTHING, Dropped
+from pipeline.extraction.pose_map import NOTHING, DroppedBodyParts
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 from pipeline.io.palettes import Palette
@@ -33,17 +33,19 @@ class MapKind:
 
     @classmethod
     def from_attributes(cls, attributes: dict[str, Any]) -> "MapKind":
-        return cls(*(kind.described_by(attributes) for kind in KINDS), *ExtraMapCondition.all_described_by(attributes))
+        return cls(
+            *(kind.from_description(attributes) for kind in KINDS), *ExtraMapCondition.all_from_description(attributes)
+        )
 
     def as_attributes(self) -> dict[str, Any]:
         """Returns JSON values, which `from_attributes` reads."""
-        return ABSENT | {key: value for one in self for key, value in one.description().items()}
+        return ABSENT | {key: value for condition in self for key, value in condition.description().items()}
 
     def __iter__(self) -> Iterator[Condition]:
         return iter(self.conditions)
 
     def has(self, kind: type[Condition]) -> bool:
-        return any(isinstance(one, kind) for one in self)
+        return any(isinstance(condition, kind) for condition in self)
 
     @property
     def only(self) -> Condition | None:
@@ -52,7 +54,7 @@ class MapKind:
 
     @property
     def palette(self) -> Palette | None:
-        return next((one.palette for one in self if isinstance(one, LabelCondition)), None)
+        return next((condition.palette for condition in self if isinstance(condition, LabelCondition)), None)
 
     @property
     def num_labels(self) -> int:
@@ -60,39 +62,45 @@ class MapKind:
 
     @property
     def channels(self) -> int:
-        return sum(one.channels for one in self)
+        return sum(condition.channels for condition in self)
 
     @property
     def body_channels(self) -> int:
         """Number of channels that show people, if the maps are only poses and extra maps. Otherwise 0."""
-        built_in = [one for one in self if not isinstance(one, ExtraMapCondition)]
+        built_in = [condition for condition in self if not isinstance(condition, ExtraMapCondition)]
         return built_in[0].body_channels if len(built_in) == 1 else 0
 
     @property
     def shows_person(self) -> bool:
-        return any(one.shows_person for one in self)
+        return any(condition.shows_person for condition in self)
 
     def names(self) -> list[str]:
-        """For titles and captions."""
-        return [one.title for one in self if one.title]
+        """Returns the titles of the conditions, for captions and messages."""
+        return [condition.title for condition in self if condition.title]
 
     def __str__(self) -> str:
-        """For error messages."""
         return " and ".join(map(str, self))
 
     def blank(self, height: int, width: int) -> dict[str, np.ndarray]:
-        return {one.name: one.blank(height, width) for one in self}
+        return {condition.name: condition.blank(height, width) for condition in self}
 
     def draw(self, maps: dict[str, np.ndarray]) -> Picture:
         """Draws the maps of one frame.
 
         Those with fewer channels, such as edges, are on top, but labels are the background.
         """
-        given = [one for one in self if one.name in maps]
-        ordered = sorted(given, key=lambda one: (one.encoding != "classes", one.encoding != "values", -one.channels))
+        given = [condition for condition in self if condition.name in maps]
+        ordered = sorted(
+            given,
+            key=lambda condition: (
+                condition.encoding != "classes",
+                condition.encoding != "values",
+                -condition.channels,
+            ),
+        )
         # extra maps fill the picture, so they are only drawn as the background
-        ordered = [ordered[0], *(one for one in ordered[1:] if one.encoding != "values")]
-        picture, *layers = (layer for one in ordered for layer in one.draw(maps[one.name]))
+        ordered = [ordered[0], *(condition for condition in ordered[1:] if condition.encoding != "values")]
+        picture, *layers = (layer for condition in ordered for layer in condition.draw(maps[condition.name]))
         for layer in layers:
             picture = np.where(layer.any(axis=-1, keepdims=True), layer, picture)
         return picture
@@ -110,42 +118,43 @@ class Maps:
 
     @classmethod
     def in_folder(cls, folder: Path, extra: Iterable[str] = ()) -> "Maps":
-        """The maps of a clip, if all stages have written to one folder."""
+        """Returns the maps of a clip, if all stages have written to one folder."""
         stages = [*(kind.stage for kind in KINDS), *extra]
         return cls(**{stage: folder for stage in stages if (folder / f"{stage}.zip").is_file()})
 
     @classmethod
     def of_clip(cls, dataset: str, clip: str) -> "Maps":
-        """The maps that the stages of a data set have made for its generator."""
+        """Returns the maps that the stages of a data set have made for its generator."""
         folders = {kind.stage: paths.stage(dataset, kind.stage) / clip for kind in KINDS}
         extra = paths.stage(dataset, "extra_maps").glob("[a-z]*/")
         folders |= {folder.name: folder / clip for folder in extra if ExtraMapCondition.load(folder).input}
         return cls(**{stage: folder for stage, folder in folders.items() if (folder / f"{stage}.zip").is_file()})
 
     def of(self, clip: str) -> "Maps":
+        """Returns the maps of one clip of the data set."""
         return Maps(**{stage: folder / clip for stage, folder in self.folders.items()})
 
     def files(self) -> dict[str, arrays.ArrayFile]:
-        """The files of a clip, by stage."""
+        """Returns the files of a clip, by stage."""
         return {stage: arrays.reading(folder / f"{stage}.zip") for stage, folder in self.folders.items()}
 
     @property
     def kind(self) -> MapKind:
         """Describes the maps of a clip."""
         files = self.files()
-        built_in = [kind.stored_in(files[kind.stage]) for kind in KINDS if kind.stage in files]
+        built_in = [kind.from_file(files[kind.stage]) for kind in KINDS if kind.stage in files]
         extra = sorted(files.keys() - {kind.stage for kind in KINDS})
         return MapKind(*built_in, *(ExtraMapCondition.of_clip(name, self.folders[name]) for name in extra))
 
     def __len__(self) -> int:
-        """The number of frames of a clip."""
+        """Returns the number of frames of a clip."""
         file = next(iter(self.files().values()))
         return len(file[file.names()[0]])
 
-    def read(self, frames: Sequence[int], dropped: Dropped = NOTHING) -> dict[str, np.ndarray]:
+    def read(self, frames: Sequence[int], dropped: DroppedBodyParts = NOTHING) -> dict[str, np.ndarray]:
         """Returns the maps of these frames of a clip by name. Their first axis is the time."""
         files = self.files()
-        return {one.name: one.read(files[one.stage], frames, dropped) for one in self.kind}
+        return {condition.name: condition.read(files[condition.stage], frames, dropped) for condition in self.kind}
 
     def one_by_one(self, frames: range) -> Iterator[dict[str, np.ndarray]]:
         """Yields the maps of each frame.
@@ -157,18 +166,19 @@ class Maps:
         shown = {stage: next(t for t in frames if t not in missing[stage]) for stage in files}
         for t in frames:
             shown |= {stage: t for stage in files if t not in missing[stage]}
-            yield {one.name: one.read(files[one.stage], [shown[one.stage]], NOTHING)[0] for one in kind}
+            yield {
+                condition.name: condition.read(files[condition.stage], [shown[condition.stage]], NOTHING)[0]
+                for condition in kind
+            }
 
     def picture(self, t: int) -> Picture:
         return self.kind.draw({name: values[0] for name, values in self.read([t]).items()})
 
     def missing(self) -> list[int]:
-        """The frames of a clip without a face or person."""
+        """Returns the frames of a clip without a face or person."""
         return sorted({t for file in self.files().values() for t in file.attributes.get("missing", [])})
 
     def usable_frames(self, num_frames: int) -> range:
-        """Returns the longest run of frames without a missing face or person; the first one if several are equally
-        long.
-        """
+        """Returns the longest run of frames without a missing face or person; of equally long ones, the first."""
         borders = [-1, *self.missing(), num_frames]  # each usable part lies between two of these frames
         return max((range(before + 1, after) for before, after in pairwise(borders)), key=len)

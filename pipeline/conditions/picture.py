@@ -24,8 +24,8 @@ class InputVideo(condition.Condition):
     def augmented(self, maps: np.ndarray, transform: Transform) -> np.ndarray:
         return transform.rgb(maps)
 
-    def draw(self, one: np.ndarray) -> list[Picture]:
-        return [one]
+    def draw(self, frame_map: np.ndarray) -> list[Picture]:
+        return [frame_map]
 
     def stages(self, entry: params.Entry) -> dict[str, params.Backend]:
         return {}

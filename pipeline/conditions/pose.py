@@ -1,5 +1,6 @@
-"""Poses, as uint8 `h w c`: a body surface, a drawing of keypoints or both, and channels with the position
-(extraction/pose_map.py).
+"""Poses, as uint8 `h w c`: a body surface, a drawing of keypoints or both, and channels with the position.
+
+extraction/pose_map.py draws them.
 """
 
 from collections import deque
@@ -13,7 +14,7 @@ import numpy as np
 
 from pipeline import params, paths, visualize
 from pipeline.clips.fit import scaled
-from pipeline.conditions.body_fit import BodyFit, body_points, find_fit, fit_shots, with_legs
+from pipeline.conditions.body_fit import BodyFit, add_missing_legs, body_points, find_fit, fit_shots
 from pipeline.conditions.condition import Condition, FileFormat, TrainingStatistics
 from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.errors import InputError
@@ -46,16 +47,16 @@ class PoseCondition(Condition):
         return f"poses of {self.channels} channels"
 
     @classmethod
-    def stored_in(cls, file: arrays.ArrayFile) -> Condition:
+    def from_file(cls, file: arrays.ArrayFile) -> Condition:
         return cls(("iuv" in file) + ("keypoints" in file))
 
-    def read(self, file: arrays.ArrayFile, frames: Sequence[int], dropped: pose_map.Dropped) -> np.ndarray:
+    def read(self, file: arrays.ArrayFile, frames: Sequence[int], dropped: pose_map.DroppedBodyParts) -> np.ndarray:
         # a repeated frame is drawn only once
         drawn = {t: pose_map.pose_map(file, t, dropped) for t in sorted(set(frames))}
         return np.stack([drawn[t] for t in frames])
 
     @classmethod
-    def described_by(cls, description: dict[str, Any]) -> Condition | None:
+    def from_description(cls, description: dict[str, Any]) -> Condition | None:
         return cls((description["pose"] - pose_map.POSITION_CHANNELS) // 3) if description["pose"] else None
 
     def blank(self, height: int, width: int) -> np.ndarray:
@@ -66,15 +67,15 @@ class PoseCondition(Condition):
     def file_formats(self) -> dict[str, FileFormat]:
         return {
             "keypoints": FileFormat("openpose", ".json", keypoint_files.write_openpose),
-            # the part is blue, as DensePose saves it
+            # the number of the body part is in the blue channel, as DensePose saves it
             "iuv": FileFormat("densepose", ".png", lambda path, iuv: visualize.save(path, iuv[..., ::-1])),
         }
 
-    def draw(self, one: np.ndarray) -> list[Picture]:
-        return pose_map.pictures(one)
+    def draw(self, frame_map: np.ndarray) -> list[Picture]:
+        return pose_map.pictures(frame_map)
 
     def frame_size(self, aspect_ratio: float, preprocessing: Preprocessing) -> tuple[int, int]:
-        """All of the video is searched. `fit` then moves the poses into the frame of the training."""
+        """Returns a size with the video's own shape. `fit` then moves the poses into the frame of the training."""
         height = preprocessing.search_height or preprocessing.height
         return round(height * aspect_ratio), height
 
@@ -85,25 +86,23 @@ class PoseCondition(Condition):
         return {"body_points": np.concatenate(points)} if points else {}
 
     def fit(
-        self, found: arrays.ArrayFile, preprocessing: Preprocessing, statistics: TrainingStatistics, out: Path
+        self, new_maps: arrays.ArrayFile, preprocessing: Preprocessing, statistics: TrainingStatistics, out: Path
     ) -> str:
         trained = statistics.get("body_points")
         cuts = [] if trained is None else arrays.reading(out.with_name("frames.zip")).attributes["cuts"]
         fitted = fit_poses(
-            found, trained, cuts=cuts, size=(preprocessing.width, preprocessing.height), width=preprocessing.width
+            new_maps, trained, cuts=cuts, size=(preprocessing.width, preprocessing.height), width=preprocessing.width
         )
         arrays.write(out, fitted.attributes, **fitted.arrays)
         return fitted.description
 
-    def in_picture(
+    def picture_finder(
         self, preprocessing: Preprocessing, statistics: TrainingStatistics
     ) -> Callable[[Picture], np.ndarray] | None:
         if self.layers > 1:
             return None
-        poses, seen = (
-            backends.load(preprocessing.section(self.stage), device="cpu"),
-            deque[np.ndarray](maxlen=REMEMBERED),
-        )
+        poses = backends.load(preprocessing.section(self.stage), device="cpu")
+        seen = deque[np.ndarray](maxlen=REMEMBERED)
 
         def find(rgb: Picture) -> np.ndarray:
             (people,) = poses.find(scaled(rgb, preprocessing.width, preprocessing.height)[None])
@@ -112,7 +111,7 @@ class PoseCondition(Condition):
             keypoints = max(people, key=lambda person: person.score).keypoints
             seen.append(body_points(keypoints))
             if statistics and (fit := find_fit(np.stack(seen), statistics["body_points"])):
-                keypoints = with_legs(fit.apply(keypoints), statistics["body_points"])
+                keypoints = add_missing_legs(fit.apply(keypoints), statistics["body_points"])
             size = preprocessing.height, preprocessing.width
             return np.concatenate([pose_map.draw_keypoints(keypoints[None], *size), pose_map.position(*size)], axis=-1)
 
@@ -129,36 +128,36 @@ class FittedPoses:
 
 
 def fit_poses(
-    found: arrays.ArrayFile, trained: np.ndarray | None, *, cuts: list[int], size: tuple[int, int], width: int
+    poses: arrays.ArrayFile, trained: np.ndarray | None, *, cuts: list[int], size: tuple[int, int], width: int
 ) -> FittedPoses:
     """Scales and moves the poses of each shot to the body points of the training, `trained`.
     Without these, only centres them.
 
     `size`: width and height of the maps. `width`: of the frame that `trained` is from.
     """
-    people = found["keypoints"][:] if "keypoints" in found else None
+    people = poses["keypoints"][:] if "keypoints" in poses else None
     fits = None
     if people is not None and trained is not None:
         fits = fit_shots(body_points(people[:, 0]), cuts, trained, width)
     how = _described(fits) if fits else "not scaled"
-    centred = BodyFit(1.0, (width - found.attributes["width"]) // 2, 0.0)
-    fits = fits or [centred] * len(found[found.names()[0]])
+    centred = BodyFit(1.0, (width - poses.attributes["width"]) // 2, 0.0)
+    fits = fits or [centred] * len(poses[poses.names()[0]])
     fitted: dict[str, Iterable[np.ndarray]] = {
-        name: map(lambda one, fit: cv2.warpAffine(one, fit.matrix, size, flags=cv2.INTER_NEAREST), found[name], fits)
-        for name in found.names()
+        name: map(
+            lambda frame, fit: cv2.warpAffine(frame, fit.matrix, size, flags=cv2.INTER_NEAREST), poses[name], fits
+        )
+        for name in poses.names()
     }
     if people is not None:
-        people = np.stack([fit.apply(one) for one, fit in zip(people, fits, strict=True)])
+        people = np.stack([fit.apply(frame) for frame, fit in zip(people, fits, strict=True)])
         if trained is not None:
-            people[:, 0] = with_legs(people[:, 0], trained)
+            people[:, 0] = add_missing_legs(people[:, 0], trained)
         fitted["keypoints"] = people
-    return FittedPoses(fitted, {**found.attributes, "width": size[0], "height": size[1]}, f"the person is {how}")
+    return FittedPoses(fitted, {**poses.attributes, "width": size[0], "height": size[1]}, f"the person is {how}")
 
 
 def _described(fits: list[BodyFit]) -> str:
     scales = " and ".join(dict.fromkeys(f"{fit.scale:.2f}" for fit in fits))
     is_held = len(set(fits)) > len({fit.scale for fit in fits})
-    return (
-        f"scaled by {scales}, and moved to where the person in the training stands"
-        + is_held * "; their way is shortened to fit the picture"
-    )
+    shortened = "; their way is shortened to fit the picture" if is_held else ""
+    return f"scaled by {scales}, and moved to where the person in the training stands{shortened}"

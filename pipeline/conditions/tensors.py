@@ -23,15 +23,8 @@ def frames_to_tensor(rgb: UInt8[np.ndarray, "*t h w 3"]) -> Float[Tensor, "*t 3 
 
 def tensor_to_frames(image: Float[Tensor, "*t 3 h w"]) -> UInt8[np.ndarray, "*t h w 3"]:
     """Scales colours from -1..1 to 0..255. Values outside are clamped."""
-    return (
-        ((image.detach().float().cpu() + 1) * 127.5)
-        .round()
-        .clamp(0, 255)
-        .to(torch.uint8)
-        .movedim(-3, -1)
-        .contiguous()
-        .numpy()
-    )
+    levels = ((image.detach().float().cpu() + 1) * 127.5).round().clamp(0, 255)
+    return levels.to(torch.uint8).movedim(-3, -1).contiguous().numpy()
 
 
 def maps_as_tensors(maps: Mapping[str, np.ndarray]) -> dict[str, Tensor]:
@@ -48,12 +41,13 @@ def network_input(maps: Mapping[str, Tensor], kind: MapKind) -> Float[Tensor, "*
 
     Generators with an encoder also need `appearance`: the features of the instance at each pixel (t features h w).
     """
-    marked, drawn = _channels(maps, kind)
-    parts = [torch.cat(marked, dim=-3).float()] if marked else []  # bytes are joined faster than numbers
-    parts += [part / 255 for part in drawn]
-    parts += _scaled(maps, kind)
-    parts += [maps["appearance"]] if "appearance" in maps else []
-    return torch.cat(parts, dim=-3)
+    marked, drawn = _byte_channels(maps, kind)
+    groups = [torch.cat(marked, dim=-3).float()] if marked else []  # bytes are joined faster than numbers
+    groups += [levels / 255 for levels in drawn]
+    groups += _extra_map_channels(maps, kind)
+    if "appearance" in maps:
+        groups.append(maps["appearance"])
+    return torch.cat(groups, dim=-3)
 
 
 def window_input(maps: Mapping[str, Tensor], kind: MapKind) -> Float[Tensor, "b t c h w"]:
@@ -65,30 +59,32 @@ def window_input(maps: Mapping[str, Tensor], kind: MapKind) -> Float[Tensor, "b 
         channels = network_input(maps, kind)
         reordered = channels.flatten(1, 2).to(torch.get_default_dtype(), memory_format=torch.channels_last)
         return reordered.view(channels.shape)
-    marked, drawn = _channels(maps, kind)
+    marked, drawn = _byte_channels(maps, kind)
     # bytes are reordered faster than numbers
-    joined = torch.cat([*(part.to(torch.uint8) * 255 for part in marked), *drawn], dim=2)
-    return (
-        joined.flatten(1, 2)
-        .to(torch.get_default_dtype(), memory_format=torch.channels_last)
-        .div_(255)
-        .view(joined.shape)
-    )
+    joined = torch.cat([*(mask.to(torch.uint8) * 255 for mask in marked), *drawn], dim=2)
+    reordered = joined.flatten(1, 2).to(torch.get_default_dtype(), memory_format=torch.channels_last)
+    return reordered.div_(255).view(joined.shape)
 
 
-def _channels(
+def _byte_channels(
     maps: Mapping[str, Tensor], kind: MapKind
 ) -> tuple[list[Bool[Tensor, "*t _ h w"]], list[UInt8[Tensor, "*t _ h w"]]]:
     """Returns the channels that mark classes and borders, and those with levels from 0 to 255, which follow them."""
-    marked = [one_hot(maps[one.name], one.channels) for one in kind if one.encoding == "classes"]
-    marked += [instance_edges(maps[one.name]) for one in kind if one.encoding == "borders"]
-    return marked, [maps[one.name].movedim(-1, -3).contiguous() for one in kind if one.encoding == "levels"]
+    marked = [
+        one_hot(maps[condition.name], condition.channels) for condition in kind if condition.encoding == "classes"
+    ]
+    marked += [instance_edges(maps[condition.name]) for condition in kind if condition.encoding == "borders"]
+    return marked, [
+        maps[condition.name].movedim(-1, -3).contiguous() for condition in kind if condition.encoding == "levels"
+    ]
 
 
-def _scaled(maps: Mapping[str, Tensor], kind: MapKind) -> list[Float[Tensor, "*t _ h w"]]:
-    """Returns the channels of the extra maps."""
+def _extra_map_channels(maps: Mapping[str, Tensor], kind: MapKind) -> list[Float[Tensor, "*t _ h w"]]:
+    """Returns the channels of the extra maps, each scaled to 0..1 by its range."""
     return [
-        one.levels(maps[one.name], torch.where).movedim(-1, -3) for one in kind if isinstance(one, ExtraMapCondition)
+        condition.levels(maps[condition.name], torch.where).movedim(-1, -3)
+        for condition in kind
+        if isinstance(condition, ExtraMapCondition)
     ]
 
 
@@ -112,13 +108,13 @@ def foreground_of(maps: Float[Tensor, "*t c h w"], kind: MapKind) -> Float[Tenso
 
 def maps_to_picture(maps: Float[Tensor, "c h w"], kind: MapKind) -> UInt8[np.ndarray, "h w 3"]:
     """Draws the networks' input as `Maps.picture` draws the stored maps."""
-    split = np.split(maps.detach().float().cpu().numpy(), np.cumsum([one.channels for one in kind]))
-    parts = {}
-    for one, part in zip(kind, split, strict=False):  # the last part has the features of an encoder
-        if one.encoding == "classes":
-            parts[one.name] = np.where(part.max(axis=0) > 0, part.argmax(axis=0), VOID).astype(np.uint8)
-        elif one.encoding == "levels":
-            parts[one.name] = np.round(part * 255).astype(np.uint8).transpose(1, 2, 0)
-        elif isinstance(one, ExtraMapCondition):
-            parts[one.name] = one.values(part.transpose(1, 2, 0))
-    return kind.draw(parts)
+    split = np.split(maps.detach().float().cpu().numpy(), np.cumsum([condition.channels for condition in kind]))
+    stored = {}
+    for condition, channels in zip(kind, split, strict=False):  # the last channels are the features of an encoder
+        if condition.encoding == "classes":
+            stored[condition.name] = np.where(channels.max(axis=0) > 0, channels.argmax(axis=0), VOID).astype(np.uint8)
+        elif condition.encoding == "levels":
+            stored[condition.name] = np.round(channels * 255).astype(np.uint8).transpose(1, 2, 0)
+        elif isinstance(condition, ExtraMapCondition):
+            stored[condition.name] = condition.values(channels.transpose(1, 2, 0))
+    return kind.draw(stored)

@@ -20,11 +20,11 @@ class Transform:
         return self._apply(frames, cv2.INTER_CUBIC)
 
     def maps(self, maps: Num[np.ndarray, "t h w *c"]) -> Num[np.ndarray, "t height width *c"]:
-        """Never mixes the values of neighbouring pixels."""
+        """Transforms maps, without mixing the values of neighbouring pixels."""
         return self._apply(maps, cv2.INTER_NEAREST_EXACT)
 
     def optical_flow(self, optical_flow: Float[np.ndarray, "t h w 2"]) -> Float[np.ndarray, "t height width 2"]:
-        """Also scales and mirrors the vectors."""
+        """Transforms the optical flow, and scales and mirrors its vectors."""
         changed = self._apply(optical_flow, cv2.INTER_LINEAR)
         if (scale := self.scale) != (1, 1):
             changed = changed * np.array(scale, changed.dtype)
@@ -35,7 +35,7 @@ class Transform:
     def confidence(
         self, confidence: UInt8[np.ndarray, "t h w"], changed_flow: Float[np.ndarray, "t height width 2"]
     ) -> UInt8[np.ndarray, "t height width"]:
-        """Also sets the confidence to 0 where the flow points outside the crop.
+        """Transforms the confidence, and sets it to 0 where the flow points outside the crop.
 
         `changed_flow` is the result of `optical_flow`.
         """
@@ -49,7 +49,7 @@ class Transform:
         return changed * ((x >= 0) & (x <= width - 1) & (y >= 0) & (y <= height - 1))
 
     def points(self, points: Float[np.ndarray, "n 2"]) -> Float[np.ndarray, "n 2"]:
-        """Points are (x, y) in pixels. Those outside the crop become NaN."""
+        """Transforms points (x, y) in pixels. Those outside the crop become NaN."""
         height, width = self.size
         # The centre of the first pixel has the coordinate 0, but lies half a pixel from the border.
         moved = (points + 0.5 - (self.columns.start, self.rows.start)) * self.scale - 0.5

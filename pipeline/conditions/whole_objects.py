@@ -1,4 +1,4 @@
-"""Tells whole objects from scraps: a cup from a cup behind a hand, and a person from the hand."""
+"""Tells whole objects from fragments: a cup from a cup behind a hand, and a person from the hand."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -37,7 +37,9 @@ SAME_COLOURS = 0.7
 
 
 @dataclass(frozen=True, eq=False)
-class ObjectView:
+class ObjectInFrame:
+    """One object in one frame."""
+
     label: int
     excerpt: int
     frame: dict[str, np.ndarray]
@@ -61,10 +63,10 @@ class ObjectView:
         return maps
 
 
-def surely_whole(objects: list[ObjectView]) -> list[ObjectView]:
-    """Takes all objects of a class. What a hand covers, or a wrong label adds, differs from frame to frame.
+def select_whole(objects: list[ObjectInFrame]) -> list[ObjectInFrame]:
+    """Returns those of all objects of a class that are large, not hidden, and have the usual shape of the class.
 
-    A whole shape comes again.
+    What a hand covers, or a wrong label adds, differs from frame to frame. Only a whole shape comes again.
     """
     largest = {id(obj.frame): obj.area for obj in sorted(objects, key=lambda obj: obj.area)}
     least_area = max(LEAST_SHARE * objects[0].frame["instance"].size, LEAST_SIZE * np.median([*largest.values()]))
@@ -76,9 +78,12 @@ def surely_whole(objects: list[ObjectView]) -> list[ObjectView]:
     return [obj for obj, value in zip(large, typical, strict=True) if value >= least and obj.is_free]
 
 
-def different(objects: list[ObjectView], most: int) -> list[ObjectView]:
-    """Takes the largest view of each object. The others mostly lack something, such as a foot."""
-    chosen = dict[ObjectView, np.ndarray]()
+def select_distinct(objects: list[ObjectInFrame], most: int) -> list[ObjectInFrame]:
+    """Returns up to `most` objects that differ in their colours, each in its largest view.
+
+    The other views mostly lack something, such as a foot.
+    """
+    chosen = dict[ObjectInFrame, np.ndarray]()
     for obj in sorted(objects, key=lambda obj: -obj.area):
         if len(chosen) == most or (chosen and obj.area < FAR_AWAY * next(iter(chosen)).area):
             break
@@ -89,31 +94,34 @@ def different(objects: list[ObjectView], most: int) -> list[ObjectView]:
     return [*chosen]
 
 
-def objects_in(maps: dict[str, np.ndarray], excerpt: int, palette: Palette) -> Iterator[ObjectView]:
-    """Takes the maps of some frames."""
-    # those of the built-in street count as objects
+def list_objects(maps: dict[str, np.ndarray], excerpt: int, palette: Palette) -> Iterator[ObjectInFrame]:
+    """Yields each object in each of the frames that `maps` has."""
+    # Buildings are left out, although the palette of the built-in street counts them as objects.
     names = {c.id: c.name for c in palette.classes if c.thing and c.name != "building"}
     for t, instance in enumerate(maps.get("instance", ())):
-        frame, boxes = {name: values[t] for name, values in maps.items()}, scipy.ndimage.find_objects(instance)
+        frame = {name: values[t] for name, values in maps.items()}
+        boxes = scipy.ndimage.find_objects(instance)
         is_object = np.isin(frame["label"], [*names])  # without the windows of a car
         for number in np.unique(instance[is_object & (instance > 0)]).tolist():
             rows, columns = boxes[number - 1]
             near = tuple(slice(max(0, side.start - 1), side.stop + 1) for side in (rows, columns))
             inside, others = instance[near] == number, is_object[near] & (instance[near] != number)
-            label, area = int(np.bincount(frame["label"][near][inside & is_object[near]]).argmax()), int(inside.sum())
+            label = int(np.bincount(frame["label"][near][inside & is_object[near]]).argmax())
+            area = int(inside.sum())
             at_border = columns.start == 0 or columns.stop == instance.shape[1] or rows.stop == instance.shape[0]
-            is_single = not at_border and _is_single(
-                inside, widest=WIDEST if {*names[label].split(" or ")} & PEOPLE else LONGEST
-            )
+            is_person = bool({*names[label].split(" or ")} & PEOPLE)
+            is_single = not at_border and _is_single(inside, widest=WIDEST if is_person else LONGEST)
             touched = others[scipy.ndimage.binary_dilation(inside) & ~inside].mean() if is_single else 1.0
             # without the steps of slanted outlines
             hidden = (scipy.ndimage.binary_erosion(_hull(inside)) & others).sum() / area
             is_free = bool(rows.start > 0 and (touched <= MOST_TOUCHED or hidden <= MOST_HIDDEN))
-            yield ObjectView(label, excerpt, frame, number, area, is_single, float(touched), is_free, _shape(inside))
+            yield ObjectInFrame(
+                label, excerpt, frame, number, area, is_single, float(touched), is_free, _normalized_shape(inside)
+            )
 
 
 def _is_single(inside: Bool[np.ndarray, "h w"], widest: float) -> bool:
-    """`widest`: width / height."""
+    """Returns whether a mask can be one object, by its size, holes and shape. `widest`: the largest width / height."""
     _, _, width, height = Box.of(inside)
     has_holes = scipy.ndimage.binary_fill_holes(inside).sum() > MOST_COVERED * inside.sum()
     return bool(inside.sum() >= LEAST_PIXELS and not has_holes and 1 / LONGEST <= width / height <= widest)
@@ -124,7 +132,7 @@ def _hull(inside: Bool[np.ndarray, "h w"]) -> Bool[np.ndarray, "h w"]:
     return cv2.fillConvexPoly(np.zeros(inside.shape, np.uint8), corners, 1) > 0
 
 
-def _shape(inside: Bool[np.ndarray, "h w"]) -> Bool[np.ndarray, "side side"]:
+def _normalized_shape(inside: Bool[np.ndarray, "h w"]) -> Bool[np.ndarray, "side side"]:
     """Scales an object until it fits into the middle of a square."""
     left, top, width, height = Box.of(inside)
     scale = SHAPE / max(width, height)

@@ -1,6 +1,6 @@
 import numpy as np
 
-from pipeline.conditions.body_fit import body_points, fit_shots, with_legs
+from pipeline.conditions.body_fit import add_missing_legs, body_points, fit_shots
 from tests.pipeline.conditions.test_pose import standing
 
 TRAINED = body_points(standing(28, feet=80, height=60)[:, 0])
@@ -34,5 +34,5 @@ def test_missing_legs_stand_as_in_the_training():
     half = standing(50, feet=100, height=60)[:, 0]
     half[:, [11, 14]] = 0
     np.testing.assert_allclose(
-        with_legs(half, trained)[0, [9, 10, 11, 13]], [(47, 70, 1), (46, 85, 1), (50, 100, 1), (0, 0, 0)]
+        add_missing_legs(half, trained)[0, [9, 10, 11, 13]], [(47, 70, 1), (46, 85, 1), (50, 100, 1), (0, 0, 0)]
     )
